@@ -56,6 +56,9 @@ struct Arguments {
     /// The same tests against Samba's smbd too, of the system that smbtorture is of: a column of the table, measured in this run.
     #[arg(long)]
     samba: bool,
+    /// An empty folder of a cluster file system to serve, through the mount of each of the three nodes.
+    #[arg(long, value_delimiter = ',')]
+    mounts: Vec<PathBuf>,
 }
 
 #[tokio::main]
@@ -69,7 +72,17 @@ async fn main() -> Result<ExitCode> {
     let loss = if arguments.hang { Loss::Hangs } else { Loss::Dies };
     let between = arguments.lose_between;
     let lanes = if between { 1 } else { arguments.lanes.max(1) };
-    let plan = Plan { torture, suites, lanes, limit, share: arguments.share, one_node: arguments.one_node, loss, between };
+    let plan = Plan {
+        torture,
+        suites,
+        lanes,
+        limit,
+        share: arguments.share,
+        one_node: arguments.one_node,
+        loss,
+        between,
+        mounts: arguments.mounts,
+    };
     let outcomes = run(&plan, |outcome| show(outcome, &expected)).await?;
     let peers = std::fs::read_to_string(&arguments.peers).with_context(|| format!("cannot read {}", arguments.peers.display()))?;
     let samba = if arguments.samba { Some(run_samba(&plan, show_samba).await?) } else { None };

@@ -66,6 +66,8 @@ pub struct Plan {
     pub loss: Loss,
     /// Whether a node is lost, one after the other, before each test; then there is one at a time.
     pub between: bool,
+    /// An empty folder of a cluster file system, through the mount of each node. Without them the shares are in a temporary folder.
+    pub mounts: Vec<PathBuf>,
 }
 
 /// What came of one test.
@@ -83,10 +85,12 @@ pub struct Outcome {
 pub async fn run(plan: &Plan, seen: impl FnMut(&Outcome)) -> Result<Vec<Outcome>> {
     let folder = plan.torture.scratch()?;
     ensure!(!plan.between || plan.lanes == 1, "nodes are lost between tests: there can be one at a time only");
-    let lanes = lane_folders(plan, folder.path())?.into_iter().map(|(name, path)| (name, path, plan.share.clone()));
+    ensure!(plan.mounts.is_empty() || plan.mounts.len() == usize::from(NODES), "each of the {NODES} nodes needs a mount");
+    let top = plan.mounts.first().map_or(folder.path(), PathBuf::as_path);
+    let lanes = lane_folders(plan, top)?.into_iter().map(|(name, path)| (name, path, plan.share.clone()));
     let mut shares: Vec<_> = lanes.collect();
     for (name, settings) in shares::all() {
-        shares.push((name.clone(), made(folder.path(), &name)?, settings));
+        shares.push((name.clone(), made(top, &name)?, settings));
     }
     let addresses = ports::same_port(NODES)?;
     let users = users(folder.path())?;
@@ -95,7 +99,7 @@ pub async fn run(plan: &Plan, seen: impl FnMut(&Outcome)) -> Result<Vec<Outcome>
     let between = plan.between.then(|| runner.clone());
     let smb = Smb { addresses: addresses.clone(), users, shares, runner: Some(runner) };
     let options = Options { nodes: NODES.into(), name: "conformance".to_owned(), smb: Some(smb), ..Options::default() };
-    let mut cluster = Cluster::start(options).await?;
+    let mut cluster = Cluster::start(Options { mounts: plan.mounts.clone(), ..options }).await?;
     ready(&addresses).await?;
     let nodes = if plan.one_node { &addresses[..1] } else { &addresses[..] };
     let outcomes = tokio::select! {

@@ -46,8 +46,10 @@ pub const LOCKS_PER_OPEN_MAX: usize = 8192;
 pub const RANGES_PER_REQUEST_MAX: usize = 128;
 /// Buckets of lock sequences of an open (MS-SMB2 3.3.1.10).
 pub const LOCK_SEQUENCE_BUCKETS: usize = 64;
-/// Bytes of a path (for display) or of a stream name, in UTF-8.
+/// Bytes of a stream name, in UTF-8. Below rule level 4 a path has no more either.
 pub const NAME_BYTES_MAX: usize = 2048;
+/// Bytes of a path from rule level 4 on, in UTF-8: `PATH_MAX` of Linux.
+pub const PATH_BYTES_MAX: usize = 4096;
 /// Outcomes remembered for one server. When it asks for more, the oldest is forgotten and its floor rises.
 pub const ANSWERS_PER_SERVER_MAX: usize = 16_384;
 /// The shortest and the longest life that a server may ask for between renewals.
@@ -62,3 +64,8 @@ pub const FREE_USE: Duration = Duration::from_millis(500);
 pub const BREAK_TIMEOUT_MIN: Duration = Duration::from_millis(1);
 /// See [`BREAK_TIMEOUT_MIN`].
 pub const BREAK_TIMEOUT_MAX: Duration = Duration::from_secs(3600);
+
+/// Bytes of a path at a level of the rules, in UTF-8.
+pub const fn path_bytes_max(rule_level: u32) -> usize {
+    if rule_level >= crate::state::LONG_PATHS_SINCE { PATH_BYTES_MAX } else { NAME_BYTES_MAX }
+}

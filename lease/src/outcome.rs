@@ -295,6 +295,6 @@ pub enum Limit {
     LocksPerOpen,
     /// [`RANGES_PER_REQUEST_MAX`](crate::limits::RANGES_PER_REQUEST_MAX)
     RangesPerRequest,
-    /// [`NAME_BYTES_MAX`](crate::limits::NAME_BYTES_MAX)
+    /// [`NAME_BYTES_MAX`](crate::limits::NAME_BYTES_MAX), or [`path_bytes_max`](crate::limits::path_bytes_max)
     NameBytes,
 }

@@ -8,6 +8,7 @@ mod tally;
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -25,6 +26,7 @@ use tower::layer::util::{Identity, Stack};
 use crate::contention::Contention;
 use crate::events::Events;
 use crate::limits::{HEADER_BYTES_MAX, MESSAGE_BYTES_MAX, PEER_MESSAGE_BYTES_MAX, STREAMS_PER_CONNECTION_MAX};
+use crate::near::NearShares;
 use crate::proto::peer::peer_service_server::PeerServiceServer;
 use crate::proto::v1::admin_service_server::AdminServiceServer;
 use crate::proto::v1::lease_service_server::LeaseServiceServer;
@@ -71,6 +73,8 @@ pub struct ServeOptions {
     pub data: Option<PathBuf>,
     /// Who breaks this node when an operator asks for it; none unless the node has consented.
     pub breaker: Option<mpsc::Sender<Breakage>>,
+    /// The shares of the node's own SMB server, if it has one.
+    pub shares: Option<Arc<dyn NearShares>>,
 }
 
 impl ServeOptions {
@@ -93,6 +97,7 @@ impl ServeOptions {
             contention: Contention::default(),
             data: None,
             breaker: None,
+            shares: None,
         }
     }
 

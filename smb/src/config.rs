@@ -77,6 +77,8 @@ pub struct ShareConfig {
     pub anonymous: bool,
     /// Whether nothing on it may be changed.
     pub read_only: bool,
+    /// Symbolic links are followed if their target is in the share.
+    pub follow_symlinks: bool,
     /// SMB2_SHARE_CAP_CONTINUOUS_AVAILABILITY (MS-SMB2 2.2.10): persistent handles are granted on it.
     pub continuously_available: bool,
     /// SMB2_SHARE_CAP_SCALEOUT (MS-SMB2 2.2.10): clients know then that nobody caches writes or handles on it.

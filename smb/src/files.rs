@@ -6,36 +6,50 @@
 //! directory.
 //!
 //! **Nothing leads out of the share.** A path is a list of [`Name`]s, none of which can be `..` or have a separator of the host in it,
-//! and each is looked for in the open directory of the one before. Symbolic links are refused wherever they lead, and so are pipes,
-//! sockets, devices and other file systems mounted below. What a client could not say (names that are not UTF-8, or have
-//! characters that SMB does not allow) is not shown to it.
+//! and each is looked for in the open directory of the one before. A symbolic link is followed only if the share says so and its target is in the share. Pipes,
+//! sockets and devices are refused. Entries whose names a client could not say (not UTF-8, or with characters that SMB does not allow) get short names.
 //!
-//! **What the host has no place for** is in extended attributes (`user.tenure.dos`) and in the directory `.tenure` at the root of the
+//! **What the host has no place for** is in extended attributes (`user.tenure.*`) and in the directory `.tenure` at the root of the
 //! share, which clients neither see nor reach: named streams, and the attributes too where there are no extended ones. A file system
 //! has to say when a file was born, or have extended attributes for users.
+//!
+//! **Each node may have its own mount** of a cluster file system. `probe` finds out what that mount caches; `mount` and `entries` get past it.
 //!
 //! Linux only: `statx`, `renameat2` and `/proc/self/fd` are its own.
 
 mod attributes;
+mod cluster;
 mod copy;
 mod create;
+mod descriptors;
 mod directory;
+mod entries;
 mod error;
 mod extra;
+mod flush;
+mod generation;
 mod graveyard;
 mod handle;
 mod hidden;
+mod history;
 mod identity;
+mod ids;
 mod journal;
 mod known;
+mod left_out;
+mod length;
 mod listing;
 mod lock;
+mod migrate;
+mod mount;
 mod name;
 mod open;
 mod pace;
 mod path;
 mod pattern;
 mod place;
+mod probe;
+mod read;
 mod record;
 mod remove;
 mod rename;
@@ -43,22 +57,30 @@ mod short;
 mod sparse;
 mod stat;
 mod streams;
+mod symlinks;
 #[cfg(test)]
 mod tests;
+mod tree;
 mod turns;
 mod volume;
 
 pub use attributes::Attributes;
+pub(crate) use cluster::{Cluster, ClusterLock};
 pub use error::{Error, Result};
 pub use extra::{EXTRA_BYTES_MAX, Extra};
 pub use handle::{Handle, Times};
+pub use history::History;
 pub use identity::index_number;
 pub use journal::{Follower, Journal, RECORD_BYTES_MAX};
 pub use listing::{Entry, LISTING_NAMES_MAX, Listing};
+pub(crate) use mount::{Cache, Caches, Mount};
 pub use name::{NAME_BYTES_MAX, Name, fold};
 pub use path::{PATH_BYTES_MAX, SmbPath, StreamPart};
 pub use pattern::{PATTERN_CHARS_MAX, Pattern};
+pub use probe::{Abilities, Defect};
+pub(crate) use probe::{Changed, Probe};
 pub use short::short_name;
 pub use stat::{Found, Kind, Lookup, Stat};
 pub use streams::{STREAMS_PER_FILE_MAX, StreamInfo};
+pub(crate) use volume::Setting;
 pub use volume::{Space, Volume};

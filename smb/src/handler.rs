@@ -33,7 +33,7 @@ pub(crate) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         Command::Negotiate => negotiate::answer(context, message, out),
         Command::SessionSetup => session_setup::answer(context, message, out).await,
         Command::Logoff => session_setup::log_off(context, out).await,
-        Command::TreeConnect => tree::connect(context, message, out),
+        Command::TreeConnect => tree::connect(context, message, out).await,
         Command::TreeDisconnect => tree::disconnect(context, out).await,
         Command::Create => create::answer(context, message, out).await,
         Command::Close => close::answer(context, message, out).await,

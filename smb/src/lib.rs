@@ -19,8 +19,10 @@ mod security;
 mod server;
 mod session;
 mod share;
+mod shares;
 pub mod wire;
 
 pub use config::{Config, ShareConfig};
 pub use limits::{Limits, Refusal, UNREACHABLE_MAX, UNREACHABLE_MIN};
 pub use server::{Figures, SmbServer, StartError};
+pub use shares::Shares;

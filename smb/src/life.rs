@@ -23,10 +23,12 @@ pub(crate) use self::opening::OpeningGuard;
 use crate::buffers::Buffers;
 use crate::config::Config;
 use crate::connection::{Connection, SendQueues};
+use crate::files::SmbPath;
 use crate::limits::Refusals;
 use crate::open::Open;
 use crate::session::{Channel, Session};
-use crate::share::Share;
+use crate::share::{Share, blocking};
+use crate::shares::Shares;
 use crate::wire::NtStatus;
 
 /// Deleted files that the table is being told of at most; for one more the client waits.
@@ -39,7 +41,7 @@ pub(crate) struct Life {
     pub(crate) table: Server,
     pub(crate) config: Arc<Config>,
     pub(crate) refusals: Arc<Refusals>,
-    pub(crate) shares: Vec<Arc<Share>>,
+    pub(crate) shares: Arc<Shares>,
     connections: Mutex<BTreeMap<ConnectionId, Arc<Connection>>>,
     sessions: Mutex<sessions::Sessions>,
     /// The break of each lease that was last told from here, to be named by its acknowledgement.
@@ -66,7 +68,7 @@ impl Life {
     /// Begins a life: enters it in the log, and has its notices carried out until it ends.
     pub(crate) async fn begin(
         config: &Arc<Config>,
-        shares: &[Arc<Share>],
+        shares: &Arc<Shares>,
         refusals: &Arc<Refusals>,
         options: ServerOptions,
     ) -> Result<(Arc<Life>, Notices), ClientError> {
@@ -77,7 +79,7 @@ impl Life {
             table,
             config: Arc::clone(config),
             refusals: Arc::clone(refusals),
-            shares: shares.to_vec(),
+            shares: Arc::clone(shares),
             connections: Mutex::default(),
             sessions: Mutex::default(),
             told: Mutex::default(),
@@ -190,6 +192,27 @@ impl Life {
     pub(crate) fn drop_connections(&self) {
         for connection in self.connections.lock().unwrap_or_else(PoisonError::into_inner).values() {
             connection.end();
+        }
+    }
+
+    /// Drops the connections of the clients that use a share, so that they go on through another node.
+    pub(crate) fn drop_clients_of(&self, share: &Arc<Share>) {
+        let channels: Vec<Channel> =
+            self.sessions().all().filter(|session| session.uses(share)).flat_map(|session| session.channels()).collect();
+        for channel in channels {
+            channel.connection.end();
+        }
+    }
+
+    /// Lets an open find its file again after a rename through another node. This node's mount may not know the new name, but the table does.
+    pub(crate) async fn follow_rename(&self, open: &Open) {
+        let Some(near) = self.config.near.as_ref().filter(|_| open.share.volume.mount().is_remote()) else { return };
+        let (looked_for, handle) = (Arc::clone(&open.handle), Arc::clone(&open.handle));
+        if blocking(move || Ok(looked_for.is_lost())).await == Ok(true)
+            && let Some(path) = near.path_of(&open.key).await
+        {
+            // If the file is not there either, the request that needs its name says so.
+            blocking(move || handle.is_at(&SmbPath::parse(&path)?)).await.ok();
         }
     }
 

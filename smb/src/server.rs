@@ -6,7 +6,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rpc::client::{ClientError, Notices, ServerOptions};
+use rpc::NearTable;
+use rpc::client::{Admin, ClientError, Notices, ServerOptions};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -19,6 +20,7 @@ use crate::life::{Life, users};
 use crate::limits::{Refusal, Refusals};
 use crate::places::Places;
 use crate::share::Share;
+use crate::shares::Shares;
 
 /// How long to wait before another life is tried, when the cluster did not take the last one.
 const RETRY: Duration = Duration::from_millis(500);
@@ -74,11 +76,32 @@ pub struct Figures {
 impl SmbServer {
     /// Listens, and begins lives of this server until it is stopped. Clients are taken only while there is one: nothing is granted on a guess.
     pub async fn start(config: Config, options: ServerOptions) -> Result<SmbServer, StartError> {
-        let mut shares = Vec::new();
-        for share in &config.shares {
-            let opened = Share::open(share.clone()).map_err(|error| StartError::Share { name: share.name.clone(), error })?;
-            shares.push(Arc::new(opened));
+        let shares = Shares::new(&config.shares);
+        for slot in shares.iter() {
+            let opened = Share::open_alone(slot.config.clone());
+            slot.serve_alone(opened.map_err(|error| StartError::Share { name: slot.config.name.clone(), error })?);
         }
+        SmbServer::listen(config, options, Arc::new(shares)).await
+    }
+
+    /// Starts the front end of a node. It serves each of the shares only while the other nodes, which it asks through `others`, have the same folder.
+    pub async fn start_on_node(
+        config: Config,
+        options: ServerOptions,
+        shares: Arc<Shares>,
+        (near, others): (NearTable, Admin),
+    ) -> Result<SmbServer, StartError> {
+        let server = SmbServer::listen(Config { near: Some(near.clone()), ..config }, options, Arc::clone(&shares)).await?;
+        server.supervise(shares, near, others);
+        Ok(server)
+    }
+
+    fn supervise(&self, shares: Arc<Shares>, near: NearTable, others: Admin) {
+        let (stop, life) = (self.stop.clone(), self.life.clone());
+        self.tasks.spawn(async move { stop.run_until_cancelled(shares.supervise(near, others, life)).await });
+    }
+
+    async fn listen(config: Config, options: ServerOptions, shares: Arc<Shares>) -> Result<SmbServer, StartError> {
         let address = config.listen;
         let listen = |error| StartError::Listen { address, error };
         let listener = TcpListener::bind(address).await.map_err(listen)?;
@@ -91,7 +114,7 @@ impl SmbServer {
     fn serve(
         (listener, address): (TcpListener, SocketAddr),
         config: Arc<Config>,
-        shares: Vec<Arc<Share>>,
+        shares: Arc<Shares>,
         options: ServerOptions,
     ) -> SmbServer {
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
@@ -130,7 +153,7 @@ impl SmbServer {
 
 /// Begins one life after the other.
 async fn live(
-    (config, shares, refusals): (Arc<Config>, Vec<Arc<Share>>, Arc<Refusals>),
+    (config, shares, refusals): (Arc<Config>, Arc<Shares>, Arc<Refusals>),
     options: ServerOptions,
     alive: watch::Sender<Option<Arc<Life>>>,
     stop: CancellationToken,

@@ -211,6 +211,12 @@ impl Session {
         self.trees.lock().unwrap_or_else(PoisonError::into_inner).get(&id).cloned().ok_or(NtStatus::NETWORK_NAME_DELETED)
     }
 
+    /// True if the session has a tree connect to this share.
+    pub(crate) fn uses(&self, share: &Arc<Share>) -> bool {
+        let trees = self.trees.lock().unwrap_or_else(PoisonError::into_inner);
+        trees.values().any(|tree| tree.share().is_ok_and(|used| Arc::ptr_eq(used, share)))
+    }
+
     /// Forgets a tree connect; what is open on it is returned, to be closed.
     pub(crate) fn disconnect_tree(&self, id: u32) -> Vec<Arc<Open>> {
         // Both at once, as in `add_open`: nothing is opened on a tree that is gone.

@@ -9,7 +9,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Semaphore;
 
 use crate::config::ShareConfig;
-use crate::files::{self, SmbPath, Volume};
+use crate::files::{self, Abilities, Setting, SmbPath, Volume};
 use crate::life::Life;
 use crate::notify::{Changes, Event};
 
@@ -28,8 +28,18 @@ pub(crate) struct Share {
 }
 
 impl Share {
-    pub(crate) fn open(config: ShareConfig) -> files::Result<Share> {
-        let volume = Volume::open(&config.path, config.volume)?;
+    /// Opens a share that only processes of this machine serve.
+    pub(crate) fn open_alone(config: ShareConfig) -> files::Result<Share> {
+        let mount = Arc::new(Abilities::of(&config.path)?.mount());
+        let volume = Volume::open_in(
+            &config.path,
+            config.volume,
+            Setting { mount, cluster: None, follow_symlinks: config.follow_symlinks },
+        )?;
+        Ok(Share::new(config, volume))
+    }
+
+    pub(crate) fn new(config: ShareConfig, volume: Volume) -> Share {
         let changes = match volume.journal() {
             Ok(journal) => Changes::shared(journal),
             Err(error) => {
@@ -37,7 +47,7 @@ impl Share {
                 Changes::default()
             }
         };
-        Ok(Share { config, volume, changes, listed: Arc::new(Semaphore::new(LISTED_MAX)) })
+        Share { config, volume, changes, listed: Arc::new(Semaphore::new(LISTED_MAX)) }
     }
 
     /// Deletes a file that was to be deleted and has lost its last open, unless its name means another by now; then says so.

@@ -28,6 +28,8 @@ pub struct Options {
     pub tls: bool,
     /// What each node serves over SMB.
     pub smb: Option<Smb>,
+    /// A mount of one file system for each node. A share below the first is below its own mount for each node. Empty if all have the same paths.
+    pub mounts: Vec<PathBuf>,
     /// The number of a node at which users have to sign what they send.
     pub signing_on: Option<u64>,
     /// Whether the test decides how the nodes' disks sync ([`Cluster::sync`](super::Cluster::sync)).
@@ -51,9 +53,9 @@ pub struct Smb {
 
 impl Smb {
     /// The tables of the file for one node.
-    fn toml(&self, number: u64, signing: bool) -> String {
-        let address =
-            usize::try_from(number - 1).ok().and_then(|index| self.addresses.get(index)).expect("every node has an address");
+    fn toml(&self, number: u64, signing: bool, mounts: &[PathBuf]) -> String {
+        let index = usize::try_from(number - 1).expect("there are few nodes");
+        let address = self.addresses.get(index).expect("every node has an address");
         let users = self.users.display().to_string();
         let mut text =
             format!("\n[smb]\nlisten = \"{address}\"\ntest_controls = true\nsigning_required = {signing}\nusers = {users:?}\n");
@@ -61,7 +63,8 @@ impl Smb {
             writeln!(text, "test_runner = {:?}", runner.display().to_string()).expect("writing to a string");
         }
         for ((name, path, more), id) in self.shares.iter().zip(1..) {
-            let path = path.display().to_string();
+            let below = mounts.first().and_then(|first| path.strip_prefix(first).ok());
+            let path = below.map_or_else(|| path.clone(), |below| mounts[index].join(below)).display().to_string();
             let anonymous = if more.contains("anonymous") { "" } else { "anonymous = true\n" };
             write!(text, "\n[[share]]\nid = {id}\nname = {name:?}\npath = {path:?}\n{anonymous}{more}\n")
                 .expect("writing to a string");
@@ -83,6 +86,7 @@ impl Default for Options {
             extra: String::new(),
             tls: false,
             smb: None,
+            mounts: Vec::new(),
             signing_on: None,
             syncs: false,
             keep_on_drop: true,
@@ -118,7 +122,8 @@ pub(super) fn toml(options: &Options, number: u64, members: &[(u64, SocketAddr)]
         writeln!(text, "tls = {:?}", certificates(data).display().to_string()).expect("writing to a string");
     }
     text.push_str(&options.extra);
-    let smb = options.smb.as_ref().map_or_else(String::new, |smb| smb.toml(number, options.signing_on == Some(number)));
+    let smb =
+        options.smb.as_ref().map_or_else(String::new, |smb| smb.toml(number, options.signing_on == Some(number), &options.mounts));
     format!(
         "{text}\n[timings]\nheartbeat = {}\nelection_min = {}\nelection_max = {}\n\n[log]\nfilter = {:?}\n{smb}",
         millis(least / 3),

@@ -5,7 +5,7 @@ use super::demand::{Actor, Demands, Taken, Taker};
 use super::sharing::demands_of_sharing;
 use crate::command::{Access, ForeignAccess, Operation, Share};
 use crate::id::{FileKey, RequestId};
-use crate::limits::NAME_BYTES_MAX;
+use crate::limits::{NAME_BYTES_MAX, path_bytes_max};
 use crate::outcome::{Limit, Rejection};
 use crate::state::{Answer, Own, State, Waiting};
 
@@ -25,10 +25,12 @@ fn needs(operation: &Operation) -> Access {
     })
 }
 
-fn check(asked: &ForeignAccess) -> Result<(), Rejection> {
+fn check(asked: &ForeignAccess, rule_level: u32) -> Result<(), Rejection> {
     let renamed = if let Operation::Rename { name, .. } = &asked.operation { Some(name) } else { None };
     let names = [renamed, asked.file.stream.as_ref()].into_iter().flatten();
-    if names.map(|name| name.len()).sum::<usize>() > NAME_BYTES_MAX {
+    if names.map(|name| name.len()).sum::<usize>() > path_bytes_max(rule_level)
+        || asked.file.stream.as_ref().is_some_and(|stream| stream.len() > NAME_BYTES_MAX)
+    {
         return Err(Rejection::LimitReached(Limit::NameBytes));
     }
     // Whoever has no open has marked nothing to be deleted, and takes no mark off; nor does he use one.
@@ -41,7 +43,7 @@ fn check(asked: &ForeignAccess) -> Result<(), Rejection> {
 impl Step<'_> {
     /// Answers, or parks the access and says so.
     pub(super) fn access(&mut self, id: RequestId, asked: &ForeignAccess) -> Option<Answer> {
-        if let Err(rejection) = check(asked) {
+        if let Err(rejection) = check(asked, self.state.rule_level()) {
             return Some(Err(rejection));
         }
         match self.attempt_access(asked, false) {

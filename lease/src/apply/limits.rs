@@ -2,7 +2,8 @@
 
 use crate::id::{ClientGuid, FileKey};
 use crate::limits::{
-    LEASES_PER_CLIENT_MAX, LOCKS_PER_CLIENT_MAX, OPENS_PER_CLIENT_MAX, PARKED_OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX,
+    LEASES_PER_CLIENT_MAX, LOCKS_PER_CLIENT_MAX, NAME_BYTES_MAX, OPENS_PER_CLIENT_MAX, PARKED_OPENS_PER_FILE_MAX,
+    PARKED_PER_CLIENT_MAX, path_bytes_max,
 };
 use crate::outcome::{Limit, Rejection};
 use crate::state::{File, State};
@@ -13,6 +14,12 @@ fn below(count: usize, most: usize, limit: Limit) -> Result<(), Rejection> {
 }
 
 impl State {
+    /// Refuses a path or a stream name that is longer than the table keeps.
+    pub(super) fn check_names(&self, path: &str, file: &FileKey) -> Result<(), Rejection> {
+        below(path.len(), path_bytes_max(self.rule_level()) + 1, Limit::NameBytes)?;
+        below(file.stream.as_deref().map_or(0, str::len), NAME_BYTES_MAX + 1, Limit::NameBytes)
+    }
+
     pub(super) fn room_for_open(&self, client: ClientGuid) -> Result<(), Rejection> {
         below(self.index().owners.of(client).opens, OPENS_PER_CLIENT_MAX, Limit::OpensPerClient)
     }

@@ -7,7 +7,7 @@ use super::demand::{Demands, Taken, Taker};
 use super::free::Wanted;
 use crate::command::{NfsLock, NfsUnlock};
 use crate::id::{FileKey, NfsClient, RequestId};
-use crate::limits::{LOCKS_PER_CLIENT_MAX, LOCKS_PER_FILE_MAX, NAME_BYTES_MAX, PARKED_OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX};
+use crate::limits::{LOCKS_PER_CLIENT_MAX, LOCKS_PER_FILE_MAX, PARKED_OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX};
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::range::{ByteRange, LockOwner};
 use crate::state::{Answer, File, Keyed, LockRecord, Locks, Own, Replaced, State, Waiting};
@@ -36,9 +36,7 @@ impl Step<'_> {
 
     fn check_nfs_lock(&self, asked: &NfsLock) -> Result<(), Rejection> {
         let NfsLock { file, name, owner, lock, .. } = asked;
-        if [Some(name), file.stream.as_ref()].into_iter().flatten().any(|name| name.len() > NAME_BYTES_MAX) {
-            return Err(Rejection::LimitReached(Limit::NameBytes));
-        }
+        self.state.check_names(name, file)?;
         check_range(lock.range)?;
         let record = self.state.file(file);
         if record.is_some_and(File::directory) {

@@ -10,7 +10,7 @@ use super::sharing::demands_of_open;
 use crate::command::{Disposition, LeaseRequest, Open};
 use crate::free::FreeUse;
 use crate::id::{ClientGuid, LeaseKey, OpenId, RequestId};
-use crate::limits::{NAME_BYTES_MAX, OPENS_PER_FILE_MAX};
+use crate::limits::OPENS_PER_FILE_MAX;
 use crate::oplock::OplockLevel;
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::state::{Answer, Deleting, File, Handle, HoldId, Keyed, OpenRecord, Session, Under, Waiting};
@@ -50,10 +50,7 @@ impl Step<'_> {
 
     fn validate(&self, id: RequestId, open: &Open) -> Result<ClientGuid, Rejection> {
         let client = self.session_of(id, open.session)?.client;
-        let names = [Some(&open.name), open.file.stream.as_ref()];
-        if names.into_iter().flatten().any(|name| name.len() > NAME_BYTES_MAX) {
-            return Err(Rejection::LimitReached(Limit::NameBytes));
-        }
+        self.state.check_names(&open.name, &open.file)?;
         let asked = [open.lease.is_some(), open.oplock != OplockLevel::None, open.delegation.is_some()];
         let several = asked.into_iter().filter(|asked| *asked).count() > 1;
         if !open.access.is_valid() || !open.share.is_valid() || several {

@@ -6,7 +6,7 @@ use super::Step;
 use super::demand::{Actor, Taken, Taker};
 use crate::command::Operation;
 use crate::id::{FileId, FileKey, OpenId, RequestId, SessionId};
-use crate::limits::NAME_BYTES_MAX;
+use crate::limits::path_bytes_max;
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::range::LockOwner;
 use crate::state::{Answer, Deleting, File, Keyed, Locks, State, Waiting};
@@ -19,7 +19,7 @@ impl Step<'_> {
             Err(rejection) => return Some(Err(rejection)),
         };
         if let Operation::Rename { name, .. } = operation
-            && name.len() > NAME_BYTES_MAX
+            && name.len() > path_bytes_max(self.state.rule_level())
         {
             return Some(Err(Rejection::LimitReached(Limit::NameBytes)));
         }
@@ -137,7 +137,7 @@ impl Step<'_> {
             let Some(record) = self.state.file(&stream) else { continue };
             // No file has a colon in its name.
             let path = record.name().split_once(':').map_or_else(|| name.to_string(), |(_, part)| format!("{name}:{part}"));
-            if path.len() <= NAME_BYTES_MAX {
+            if path.len() <= path_bytes_max(self.state.rule_level()) {
                 self.state.edit_file(&stream).rename(&Arc::from(path));
             }
         }

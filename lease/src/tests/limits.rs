@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::world::{World, file, key, leased, open};
 use crate::limits::{
-    LEASES_PER_CLIENT_MAX, LOCKS_PER_CLIENT_MAX, NAME_BYTES_MAX, OPENS_PER_CLIENT_MAX, PARKED_PER_CLIENT_MAX,
+    LEASES_PER_CLIENT_MAX, LOCKS_PER_CLIENT_MAX, NAME_BYTES_MAX, OPENS_PER_CLIENT_MAX, PARKED_PER_CLIENT_MAX, PATH_BYTES_MAX,
     RANGES_PER_REQUEST_MAX, USER_BYTES_MAX,
 };
 use crate::{
@@ -114,6 +114,11 @@ fn a_file_is_renamed_to_a_name_of_a_length() {
     };
     assert_eq!(world.outcome(1, named(NAME_BYTES_MAX + 1)), Err(Rejection::LimitReached(Limit::NameBytes)));
     assert_eq!(world.outcome(1, named(NAME_BYTES_MAX)), Ok(Outcome::Clear));
+    world.apply(None, Command::RaiseRules { level: 3 });
+    assert_eq!(world.outcome(1, named(NAME_BYTES_MAX + 1)), Err(Rejection::LimitReached(Limit::NameBytes)));
+    world.apply(None, Command::RaiseRules { level: 4 });
+    assert_eq!(world.outcome(1, named(PATH_BYTES_MAX + 1)), Err(Rejection::LimitReached(Limit::NameBytes)));
+    assert_eq!(world.outcome(1, named(PATH_BYTES_MAX)), Ok(Outcome::Clear));
 }
 
 #[test]

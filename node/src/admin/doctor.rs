@@ -148,6 +148,15 @@ fn one(answer: &pb::StatusResponse, now: u64) -> Vec<Finding> {
         };
         say(verdict, "certificate", found);
     }
+    for pb::ShareStatus { name, served, problems, file_system, .. } in &answer.shares {
+        if *served {
+            say(Verdict::Ok, "share", format!("'{name}' is served: {file_system}"));
+        }
+        let (verdict, how) = if *served { (Verdict::Warning, "") } else { (Verdict::Bad, " is not served") };
+        for problem in problems {
+            say(verdict, "share", format!("'{name}'{how}: {problem}"));
+        }
+    }
     findings
 }
 

@@ -57,6 +57,19 @@ pub(crate) struct MemberReport {
     pub(crate) uptime_ms: Option<u64>,
     /// The SMB servers that are attached to it, as `srv4`.
     pub(crate) attached: Vec<String>,
+    /// The shares for which its configuration names a folder.
+    pub(crate) shares: Vec<ShareReport>,
+}
+
+/// One share on one member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub(crate) struct ShareReport {
+    /// The share's name.
+    pub(crate) name: String,
+    /// Clients can connect to it through this member.
+    pub(crate) served: bool,
+    /// Why it is not served. If it is served: warnings.
+    pub(crate) problems: Vec<String>,
 }
 
 impl MemberReport {
@@ -114,9 +127,27 @@ pub(crate) fn survives(voters: usize, up: usize) -> Option<u64> {
 }
 
 impl ClusterReport {
-    /// Whether somebody leads and nobody is down.
+    /// True if a node leads, no member is down, and each serves its shares.
     pub(crate) fn is_healthy(&self) -> bool {
-        self.survives_failures.is_some() && self.members.iter().all(|member| member.up)
+        self.survives_failures.is_some() && self.members.iter().all(|member| member.up) && self.without_share().is_empty()
+    }
+
+    /// The members that do not serve one of their shares.
+    fn without_share(&self) -> Vec<&str> {
+        let lacks = |member: &&MemberReport| member.shares.iter().any(|share| !share.served);
+        self.members.iter().filter(lacks).map(|member| member.node.as_str()).collect()
+    }
+
+    /// A line for each problem that a member has with a share.
+    fn share_problems(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for MemberReport { node, shares, .. } in &self.members {
+            for ShareReport { name, served, problems } in shares {
+                let how = if *served { "has a warning about" } else { "does not serve" };
+                lines.extend(problems.iter().map(|problem| format!("{node} {how} share '{name}': {problem}")));
+            }
+        }
+        lines
     }
 
     /// How many voters answer.
@@ -136,7 +167,8 @@ impl ClusterReport {
             format!("{} belongs to no cluster yet: it waits to be formed or added", self.answered_by)
         } else if let (Some(leader), Some(survives)) = (&self.leader, self.survives_failures) {
             let health = match down.join(" and ") {
-                none if none.is_empty() => "Healthy".to_owned(),
+                none if none.is_empty() && self.without_share().is_empty() => "Healthy".to_owned(),
+                none if none.is_empty() => format!("Degraded, a share is not served by {}", self.without_share().join(" and ")),
                 down if seen.is_some() => format!("Degraded, {down} down"),
                 down => format!("Degraded, no answer here from {down}"),
             };
@@ -211,7 +243,11 @@ impl Report for MembersReport {
 
 impl Report for ClusterReport {
     fn for_people(&self) -> String {
-        let members = listed(&self.members);
+        let mut members = listed(&self.members);
+        let problems = self.share_problems();
+        if !problems.is_empty() {
+            members = format!("{members}\n\n{}", problems.join("\n"));
+        }
         let held = &self.table;
         format!(
             "{}\n\n{members}\n\n{} on {}, {} in flight, {} parked; {} in {} of {} on {}",

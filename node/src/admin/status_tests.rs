@@ -14,6 +14,7 @@ fn member(node: &str, role: &str, up: bool) -> MemberReport {
         version: up.then(|| "0.1.0".to_owned()),
         serving: up.then(|| "ready".to_owned()),
         uptime_ms: up.then_some(1000),
+        shares: Vec::new(),
         attached: Vec::new(),
     }
 }

@@ -8,7 +8,7 @@ use raft::types::NodeId;
 use rpc::client::Admin;
 use rpc::proto::v1 as pb;
 
-use super::status::{ClusterReport, FailoverReport, MemberReport, Reach, TableReport};
+use super::status::{ClusterReport, FailoverReport, MemberReport, Reach, ShareReport, TableReport};
 use crate::exit::Failure;
 use crate::nodes;
 
@@ -92,5 +92,10 @@ fn member_report(member: &pb::MemberStatus, answer: Option<&pb::StatusResponse>,
         serving: answer.map(|answer| answer.serving.clone()),
         uptime_ms: answer.map(|answer| answer.uptime_ms),
         attached: answer.iter().flat_map(|answer| &answer.attached).map(|server| ServerId::new(*server).to_string()).collect(),
+        shares: answer.iter().flat_map(|answer| &answer.shares).map(share_report).collect(),
     }
+}
+
+fn share_report(share: &pb::ShareStatus) -> ShareReport {
+    ShareReport { name: share.name.clone(), served: share.served, problems: share.problems.clone() }
 }

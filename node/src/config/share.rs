@@ -43,6 +43,8 @@ pub(crate) struct Share {
     anonymous: bool,
     #[serde(default)]
     read_only: bool,
+    #[serde(default)]
+    follow_symlinks: bool,
 }
 
 /// A share whose name is there once, and what is set for it.
@@ -65,6 +67,8 @@ pub(crate) struct Served {
     pub(crate) anonymous: bool,
     /// Whether nothing on it may be changed.
     pub(crate) read_only: bool,
+    /// Symbolic links are followed if their target is in the share.
+    pub(crate) follow_symlinks: bool,
 }
 
 impl Share {
@@ -82,7 +86,7 @@ impl Share {
             persistent_oplock_break_timeout: Some(Duration::from_secs(60)),
             durable_timeout: Some(Duration::from_secs(120)),
         };
-        let served = Served { path: PathBuf::from("/srv/projects"), anonymous: false, read_only: false };
+        let served = Served { path: PathBuf::from("/srv/projects"), anonymous: false, read_only: false, follow_symlinks: false };
         (ShareId::new(1), NamedShare { name: "projects".to_owned(), settings, served: Some(served) })
     }
 
@@ -117,6 +121,7 @@ impl Share {
             path: served.as_ref().map(|served| served.path.clone()),
             anonymous: served.as_ref().is_some_and(|served| served.anonymous),
             read_only: served.as_ref().is_some_and(|served| served.read_only),
+            follow_symlinks: served.as_ref().is_some_and(|served| served.follow_symlinks),
         }
     }
 
@@ -137,6 +142,7 @@ impl Share {
             path,
             anonymous,
             read_only,
+            follow_symlinks,
         } = self;
         let period = |Period(value): Period| value;
         let settings = ShareSettings {
@@ -151,7 +157,7 @@ impl Share {
             persistent_oplock_break_timeout: persistent_oplock_break_timeout.map(period),
             durable_timeout: durable_timeout.map(period),
         };
-        let served = path.map(|path| Served { path, anonymous, read_only });
+        let served = path.map(|path| Served { path, anonymous, read_only, follow_symlinks });
         (ShareId::new(id.get()), NamedShare { name, settings, served })
     }
 }

@@ -1,4 +1,4 @@
-//! `tenure serve --check`: all that can be tried without serving, in one run. Nothing is changed by it.
+//! `tenure serve --check`: all that can be tried without serving, in one run. The files with which it tries a share's file system are removed again.
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
@@ -9,6 +9,7 @@ use std::path::Path;
 use raft::store::{DataDir, Identity, OpenError};
 use rustix::fs::Access;
 use smb::auth::Users;
+use smb::files::{Abilities, History};
 
 use super::{folder, life, security};
 use crate::cli::Serve;
@@ -75,8 +76,30 @@ impl Findings {
             let needed = if served.read_only { Access::READ_OK } else { Access::READ_OK | Access::WRITE_OK };
             if let Err(why) = usable(&served.path, needed) {
                 self.faults.push(format!("share.path of '{name}' ({}) {why}", served.path.display()));
+            } else if let Err(error) = self.file_system(name, &served.path) {
+                self.faults.push(format!("share.path of '{name}' ({}) cannot be used: {error}", served.path.display()));
             }
         }
+    }
+
+    /// Tries what one node can try of a share's file system.
+    fn file_system(&mut self, name: &str, path: &Path) -> smb::files::Result<()> {
+        let (history, abilities) = (History::of(path)?, Abilities::of(path)?);
+        if !history.is_established() {
+            // The probe has made it. It stays if a running node has files in it.
+            std::fs::remove_dir(path.join(".tenure")).ok();
+        }
+        for defect in &abilities.defects {
+            if history.tolerates_defects(&abilities) {
+                self.notes.push(format!("share '{name}' will be served with a warning: {defect}"));
+            } else {
+                self.faults.push(format!("share '{name}' will not be served: {defect}"));
+            }
+        }
+        if abilities.remote {
+            self.notes.push(format!("share '{name}' is on a remote file system; two running nodes of this version try its caches, and tenure doctor shows the result"));
+        }
+        Ok(())
     }
 
     /// The data folder: whose it is, and whether it can be written.

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use ::smb::SmbServer;
+use ::smb::{Shares, SmbServer};
 use raft::types::ClusterId;
 use raft::{Coordinator, Host};
 use rpc::{Listener, PeerOptions, PeerTransport, ServeError, ServeOptions, Tls, serve};
@@ -34,7 +34,9 @@ pub(super) async fn live(config: Config, lifeline: bool, peer_addresses: Vec<(Id
     reload::on_hangup(security.tls.clone(), front.as_ref().map(|front| front.users.clone()))?;
     let Listeners { members, operators, web } = Listeners::bind(&config).await?;
     let (breaker, again) = broken::consented(&config);
-    let options = ServeOptions { breaker, ..options(&config, cluster, &security) };
+    let shares = front.as_ref().map(|front| Arc::new(Shares::new(&front.shares)));
+    let options =
+        ServeOptions { breaker, shares: shares.clone().map(|shares| shares as _), ..options(&config, cluster, &security) };
     let chronicle = Chronicle::new(options.events.clone(), options.contention.clone());
     let before = folder::Before::look(&config.data);
     let coordinator = start(&config, cluster, &security, &chronicle, peer_addresses).await?;
@@ -72,7 +74,7 @@ pub(super) async fn live(config: Config, lifeline: bool, peer_addresses: Vec<(Id
         let options = ServeOptions { listener: Listener::Operators, ..options.clone() };
         serving.spawn(serve(operators, coordinator.clone(), options, left.clone()));
     }
-    let smb = smb::start(front, &config, &security, &coordinator, (&options, left.clone())).await?;
+    let smb = smb::start(front.zip(shares), &config, &security, &coordinator, (&options, left.clone())).await?;
     let ended = tokio::select! {
         Some(ended) = serving.join_next() => Err(Failure::Refused(match ended {
             Ok(Ok(())) => "the listener ended".to_owned(),

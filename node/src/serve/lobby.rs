@@ -138,6 +138,10 @@ impl AdminService for Lobby {
         Err(not_formed())
     }
 
+    async fn probe_share(&self, _: Request<pb::ProbeShareRequest>) -> Result<Response<pb::ProbeShareResponse>, Status> {
+        Err(not_formed())
+    }
+
     async fn save_snapshot(&self, _: Request<pb::SaveSnapshotRequest>) -> Result<Response<Self::SaveSnapshotStream>, Status> {
         Err(not_formed())
     }

@@ -1,5 +1,6 @@
 //! This node's SMB front end, if it has one: an SMB server like any other, attached to the node that it runs on.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use lease::Settings;
@@ -7,7 +8,7 @@ use raft::Coordinator;
 use rpc::ServeOptions;
 use rpc::client::ServerOptions;
 use smb::auth::{ServerNames, Users};
-use smb::{ShareConfig, SmbServer};
+use smb::{ShareConfig, Shares, SmbServer};
 use tokio_util::sync::CancellationToken;
 
 use super::security::Security;
@@ -22,13 +23,6 @@ pub(super) fn read(config: &Config) -> Result<Option<smb::Config>, Failure> {
         Some(path) => Users::load(path).map_err(|error| Failure::Usage(error.to_string()))?,
     };
     tokio::spawn(users.clone().follow());
-    for share in config.shares.values() {
-        let Some(served) = &share.served else { continue };
-        if !served.path.is_dir() {
-            let path = served.path.display();
-            return Err(Failure::Usage(format!("share.path of '{}' ({path}) is no folder that is there", share.name)));
-        }
-    }
     let shares: Vec<ShareConfig> = config
         .shares
         .iter()
@@ -41,6 +35,7 @@ pub(super) fn read(config: &Config) -> Result<Option<smb::Config>, Failure> {
                 share: *id,
                 anonymous: served.anonymous,
                 read_only: served.read_only,
+                follow_symlinks: served.follow_symlinks,
                 continuously_available: share.settings.continuously_available,
                 scale_out: share.settings.scale_out,
             })
@@ -74,14 +69,14 @@ fn ttl(settings: &Settings) -> Duration {
 
 /// Starts the front end. The node lets go of it when `left` is cancelled.
 pub(super) async fn start(
-    front: Option<smb::Config>,
+    front: Option<(smb::Config, Arc<Shares>)>,
     config: &Config,
     security: &Security,
     coordinator: &Coordinator,
     (serving, left): (&ServeOptions, CancellationToken),
 ) -> Result<Option<SmbServer>, Failure> {
-    let (Some(front), Some(wanted)) = (front, &config.smb) else { return Ok(None) };
-    let front = smb::Config { near: Some(rpc::NearTable::new(coordinator.clone())), ..front };
+    let (Some((front, shares)), Some(wanted)) = (front, &config.smb) else { return Ok(None) };
+    let cluster = (rpc::NearTable::new(coordinator.clone()), security.others.clone());
     // This node first: another only while it is no part of the cluster.
     let others = config.members.iter().filter(|(node, _)| **node != config.node).map(|(_, address)| address.clone());
     let own = config.listen.to_string();
@@ -90,5 +85,5 @@ pub(super) async fn start(
     let dialer = rpc::near_dialer(own, coordinator.clone(), serving, left, others);
     let ttl = ttl(&config.settings());
     let options = ServerOptions { dialer: Some(dialer), ttl, renew_every: ttl / 5, ..ServerOptions::new(wanted.server, endpoints) };
-    SmbServer::start(front, options).await.map(Some).map_err(|error| Failure::Refused(error.to_string()))
+    SmbServer::start_on_node(front, options, shares, cluster).await.map(Some).map_err(|error| Failure::Refused(error.to_string()))
 }

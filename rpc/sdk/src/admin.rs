@@ -250,6 +250,11 @@ impl Admin {
         self.at(endpoint, pb::ProbePeersRequest {}, |node, request| node.probe_peers(request).boxed())
     }
 
+    /// Has one node change the files that the calling node has prepared in the folder of a share.
+    pub fn probe_share<'a>(&'a self, endpoint: &'a str, request: pb::ProbeShareRequest) -> Asked<'a, pb::ProbeShareResponse> {
+        self.at(endpoint, request, |node, request| node.probe_share(request).boxed())
+    }
+
     /// What has happened lately as one node has seen it, and, unless only the past is wanted, what happens from now on.
     pub fn events<'a>(&'a self, endpoint: &'a str, past_only: bool) -> Asked<'a, Streaming<pb::WatchEventsResponse>> {
         self.at(endpoint, pb::WatchEventsRequest { past_only }, |node, request| node.watch_events(request).boxed())

@@ -27,7 +27,7 @@ pub enum Listener {
 /// Whether a call is served on a listener, to anybody.
 fn is_served(listener: Listener, service: &str, call: &str) -> bool {
     match (listener, service) {
-        (Listener::Members, "tenure.v1.AdminService") => looks(call),
+        (Listener::Members, "tenure.v1.AdminService") => looks(call) || call == "ProbeShare",
         (Listener::Operators, "tenure.v1.LeaseService" | "tenure.peer.v1.PeerService") => false,
         (Listener::Only | Listener::Members | Listener::Operators, _) => true,
     }
@@ -61,6 +61,7 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         // Nodes ask each other who they are before there is a cluster.
         "tenure.v1.AdminService" if call == "Status" => true,
         "tenure.v1.AdminService" if looks(call) => matches!(role, Role::Admin | Role::Viewer),
+        "tenure.v1.AdminService" if call == "ProbeShare" => matches!(role, Role::Node(_)),
         // Which nodes it may drain is looked at in the call.
         "tenure.v1.AdminService" if call == "DrainNode" => matches!(role, Role::Admin | Role::Node(_)),
         "tenure.v1.AdminService" => {

@@ -196,6 +196,11 @@ impl pb::admin_service_server::AdminService for Admin {
         breakage::ask(&self.options, request.into_inner()).map(Response::new)
     }
 
+    async fn probe_share(&self, request: Request<pb::ProbeShareRequest>) -> Result<Response<pb::ProbeShareResponse>, Status> {
+        let Some(shares) = &self.options.shares else { return Ok(Response::new(pb::ProbeShareResponse::default())) };
+        shares.probe(request.into_inner()).await.map(Response::new).map_err(Status::unavailable)
+    }
+
     async fn probe_peers(&self, _: Request<pb::ProbePeersRequest>) -> Result<Response<pb::ProbePeersResponse>, Status> {
         let peers = self.coordinator.probe().await;
         let peers = peers.into_iter().map(|Probed { node, answer }| pb::ProbedPeer {

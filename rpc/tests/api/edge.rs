@@ -170,11 +170,11 @@ async fn an_oversized_message_is_refused_and_the_node_goes_on() {
     let status = client.open(request).await.expect_err("it is too large");
     assert!(matches!(status.code(), Code::OutOfRange | Code::ResourceExhausted), "{status}");
     // One that fits is read, and refused by the name of its field.
-    let name = "x".repeat(4096);
+    let name = "x".repeat(4097);
     let file = Some(pb::FileKey { volume: 1, file: vec![0; 16], stream: None });
     let command = Some(pb::Open { name, session: 1, disposition: 1, file, ..pb::Open::default() });
     let status = client.open(pb::OpenRequest { header, command, return_when_parked: false }).await.expect_err("too long a name");
-    assert_eq!((status.code(), status.message()), (Code::InvalidArgument, "name: must be at most 2048 bytes, got 4096"));
+    assert_eq!((status.code(), status.message()), (Code::InvalidArgument, "name: must be at most 4096 bytes, got 4097"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -36,21 +36,27 @@ impl Volume {
         attributes: Attributes,
         descriptor: impl FnOnce(&[Vec<u8>]) -> Result<Vec<u8>>,
     ) -> Result<Handle> {
+        self.check_length(path)?;
         match (path.stream(), kind) {
             (Some(_), Kind::Directory) => return Err(Error::NotDirectory),
             (Some(StreamPart::Named(name)), Kind::File) => return self.open_existing(&path.base())?.create_stream(name),
             (Some(StreamPart::Data) | None, _) => {}
         }
-        let Some((mut parent, mut names, name)) = self.parent_of(path)? else { return Err(Error::Exists) };
+        let Some((mut parent, mut names, name)) = self.parent_of(path, true)? else { return Err(Error::Exists) };
         if parent.hides(name) {
             return Err(Error::AccessDenied);
         }
         let above = std::mem::take(&mut parent.descriptors);
-        let _names = parent.changing();
+        names.push(name.clone());
+        // Short names and symbolic links make a path longer than the client has said it.
+        self.check_length(&SmbPath::of_names(names.clone(), None))?;
+        let lock = parent.changing()?;
         if parent.find(name)?.is_some() {
             return Err(Error::Exists);
         }
         let descriptor = descriptor(&above)?;
+        parent.clear(name)?;
+        lock.confirm()?;
         let fd = match kind {
             Kind::File => {
                 let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
@@ -62,7 +68,6 @@ impl Volume {
             }
         };
         parent.added(name);
-        names.push(name.clone());
         let handle = Handle::new(self.clone(), (fd, true), kind, Place { parent: parent.id, names })?;
         if let Err(error) = handle.set_first_attributes(attributes).and_then(|()| handle.set_first_descriptor(&descriptor)) {
             // Without what was asked for it was not made. It is empty, and nobody was told of it.
@@ -70,7 +75,7 @@ impl Volume {
             unlinkat(&parent, name.as_str(), flags)?;
             return Err(error);
         }
-        Ok(Handle { above, ..handle })
+        Ok(Handle { above, new_name: true.into(), ..handle })
     }
 }
 

@@ -1,7 +1,6 @@
 //! One directory of the host, and how an entry of it is found.
 
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::sync::Arc;
 
 use lease::FileId;
 use rustix::fs::{FileType, Mode, OFlags, RawDir, Statx, openat};
@@ -10,9 +9,12 @@ use rustix::io::Errno;
 use super::error::{Error, Result};
 use super::hidden;
 use super::identity;
-use super::known::{Changing, KnownNames, Presence};
+use super::known::{Changing, Presence};
+use super::lock::Guarded;
+use super::mount::{Cache, Mount};
 use super::name::Name;
 use super::short;
+use super::volume::Volume;
 
 /// How often an entry is looked for that was there a moment ago: it may have been renamed meanwhile.
 const ATTEMPTS_MAX: usize = 4;
@@ -31,8 +33,7 @@ pub(super) struct Directory {
     /// The security descriptors that are kept with the directories on the way to it and with itself, from the root of the share on. Empty if
     /// nobody has asked for them.
     pub(super) descriptors: Vec<Vec<u8>>,
-    /// The names that the server remembers of the volume's large folders.
-    known: Arc<KnownNames>,
+    volume: Volume,
 }
 
 impl AsFd for Directory {
@@ -43,9 +44,9 @@ impl AsFd for Directory {
 
 impl Directory {
     /// Takes over an open directory: the top of the share, or one below.
-    pub(super) fn new(fd: OwnedFd, top: bool, known: &Arc<KnownNames>) -> Result<Directory> {
-        let id = identity::file_id(&fd, &identity::facts(&fd)?)?;
-        Ok(Directory { fd, id, top, descriptors: Vec::new(), known: Arc::clone(known) })
+    pub(super) fn new(fd: OwnedFd, top: bool, volume: &Volume) -> Result<Directory> {
+        let id = volume.id_of(&fd, &identity::facts(&fd)?)?;
+        Ok(Directory { fd, id, top, descriptors: Vec::new(), volume: volume.clone() })
     }
 
     /// The open directory.
@@ -58,21 +59,31 @@ impl Directory {
         if self.hides(name) {
             return Ok(None);
         }
-        match find_with(&self.fd, name, |name| self.in_other_case(name))? {
+        match find_with(name, |name| self.entry(name), |name| self.in_other_case(name))? {
             None => match self.by_short_name(name)? {
-                Some(name) => find_with(&self.fd, &name, |name| self.in_other_case(name)),
+                Some(name) => find_with(&name, |name| self.entry(name), |name| self.in_other_case(name)),
                 None => Ok(None),
             },
             found => Ok(found),
         }
     }
 
+    /// The entry of exactly this name.
+    pub(super) fn entry(&self, name: &Name) -> Result<Statx> {
+        self.volume.mount().entry(self, Some(self.id), name)
+    }
+
+    /// Prepares a name that was found free, under the lock of [`changing`](Directory::changing), to be given to a file.
+    pub(super) fn clear(&self, name: &Name) -> Result<()> {
+        self.volume.mount().forget_name(self, name)
+    }
+
     /// The first in order of the names that differ from this in case only.
     fn in_other_case(&self, name: &Name) -> Result<Option<Name>> {
-        let mut reading = match self.known.presence(self, name) {
+        let mut reading = match self.volume.known().presence(self, name) {
             Presence::Absent => return Ok(None),
             Presence::Possible => None,
-            Presence::Unknown => self.known.read(self),
+            Presence::Unknown => self.volume.known().read(self),
         };
         let mut entries = 0;
         let found = scan(&self.fd, name, Name::file, |entry| {
@@ -81,18 +92,18 @@ impl Directory {
                 reading.note(entry);
             }
         })?;
-        self.known.was_read(self, entries, reading);
+        self.volume.known().was_read(self, entries, reading);
         Ok(found)
     }
 
     /// Keeps other servers from changing the names in it, until the result is dropped.
-    pub(super) fn changing(&self) -> Changing<'_> {
-        Changing::begin(self, &self.known)
+    pub(super) fn changing(&self) -> Result<Changing<'_>> {
+        Ok(Changing::begin(self, self.volume.known(), self.volume.exclusive(self, self.id, Guarded::Names)?))
     }
 
     /// Notes a name that was added to it, under the lock of [`changing`](Directory::changing).
     pub(super) fn added(&self, name: &Name) {
-        self.known.added(self, name);
+        self.volume.known().added(self, name);
     }
 
     /// The name of the one entry whose short name this is; none if there are several, for nobody could say which is meant.
@@ -103,30 +114,25 @@ impl Directory {
         let mut only = None;
         for name in self.names()? {
             let name = name?;
-            if short::short_name(name.as_str()).is_some_and(|other| short.same(&other)) && only.replace(name).is_some() {
+            if short.same(short::short_name(name.as_str()).as_deref().unwrap_or(name.as_str())) && only.replace(name).is_some() {
                 return Ok(None);
             }
         }
         Ok(only)
     }
 
-    /// The directory of this name, and the name as the host has it. [`Error::PathNotFound`] if there is none, or if it is no directory;
-    /// [`Error::AccessDenied`] if another file system is mounted there.
-    pub(super) fn enter(&self, name: &Name, device: (u32, u32)) -> Result<(Directory, Name)> {
+    /// The directory of this name, and the name as the host has it. [`Error::PathNotFound`] if there is none, or if it is no directory.
+    pub(super) fn enter(&self, name: &Name) -> Result<(Directory, Name)> {
         if self.hides(name) {
             return Err(Error::PathNotFound);
         }
-        let mut name = name.clone();
+        let mut name = match self.volume.mount().caches().names {
+            Cache::Coherent => name.clone(),
+            Cache::Kernel | Cache::Daemon => self.find(name)?.ok_or(Error::PathNotFound)?.0,
+        };
         for _ in 0..ATTEMPTS_MAX {
-            match open_directory(&self.fd, name.as_str()) {
-                Ok(fd) => {
-                    let facts = identity::facts(&fd)?;
-                    if (facts.stx_dev_major, facts.stx_dev_minor) != device {
-                        return Err(Error::AccessDenied);
-                    }
-                    let id = identity::file_id(&fd, &facts)?;
-                    return Ok((Directory { fd, id, top: false, descriptors: Vec::new(), known: Arc::clone(&self.known) }, name));
-                }
+            match open_directory(&self.fd, name.on_host()) {
+                Ok(fd) => return Ok((Directory::new(fd, false, &self.volume)?, name)),
                 Err(Errno::NOENT) => {
                     let other = match self.in_other_case(&name)? {
                         None => self.by_short_name(&name)?,
@@ -147,7 +153,7 @@ impl Directory {
         name.same(hidden::HIDDEN) && (self.top || hidden::is_kept_in(&self.fd))
     }
 
-    /// The names in it that a client could say, without `.` and `..`.
+    /// The names in it as clients see them, without `.` and `..`.
     pub(super) fn names(&self) -> Result<impl Iterator<Item = Result<Name>>> {
         let all = names(&self.fd, Name::file)?;
         Ok(all.filter(|name| !name.as_ref().is_ok_and(|name| self.hides(name))))
@@ -165,25 +171,25 @@ impl Directory {
 }
 
 /// Opens a directory of an open directory; a symbolic link is refused.
-pub(super) fn open_directory(parent: impl AsFd, name: &str) -> std::result::Result<OwnedFd, Errno> {
+pub(super) fn open_directory(parent: impl AsFd, name: impl rustix::path::Arg) -> std::result::Result<OwnedFd, Errno> {
     openat(parent, name, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())
 }
 
 /// The entry of just that name, else the first in order of those that differ in case only. What is neither a file nor a directory is
 /// found too: its name is taken.
-pub(super) fn find(directory: &OwnedFd, name: &Name, parse: fn(&str) -> Result<Name>) -> Result<Option<(Name, Statx)>> {
-    find_with(directory, name, |name| scan(directory, name, parse, |_| ()))
+pub(super) fn find_stream(mount: &Mount, directory: &OwnedFd, name: &Name) -> Result<Option<(Name, Statx)>> {
+    find_with(name, |name| mount.entry(directory, None, name), |name| scan(directory, name, Name::stream, |_| ()))
 }
 
 /// The same, where `in_other_case` finds the names that differ in case.
 fn find_with(
-    directory: &OwnedFd,
     name: &Name,
+    entry: impl Fn(&Name) -> Result<Statx>,
     in_other_case: impl Fn(&Name) -> Result<Option<Name>>,
 ) -> Result<Option<(Name, Statx)>> {
     let mut name = name.clone();
     for _ in 0..ATTEMPTS_MAX {
-        match identity::facts_at(directory, &name) {
+        match entry(&name) {
             Ok(facts) => return Ok(Some((name, facts))),
             Err(Error::NotFound) => match in_other_case(&name)? {
                 Some(other) => name = other,
@@ -218,8 +224,8 @@ fn scan(directory: &OwnedFd, name: &Name, parse: fn(&str) -> Result<Name>, mut n
     Ok(first)
 }
 
-/// The names in an open directory that can be said.
-pub(super) fn names(directory: &OwnedFd, parse: fn(&str) -> Result<Name>) -> Result<impl Iterator<Item = Result<Name>>> {
+/// The names in an open directory, as clients see them.
+pub(super) fn names(directory: impl AsFd, parse: fn(&str) -> Result<Name>) -> Result<impl Iterator<Item = Result<Name>>> {
     let entries = rustix::fs::Dir::read_from(directory)?;
     Ok(entries.filter_map(move |entry| match entry {
         Ok(entry) => Name::of_host(entry.file_name(), parse).map(Ok),
@@ -240,7 +246,7 @@ pub(super) fn open_entry(directory: impl AsFd, name: &Name, kind: FileType, writ
         _ => return Err(Error::AccessDenied),
     };
     for flags in attempts.into_iter().flatten() {
-        match openat(&directory, name.as_str(), flags, Mode::empty()) {
+        match openat(&directory, name.on_host(), flags, Mode::empty()) {
             Ok(fd) if identity::file_type(&identity::facts(&fd)?) == kind => return Ok((fd, flags.contains(OFlags::RDWR))),
             Ok(_) | Err(Errno::NOTDIR) => return Err(Error::AccessDenied),
             Err(Errno::ACCESS | Errno::PERM | Errno::ROFS | Errno::TXTBSY) => {}

@@ -38,9 +38,18 @@ pub enum Error {
     /// No space, no quota, or larger than the file system can store (STATUS_DISK_FULL).
     #[error("the disk is full")]
     DiskFull,
-    /// Longer than the host's file system takes (STATUS_NAME_TOO_LONG).
-    #[error("the name is too long for the host")]
+    /// The path is longer than the lease table takes (STATUS_NAME_TOO_LONG).
+    #[error("the path is too long")]
     TooLong,
+    /// The file has no room for these extended attributes (STATUS_EA_TOO_LARGE).
+    #[error("the extended attributes are too large")]
+    AttributesTooLarge,
+    /// The file has no room for this security descriptor (STATUS_ALLOTTED_SPACE_EXCEEDED).
+    #[error("the access list is too large")]
+    DescriptorTooLarge,
+    /// The cluster has not given this node a lock in time, or may have taken it away (STATUS_FILE_NOT_AVAILABLE).
+    #[error("the cluster does not grant a lock")]
+    Unavailable,
     /// No further name for this file (STATUS_TOO_MANY_LINKS).
     #[error("too many links")]
     TooManyLinks,
@@ -73,14 +82,13 @@ impl From<Errno> for Error {
             Errno::ISDIR => Error::IsDirectory,
             Errno::EXIST => Error::Exists,
             Errno::NOTEMPTY => Error::NotEmpty,
-            Errno::ILSEQ => Error::InvalidName,
+            Errno::ILSEQ | Errno::NAMETOOLONG => Error::InvalidName,
             Errno::INVAL | Errno::OVERFLOW => Error::InvalidParameter,
             // LOOP: a symbolic link where none is followed. BADF: the host let the file be looked at, not read or written.
             Errno::ACCESS | Errno::PERM | Errno::LOOP | Errno::BADF => Error::AccessDenied,
             // AGAIN: another program of the host has a kernel lease on it.
             Errno::BUSY | Errno::TXTBSY | Errno::AGAIN => Error::Busy,
             Errno::NOSPC | Errno::DQUOT | Errno::FBIG => Error::DiskFull,
-            Errno::NAMETOOLONG => Error::TooLong,
             Errno::MLINK => Error::TooManyLinks,
             Errno::XDEV => Error::NotSameDevice,
             Errno::ROFS => Error::WriteProtected,

@@ -10,8 +10,9 @@ use super::error::{Error, Result};
 use super::handle::Handle;
 use super::hidden;
 use super::record::Records;
+use super::volume::Volume;
 
-/// Bytes of one kind at most. Some file systems keep all of it in one block of 4 KiB.
+/// Bytes of one kind that are kept in an extended attribute. Some file systems keep all of it in one block of 4 KiB.
 pub const EXTRA_BYTES_MAX: usize = 3072;
 
 /// What is kept.
@@ -50,23 +51,26 @@ impl Extra {
 impl Handle {
     /// What is kept with the file; empty if nothing is. A stream has what its file has.
     pub fn extra(&self, extra: Extra) -> Result<Vec<u8>> {
-        self.volume.records().extra(&self.file, self.id, extra)
+        self.volume.extra(&self.file, self.id, extra)
     }
 
     /// Keeps a security descriptor with a file that was just made.
     pub(super) fn set_first_descriptor(&self, bytes: &[u8]) -> Result<()> {
         match bytes {
             [] => Ok(()),
-            bytes if bytes.len() > EXTRA_BYTES_MAX => Err(Error::DiskFull),
-            bytes => self.volume.records().set_extra(&self.file, self.id, Extra::SecurityDescriptor, bytes),
+            bytes => self.keep(Extra::SecurityDescriptor, bytes),
         }
     }
 
     /// Keeps these bytes with the file, in place of those that were; no bytes are nothing.
     ///
     /// # Errors
-    /// [`Error::TooLong`] for more than [`EXTRA_BYTES_MAX`]; [`Error::DiskFull`] where the host has less room.
+    /// [`Error::AttributesTooLarge`] and [`Error::DescriptorTooLarge`] if the file has no room for them.
     pub fn set_extra(&self, extra: Extra, bytes: &[u8]) -> Result<()> {
+        if extra == Extra::Maker {
+            // Only the CREATE that makes the file writes it, so it needs no lock.
+            return self.keep(extra, bytes);
+        }
         self.change_extra(extra, |_| Ok(bytes.to_vec()))
     }
 
@@ -77,10 +81,7 @@ impl Handle {
     pub fn change_extra(&self, extra: Extra, change: impl FnOnce(Vec<u8>) -> Result<Vec<u8>>) -> Result<()> {
         self.alone(|| {
             let bytes = change(self.extra(extra)?)?;
-            if bytes.len() > EXTRA_BYTES_MAX {
-                return Err(Error::TooLong);
-            }
-            self.volume.records().set_extra(&self.file, self.id, extra, &bytes)?;
+            self.keep(extra, &bytes)?;
             if extra == Extra::ExtendedAttributes {
                 // Listings tell how long they are, and read nothing but the record.
                 let ea_bytes = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
@@ -89,10 +90,45 @@ impl Handle {
             Ok(())
         })
     }
+
+    /// Stores the bytes with the file. A security descriptor moves to the hidden directory if the room is needed.
+    fn keep(&self, extra: Extra, bytes: &[u8]) -> Result<()> {
+        if self.keep_if_fits(extra, bytes)? {
+            return Ok(());
+        }
+        let move_out = |descriptor: &[u8]| self.keep_if_fits(Extra::SecurityDescriptor, &self.volume.store_descriptor(descriptor)?);
+        if extra == Extra::SecurityDescriptor {
+            return if move_out(bytes)? { Ok(()) } else { Err(Error::DescriptorTooLarge) };
+        }
+        let descriptor = self.extra(Extra::SecurityDescriptor)?;
+        let may_help = extra == Extra::ExtendedAttributes && bytes.len() <= EXTRA_BYTES_MAX && !descriptor.is_empty();
+        let kept = may_help && self.volume.is_upgraded() && move_out(&descriptor)? && self.keep_if_fits(extra, bytes)?;
+        if kept { Ok(()) } else { Err(Error::AttributesTooLarge) }
+    }
+
+    /// False if the file has no room for the bytes, though the disk has.
+    fn keep_if_fits(&self, extra: Extra, bytes: &[u8]) -> Result<bool> {
+        if bytes.len() > EXTRA_BYTES_MAX {
+            return Ok(false);
+        }
+        match self.volume.records().set_extra(&self.file, self.id, extra, bytes) {
+            Err(Error::AttributesTooLarge) if self.volume.space()?.available_units == 0 => Err(Error::DiskFull),
+            Err(Error::AttributesTooLarge) => Ok(false),
+            kept => kept.map(|()| true),
+        }
+    }
+}
+
+impl Volume {
+    /// The bytes that are kept with an open file; empty if there are none.
+    pub(super) fn extra(&self, file: impl AsFd, id: FileId, extra: Extra) -> Result<Vec<u8>> {
+        let bytes = self.records().extra(file, id, extra)?;
+        if extra == Extra::SecurityDescriptor { self.resolve_descriptor(bytes) } else { Ok(bytes) }
+    }
 }
 
 impl Records {
-    pub(super) fn extra(&self, file: impl AsFd, id: FileId, extra: Extra) -> Result<Vec<u8>> {
+    fn extra(&self, file: impl AsFd, id: FileId, extra: Extra) -> Result<Vec<u8>> {
         match self {
             Records::Xattrs => {
                 let mut bytes = [0; EXTRA_BYTES_MAX];
@@ -115,12 +151,16 @@ impl Records {
                 Ok(()) | Err(Errno::NODATA) => Ok(()),
                 Err(errno) => Err(errno.into()),
             },
-            (Records::Xattrs, bytes) => Ok(fsetxattr(file, extra.xattr(), bytes, XattrFlags::empty())?),
+            (Records::Xattrs, bytes) => match fsetxattr(file, extra.xattr(), bytes, XattrFlags::empty()) {
+                // ext4 says NOSPC when the one block for a file's attributes is full.
+                Err(Errno::NOSPC | Errno::TOOBIG | Errno::RANGE) => Err(Error::AttributesTooLarge),
+                set => Ok(set?),
+            },
             (Records::Sidecar(directory), []) => match unlinkat(directory, extra.file_name(id), AtFlags::empty()) {
                 Ok(()) | Err(Errno::NOENT) => Ok(()),
                 Err(errno) => Err(errno.into()),
             },
-            (Records::Sidecar(directory), bytes) => hidden::replace(directory, &extra.file_name(id), bytes),
+            (Records::Sidecar(directory), bytes) => hidden::replace(directory, &extra.file_name(id), bytes, false),
         }
     }
 }

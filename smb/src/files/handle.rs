@@ -8,18 +8,17 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use lease::{FileId, FileKey};
-use rustix::buffer::spare_capacity;
 use rustix::fs::{FallocateFlags, Statx, Timespec, Timestamps, UTIME_NOW, UTIME_OMIT, fallocate, futimens};
-use rustix::io::{Errno, pread};
+use rustix::io::Errno;
 
 use super::attributes::Attributes;
 use super::error::{Error, Result};
 use super::identity;
-use super::lock;
+use super::lock::Guarded;
 use super::name::Name;
 use super::path::SmbPath;
 use super::record::Record;
-use super::stat::{Found, Kind, STAT_BLOCK_BYTES, Stat};
+use super::stat::{Found, Kind, STAT_BLOCK_BYTES, Stat, time_of};
 use super::volume::Volume;
 
 /// An open file, directory or named stream. It goes on meaning the same file whatever that is called meanwhile.
@@ -41,6 +40,10 @@ pub struct Handle {
     /// When the data was last written is what was said through this handle, whatever is written through it (MS-FSA 2.1.1.6,
     /// UserSetModificationTime).
     pub(super) keeps_written: AtomicBool,
+    /// See [`has_new_name`](Handle::has_new_name).
+    pub(super) new_name: AtomicBool,
+    /// See [`is_through_symlink`](Handle::is_through_symlink).
+    pub(super) through_symlink: bool,
 }
 
 /// The named stream that a handle is of.
@@ -75,9 +78,10 @@ pub struct Times {
 impl Handle {
     /// For a file that was just opened or made.
     pub(super) fn new(volume: Volume, (fd, writable): (OwnedFd, bool), kind: Kind, place: Place) -> Result<Handle> {
-        let id = identity::file_id(&fd, &identity::facts(&fd)?)?;
+        let id = volume.id_of(&fd, &identity::facts(&fd)?)?;
         let (file, place, keeps_written) = (File::from(fd), Mutex::new(place), AtomicBool::new(false));
-        Ok(Handle { volume, file, kind, writable, id, stream: None, place, above: Vec::new(), keeps_written })
+        let (above, new_name) = (Vec::new(), AtomicBool::new(false));
+        Ok(Handle { volume, file, kind, writable, id, stream: None, place, above, keeps_written, new_name, through_symlink: false })
     }
 
     /// Which file it is.
@@ -157,60 +161,21 @@ impl Handle {
 
     /// What a client may ask of it.
     pub fn stat(&self) -> Result<Stat> {
+        let facts = self.volume.mount().refresh(&self.file)?;
         let record = self.volume.records().read(&self.file, self.id)?;
-        let base = Stat::new(self.kind, &identity::facts(&self.file)?, record.as_ref());
+        let base = Stat::new(self.kind, &facts, record.as_ref());
         match &self.stream {
-            Some(stream) => Ok(Stat::of_stream(base, &identity::facts(&stream.file)?)),
+            Some(stream) => Ok(Stat::of_stream(base, &self.volume.mount().refresh(&stream.file)?)),
             None => Ok(base),
         }
     }
 
-    /// Where its data ends, in bytes.
+    /// Where its data ends, in bytes, as far as this node's mount knows without asking.
     pub fn size(&self) -> Result<u64> {
         Ok(identity::facts(self.data()?)?.stx_size)
     }
 
-    /// Reads from `offset` until the buffer is full or the stream ends, and says how many bytes that were.
-    ///
-    /// # Errors
-    /// [`Error::IsDirectory`]; [`Error::InvalidParameter`] for an offset that the host can not address.
-    pub fn read_at(&self, buffer: &mut [u8], offset: u64) -> Result<usize> {
-        let file = self.data()?;
-        let mut done = 0;
-        while let Some(rest) = buffer.get_mut(done..).filter(|rest| !rest.is_empty()) {
-            let at = offset.checked_add(done as u64).ok_or(Error::InvalidParameter)?;
-            match file.read_at(rest, at) {
-                Ok(0) => break,
-                Ok(count) => done += count,
-                Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        Ok(done)
-    }
-
-    /// Appends what is read from `offset` on to a buffer, until that is so many bytes or the stream ends, and says how many they were.
-    ///
-    /// # Errors
-    /// As for [`read_at`](Handle::read_at).
-    pub fn read_into(&self, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> Result<usize> {
-        let file = self.data()?;
-        buffer.reserve_exact(bytes);
-        let begins = buffer.len();
-        while buffer.len() < begins + bytes {
-            let at = offset.checked_add((buffer.len() - begins) as u64).ok_or(Error::InvalidParameter)?;
-            match pread(file, spare_capacity(buffer), at) {
-                Ok(0) => break,
-                Ok(_) | Err(Errno::INTR) => {}
-                Err(errno) => return Err(errno.into()),
-            }
-        }
-        // There may have been a little more room.
-        buffer.truncate(begins + bytes);
-        Ok(buffer.len() - begins)
-    }
-
-    /// Writes all of it at `offset`; the stream grows as needed. Once it returns, every process of this host reads what was written.
+    /// Writes all of it at `offset`; the stream grows as needed. Once it returns, every node reads what was written.
     ///
     /// # Errors
     /// [`Error::DiskFull`], after which a part may have been written; [`Error::AccessDenied`] if the host lets the file only be read.
@@ -224,7 +189,7 @@ impl Handle {
     /// As for [`write_at`](Handle::write_at).
     pub fn append(&self, bytes: &[u8]) -> Result<u64> {
         self.alone(|| {
-            let end = identity::facts(self.data()?)?.stx_size;
+            let end = self.volume.mount().refresh(self.data()?)?.stx_size;
             self.write_at(bytes, end)?;
             Ok(end)
         })
@@ -232,6 +197,8 @@ impl Handle {
 
     /// Sets the end of the stream (MS-FSA 2.1.5.15.4). What is beyond the old one reads as zeroes.
     pub fn set_len(&self, bytes: u64) -> Result<()> {
+        // NFS drops a truncation to the size that it has cached.
+        self.volume.mount().refresh(self.data()?)?;
         self.change_data(|file| Ok(file.set_len(bytes)?))
     }
 
@@ -241,7 +208,7 @@ impl Handle {
     /// Room is best effort: where the file system can not keep any, writes get it when they come.
     pub fn allocate(&self, bytes: u64) -> Result<()> {
         let data = self.data()?;
-        let facts = identity::facts(data)?;
+        let facts = self.volume.mount().refresh(data)?;
         if bytes < facts.stx_size {
             return self.set_len(bytes);
         }
@@ -261,15 +228,6 @@ impl Handle {
         }
         // The client has changed something of the file, even where the host had nothing to do.
         set_written(&self.file, &before)
-    }
-
-    /// Returns once the data is on the disk, as far as the host can tell.
-    pub fn flush(&self) -> Result<()> {
-        match &self.stream {
-            Some(stream) => stream.file.sync_data()?,
-            None => self.file.sync_data()?,
-        }
-        Ok(())
     }
 
     /// Sets times (MS-FSA 2.1.5.15.2). The change time is kept until the host sees another change.
@@ -307,19 +265,24 @@ impl Handle {
     pub(super) fn set_first_attributes(&self, attributes: Attributes) -> Result<()> {
         let default = Attributes::of_new(self.kind);
         let attributes = attributes.stored() | default;
+        // The mounts of a cluster file system have no time of birth, or not the same.
+        let created = if self.volume.mount().is_remote() { Some(time_of(identity::facts(&self.file)?.stx_mtime)) } else { None };
         // Most are made with none of their own, and need no record.
-        if attributes == default {
+        if attributes == default && created.is_none() {
             return Ok(());
         }
-        self.volume.records().write(&self.file, self.id, &Record { attributes, ..Record::default() })
+        self.volume.records().write(&self.file, self.id, &Record { attributes, created, ..Record::default() })
     }
 
     /// Does something with the file while nobody else does such a thing, whether in this process or in another. It must not ask where the file
     /// is.
     pub(super) fn alone<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
+        let lock = self.volume.exclusive(&self.file, self.id, Guarded::Attributes)?;
+        // NFS drops the extended attributes that it has cached when it sees that the file has changed.
+        identity::synced_facts(&self.file)?;
         // The place's mutex keeps the threads of this handle apart, which share one descriptor and so one lock of the host.
         let _threads = self.place.lock().unwrap_or_else(PoisonError::into_inner);
-        let _processes = lock::exclusive(&self.file);
+        lock.confirm()?;
         work()
     }
 
@@ -346,8 +309,11 @@ impl Handle {
     /// Changes the data, and sees to the time of that: a change to a stream is one to its file (MS-FSA 2.1.1.4).
     pub(super) fn change_data<T>(&self, change: impl FnOnce(&File) -> Result<T>) -> Result<T> {
         let kept = self.keeps_written.load(Ordering::Relaxed);
-        let before = if kept { Some(identity::facts(&self.file)?) } else { None };
+        let before = if kept { Some(self.volume.mount().refresh(&self.file)?) } else { None };
+        // NFS would write a whole cached page, with bytes that another node has changed since.
+        let _turn = self.without_cached_pages()?;
         let changed = change(self.data()?)?;
+        self.volume.mount().publish(self.data()?)?;
         match before {
             Some(before) => set_written(&self.file, &before)?,
             None if self.stream.is_some() => {

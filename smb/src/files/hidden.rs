@@ -19,7 +19,7 @@ pub(super) const STREAMS: &str = "streams";
 /// Where the records are in it, on file systems without extended attributes for users.
 pub(super) const ATTRIBUTES: &str = "attributes";
 /// Bytes that are read of a file in it that is no stream.
-const SMALL_FILE_BYTES_MAX: u64 = 4096;
+const SMALL_FILE_BYTES_MAX: u64 = super::descriptors::DESCRIPTOR_BYTES_MAX as u64;
 
 /// Opens a directory of the hidden one, and makes it if it is not there. A symbolic link is refused.
 pub(super) fn directory(parent: impl AsFd, name: &str) -> Result<OwnedFd> {
@@ -57,11 +57,14 @@ pub(super) fn read(directory: impl AsFd, name: &str) -> Result<Option<Vec<u8>>> 
 }
 
 /// Puts a small file there as a whole, in place of one of that name: whoever reads sees the old or the new.
-pub(super) fn replace(directory: impl AsFd, name: &str, bytes: &[u8]) -> Result<()> {
+pub(super) fn replace(directory: impl AsFd, name: &str, bytes: &[u8], synced: bool) -> Result<()> {
     let temporary = unused_name();
     let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let mut file = File::from(openat(&directory, &temporary, flags, Mode::RUSR | Mode::WUSR)?);
     file.write_all(bytes)?;
+    if synced {
+        file.sync_all()?;
+    }
     if let Err(errno) = renameat(&directory, &temporary, &directory, name) {
         // What can not be put in place is not left lying about; that it could not be is what is reported.
         unlinkat(&directory, &temporary, AtFlags::empty()).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What tells a file from all others, whatever it is called.
+//! What the host knows of a file, and the id that follows from that. Older versions know no other id; this one [stores](super::ids) it.
 
 use std::os::fd::AsFd;
 
@@ -20,14 +20,14 @@ pub(super) fn id_of(inode: u64, stamp: i64) -> FileId {
     FileId::from_u128((u128::from(inode.swap_bytes()) << 64) | u128::from(stamp.cast_unsigned().swap_bytes()))
 }
 
-/// The 64-bit number of a file that FileInternalInformation and the directory classes carry (MS-FSCC 2.1.9): the inode number.
+/// The 64-bit number of a file that FileInternalInformation and the directory classes carry (MS-FSCC 2.1.9): the first half of its id.
 pub fn index_number(id: FileId) -> u64 {
     let bytes = id.to_bytes();
     bytes.first_chunk::<8>().map_or(0, |low| u64::from_le_bytes(*low))
 }
 
 /// Nanoseconds since 1970; far dates wrap, which matters to nobody who only compares.
-fn nanoseconds(time: StatxTimestamp) -> i64 {
+pub(super) fn nanoseconds(time: StatxTimestamp) -> i64 {
     time.tv_sec.wrapping_mul(1_000_000_000).wrapping_add(i64::from(time.tv_nsec))
 }
 
@@ -36,10 +36,15 @@ pub(super) fn facts(file: impl AsFd) -> Result<Statx> {
     Ok(statx(file, "", AtFlags::EMPTY_PATH | AtFlags::STATX_SYNC_AS_STAT, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
 }
 
+/// The attributes of an open file, past the kernel's cache.
+pub(super) fn synced_facts(file: impl AsFd) -> Result<Statx> {
+    Ok(statx(file, "", AtFlags::EMPTY_PATH | AtFlags::STATX_FORCE_SYNC, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
+}
+
 /// What the host knows of an entry of a directory; a symbolic link is not followed.
 pub(super) fn facts_at(directory: impl AsFd, name: &Name) -> Result<Statx> {
     let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::STATX_SYNC_AS_STAT;
-    Ok(statx(directory, name.as_str(), flags, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
+    Ok(statx(directory, name.on_host(), flags, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
 }
 
 /// Whether the file system remembers when a file was born.
@@ -62,8 +67,17 @@ pub(super) fn file_id(file: impl AsFd, facts: &Statx) -> Result<FileId> {
 }
 
 /// The id, if no more is needed for it than what the host knows.
-pub(super) fn id_by_birth(facts: &Statx) -> Option<FileId> {
+fn id_by_birth(facts: &Statx) -> Option<FileId> {
     has_birth(facts).then(|| id_of(facts.stx_ino, nanoseconds(facts.stx_btime)))
+}
+
+/// The ids that an older version may have used for a file: on a mount with times of birth, and on one without. Nothing is written.
+pub(super) fn computed_ids(file: impl AsFd, facts: &Statx) -> impl Iterator<Item = FileId> {
+    let by_stamp = move || {
+        let mut stamp = [0; 8];
+        (fgetxattr(&file, STAMP_XATTR, &mut stamp[..]) == Ok(8)).then(|| id_of(facts.stx_ino, i64::from_le_bytes(stamp)))
+    };
+    id_by_birth(facts).into_iter().chain(std::iter::once_with(by_stamp).flatten())
 }
 
 fn stored_stamp(file: impl AsFd, facts: &Statx) -> Result<i64> {

@@ -18,6 +18,7 @@ use super::directory;
 use super::error::{Error, Result};
 use super::hidden;
 use super::identity;
+use super::mount::{self, Cache, Mount};
 use super::name::Name;
 use super::stat::{Kind, Stat};
 use super::volume::Volume;
@@ -37,6 +38,7 @@ const PREFIX: usize = 4;
 #[derive(Debug)]
 pub struct Journal {
     directory: Arc<OwnedFd>,
+    mount: Arc<Mount>,
     /// What the names of its own files begin with.
     own: String,
     state: Mutex<State>,
@@ -53,6 +55,7 @@ struct State {
 #[derive(Debug)]
 pub struct Follower {
     directory: Arc<OwnedFd>,
+    mount: Arc<Mount>,
     own: String,
     files: BTreeMap<String, (File, u64)>,
 }
@@ -72,7 +75,12 @@ impl Volume {
                 remove(&directory, name.as_str())?;
             }
         }
-        Ok(Journal { directory: Arc::new(directory), own: format!("{}-", hidden::unused_name()), state: Mutex::default() })
+        Ok(Journal {
+            directory: Arc::new(directory),
+            mount: Arc::clone(self.mount()),
+            own: format!("{}-", hidden::unused_name()),
+            state: Mutex::default(),
+        })
     }
 }
 
@@ -89,15 +97,20 @@ impl Journal {
         let mut file = self.file(&mut state)?;
         // Readers see records whole: one write each time, and a record that is not all there yet is read again.
         file.write_all(&bytes)?;
-        Ok(())
+        self.mount.publish(file)
     }
 
     /// Begins to read what others append from here on.
     pub fn follow(&self) -> Result<Follower> {
-        let mut follower = Follower { directory: Arc::clone(&self.directory), own: self.own.clone(), files: BTreeMap::new() };
+        let mut follower = Follower {
+            directory: Arc::clone(&self.directory),
+            mount: Arc::clone(&self.mount),
+            own: self.own.clone(),
+            files: BTreeMap::new(),
+        };
         follower.look()?;
         for (file, offset) in follower.files.values_mut() {
-            *offset = identity::facts(&*file)?.stx_size;
+            *offset = self.mount.refresh(&*file).map_or(0, |facts| facts.stx_size);
         }
         Ok(follower)
     }
@@ -106,10 +119,7 @@ impl Journal {
     fn file<'a>(&self, state: &'a mut State) -> Result<&'a File> {
         let usable = match &state.file {
             None => false,
-            Some((_, file)) => {
-                let facts = identity::facts(file)?;
-                facts.stx_nlink > 0 && facts.stx_size < FILE_BYTES_MAX
-            }
+            Some((_, file)) => identity::facts(file).is_ok_and(|facts| facts.stx_nlink > 0 && facts.stx_size < FILE_BYTES_MAX),
         };
         if !usable {
             let name = format!("{}{:010}", self.own, state.count);
@@ -143,7 +153,18 @@ impl Follower {
         let mut records = Vec::new();
         let mut finished = Vec::new();
         for (name, (file, offset)) in &mut self.files {
-            let gone = identity::facts(&*file)?.stx_nlink == 0;
+            let gone = match self.mount.refresh(&*file) {
+                // A file server may forget a removed file that is open here. The caller learns that records may be lost.
+                Err(Error::NotFound) => {
+                    let name = name.clone();
+                    self.files.remove(&name);
+                    return Err(Error::NotFound);
+                }
+                facts => facts?.stx_nlink == 0,
+            };
+            if self.mount.caches().data != Cache::Coherent {
+                mount::drop_pages(&*file)?;
+            }
             while read_records(file, offset, &mut records)? {}
             if gone {
                 finished.push(name.clone());
@@ -163,7 +184,8 @@ impl Follower {
             if name.starts_with(&self.own) || self.files.contains_key(name) {
                 continue;
             }
-            let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+            let access = if self.mount.refreshes_by_writing() { OFlags::RDWR } else { OFlags::RDONLY };
+            let flags = access | OFlags::NOFOLLOW | OFlags::CLOEXEC;
             match openat(&*self.directory, name, flags, Mode::empty()) {
                 Ok(file) => {
                     self.files.insert(name.to_owned(), (File::from(file), 0));

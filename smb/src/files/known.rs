@@ -19,9 +19,9 @@ use lease::FileId;
 use rustix::fs::{AtFlags, StatxFlags, XattrFlags, fgetxattr, fremovexattr, fsetxattr, statx};
 
 use super::directory::Directory;
-use super::lock::{self, Locked};
+use super::error::Result;
+use super::lock::Exclusive;
 use super::name::{Name, upper};
-use super::turns::{Turn, Turns};
 
 /// Where the server that remembers a folder's names says so.
 const MARK_XATTR: &str = "user.tenure.names";
@@ -38,8 +38,6 @@ pub(super) struct KnownNames {
     /// What this server marks folders with.
     mark: [u8; 8],
     folders: Mutex<HashMap<FileId, Arc<Mutex<Folder>>>>,
-    /// Has the threads of this server change the names of a folder one after the other.
-    turns: Arc<Turns>,
 }
 
 /// A large folder.
@@ -77,14 +75,12 @@ pub(super) struct Reading {
 pub(super) struct Changing<'a> {
     directory: &'a Directory,
     folder: Option<Arc<Mutex<Folder>>>,
-    // Dropped in this order, so that the next thread finds the lock free.
-    _lock: Locked<'a>,
-    _turn: Turn,
+    held: Exclusive<'a>,
 }
 
 impl KnownNames {
     pub(super) fn new() -> KnownNames {
-        KnownNames { mark: rand::random(), folders: Mutex::default(), turns: Arc::default() }
+        KnownNames { mark: rand::random(), folders: Mutex::default() }
     }
 
     /// What is known of a name in a folder.
@@ -196,10 +192,8 @@ impl Reading {
 }
 
 impl<'a> Changing<'a> {
-    /// Waits for the lock on a folder.
-    pub(super) fn begin(directory: &'a Directory, known: &KnownNames) -> Changing<'a> {
-        let turn = known.turns.wait(directory.id, lock::WAIT_MAX);
-        let lock_held = lock::exclusive(directory);
+    /// Begins a change to a folder whose lock the caller has got.
+    pub(super) fn begin(directory: &'a Directory, known: &KnownNames, held: Exclusive<'a>) -> Changing<'a> {
         let folder = known.folder(directory.id).filter(|folder| {
             let mut folder = lock(folder);
             let holds = known.still_holds(&folder, directory);
@@ -210,7 +204,12 @@ impl<'a> Changing<'a> {
             }
             holds
         });
-        Changing { directory, folder, _lock: lock_held, _turn: turn }
+        Changing { directory, folder, held }
+    }
+
+    /// See [`Exclusive::confirm`].
+    pub(super) fn confirm(&self) -> Result<()> {
+        self.held.confirm()
     }
 }
 

@@ -6,10 +6,11 @@ use lease::FileId;
 
 use super::error::{Error, Result};
 use super::handle::Handle;
-use super::identity;
+use super::mount::Cache;
 use super::name::Name;
 use super::pattern::Pattern;
 use super::stat::{Kind, Stat};
+use super::{entries, identity};
 
 /// Names that a listing holds at a time. A larger directory is read several times.
 pub const LISTING_NAMES_MAX: usize = 16_384;
@@ -87,7 +88,7 @@ impl Listing {
                 Position::Name(index) => match self.batch.get(index) {
                     Some(name) => {
                         self.next = Position::Name(index + 1);
-                        look_at(directory, name)?
+                        look_at(directory, name, self.pattern.has_wildcards())?
                     }
                     None if self.complete => {
                         // The open may stay for long.
@@ -187,9 +188,21 @@ fn key(name: &Name) -> Key {
 }
 
 /// The entry of a name, if it is still there and clients may see it.
-fn look_at(directory: &Handle, name: &Name) -> Result<Option<Entry>> {
-    let found = identity::facts_at(&directory.file, name)
-        .and_then(|facts| directory.volume.look_at(&directory.file, directory.id, name, &facts));
+fn look_at(directory: &Handle, name: &Name, listed: bool) -> Result<Option<Entry>> {
+    let mount = directory.volume.mount();
+    let caches = mount.caches();
+    if caches.names != Cache::Coherent {
+        entries::look_up_again(&directory.file, name);
+    }
+    // Reading the folder has refreshed what a daemon caches of its entries.
+    let cache = if listed { caches.data.min(Cache::Kernel) } else { caches.data };
+    let found = identity::facts_at(&directory.file, name).and_then(|facts| {
+        let found = directory.volume.look_past(cache, &directory.file, (directory.id, name), &facts);
+        if found == Err(Error::AccessDenied) {
+            directory.log_left_out(name, &facts);
+        }
+        found
+    });
     match found {
         Ok(found) => Ok(found.map(|found| Entry { name: name.as_str().to_owned(), id: found.id, stat: found.stat })),
         // Gone meanwhile, or neither file nor directory.

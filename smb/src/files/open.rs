@@ -9,6 +9,7 @@ use super::directory;
 use super::error::{Error, Result};
 use super::handle::{Handle, Place};
 use super::identity;
+use super::mount::Cache;
 use super::name::Name;
 use super::path::{SmbPath, StreamPart};
 use super::stat::{Found, Kind, Lookup, Stat};
@@ -20,9 +21,9 @@ impl Volume {
     /// # Errors
     /// [`Error::PathNotFound`] if a directory on the way is not there; [`Error::AccessDenied`] for a symbolic link, a pipe and the like.
     pub fn lookup(&self, path: &SmbPath) -> Result<Lookup> {
-        let Some((parent, _, name)) = self.parent_of(path)? else {
+        let Some((parent, _, name)) = self.parent_of(path, true)? else {
             let root = self.root()?;
-            let found = self.examine(&root, root.id, None)?;
+            let found = self.examine(&root, root.id, None, self.mount().caches().data)?;
             return Ok(Lookup { parent: root.id, folders: Vec::new(), found: self.with_stream(found, path)? });
         };
         let found = match parent.find(name)? {
@@ -38,16 +39,33 @@ impl Volume {
 
     /// What is known of an entry of a directory; none if it has gone meanwhile.
     pub(super) fn look_at(&self, parent: impl AsFd, id: FileId, name: &Name, facts: &Statx) -> Result<Option<Found>> {
-        match directory::open_entry(parent, name, identity::file_type(facts), false) {
-            Ok((fd, _)) => Ok(Some(self.examine(&fd, id, Some(name.clone()))?)),
+        self.look_past(self.mount().caches().data, parent, (id, name), facts)
+    }
+
+    /// Looks at an entry past the mount's caches, down to this one.
+    pub(super) fn look_past(
+        &self,
+        cache: Cache,
+        parent: impl AsFd,
+        (id, name): (FileId, &Name),
+        facts: &Statx,
+    ) -> Result<Option<Found>> {
+        if let Some(target) = self.follow(&parent, name, facts)? {
+            return Ok(Some(Found { parent: id, name: Some(name.clone()), ..target.found()? }));
+        }
+        let write = cache == Cache::Daemon && self.mount().refreshes_by_writing();
+        let opened = directory::open_entry(parent, name, identity::file_type(facts), write);
+        match opened.and_then(|(fd, _)| self.examine(&fd, id, Some(name.clone()), cache)) {
+            Ok(found) => Ok(Some(found)),
             Err(Error::NotFound) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    fn examine(&self, file: &impl AsFd, parent: FileId, name: Option<Name>) -> Result<Found> {
-        let facts = identity::facts(file)?;
-        let id = identity::file_id(file, &facts)?;
+    fn examine(&self, file: &impl AsFd, parent: FileId, name: Option<Name>, cache: Cache) -> Result<Found> {
+        let facts = self.mount().refresh_past(cache, file)?;
+        let (id, changed) = self.identify(file.as_fd(), &facts)?;
+        let facts = if changed { identity::synced_facts(file)? } else { facts };
         let kind = kind_of(&facts)?;
         let stat = Stat::new(kind, &facts, self.records().read(file, id)?.as_ref());
         Ok(Found { id, parent, name, stream: None, stat })
@@ -68,25 +86,29 @@ impl Volume {
     /// # Errors
     /// [`Error::NotFound`] if it is not there, and as [`lookup`](Volume::lookup).
     pub fn open_existing(&self, path: &SmbPath) -> Result<Handle> {
-        let base = match self.parent_of(path)? {
-            None => {
-                let root = self.root()?;
-                let place = Place { parent: root.id, names: Vec::new() };
-                Handle::new(self.clone(), (root.into_fd(), true), Kind::Directory, place)?
-            }
-            Some((parent, mut names, name)) => {
-                let (name, facts) = parent.find(name)?.ok_or(Error::NotFound)?;
-                let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), true)?;
-                names.push(name);
-                let handle = self.handle(opened, Place { parent: parent.id, names })?;
-                Handle { above: parent.descriptors, ..handle }
-            }
-        };
+        let base = self.open_file(path, true)?;
         match path.stream() {
             Some(StreamPart::Data) if base.kind == Kind::Directory => Err(Error::IsDirectory),
             None | Some(StreamPart::Data) => Ok(base),
             Some(StreamPart::Named(name)) => base.open_stream(name),
         }
+    }
+
+    /// Opens the file or folder of a path, whatever stream that names. With `follow` it heeds the share's setting for symbolic links.
+    pub(super) fn open_file(&self, path: &SmbPath, follow: bool) -> Result<Handle> {
+        let Some((parent, mut names, name)) = self.parent_of(path, follow)? else {
+            let root = self.root()?;
+            let place = Place { parent: root.id, names: Vec::new() };
+            return Handle::new(self.clone(), (root.into_fd(), true), Kind::Directory, place);
+        };
+        let (name, facts) = parent.find(name)?.ok_or(Error::NotFound)?;
+        if follow && let Some(target) = self.follow(&parent, &name, &facts)? {
+            return Ok(target);
+        }
+        let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), true)?;
+        names.push(name);
+        let handle = self.handle(opened, Place { parent: parent.id, names })?;
+        Ok(Handle { above: parent.descriptors, ..handle })
     }
 
     fn handle(&self, (fd, writable): (OwnedFd, bool), place: Place) -> Result<Handle> {

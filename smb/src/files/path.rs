@@ -5,8 +5,10 @@ use std::fmt;
 use super::error::{Error, Result};
 use super::name::Name;
 
-/// Bytes of UTF-8 that a path has at most. Clients may say up to 32,760 UTF-16 units (MS-FSCC 2.1.5); no host makes use of them.
-pub const PATH_BYTES_MAX: usize = 4096;
+/// Bytes of UTF-8 that a new path has at most.
+pub const PATH_BYTES_MAX: usize = lease::limits::PATH_BYTES_MAX;
+/// UTF-16 units of a path that a client may say (MS-FSCC 2.1.5). The host can make longer paths than clients can.
+const PATH_UNITS_MAX: usize = 32_760;
 
 /// The stream part of a path (MS-FSCC 2.1.5.3).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,12 +50,12 @@ impl SmbPath {
     ///
     /// # Errors
     /// [`Error::InvalidParameter`] if it begins with a separator (MS-SMB2 3.3.5.9). [`Error::InvalidName`] if it is longer than
-    /// [`PATH_BYTES_MAX`], has an empty component, one that is no [`Name::file`], or a stream anywhere but at its end.
+    /// 32,760 UTF-16 units, has an empty component, one that is no [`Name::file`], or a stream anywhere but at its end.
     pub fn parse(text: &str) -> Result<SmbPath> {
         if text.starts_with('\\') {
             return Err(Error::InvalidParameter);
         }
-        if text.len() > PATH_BYTES_MAX {
+        if text.len() > PATH_UNITS_MAX && text.encode_utf16().count() > PATH_UNITS_MAX {
             return Err(Error::InvalidName);
         }
         let (file, stream) = match text.split_once(':') {

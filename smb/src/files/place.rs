@@ -1,9 +1,5 @@
 //! Where a file is now.
 
-use std::os::fd::AsRawFd;
-use std::os::unix::ffi::OsStrExt;
-use std::path::PathBuf;
-
 use lease::FileId;
 use rustix::fs::{FileType, Statx};
 
@@ -36,6 +32,11 @@ impl Handle {
         }
     }
 
+    /// True if this node cannot find the file's name: it was deleted, or renamed through another mount.
+    pub fn is_lost(&self) -> bool {
+        matches!(self.locate(), Err(Error::NotFound))
+    }
+
     /// The security descriptors that were kept with the directories above it when it was opened, from the root of the share on; none once they
     /// were forgotten.
     pub fn above(&self) -> &[Vec<u8>] {
@@ -58,7 +59,7 @@ impl Handle {
         }
         let names = self.place().names;
         let above = names.split_last().map(|(_, above)| above).unwrap_or_default();
-        Ok(self.volume.described_directory(above)?.0.descriptors)
+        Ok(self.volume.described_directory(above, false)?.0.descriptors)
     }
 
     /// The directory, opened anew.
@@ -66,7 +67,7 @@ impl Handle {
         if self.kind() != Kind::Directory {
             return Err(Error::NotDirectory);
         }
-        Directory::new(directory::open_directory(&self.file, ".")?, self.place().names.is_empty(), self.volume.known())
+        Directory::new(directory::open_directory(&self.file, ".")?, self.place().names.is_empty(), &self.volume)
     }
 
     /// The directory and the name that the file has now, opened anew. The names are those under which it was last, or if these mean
@@ -81,7 +82,7 @@ impl Handle {
         }
         match self.at(&names) {
             Err(Error::NotFound) => {
-                let names = self.names_on_host().ok_or(Error::NotFound)?;
+                let names = self.volume.names_on_host(&self.file).ok_or(Error::NotFound)?;
                 self.at(&names)
             }
             other => other,
@@ -90,7 +91,7 @@ impl Handle {
 
     /// Whether the entry of that name is the file.
     pub(super) fn is_entry(&self, parent: &Directory, name: &Name) -> Result<bool> {
-        match identity::facts_at(parent, name) {
+        match parent.entry(name) {
             Ok(facts) => Ok(self.volume.id_at(parent, name, &facts)? == Some(self.id)),
             Err(Error::NotFound) => Ok(false),
             Err(error) => Err(error),
@@ -112,14 +113,6 @@ impl Handle {
         self.moved_to(Place { parent: parent.id, names: actual });
         Ok((parent, name))
     }
-
-    /// The names from the root to the file, as the host has them now. None if it was deleted, or is elsewhere.
-    fn names_on_host(&self) -> Option<Vec<Name>> {
-        let path_of = |fd: i32| -> Option<PathBuf> { std::fs::read_link(format!("/proc/self/fd/{fd}")).ok() };
-        let (root, file) = (path_of(self.volume.root_fd().as_raw_fd())?, path_of(self.file.as_raw_fd())?);
-        let below = file.strip_prefix(&root).ok()?.as_os_str().as_bytes();
-        std::str::from_utf8(below).ok()?.split('/').map(|name| Name::file(name).ok()).collect()
-    }
 }
 
 /// Repeats what gives none because the file was moved between the look for it and the lock on where it was.
@@ -138,10 +131,10 @@ impl Volume {
         if !matches!(identity::file_type(facts), FileType::RegularFile | FileType::Directory) {
             return Ok(None);
         }
-        match identity::id_by_birth(facts) {
-            Some(id) => Ok(Some(id)),
-            // Its id is stored with it.
-            None => Ok(self.look_at(parent, parent.id, name, facts)?.map(|found| found.id)),
+        let opened = directory::open_entry(parent, name, identity::file_type(facts), false);
+        match opened.and_then(|(file, _)| self.id_of(&file, &identity::facts(&file)?)) {
+            Err(Error::NotFound) => Ok(None),
+            id => id.map(Some),
         }
     }
 }

@@ -150,7 +150,8 @@ impl Records {
                 match fgetxattr(file, RECORD_XATTR, &mut bytes[..]) {
                     Ok(length) => Ok(bytes.get(..length).and_then(Record::decode)),
                     // BADF: it was opened without any right, only to be looked at. RANGE: longer than any this program knows.
-                    Err(Errno::NODATA | Errno::BADF | Errno::RANGE | Errno::OPNOTSUPP) => Ok(None),
+                    // STALE: another node has deleted it.
+                    Err(Errno::NODATA | Errno::BADF | Errno::RANGE | Errno::OPNOTSUPP | Errno::STALE) => Ok(None),
                     Err(errno) => Err(errno.into()),
                 }
             }
@@ -162,7 +163,7 @@ impl Records {
     pub(super) fn write(&self, file: impl AsFd, id: FileId, record: &Record) -> Result<()> {
         match self {
             Records::Xattrs => Ok(fsetxattr(file, RECORD_XATTR, &record.encode(), XattrFlags::empty())?),
-            Records::Sidecar(directory) => hidden::replace(directory, &id.to_string(), &record.encode()),
+            Records::Sidecar(directory) => hidden::replace(directory, &id.to_string(), &record.encode(), false),
         }
     }
 

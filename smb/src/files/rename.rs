@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::os::fd::AsFd;
+use std::sync::atomic::Ordering;
 
 use lease::FileId;
 use rustix::fs::{AtFlags, RenameFlags, linkat, renameat, renameat_with, unlinkat};
@@ -52,30 +53,35 @@ impl Handle {
         until_not_moved(|| {
             let target = self.target(path)?;
             let (source, old) = self.locate()?;
-            let _names = lock_both(&source, &target.parent);
+            let (lock, _other) = lock_both(&source, &target.parent)?;
             if !self.is_entry(&source, &old)? {
                 return Ok(None);
             }
-            self.rename_locked(&source, &old, &target, replace)?;
+            let occupant = self.occupant(&target, Some((&source, &old)), replace)?;
+            let mount = self.volume.mount();
+            mount.note_name(&self.file, Some((target.parent.id, target.name)));
+            let renamed = lock.confirm().and_then(|()| self.rename_locked(&source, &old, &target, occupant));
+            renamed.inspect_err(|_| mount.note_name(&self.file, None))?;
+            self.new_name.store(true, Ordering::Relaxed);
             target.parent.added(target.name);
             self.moved_to(target.place());
             Ok(Some(()))
         })
     }
 
-    fn rename_locked(&self, source: &Directory, old: &Name, target: &Target<'_>, replace: Option<FileId>) -> Result<()> {
-        match self.occupant(target, Some((source, old)), replace)? {
+    fn rename_locked(&self, source: &Directory, old: &Name, target: &Target<'_>, occupant: Occupant) -> Result<()> {
+        match occupant {
             Occupant::None => rename_to_free(source, old, target),
-            Occupant::OtherCase => Ok(renameat(source, old.as_str(), &target.parent, target.name.as_str())?),
-            Occupant::Itself(_) if source.id == target.parent.id && old == target.name => Ok(()),
+            Occupant::OtherCase => change_case(target, old),
+            Occupant::Itself(_) if source.id == target.parent.id && old.as_str() == target.name.as_str() => Ok(()),
             // The host takes a rename onto another name of the same file for done; the client wants the old name gone.
             Occupant::Itself(other) => {
-                unlinkat(source, old.as_str(), AtFlags::empty())?;
+                unlinkat(source, old.on_host(), AtFlags::empty())?;
                 change_case(target, &other)
             }
             Occupant::Other(..) if self.kind == Kind::Directory => Err(Error::AccessDenied),
             Occupant::Other(other, file, id) => {
-                renameat(source, old.as_str(), &target.parent, other.as_str())?;
+                renameat(source, old.on_host(), &target.parent, other.on_host())?;
                 self.volume.after_unlink(&file, id);
                 change_case(target, &other)
             }
@@ -93,10 +99,11 @@ impl Handle {
         until_not_moved(|| {
             let target = self.target(path)?;
             let (source, old) = self.locate()?;
-            let _names = lock_both(&source, &target.parent);
+            let (lock, _other) = lock_both(&source, &target.parent)?;
             if !self.is_entry(&source, &old)? {
                 return Ok(None);
             }
+            lock.confirm()?;
             self.link_locked(&source, &old, &target, replace)?;
             target.parent.added(target.name);
             Ok(Some(()))
@@ -106,14 +113,14 @@ impl Handle {
     fn link_locked(&self, source: &Directory, old: &Name, target: &Target<'_>, replace: Option<FileId>) -> Result<()> {
         let none = AtFlags::empty();
         match self.occupant(target, None, replace)? {
-            Occupant::None => linkat(source, old.as_str(), &target.parent, target.name.as_str(), none).map_err(no_parent),
+            Occupant::None => linkat(source, old.on_host(), &target.parent, target.name.on_host(), none).map_err(no_parent),
             Occupant::Itself(_) if replace == Some(self.id) => Ok(()),
             Occupant::Itself(_) | Occupant::OtherCase => Err(Error::Exists),
             Occupant::Other(other, file, id) => {
                 // A link is made only where nothing is; the rename is what replaces, and at once.
                 let (hidden, temporary) = (self.volume.hidden(), hidden::unused_name());
-                linkat(source, old.as_str(), hidden, &temporary, none)?;
-                if let Err(errno) = renameat(hidden, &temporary, &target.parent, other.as_str()) {
+                linkat(source, old.on_host(), hidden, &temporary, none)?;
+                if let Err(errno) = renameat(hidden, &temporary, &target.parent, other.on_host()) {
                     unlinkat(hidden, &temporary, none)?;
                     return Err(errno.into());
                 }
@@ -137,21 +144,26 @@ impl Handle {
 
     /// What has the new name. `source` is the name that is given up for it, if one is.
     fn occupant(&self, target: &Target<'_>, source: Option<(&Directory, &Name)>, replace: Option<FileId>) -> Result<Occupant> {
-        let Some((name, facts)) = target.parent.find(target.name)? else { return Ok(Occupant::None) };
+        let Some((name, facts)) = target.parent.find(target.name)? else {
+            return target.parent.clear(target.name).map(|()| Occupant::None);
+        };
         let id = self.volume.id_at(&target.parent, &name, &facts)?;
         if id == Some(self.id) {
             let same = source.is_some_and(|(parent, old)| parent.id == target.parent.id && *old == name);
-            if same && name != *target.name {
+            if same && name.as_str() != target.name.as_str() {
                 return Ok(Occupant::OtherCase);
             }
             return if same || replace == Some(self.id) { Ok(Occupant::Itself(name)) } else { Err(Error::Exists) };
         }
         let Some(id) = id.filter(|id| replace == Some(*id)) else { return Err(Error::Exists) };
-        let (fd, _) = directory::open_entry(&target.parent, &name, identity::file_type(&facts), false)?;
+        let (fd, _) =
+            directory::open_entry(&target.parent, &name, identity::file_type(&facts), self.volume.mount().refreshes_by_writing())?;
         if super::open::kind_of(&identity::facts(&fd)?)? == Kind::Directory {
             return Err(Error::AccessDenied);
         }
-        Ok(Occupant::Other(name, File::from(fd), id))
+        let file = File::from(fd);
+        self.volume.before_unlink(&file)?;
+        Ok(Occupant::Other(name, file, id))
     }
 }
 
@@ -164,17 +176,17 @@ impl Target<'_> {
 }
 
 /// Locks both directories, or the one, in an order that all keep to.
-fn lock_both<'a>(one: &'a Directory, other: &'a Directory) -> (Changing<'a>, Option<Changing<'a>>) {
-    match one.id.cmp(&other.id) {
-        std::cmp::Ordering::Less => (one.changing(), Some(other.changing())),
+fn lock_both<'a>(one: &'a Directory, other: &'a Directory) -> Result<(Changing<'a>, Option<Changing<'a>>)> {
+    Ok(match one.id.cmp(&other.id) {
+        std::cmp::Ordering::Less => (one.changing()?, Some(other.changing()?)),
         // The two are one directory, open twice: the second lock would wait for the first.
-        std::cmp::Ordering::Equal => (one.changing(), None),
-        std::cmp::Ordering::Greater => (other.changing(), Some(one.changing())),
-    }
+        std::cmp::Ordering::Equal => (one.changing()?, None),
+        std::cmp::Ordering::Greater => (other.changing()?, Some(one.changing()?)),
+    })
 }
 
 fn rename_to_free(source: &impl AsFd, old: &Name, target: &Target<'_>) -> Result<()> {
-    let (old, new) = (old.as_str(), target.name.as_str());
+    let (old, new) = (old.on_host(), target.name.on_host());
     let done = match renameat_with(source, old, &target.parent, new, RenameFlags::NOREPLACE) {
         // Where the file system does not know this kind of rename, the lock alone keeps others from taking the name.
         Err(Errno::NOSYS | Errno::OPNOTSUPP | Errno::INVAL) => renameat(source, old, &target.parent, new),
@@ -189,8 +201,9 @@ fn rename_to_free(source: &impl AsFd, old: &Name, target: &Target<'_>) -> Result
 
 /// The name of what was replaced is there; the client may have written it in another case.
 fn change_case(target: &Target<'_>, actual: &Name) -> Result<()> {
-    if actual == target.name {
+    if actual.as_str() == target.name.as_str() {
         return Ok(());
     }
-    Ok(renameat(&target.parent, actual.as_str(), &target.parent, target.name.as_str())?)
+    target.parent.clear(target.name)?;
+    Ok(renameat(&target.parent, actual.on_host(), &target.parent, target.name.on_host())?)
 }

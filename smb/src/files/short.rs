@@ -19,11 +19,20 @@ pub fn short_name(name: &str) -> Option<String> {
         return None;
     }
     let upper = fold(name);
-    let (base, extension) = upper.rsplit_once('.').filter(|(base, _)| !base.is_empty()).unwrap_or((&upper, ""));
+    Some(made_of(&upper, upper.as_bytes()))
+}
+
+/// The only name under which clients see an entry whose real name they cannot say.
+pub(super) fn of_illegal(name: &[u8]) -> String {
+    made_of(&fold(&String::from_utf8_lossy(name)), name)
+}
+
+fn made_of(upper: &str, hashed: &[u8]) -> String {
+    let (base, extension) = upper.rsplit_once('.').filter(|(base, _)| !base.is_empty()).unwrap_or((upper, ""));
     let first = base.chars().find(|c| is_plain(*c)).unwrap_or('_');
     let extension: String = extension.chars().filter(|c| is_plain(*c)).take(EXTENSION_MAX).collect();
     let dot = if extension.is_empty() { "" } else { "." };
-    Some(format!("{first}{}{MARK}{dot}{extension}", hash(&upper)))
+    format!("{first}{}{MARK}{dot}{extension}", hash(hashed))
 }
 
 /// Whether a name could be one that is made here.
@@ -44,8 +53,9 @@ fn is_plain(c: char) -> bool {
 }
 
 /// FNV-1a: short, and the same on every node and in every version.
-fn hash(text: &str) -> String {
-    let hash = text.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3));
+fn hash(bytes: &[u8]) -> String {
+    let hash =
+        bytes.iter().copied().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3));
     let mut rest = hash ^ (hash >> 32);
     let mut digits = String::with_capacity(HASH_CHARS);
     for _ in 0..HASH_CHARS {

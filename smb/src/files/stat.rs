@@ -87,7 +87,7 @@ impl Stat {
 }
 
 /// A time of the host. What no clock can show is the start of 1970.
-fn time_of(time: StatxTimestamp) -> SystemTime {
+pub(super) fn time_of(time: StatxTimestamp) -> SystemTime {
     let seconds = Duration::from_secs(time.tv_sec.unsigned_abs());
     let whole = if time.tv_sec < 0 { UNIX_EPOCH.checked_sub(seconds) } else { UNIX_EPOCH.checked_add(seconds) };
     whole.and_then(|whole| whole.checked_add(Duration::from_nanos(u64::from(time.tv_nsec)))).unwrap_or(UNIX_EPOCH)

@@ -5,15 +5,18 @@ use std::os::fd::OwnedFd;
 use std::sync::{Mutex, PoisonError};
 
 use lease::{FileId, FileKey};
-use rustix::fs::{AtFlags, FileType, Mode, OFlags, openat, renameat, unlinkat};
+use rustix::fs::{AtFlags, FileType, Mode, OFlags, Statx, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
 use super::directory;
+use super::entries;
 use super::error::{Error, Result};
+use super::flush;
 use super::handle::{Handle, OpenStream};
 use super::hidden;
 use super::identity;
-use super::lock;
+use super::lock::Guarded;
+use super::mount::{self, Cache, Mount};
 use super::name::Name;
 use super::path::SmbPath;
 use super::stat::{Found, Kind, Stat};
@@ -40,13 +43,13 @@ impl Handle {
         if let Some(directory) = self.volume.stream_directory(self.id)? {
             for name in directory::names(&directory, Name::stream)? {
                 let name = name?;
-                let Ok(facts) = identity::facts_at(&directory, &name) else { continue };
+                let Ok((_, facts)) = self.volume.look_at_stream(&directory, &name) else { continue };
                 all.push(StreamInfo::new(Some(name), &Stat::new(Kind::File, &facts, None)));
             }
         }
         all.sort_by_cached_key(|stream| stream.name.as_ref().map(Name::folded));
         if self.kind == Kind::File {
-            let data = Stat::new(Kind::File, &identity::facts(&self.file)?, None);
+            let data = Stat::new(Kind::File, &self.volume.mount().refresh(&self.file)?, None);
             all.insert(0, StreamInfo::new(None, &data));
         }
         Ok(all)
@@ -70,17 +73,22 @@ impl Handle {
     pub fn rename_stream(&self, name: &Name, replace: bool) -> Result<()> {
         let stream = self.stream.as_ref().ok_or(Error::InvalidParameter)?;
         let directory = self.volume.stream_directory(self.id)?.ok_or(Error::NotFound)?;
-        let _names = lock::exclusive(&directory);
-        let old = stream.entry(&directory)?;
-        match directory::find(&directory, name, Name::stream)? {
+        let lock = self.volume.exclusive(&directory, self.id, Guarded::Streams)?;
+        let old = stream.entry(self.volume.mount(), &directory)?;
+        let occupant = directory::find_stream(self.volume.mount(), &directory, name)?;
+        if occupant.as_ref().is_none_or(|(other, _)| other != name) {
+            self.volume.mount().forget_name(&directory, name)?;
+        }
+        lock.confirm()?;
+        match occupant {
             Some((other, _)) if other != old && !replace => return Err(Error::Exists),
             Some((other, _)) if other != old => self.volume.remove_stream(&directory, &other, || {
                 if other != *name {
-                    unlinkat(&directory, other.as_str(), AtFlags::empty())?;
+                    unlinkat(&directory, other.on_host(), AtFlags::empty())?;
                 }
-                renameat(&directory, old.as_str(), &directory, name.as_str())
+                renameat(&directory, old.on_host(), &directory, name.on_host())
             })?,
-            Some(_) | None => renameat(&directory, old.as_str(), &directory, name.as_str())?,
+            Some(_) | None => renameat(&directory, old.on_host(), &directory, name.on_host())?,
         }
         *stream.name.lock().unwrap_or_else(PoisonError::into_inner) = name.clone();
         Ok(())
@@ -89,7 +97,7 @@ impl Handle {
     /// Opens a stream of the file, whose handle is used up.
     pub(super) fn open_stream(self, name: &Name) -> Result<Handle> {
         let directory = self.volume.stream_directory(self.id)?.ok_or(Error::NotFound)?;
-        let (name, _) = directory::find(&directory, name, Name::stream)?.ok_or(Error::NotFound)?;
+        let (name, _) = directory::find_stream(self.volume.mount(), &directory, name)?.ok_or(Error::NotFound)?;
         let opened = directory::open_entry(&directory, &name, FileType::RegularFile, true)?;
         self.with_stream(opened, name)
     }
@@ -97,20 +105,22 @@ impl Handle {
     /// Makes a stream of the file, whose handle is used up.
     pub(super) fn create_stream(self, name: &Name) -> Result<Handle> {
         let directory = hidden::directory(self.volume.streams(), &self.id.to_string())?;
-        let _names = lock::exclusive(&directory);
-        if directory::find(&directory, name, Name::stream)?.is_some() {
+        let lock = self.volume.exclusive(&directory, self.id, Guarded::Streams)?;
+        if directory::find_stream(self.volume.mount(), &directory, name)?.is_some() {
             return Err(Error::Exists);
         }
         if directory::names(&directory, Name::stream)?.count() >= STREAMS_PER_FILE_MAX {
             return Err(Error::DiskFull);
         }
+        self.volume.mount().forget_name(&directory, name)?;
+        lock.confirm()?;
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let fd = openat(&directory, name.as_str(), flags, Mode::from_raw_mode(0o666))?;
-        self.with_stream((fd, true), name.clone())
+        let fd = openat(&directory, name.on_host(), flags, Mode::from_raw_mode(0o666))?;
+        Handle { new_name: true.into(), ..self }.with_stream((fd, true), name.clone())
     }
 
     fn with_stream(mut self, (fd, writable): (OwnedFd, bool), name: Name) -> Result<Handle> {
-        let id = identity::file_id(&fd, &identity::facts(&fd)?)?;
+        let id = self.volume.id_of(&fd, &identity::facts(&fd)?)?;
         self.writable = writable;
         self.stream = Some(OpenStream { file: File::from(fd), id, name: Mutex::new(name) });
         Ok(self)
@@ -120,18 +130,19 @@ impl Handle {
     pub(super) fn unlink_stream(&self) -> Result<()> {
         let stream = self.stream.as_ref().ok_or(Error::NotFound)?;
         let directory = self.volume.stream_directory(self.id)?.ok_or(Error::NotFound)?;
-        let _names = lock::exclusive(&directory);
-        let name = stream.entry(&directory)?;
-        self.volume.remove_stream(&directory, &name, || unlinkat(&directory, name.as_str(), AtFlags::empty()))
+        let lock = self.volume.exclusive(&directory, self.id, Guarded::Streams)?;
+        let name = stream.entry(self.volume.mount(), &directory)?;
+        lock.confirm()?;
+        self.volume.remove_stream(&directory, &name, || unlinkat(&directory, name.on_host(), AtFlags::empty()))
     }
 }
 
 impl OpenStream {
     /// The name that the stream has now.
-    fn entry(&self, directory: &OwnedFd) -> Result<Name> {
+    fn entry(&self, mount: &Mount, directory: &OwnedFd) -> Result<Name> {
         // An inode number is not given to another file as long as this one is open.
         let inode = identity::facts(&self.file)?.stx_ino;
-        let is_it = |name: &Name| identity::facts_at(directory, name).is_ok_and(|facts| facts.stx_ino == inode);
+        let is_it = |name: &Name| mount.entry(directory, None, name).is_ok_and(|facts| facts.stx_ino == inode);
         let last = self.name.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if is_it(&last) {
             return Ok(last);
@@ -178,15 +189,41 @@ impl Volume {
     /// The stream of what was found; none if it has none of that name.
     pub(super) fn find_stream(&self, found: Found, name: &Name) -> Result<Option<Found>> {
         let Some(directory) = self.stream_directory(found.id)? else { return Ok(None) };
-        let Some((name, facts)) = directory::find(&directory, name, Name::stream)? else { return Ok(None) };
-        let id = if let Some(id) = identity::id_by_birth(&facts) {
-            id
-        } else {
-            let (fd, _) = directory::open_entry(&directory, &name, FileType::RegularFile, false)?;
-            identity::file_id(&fd, &facts)?
-        };
+        let Some((name, _)) = directory::find_stream(self.mount(), &directory, name)? else { return Ok(None) };
+        let (stream, facts) = self.look_at_stream(&directory, &name)?;
+        let id = self.id_of(&stream, &facts)?;
         let stat = Stat::of_stream(found.stat, &facts);
         Ok(Some(Found { stream: Some((id, name)), stat, ..found }))
+    }
+
+    /// Opens a stream that a listing or a lookup has just found, and returns its current attributes.
+    fn look_at_stream(&self, directory: &OwnedFd, name: &Name) -> Result<(OwnedFd, Statx)> {
+        if self.mount().caches().names != Cache::Coherent {
+            entries::look_up_again(directory, name);
+        }
+        let (stream, _) = directory::open_entry(directory, name, FileType::RegularFile, self.mount().refreshes_by_writing())?;
+        let facts = self.mount().refresh(&stream)?;
+        Ok((stream, facts))
+    }
+
+    /// Gives a file that the host has copied its own copies of the original's streams, unless it has streams already.
+    pub(super) fn copy_streams(&self, original: FileId, copy: FileId) -> Result<()> {
+        let (Some(from), None) = (self.stream_directory(original)?, self.stream_directory(copy)?) else { return Ok(()) };
+        let temporary = hidden::unused_name();
+        let to = hidden::directory(self.streams(), &temporary)?;
+        let copied = directory::names(&from, Name::stream)?.try_for_each(|name| {
+            let name = name?;
+            let (stream, _) = self.look_at_stream(&from, &name)?;
+            mount::drop_pages(&stream)?;
+            let mut new = File::create_new(entries::path_of(&to).join(name.on_host()))?;
+            std::io::copy(&mut File::from(stream), &mut new)?;
+            Ok(new.sync_all()?)
+        });
+        // All streams appear at once. Of several nodes that copy them, the first one's stay.
+        let place = |()| Ok(renameat(self.streams(), &temporary, self.streams(), copy.to_string())?);
+        let Err(error) = copied.and_then(|()| flush::sync_folder(&to)).and_then(place) else { return Ok(()) };
+        std::fs::remove_dir_all(entries::path_of(self.streams()).join(temporary))?;
+        if matches!(error, Error::NotEmpty | Error::Exists) { Ok(()) } else { Err(error) }
     }
 
     /// The streams of a deleted file go with it.
@@ -199,8 +236,12 @@ impl Volume {
     }
 
     /// Where the named streams of a file are; none if it never had any.
-    fn stream_directory(&self, id: FileId) -> Result<Option<OwnedFd>> {
-        match directory::open_directory(self.streams(), &id.to_string()) {
+    pub(super) fn stream_directory(&self, id: FileId) -> Result<Option<OwnedFd>> {
+        let name = id.to_string();
+        if self.mount().caches().names != Cache::Coherent {
+            entries::look_up_again(self.streams(), &Name::file(&name)?);
+        }
+        match directory::open_directory(self.streams(), name) {
             Ok(directory) => Ok(Some(directory)),
             Err(Errno::NOENT) => Ok(None),
             Err(errno) => Err(errno.into()),
@@ -209,10 +250,11 @@ impl Volume {
 
     fn empty_stream_directory(&self, id: FileId) -> Result<()> {
         let Some(directory) = self.stream_directory(id)? else { return Ok(()) };
-        let _names = lock::exclusive(&directory);
+        let lock = self.exclusive(&directory, id, Guarded::Streams)?;
         let all: Vec<Name> = directory::names(&directory, Name::stream)?.collect::<Result<_>>()?;
         for name in all {
-            match self.remove_stream(&directory, &name, || unlinkat(&directory, name.as_str(), AtFlags::empty())) {
+            lock.confirm()?;
+            match self.remove_stream(&directory, &name, || unlinkat(&directory, name.on_host(), AtFlags::empty())) {
                 Ok(()) | Err(Error::NotFound) => {}
                 Err(error) => return Err(error),
             }
@@ -229,8 +271,10 @@ impl Volume {
     ) -> Result<()> {
         let stream = directory::open_entry(directory, name, FileType::RegularFile, false);
         remove()?;
-        if let Ok((stream, _)) = stream {
-            let born = Stat::new(Kind::File, &identity::facts(&stream)?, None).created;
+        if let Ok((stream, _)) = stream
+            && let Ok(facts) = identity::facts(&stream)
+        {
+            let born = Stat::new(Kind::File, &facts, None).created;
             self.graveyard().bury(stream, born);
         }
         Ok(())

@@ -3,6 +3,7 @@
 mod attributes;
 mod basic;
 mod extra;
+mod host_made;
 mod hostile;
 mod identity;
 mod journal;
@@ -14,6 +15,7 @@ mod properties;
 mod race;
 mod remove;
 mod rename;
+mod restore;
 mod short;
 mod streams;
 
@@ -34,7 +36,10 @@ struct Share {
 
 impl Share {
     fn new() -> Share {
-        let directory = tempfile::tempdir().expect("a temporary directory");
+        Share::of(tempfile::tempdir().expect("a temporary directory"))
+    }
+
+    fn of(directory: TempDir) -> Share {
         let open = || Volume::open(directory.path(), VolumeId::new(1)).expect("a volume");
         let (a, b) = (open(), open());
         Share { directory, a, b }

@@ -1,4 +1,4 @@
-//! Lets the threads of this node change the names of a folder one after the other.
+//! Lets the threads of this node change the names of a folder, or do other work on one file, one after the other.
 //!
 //! A lock of the file system keeps other nodes from changing them at the same time. A thread that finds it taken tries again every 200 µs. With many
 //! threads in one folder that took most of the processor time, so only the thread whose turn it is tries. The others sleep.

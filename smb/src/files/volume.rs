@@ -5,24 +5,29 @@ use std::path::Path;
 use std::sync::Arc;
 
 use lease::VolumeId;
-use rustix::fs::{CWD, FsWord, Mode, OFlags, fstatfs, fstatvfs, openat};
+use rustix::fs::{CWD, Mode, OFlags, Statx, fstatvfs, openat};
 
+use super::cluster::Cluster;
 use super::directory::{self, Directory};
 use super::error::{Error, Result};
 use super::extra::Extra;
+use super::generation::Generations;
 use super::graveyard::Graveyard;
 use super::hidden;
 use super::identity;
 use super::known::KnownNames;
+use super::left_out::LeftOut;
+use super::mount::{self, Mount};
 use super::name::Name;
 use super::pace::Pace;
-use super::path::SmbPath;
+use super::path::{PATH_BYTES_MAX, SmbPath};
 use super::record::Records;
+use super::turns::Turns;
 
-/// File systems on a disk of this machine, by the numbers of statfs(2): ext2 to ext4, XFS, Btrfs, F2FS, ZFS and tmpfs.
-const LOCAL: [FsWord; 6] = [0xef53, 0x5846_5342, 0x9123_683e, 0xf2f5_2010, 0x2fc1_2fc1, 0x0102_1994];
+/// Symbolic links that are followed in one path, as by Linux.
+const SYMLINKS_PER_PATH_MAX: usize = 40;
 
-/// The volume of a share: one directory of the host and what is below it on the same file system.
+/// The volume of a share: one directory of the host and what is below it.
 ///
 /// Everything is kept on disk, and what is remembered of it is compared before it is used, so any number of processes may serve one
 /// directory. Cloning gives another handle to the same. All methods block; they are for a thread that may.
@@ -39,7 +44,21 @@ struct Inner {
     streams: OwnedFd,
     records: Records,
     graveyard: Graveyard,
-    known: Arc<KnownNames>,
+    known: KnownNames,
+    turns: Arc<Turns>,
+    left_out: LeftOut,
+    /// None on a file system without extended attributes, where ids are computed.
+    generations: Option<Generations>,
+    setting: Setting,
+}
+
+/// How a node serves a volume.
+#[derive(Debug)]
+pub(crate) struct Setting {
+    pub(crate) mount: Arc<Mount>,
+    /// None if only processes of this machine serve it.
+    pub(crate) cluster: Option<Arc<dyn Cluster>>,
+    pub(crate) follow_symlinks: bool,
 }
 
 /// Sizes of a volume (MS-FSCC 2.5.3, 2.5.4).
@@ -68,7 +87,17 @@ impl Volume {
 
     /// Opens the directory, with a choice of where records are.
     pub(super) fn with_records(path: &Path, id: VolumeId, choose: fn(&OwnedFd) -> Result<Records>) -> Result<Volume> {
-        let root = openat(CWD, path, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?;
+        let mount = Arc::new(Mount::new(mount::is_remote(open_root(path)?)?, false));
+        Volume::new(path, id, Setting { mount, cluster: None, follow_symlinks: false }, choose)
+    }
+
+    /// Opens the directory for a node of a cluster.
+    pub(crate) fn open_in(path: &Path, id: VolumeId, setting: Setting) -> Result<Volume> {
+        Volume::new(path, id, setting, Records::of_volume)
+    }
+
+    fn new(path: &Path, id: VolumeId, setting: Setting, choose: fn(&OwnedFd) -> Result<Records>) -> Result<Volume> {
+        let root = open_root(path)?;
         let facts = identity::facts(&root)?;
         let hidden = hidden::directory(&root, hidden::HIDDEN)?;
         let records = choose(&hidden)?;
@@ -76,10 +105,29 @@ impl Volume {
             return Err(Error::Unsupported);
         }
         let streams = hidden::directory(&hidden, hidden::STREAMS)?;
-        let known = Arc::new(KnownNames::new());
-        let device = (facts.stx_dev_major, facts.stx_dev_minor);
-        let pace = Pace::new(LOCAL.contains(&fstatfs(&root)?.f_type));
-        Ok(Volume(Arc::new(Inner { id, root, device, pace, hidden, streams, records, graveyard: Graveyard::default(), known })))
+        let generations = matches!(records, Records::Xattrs).then(|| Generations::open(&hidden)).transpose()?;
+        Ok(Volume(Arc::new(Inner {
+            id,
+            root,
+            device: (facts.stx_dev_major, facts.stx_dev_minor),
+            pace: Pace::new(!setting.mount.is_remote()),
+            hidden,
+            streams,
+            records,
+            graveyard: Graveyard::default(),
+            known: KnownNames::new(),
+            turns: Arc::default(),
+            left_out: LeftOut::default(),
+            generations,
+            setting,
+        })))
+    }
+
+    /// False if the path leads to another folder by now: something was mounted on it or unmounted, or its contents were replaced.
+    pub(crate) fn is_at(&self, path: &Path) -> Result<bool> {
+        let there = rustix::fs::stat(path.join(hidden::HIDDEN).join(hidden::STREAMS))?;
+        let own = rustix::fs::fstat(&self.0.streams)?;
+        Ok((there.st_dev, there.st_ino) == (own.st_dev, own.st_ino))
     }
 
     /// The volume's id in the lease table.
@@ -89,7 +137,7 @@ impl Volume {
 
     /// True while the host answers most questions about the volume from memory: then a thread of the runtime may wait for it.
     pub fn answers_at_once(&self) -> bool {
-        self.0.pace.is_short()
+        self.0.pace.is_short() && !self.mount().locks_in_table()
     }
 
     /// Does something with the volume that the host can mostly answer out of its memory, and notes how long it takes.
@@ -105,46 +153,98 @@ impl Volume {
 
     /// The root, opened anew: a lock on it is the caller's own.
     pub(super) fn root(&self) -> Result<Directory> {
-        Directory::new(directory::open_directory(&self.0.root, ".")?, true, &self.0.known)
+        Directory::new(directory::open_directory(&self.0.root, ".")?, true, self)
     }
 
     /// The directory at the end of these names, and the names as the host has them.
     pub(super) fn directory(&self, names: &[Name]) -> Result<(Directory, Vec<Name>)> {
-        self.walk(names, |_| Ok(()))
+        self.walk(names, true, |_| Ok(()))
     }
 
     /// The same with the security descriptors on the way.
-    pub(super) fn described_directory(&self, names: &[Name]) -> Result<(Directory, Vec<Name>)> {
-        let mut descriptors = Vec::with_capacity(names.len() + 1);
-        let (mut directory, actual) = self.walk(names, |here| {
-            descriptors.push(self.records().extra(here, here.id, Extra::SecurityDescriptor)?);
+    pub(super) fn described_directory(&self, names: &[Name], follow: bool) -> Result<(Directory, Vec<Name>)> {
+        self.walk(names, follow, |here| {
+            let descriptor = self.extra(&*here, here.id, Extra::SecurityDescriptor)?;
+            here.descriptors.push(descriptor);
             Ok(())
-        })?;
-        directory.descriptors = descriptors;
-        Ok((directory, actual))
+        })
     }
 
-    /// Goes down from the root, and shows each directory on the way.
-    fn walk(&self, names: &[Name], mut show: impl FnMut(&Directory) -> Result<()>) -> Result<(Directory, Vec<Name>)> {
+    /// Goes down from the root, and shows each directory on the way. With `follow` it heeds the share's setting for symbolic links.
+    pub(super) fn walk(
+        &self,
+        names: &[Name],
+        follow: bool,
+        show: impl Fn(&mut Directory) -> Result<()> + Copy,
+    ) -> Result<(Directory, Vec<Name>)> {
         self.0.graveyard.tidy();
         let mut here = self.root()?;
         let mut actual = Vec::with_capacity(names.len());
-        show(&here)?;
+        let mut links = if follow && self.follows_symlinks() { SYMLINKS_PER_PATH_MAX } else { 0 };
+        show(&mut here)?;
         for name in names {
-            let (next, name) = here.enter(name, self.0.device)?;
-            here = next;
-            actual.push(name);
-            show(&here)?;
+            match here.enter(name) {
+                Err(Error::PathNotFound) if links > 0 => {
+                    links -= 1;
+                    let target = here.find(name)?.and_then(|(name, facts)| self.follow(&here, &name, &facts).ok()?);
+                    (here, actual) = self.walk(&target.ok_or(Error::PathNotFound)?.place().names, false, show)?;
+                }
+                entered => {
+                    let (mut next, name) = entered?;
+                    next.descriptors = std::mem::take(&mut here.descriptors);
+                    here = next;
+                    actual.push(name);
+                    show(&mut here)?;
+                }
+            }
         }
         Ok((here, actual))
     }
 
     /// The directory that a file is in or is to be in, with the security descriptors on the way; the names to it as the host has them, and the name
     /// asked for. None for the root.
-    pub(super) fn parent_of<'a>(&self, path: &'a SmbPath) -> Result<Option<(Directory, Vec<Name>, &'a Name)>> {
+    pub(super) fn parent_of<'a>(&self, path: &'a SmbPath, follow: bool) -> Result<Option<(Directory, Vec<Name>, &'a Name)>> {
         let Some((name, above)) = path.names().split_last() else { return Ok(None) };
-        let (parent, actual) = self.described_directory(above)?;
+        let (parent, actual) = self.described_directory(above, follow)?;
         Ok(Some((parent, actual, name)))
+    }
+
+    pub(crate) fn mount(&self) -> &Arc<Mount> {
+        &self.0.setting.mount
+    }
+
+    pub(super) fn cluster(&self) -> Option<&dyn Cluster> {
+        self.0.setting.cluster.as_deref()
+    }
+
+    /// See [`Cluster::is_upgraded`].
+    pub(super) fn is_upgraded(&self) -> bool {
+        self.cluster().is_none_or(Cluster::is_upgraded)
+    }
+
+    pub(super) fn path_bytes_max(&self) -> usize {
+        self.cluster().map_or(PATH_BYTES_MAX, Cluster::path_bytes_max)
+    }
+
+    pub(super) fn follows_symlinks(&self) -> bool {
+        self.0.setting.follow_symlinks
+    }
+
+    /// False for a file on a file system that is mounted below the share.
+    pub(super) fn is_on_top_device(&self, facts: &Statx) -> bool {
+        (facts.stx_dev_major, facts.stx_dev_minor) == self.0.device
+    }
+
+    pub(super) fn generations(&self) -> Option<&Generations> {
+        self.0.generations.as_ref()
+    }
+
+    pub(super) fn turns(&self) -> &Arc<Turns> {
+        &self.0.turns
+    }
+
+    pub(super) fn left_out(&self) -> &LeftOut {
+        &self.0.left_out
     }
 
     /// Where attributes are.
@@ -158,7 +258,7 @@ impl Volume {
     }
 
     /// The names that are remembered of large folders.
-    pub(super) fn known(&self) -> &Arc<KnownNames> {
+    pub(super) fn known(&self) -> &KnownNames {
         &self.0.known
     }
 
@@ -176,4 +276,9 @@ impl Volume {
     pub(super) fn root_fd(&self) -> &OwnedFd {
         &self.0.root
     }
+}
+
+/// Opens the folder that a share's configuration names.
+pub(super) fn open_root(path: &Path) -> Result<OwnedFd> {
+    Ok(openat(CWD, path, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?)
 }

@@ -45,6 +45,7 @@ pub(super) async fn close(life: &Arc<Life>, session: &Session, open: &Arc<Open>)
     life.forget_breaks(session.client, open);
     let Some(id) = life.end_look(open) else { return Ok(()) };
     if open.deletes() {
+        life.follow_rename(open).await;
         // Whoever looks at the file keeps it until he has closed it.
         life.tell_looks_at(&open.key).await;
     }

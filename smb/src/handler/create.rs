@@ -22,7 +22,7 @@ use self::reconnect::Reconnecting;
 use self::target::Target;
 use super::{Answer, close, extended, malformed, operate};
 use crate::connection::Context;
-use crate::files::{Attributes, Extra, Handle, Kind, Result as FileResult, Stat};
+use crate::files::{Attributes, Error as FileError, Extra, Handle, Kind, Result as FileResult, Stat};
 use crate::limits::Refusal;
 use crate::notify::Event;
 use crate::ntstatus::{of_call, of_file};
@@ -218,10 +218,10 @@ async fn prepare(
     let (attributes, allocation, extended) = (wanted.attributes, wanted.allocation, wanted.extended.clone());
     let persistent = wanted.persistent().is_some();
     let prepare = move |handle: &Handle| -> FileResult<Option<Stat>> {
-        let stat = handle.stat()?;
-        if stat.links == 0 {
-            return Ok(None);
-        }
+        let stat = match handle.stat() {
+            Ok(Stat { links: 0, .. }) | Err(FileError::NotFound) => return Ok(None),
+            stat => stat?,
+        };
         if !overwrite && (!made || !persistent && extended.is_empty() && allocation.is_none()) {
             return Ok(Some(stat));
         }

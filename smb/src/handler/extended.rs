@@ -43,7 +43,7 @@ pub(super) fn set(handle: &Handle, attributes: Vec<FullEa>) -> files::Result<()>
                 all.push(attribute);
             }
         }
-        kept::encode(&all).ok_or(files::Error::TooLong)
+        kept::encode(&all).ok_or(files::Error::AttributesTooLarge)
     })
 }
 

@@ -126,14 +126,9 @@ fn needs(open: &Open, access: AccessMask) -> Result<(), NtStatus> {
 async fn set_extended(context: &mut Context, open: &Arc<Open>, data: &[u8]) -> Result<(), NtStatus> {
     let attributes = extended::parse(data)?;
     let changed = operate::change(context, open, &Operation::SetAttributes, |handle| extended::set(handle, attributes));
-    changed.await.map_err(too_long)?;
+    changed.await?;
     open.share.changes.tell(&[Event::modified(&open.handle, CompletionFilter::EA)]);
     Ok(())
-}
-
-/// More attributes than a file keeps.
-fn too_long(status: NtStatus) -> NtStatus {
-    if status == NtStatus::NAME_TOO_LONG { NtStatus::EA_TOO_LARGE } else { status }
 }
 
 /// FilePositionInformation (MS-FSA 2.1.5.15.9).

@@ -15,7 +15,7 @@ use crate::wire::{NtStatus, Target as Addressed};
 /// What one may do with pipes: nothing that changes them.
 const PIPES_ALLOW: u32 = 0x0012_00A9;
 
-pub(super) fn connect(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
+pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let request = TreeConnectRequest::decode(message).map_err(malformed)?;
     let name = request.share().ok_or(NtStatus::BAD_NETWORK_NAME)?;
     let session = Arc::clone(context.session()?);
@@ -30,14 +30,15 @@ pub(super) fn connect(context: &mut Context, message: &[u8], out: &mut Vec<u8>) 
     let (target, body) = if name.eq_ignore_ascii_case(PIPES) {
         (Target::Pipes, response(ShareType::Pipe, ShareCapabilities::empty(), PIPES_ALLOW))
     } else {
-        let share = shares.iter().find(|share| share.config.name.eq_ignore_ascii_case(name)).ok_or(NtStatus::BAD_NETWORK_NAME)?;
-        if session.token().is_anonymous() && !share.config.anonymous {
+        let slot = shares.iter().find(|slot| slot.config.name.eq_ignore_ascii_case(name)).ok_or(NtStatus::BAD_NETWORK_NAME)?;
+        if session.token().is_anonymous() && !slot.config.anonymous {
             return Err(NtStatus::ACCESS_DENIED);
         }
+        let share = slot.served().await.ok_or(NtStatus::BAD_NETWORK_NAME)?;
         let mut capabilities = ShareCapabilities::empty();
         capabilities.set(ShareCapabilities::CONTINUOUS_AVAILABILITY, share.config.continuously_available);
         capabilities.set(ShareCapabilities::SCALEOUT, share.config.scale_out);
-        (Target::Disk(Arc::clone(share)), response(ShareType::Disk, capabilities, share.config.allows().bits()))
+        (Target::Disk(Arc::clone(&share)), response(ShareType::Disk, capabilities, share.config.allows().bits()))
     };
     let connected = session.connect_tree(target, context.connection.life.config.limits.trees_per_session_max);
     let tree = connected.inspect_err(|_| context.connection.refuse(Refusal::TreesPerSession, "too many tree connects"))?;

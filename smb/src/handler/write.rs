@@ -60,6 +60,7 @@ fn check(open: &Open, request: &WriteRequest<'_>) -> Result<(), NtStatus> {
 
 async fn write(context: &mut Context, open: &Arc<Open>, request: &WriteRequest<'_>) -> Result<(), NtStatus> {
     let through = is_through(open, request.flags);
+    let available = open.share.config.continuously_available;
     if through || request.data.len() > transfer::SHORT_MAX {
         context.expect_disk();
     }
@@ -75,7 +76,9 @@ async fn write(context: &mut Context, open: &Arc<Open>, request: &WriteRequest<'
             handle.write_at(&data, offset)?;
             offset
         };
-        if through {
+        if available && handle.has_new_name() {
+            handle.flush_with_names()?;
+        } else if through {
             handle.flush()?;
         }
         Ok(offset.saturating_add(data.len() as u64))
@@ -123,7 +126,11 @@ pub(super) async fn flush(context: &mut Context, message: &[u8], out: &mut Vec<u
     }
     let handle = Arc::clone(&open.handle);
     context.expect_disk();
-    blocking(move || handle.flush()).await.map_err(of_file)?;
+    let available = open.share.config.continuously_available;
+    if available {
+        context.connection.life.follow_rename(&open).await;
+    }
+    blocking(move || if available { handle.flush_with_names() } else { handle.flush() }).await.map_err(of_file)?;
     Empty::default().encode(out);
     Ok(NtStatus::SUCCESS)
 }

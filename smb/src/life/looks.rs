@@ -105,7 +105,7 @@ impl Life {
         let wanted = lease::Open {
             session,
             file: open.key.clone(),
-            name: Arc::from(open.handle.path().to_string()),
+            name: open.handle.table_path(),
             directory: open.handle.kind() == Kind::Directory,
             access: Access(open.access.bits()),
             share: SHARED,

@@ -246,10 +246,12 @@ impl Life {
 
     /// Deletes a file that has lost its last open otherwise than by CLOSE.
     async fn delete(self: Arc<Self>, deletion: Deletion) {
-        let Some(share) = self.shares.iter().find(|share| share.config.volume == deletion.file.volume) else {
+        let Some(slot) = self.shares.iter().find(|slot| slot.config.volume == deletion.file.volume) else {
             tracing::warn!(name = %deletion.name, "a file of an unknown volume is to be deleted");
             return;
         };
-        share.delete(&self, deletion.file, &deletion.name).await;
+        if let Some(share) = slot.once_served().await {
+            share.delete(&self, deletion.file, &deletion.name).await;
+        }
     }
 }

@@ -43,6 +43,7 @@ fn share(anonymous: bool) -> ShareConfig {
         share: lease::ShareId::new(1),
         anonymous,
         read_only: false,
+        follow_symlinks: false,
         continuously_available: false,
         scale_out: false,
     }

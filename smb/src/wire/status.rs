@@ -142,6 +142,8 @@ outcomes! {
     RANGE_NOT_LOCKED = 0xC000_007E;
     /// The disk is full.
     DISK_FULL = 0xC000_007F;
+    /// There is no room for a security descriptor.
+    ALLOTTED_SPACE_EXCEEDED = 0xC000_0099;
     /// The server has no room for this.
     INSUFFICIENT_RESOURCES = 0xC000_009A;
     /// The volume can not be written.

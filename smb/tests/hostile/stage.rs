@@ -66,6 +66,7 @@ impl Stage {
             share: ShareId::new(1),
             anonymous: true,
             read_only: false,
+            follow_symlinks: false,
             scale_out: false,
             continuously_available: false,
         };

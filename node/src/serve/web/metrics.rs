@@ -53,6 +53,11 @@ fn node(registry: &mut Registry, web: &Web) {
     counter(registry, "smb_servers_expired", "SMB servers that were not heard of in time", chronicle.expired());
     let attached = options.activity.attached().len() as u64;
     gauge(registry, "smb_servers_attached", "SMB servers attached to this node", attached);
+    let shares: Vec<_> = options.shares.iter().flat_map(|shares| shares.statuses()).collect();
+    let unserved = shares.iter().filter(|share| !share.served).count() as u64;
+    gauge(registry, "shares_unserved", "Shares of this node's configuration that it does not serve", unserved);
+    let warned = shares.iter().filter(|share| share.served && !share.problems.is_empty()).count() as u64;
+    gauge(registry, "shares_with_warnings", "Shares that this node serves with a warning", warned);
 
     let breaks = Family::<[(&str, &str); 1], Counter>::default();
     breaks.get_or_create(&[("ended", "acknowledged")]).inc_by(chronicle.answered().count());

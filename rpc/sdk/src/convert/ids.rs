@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use lease::NodeId;
-use lease::limits::NAME_BYTES_MAX;
+use lease::limits::{NAME_BYTES_MAX, PATH_BYTES_MAX};
 use lease::{ClientGuid, FileId, FileKey, Incarnation, LeaseKey, ServerId, VolumeId};
 
 use super::field::BadField;
@@ -24,10 +24,14 @@ pub(crate) fn short(field: &'static str, number: u32) -> Result<u16, BadField> {
     u16::try_from(number).map_err(|_| BadField::new(field, format!("must be at most 65535, got {number}")))
 }
 
-/// Text of at most [`NAME_BYTES_MAX`] bytes.
+/// A path of at most [`PATH_BYTES_MAX`] bytes.
 pub(crate) fn name(field: &'static str, text: &str) -> Result<Arc<str>, BadField> {
-    if text.len() > NAME_BYTES_MAX {
-        return Err(BadField::new(field, format!("must be at most {NAME_BYTES_MAX} bytes, got {}", text.len())));
+    bounded(field, text, PATH_BYTES_MAX)
+}
+
+fn bounded(field: &'static str, text: &str, bytes_max: usize) -> Result<Arc<str>, BadField> {
+    if text.len() > bytes_max {
+        return Err(BadField::new(field, format!("must be at most {bytes_max} bytes, got {}", text.len())));
     }
     Ok(Arc::from(text))
 }
@@ -68,7 +72,7 @@ pub fn file_key(file: Option<&pb::FileKey>) -> Result<FileKey, BadField> {
     let stream = match stream.as_deref() {
         None => None,
         Some("") => return Err(BadField::new("file.stream", "must not be empty; leave it out for the unnamed stream")),
-        Some(text) => Some(name("file.stream", text)?),
+        Some(text) => Some(bounded("file.stream", text, NAME_BYTES_MAX)?),
     };
     Ok(FileKey { volume: VolumeId::new(*volume), file: FileId::from_bytes(bytes16("file.file", file)?), stream })
 }

@@ -246,7 +246,7 @@ fn wire_file(change: impl FnOnce(&mut pb::FileKey)) -> Wire {
 
 #[test]
 fn what_makes_no_sense_is_refused_by_the_name_of_its_field() {
-    let long = "x".repeat(4096);
+    let long = "x".repeat(4097);
     let (client, key) = (vec![1; 16], vec![2; 16]);
     let cases: Vec<(&str, Wire)> = vec![
         ("ttl_ms", Wire::StartServer(pb::StartServer { ttl_ms: 0 })),

@@ -57,6 +57,8 @@ pub(super) fn status_to(status: &Status, coordinator: &Coordinator, options: &Se
         rule_level: *rule_level,
         rule_level_max: *rule_level_max,
         voters_change: *voters_change,
+        shares: options.shares.iter().flat_map(|shares| shares.statuses()).collect(),
+        reports_shares: true,
     }
 }
 

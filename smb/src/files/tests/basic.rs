@@ -155,7 +155,7 @@ fn what_the_host_says_has_its_place() {
         (Errno::DQUOT, Error::DiskFull),
         (Errno::FBIG, Error::DiskFull),
         (Errno::ROFS, Error::WriteProtected),
-        (Errno::NAMETOOLONG, Error::TooLong),
+        (Errno::NAMETOOLONG, Error::InvalidName),
         (Errno::MLINK, Error::TooManyLinks),
         (Errno::XDEV, Error::NotSameDevice),
         (Errno::MFILE, Error::Exhausted),

@@ -14,7 +14,10 @@ fn bytes_are_kept_with_the_file_and_go_with_it() {
         assert_eq!(other.extra(Extra::ExtendedAttributes).expect("read"), b"attributes");
         assert_eq!(other.extra(Extra::SecurityDescriptor).expect("read").len(), EXTRA_BYTES_MAX);
         assert_eq!(other.stat().expect("a stat").ea_bytes, 10);
-        assert_eq!(error(file.set_extra(Extra::SecurityDescriptor, &[0; EXTRA_BYTES_MAX + 1])), Some(Error::TooLong));
+        assert_eq!(error(file.set_extra(Extra::ExtendedAttributes, &[0; EXTRA_BYTES_MAX + 1])), Some(Error::AttributesTooLarge));
+        assert_eq!(error(file.set_extra(Extra::SecurityDescriptor, &vec![1; 140_000])), Some(Error::DescriptorTooLarge));
+        file.set_extra(Extra::SecurityDescriptor, &vec![1; 60_000]).expect("it finds room");
+        assert_eq!(other.extra(Extra::SecurityDescriptor), Ok(vec![1; 60_000]));
         other.set_extra(Extra::ExtendedAttributes, b"").expect("set");
         assert_eq!(file.extra(Extra::ExtendedAttributes).expect("read"), b"");
         assert_eq!(file.stat().expect("a stat").ea_bytes, 0);

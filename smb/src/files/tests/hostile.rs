@@ -1,16 +1,14 @@
 //! Everything that could lead out of a share, or into what is hidden in it.
 
-use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use lease::VolumeId;
-use rustix::fs::{CWD, Mode, OFlags, mkfifoat, openat};
+use rustix::fs::{CWD, Mode, mkfifoat};
 
 use super::{Share, contents, create, create_with, error, found, list, mkdir, open, path};
-use crate::files::directory::Directory;
-use crate::files::{Attributes, Error, Handle, Kind, Name, Volume, short_name};
+use crate::files::{Attributes, Error, Handle, Kind, Volume, short_name};
 
 /// A directory beside the share, with a file that nobody may read.
 fn outside(share: &Share) -> tempfile::TempDir {
@@ -237,32 +235,6 @@ fn a_planted_hidden_directory_is_refused() {
     symlink(outside.path(), inside.path().join(".tenure").join("streams")).expect("linked");
     let volume = Volume::open(inside.path(), VolumeId::new(1));
     assert!(matches!(error(volume), Some(Error::NotDirectory | Error::AccessDenied)));
-}
-
-#[test]
-fn what_no_client_could_say_is_not_shown() {
-    let share = Share::new();
-    for name in [&b"\xff\xfe"[..], b"a:b", b"a\\b", b"a?", b"*", b"a\nb", b"a|b"] {
-        std::fs::write(share.host().join(std::ffi::OsStr::from_bytes(name)), "").expect("written");
-    }
-    create(&share.a, "f");
-    let root = open(&share.a, "").expect("opened");
-    assert_eq!(list(&root, "*"), [".", "..", "f"]);
-    // A pattern is not a name, and finds none of them either.
-    assert_eq!(list(&root, "a?"), [""; 0]);
-}
-
-#[test]
-fn another_file_system_below_is_not_entered() {
-    let share = Share::new();
-    mkdir(&share.a, "d");
-    let root = openat(CWD, share.host(), OFlags::RDONLY | OFlags::DIRECTORY, Mode::empty()).expect("opened");
-    let facts = crate::files::identity::facts(&root).expect("facts");
-    let root = Directory::new(root, true, share.a.known()).expect("a directory");
-    let name = Name::file("d").expect("a name");
-    let device = (facts.stx_dev_major, facts.stx_dev_minor);
-    assert!(root.enter(&name, device).is_ok());
-    assert_eq!(error(root.enter(&name, (device.0, device.1 + 1))), Some(Error::AccessDenied));
 }
 
 #[test]

@@ -43,11 +43,11 @@ fn characters_that_smb_reserves_are_refused_one_by_one() {
 fn names_and_paths_have_limits() {
     assert!(Name::file(&"x".repeat(255)).is_ok());
     assert_eq!(Name::file(&"x".repeat(256)), Err(Error::InvalidName));
-    // 128 characters of two bytes are 256 of the host's.
-    assert!(Name::file(&"\u{e9}".repeat(127)).is_ok());
-    assert_eq!(Name::file(&"\u{e9}".repeat(128)), Err(Error::InvalidName));
-    assert_eq!(parse(&"a\\".repeat(2048)).map(|names| names.len()), Ok(2048));
-    assert_eq!(parse(&("a\\".repeat(2048) + "b")), Err(Error::InvalidName));
+    // Characters count here. The host says how many bytes it takes.
+    assert!(Name::file(&"\u{e9}".repeat(255)).is_ok());
+    assert_eq!(Name::file(&"\u{e9}".repeat(256)), Err(Error::InvalidName));
+    assert_eq!(parse(&"a\\".repeat(16_380)).map(|names| names.len()), Ok(16_380));
+    assert_eq!(parse(&("a\\".repeat(16_380) + "b")), Err(Error::InvalidName));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::{Share, contents, create, error, found, list, open, path};
 use crate::files::record::Record;
-use crate::files::{Attributes, Error, Handle, Kind, NAME_BYTES_MAX, Name, Pattern, SmbPath, fold};
+use crate::files::{Attributes, Error, Handle, Kind, Name, Pattern, SmbPath, fold};
 
 /// Text with more than its share of what matters in names.
 fn text() -> impl Strategy<Value = String> {
@@ -186,7 +186,7 @@ proptest! {
             for name in path.names() {
                 prop_assert!(!matches!(name.as_str(), "" | "." | ".."));
                 prop_assert!(!name.as_str().contains(['/', '\\', ':', '\0']));
-                prop_assert!(name.as_str().len() <= NAME_BYTES_MAX);
+                prop_assert!(name.as_str().encode_utf16().count() <= 255);
             }
             let again = SmbPath::parse(&path.to_string()).expect("what was said is said again");
             prop_assert_eq!(again.names(), path.names());

@@ -27,7 +27,7 @@ pub(super) async fn ask(
     let asked = asked(context, share, wanted, handle.kind() == Kind::Directory).map_err(|_| cancelled())?;
     let open = Open {
         file: handle.key(),
-        name: Arc::from(handle.path().to_string()),
+        name: handle.table_path(),
         disposition: match wanted.disposition {
             CreateDisposition::Supersede if !made => Disposition::Supersede,
             CreateDisposition::Overwrite | CreateDisposition::OverwriteIf if !made => Disposition::Overwrite,

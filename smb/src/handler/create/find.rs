@@ -44,9 +44,16 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted) -> Result<Found, NtSt
         if wanted.disposition == CreateDisposition::Create {
             return Err(NtStatus::OBJECT_NAME_COLLISION);
         }
-        let stat = handle.stat().map_err(of_file)?;
+        let stat = match handle.stat() {
+            // Another node has deleted it, and the file server has forgotten it.
+            Err(Error::NotFound) => return Ok(Found::Again),
+            stat => stat.map_err(of_file)?,
+        };
         allowed_on(&stat, wanted)?;
-        let rights = rights::of_existing(share, token, wanted, &handle, &stat)?;
+        let rights = match rights::of_existing(share, token, wanted, &handle, &stat) {
+            Err(NtStatus::OBJECT_NAME_NOT_FOUND) => return Ok(Found::Again),
+            rights => rights?,
+        };
         let linked = handle.stream_name().is_none() && stat.links > 1;
         let mut target = Target::new(handle, false, None);
         (target.linked, target.stat) = (linked, Some(stat));
@@ -76,6 +83,7 @@ fn make(share: &Share, token: &Token, wanted: &Wanted) -> Result<Found, NtStatus
         return Err(NtStatus::CANNOT_DELETE);
     }
     let path: &SmbPath = &wanted.path;
+    share.volume.check_length(path).map_err(of_file)?;
     let (mut base, mut of_stream) = (None, None);
     let descriptor = |kind| move |folders: &[Vec<u8>]| rights::descriptor_of_new(share, token, wanted, (folders, kind));
     let (kind, attributes) = match (directory, path.stream_name()) {

@@ -45,6 +45,9 @@ fn within(
     if privileged(token, wanted) {
         maximal = share.config.allows();
     }
+    if handle.is_through_symlink() {
+        maximal.remove(AccessMask::DELETE);
+    }
     if !maximal.contains(needed | wanted.desired.difference(AccessMask::MAXIMUM_ALLOWED | AccessMask::ACCESS_SYSTEM_SECURITY)) {
         return Err(NtStatus::ACCESS_DENIED);
     }

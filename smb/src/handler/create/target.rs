@@ -52,7 +52,7 @@ async fn take_back(context: &Context, Place { tree, share }: Place<'_>, handle: 
     let alone = lease::Open {
         session: session.id,
         file: handle.key(),
-        name: Arc::from(handle.path().to_string()),
+        name: handle.table_path(),
         directory: handle.kind() == Kind::Directory,
         access: Access(AccessMask::DELETE.bits()),
         share: ShareMode(0),

@@ -22,7 +22,7 @@ pub(super) async fn link(context: &mut Context, open: &Arc<Open>, asked: &Rename
         return Err(NtStatus::ACCESS_DENIED);
     }
     // Who has the file open whose name is wanted can only be asked by a rename: a link replaces nothing.
-    let Target { path, parent, replaces } = find(context.session()?.token(), open, asked).await?;
+    let Target { path, parent, replaces } = find(context, open, asked).await?;
     if replaces.is_some() {
         return Err(NtStatus::ACCESS_DENIED);
     }

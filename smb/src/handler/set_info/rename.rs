@@ -35,7 +35,7 @@ pub(super) async fn rename(context: &mut Context, open: &Arc<Open>, asked: &Rena
         // The unnamed stream stays where it is: a file has no other place for its data.
         return Err(NtStatus::NOT_SUPPORTED);
     }
-    let target = find(context.session()?.token(), open, asked).await?;
+    let target = find(context, open, asked).await?;
     let Target { path, parent, replaces } = target;
     let operation = Operation::Rename { name: Arc::from(path.to_string()), parent: Some(parent), replaces };
     let (new, left) = (path.clone(), open.handle.parent());
@@ -59,7 +59,7 @@ pub(super) async fn rename(context: &mut Context, open: &Arc<Open>, asked: &Rena
         Ok(old) => old,
         Err(status) => {
             // The table has it under the new name already: it hears what it is called now.
-            let name = Arc::from(open.handle.path().to_string());
+            let name = open.handle.table_path();
             let back = Operation::Rename { name, parent: Some(open.handle.parent()), replaces: None };
             operate::ask(context, open, &back).await.ok();
             return Err(status);
@@ -80,7 +80,7 @@ pub(super) async fn rename(context: &mut Context, open: &Arc<Open>, asked: &Rena
 
 /// Looks at the new name. It must lie where the client may make such a file, and what has it must be a file that may go, and that the client wants
 /// to go.
-pub(super) async fn find(token: Arc<Token>, open: &Arc<Open>, asked: &Rename) -> Result<Target, NtStatus> {
+pub(super) async fn find(context: &Context, open: &Arc<Open>, asked: &Rename) -> Result<Target, NtStatus> {
     if asked.root_directory != 0 {
         return Err(NtStatus::INVALID_PARAMETER);
     }
@@ -88,10 +88,13 @@ pub(super) async fn find(token: Arc<Token>, open: &Arc<Open>, asked: &Rename) ->
     if path.stream().is_some() || path.is_root() {
         return Err(NtStatus::INVALID_PARAMETER);
     }
+    context.connection.life.follow_rename(open).await;
+    let token = context.session()?.token();
     let (open, replace) = (Arc::clone(open), asked.replace_if_exists);
     let known = blocking(move || {
         let looked = open.share.volume.lookup(&path)?;
         may_put(&token, &open, (&path, &looked), replace)?;
+        open.handle.check_move(&path)?;
         Ok((open, path, looked))
     });
     let (open, path, looked) = known.await.map_err(of_file)?;
@@ -114,7 +117,7 @@ fn may_put(token: &Token, open: &Open, (path, looked): (&SmbPath, &files::Lookup
     }
     if replace && looked.found.as_ref().is_some_and(|found| found.id != open.key.file) {
         let target = volume.open_existing(path)?;
-        if !security::allowed(share, token, &target, target.above())?.contains(AccessMask::DELETE) {
+        if target.is_through_symlink() || !security::allowed(share, token, &target, target.above())?.contains(AccessMask::DELETE) {
             return Err(files::Error::AccessDenied);
         }
         if (kind, target.kind()) == (Kind::Directory, Kind::Directory) && !target.is_empty()? {

@@ -40,7 +40,7 @@ pub(super) async fn set(context: &mut Context, open: &Arc<Open>, parts: Security
             Ok(kept.to_keep())
         })
     });
-    changed.await.map_err(|status| if status == NtStatus::NAME_TOO_LONG { NtStatus::DISK_FULL } else { status })?;
+    changed.await?;
     open.share.changes.tell(&[Event::modified(&open.handle, CompletionFilter::SECURITY)]);
     Ok(())
 }

@@ -234,7 +234,7 @@ pub(super) fn nonsense() -> Vec<(&'static str, Wire)> {
         ("parent", wire_access(|access| access.parent = Some(vec![1; 16]))),
         ("replaces", wire_access(|access| access.replaces = Some(vec![1; 16]))),
         ("file", wire_nfs_lock(|lock| lock.file = None)),
-        ("name", wire_nfs_lock(|lock| lock.name = "x".repeat(4096))),
+        ("name", wire_nfs_lock(|lock| lock.name = "x".repeat(4097))),
         ("owner", wire_nfs_lock(|lock| lock.owner = None)),
         ("owner.client", wire_nfs_lock(|lock| lock.owner = Some(pb::NfsOwner { client: short(), owner: vec![1; 16] }))),
         ("owner.owner", wire_nfs_lock(|lock| lock.owner = Some(pb::NfsOwner { client: vec![1; 16], owner: short() }))),

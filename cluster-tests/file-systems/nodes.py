@@ -1,0 +1,79 @@
+"""Nodes that serve one share, each from the path that it is given."""
+
+import itertools
+import json
+import os
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from client import Client
+from host import PATIENCE, folder, start, until
+
+CLUSTERS = itertools.count(1)
+
+
+class Nodes:
+    def __init__(self, paths: list[Path], share: str = "", top: str = "", program: str | None = None) -> None:
+        """Starts the nodes. `share` and `top` are further lines of their configuration."""
+        self.paths, self.own, self.program = paths, folder("nodes"), os.environ["TENURE_BINARY"]
+        number = next(CLUSTERS)
+        self.hosts = [f"127.0.{number}.{node + 1}" for node in range(len(paths))]
+        self.running: dict[int, subprocess.Popen[bytes]] = {}
+        (self.own / "users").touch(0o600)
+        (self.own / "users").write_text("alice:878d8014606cda29677a44efa1353fc7\n")
+        members = ", ".join(f'n{node + 1} = "{host}:7100"' for node, host in enumerate(self.hosts))
+        for node, host in enumerate(self.hosts):
+            self.config(node).write_text(
+                f'cluster = "files"\nnode = "n{node + 1}"\nlisten = "{host}:7100"\ndata = "{self.own}/data{node}"\nmembers = {{ {members} }}\n{top}\n'
+                f'[http]\nlisten = "{host}:7180"\n[smb]\nlisten = "{host}:445"\nusers = "{self.own}/users"\n'
+                f'[[share]]\nid = 1\nname = "share"\npath = "{paths[node]}"\n{share}\n'
+            )
+            self.start(node, program)
+
+    def __enter__(self) -> "Nodes":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for node in list(self.running):
+            self.kill(node)
+
+    def config(self, node: int) -> Path:
+        return self.own / f"n{node + 1}.toml"
+
+    def log(self, node: int) -> str:
+        return self.config(node).with_suffix(".log").read_text()
+
+    def start(self, node: int, program: str | None = None) -> None:
+        self.running[node] = start(self.config(node).with_suffix(".log"), program or self.program, "serve", "--config", self.config(node))
+
+    def kill(self, node: int) -> None:
+        process = self.running.pop(node)
+        assert process.poll() is None, f"a node has ended by itself: {self.log(node)[-2000:]}"
+        process.kill()
+        process.wait(PATIENCE)
+
+    def tenure(self, *command: str | Path) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([self.program, *command], capture_output=True, text=True, timeout=PATIENCE, check=False)
+
+    def ask(self, *command: str) -> str:
+        """The output of an operator's command."""
+        return self.tenure(*command, "-e", ",".join(f"{host}:7100" for host in self.hosts)).stdout
+
+    def share(self, node: int) -> dict[str, Any]:
+        """The share on one node, as `tenure status` shows it."""
+        members = json.loads(self.ask("status", "-o", "json") or "{}").get("members", [])
+        return next((share for member in members[node : node + 1] for share in member["shares"]), {"served": False, "problems": []})
+
+    def until_problem(self, node: int, words: str, served: bool = False) -> None:
+        def has_it() -> bool:
+            share = self.share(node)
+            return share["served"] == served and any(words in problem for problem in share["problems"])
+
+        until(f"n{node + 1} says '{words}'", has_it)
+
+    def client(self, node: int) -> Client:
+        """A client of a node, as soon as the node serves the share."""
+        client = Client()
+        until(f"n{node + 1} serves the share", lambda: client.connect(self.hosts[node]))
+        return client

@@ -1,0 +1,205 @@
+//! The id of a file is stored with it, so that all nodes read the same one and a backup carries it.
+//!
+//! The first node that sees a file stores the id that older versions [compute](super::identity) for it. So no stream moves, and no open changes its key.
+//! Beside the id stand the file's inode and the share's [generation](super::generation), because a copy on the host carries the attribute too:
+//!
+//! | stored generation | stored inode | the file is | its id |
+//! | --- | --- | --- | --- |
+//! | the current one | its own | the same | stays |
+//! | an earlier one | any | restored | stays, for the first file that claims it |
+//! | otherwise | | a copy | is new, and it gets copies of the streams |
+
+use std::os::fd::{AsFd, BorrowedFd};
+use std::time::SystemTime;
+
+use lease::FileId;
+use rustix::fs::{AtFlags, Statx, XattrFlags, fgetxattr, fsetxattr, fstatvfs, readlinkat, symlinkat, unlinkat};
+use rustix::io::Errno;
+use xxhash_rust::xxh3::xxh3_128;
+
+use super::error::{Error, Result};
+use super::generation::{self, Generations};
+use super::stat::time_of;
+use super::volume::Volume;
+use super::{hidden, identity, mount};
+
+/// 16 bytes of id, then inode and generation in 8 little-endian bytes each.
+pub(super) const ID_XATTR: &str = "user.tenure.file";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Stored {
+    id: FileId,
+    inode: u64,
+    generation: u64,
+}
+
+impl Stored {
+    fn read(file: BorrowedFd<'_>) -> Result<Option<Stored>> {
+        let mut parts = [[0; 8]; 4];
+        match fgetxattr(file, ID_XATTR, parts.as_flattened_mut()) {
+            // A value of another length names no generation of this share, so the file counts as a copy.
+            Ok(_) | Err(Errno::RANGE) => {}
+            // BADF: it was opened without any right, only to be looked at.
+            Err(Errno::NODATA | Errno::BADF | Errno::ACCESS | Errno::OPNOTSUPP) => return Ok(None),
+            Err(errno) => return Err(errno.into()),
+        }
+        let [index, stamp, inode, generation] = parts.map(u64::from_le_bytes);
+        Ok(Some(Stored { id: identity::id_of(index, stamp.cast_signed()), inode, generation }))
+    }
+
+    fn bytes(self) -> Vec<u8> {
+        [&self.id.to_bytes()[..], &self.inode.to_le_bytes(), &self.generation.to_le_bytes()].concat()
+    }
+
+    /// With an id that no other file has, and that every node derives alike. Its first half is no inode number: clients tell files apart by that half,
+    /// and a restored file may have had this inode.
+    fn with_derived_id(self) -> Stored {
+        Stored { id: FileId::from_u128(xxh3_128(&self.bytes())), ..self }
+    }
+}
+
+impl Volume {
+    /// The id of an open file, folder or stream.
+    pub(super) fn id_of(&self, file: impl AsFd, facts: &Statx) -> Result<FileId> {
+        self.identify(file.as_fd(), facts).map(|(id, _)| id)
+    }
+
+    /// The id, and whether it may have been stored just now, which changes the file's change time.
+    pub(super) fn identify(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<(FileId, bool)> {
+        let inode = self.inode_of(file, facts)?;
+        let Some(generations) = self.generations().filter(|_| !self.mount().inodes_differ()) else {
+            let mut facts = *facts;
+            facts.stx_ino = inode;
+            return Ok((identity::file_id(file, &facts)?, false));
+        };
+        match Stored::read(file)? {
+            Some(stored) if (stored.inode, stored.generation) == (inode, generations.current()) => Ok((stored.id, false)),
+            Some(stored) => Ok((self.id_after_move(file, facts, (stored, inode), generations)?, true)),
+            None => Ok((self.first_id(file, facts, inode, generations)?, true)),
+        }
+    }
+
+    /// The inode number, made unique among the file systems that are mounted below the share.
+    fn inode_of(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<u64> {
+        if self.is_on_top_device(facts) {
+            return Ok(facts.stx_ino);
+        }
+        let remote = mount::is_remote(file)?;
+        if remote {
+            self.mount().note_remote_below();
+        }
+        // Each machine has its own number for a remote file system.
+        Ok(generation::hash(&[facts.stx_ino, if remote { 0 } else { fstatvfs(file)?.f_fsid }]))
+    }
+
+    fn first_id(&self, file: BorrowedFd<'_>, facts: &Statx, inode: u64, generations: &Generations) -> Result<FileId> {
+        let with_streams = self.computed_id_with_streams(file, facts)?;
+        let inode_is_unique = inode == facts.stx_ino && (generations.earlier().is_empty() || !self.is_upgraded());
+        let to_store = |id| {
+            let stored = Stored { id, inode, generation: generations.current() };
+            if with_streams.is_some() || inode_is_unique { stored } else { stored.with_derived_id() }
+        };
+        let computed = with_streams.or_else(|| identity::computed_ids(file, facts).next());
+        let id = match computed {
+            Some(id) => Ok(id),
+            None if self.is_upgraded() => Ok(identity::id_of(facts.stx_ino, rand::random())),
+            None => identity::file_id(file, facts),
+        };
+        match id.and_then(|id| self.store(file, facts, to_store(id), XattrFlags::CREATE)) {
+            // Another node or thread was quicker.
+            Err(Error::Exists) => {
+                identity::synced_facts(file)?;
+                Ok(Stored::read(file)?.ok_or(Error::Busy)?.id)
+            }
+            // The file would get another id once there is room.
+            Err(Error::DiskFull) if computed.is_none() => Err(Error::DiskFull),
+            Err(error) if cannot_store(error) => Ok(to_store(computed.unwrap_or(identity::id_of(facts.stx_ino, 0))).id),
+            stored => stored,
+        }
+    }
+
+    /// The id under which an older version has stored streams of this file, if it has.
+    pub(super) fn computed_id_with_streams(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<Option<FileId>> {
+        for id in identity::computed_ids(file, facts).filter(|_| self.is_on_top_device(facts)) {
+            if self.stream_directory(id)?.is_some() {
+                return Ok(Some(id));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The id of a file whose attribute was written for another inode or in another generation.
+    fn id_after_move(
+        &self,
+        file: BorrowedFd<'_>,
+        facts: &Statx,
+        (old, inode): (Stored, u64),
+        generations: &Generations,
+    ) -> Result<FileId> {
+        generations.reload(self.hidden())?;
+        let same = Stored { inode, generation: generations.current(), ..old };
+        let new = if same == old {
+            return Ok(old.id);
+        } else if let Some(id) = self.computed_id_with_streams(file, facts)?.filter(|id| *id != old.id) {
+            // An older version has served the file since it was copied.
+            Stored { id, ..same }
+        } else if !self.is_upgraded() && inode == facts.stx_ino {
+            // Older nodes compute this id, and all nodes have to agree.
+            Stored { id: identity::file_id(file, facts)?, ..same }
+        } else if generations.earlier().contains(&old.generation) && self.claim(same, old.inode)? {
+            same
+        } else {
+            same.with_derived_id()
+        };
+        self.copy_streams(old.id, new.id)?;
+        match self.store(file, facts, new, XattrFlags::empty()) {
+            Err(error) if cannot_store(error) => Ok(new.id),
+            stored => stored,
+        }
+    }
+
+    /// True if this inode is the first of its generation to want the id. A backup may hold a file and a copy of it that no client had seen.
+    fn claim(&self, wanted: Stored, old_inode: u64) -> Result<bool> {
+        let claims = hidden::directory(self.hidden(), &claims_of(wanted.generation));
+        let (name, inode) = (wanted.id.to_string(), wanted.inode.to_string());
+        // A symbolic link is made in one step together with its text.
+        let claimed = claims.and_then(|claims| match symlinkat(&inode, &claims, &name) {
+            Ok(()) => Ok(true),
+            Err(Errno::EXIST) => Ok(readlinkat(&claims, &name, Vec::new())?.as_bytes() == inode.as_bytes()),
+            Err(errno) => Err(errno.into()),
+        });
+        // Clients have to be able to delete files from a full disk.
+        if claimed.is_err_and(cannot_store) { Ok(wanted.inode == old_inode) } else { claimed }
+    }
+
+    /// Removes the claim of a restored file that was deleted.
+    pub(super) fn forget_claim(&self, id: FileId) {
+        if let Some(generations) = self.generations().filter(|generations| !generations.earlier().is_empty()) {
+            // A file that was made after the restore has none.
+            unlinkat(self.hidden(), format!("{}/{id}", claims_of(generations.current())), AtFlags::empty()).ok();
+        }
+    }
+
+    fn store(&self, file: BorrowedFd<'_>, facts: &Statx, stored: Stored, flags: XattrFlags) -> Result<FileId> {
+        fsetxattr(file, ID_XATTR, &stored.bytes(), flags)?;
+        // A change time that a client has set holds until the file changes, and to clients this is no change.
+        if let Some(mut record) = self.records().read(file, stored.id)?
+            && let Some((set, _)) = record.changed
+            && record.changed(time_of(facts.stx_ctime)) == set
+        {
+            record.changed = Some((set, SystemTime::now()));
+            self.records().write(file, stored.id, &record)?;
+        }
+        Ok(stored.id)
+    }
+}
+
+/// The folder in the hidden one that has the claims of a generation.
+pub(super) fn claims_of(generation: u64) -> String {
+    format!("claims-{generation:016x}")
+}
+
+/// A file on which the node cannot store an id is served all the same, under one that each node computes.
+fn cannot_store(error: Error) -> bool {
+    matches!(error, Error::AccessDenied | Error::WriteProtected | Error::Unsupported | Error::DiskFull)
+}

@@ -1,0 +1,39 @@
+//! Going through everything below a folder.
+
+use std::ops::ControlFlow;
+use std::os::fd::{AsFd, BorrowedFd};
+
+use rustix::fs::{Dir, FileType};
+use rustix::io::Errno;
+
+use super::directory::open_directory;
+use super::error::Result;
+use super::hidden;
+use super::name::Name;
+
+/// Shows each entry below `top`: its folder, its name, and the bytes that its path has more than that of `top`. Symbolic links are not followed.
+pub(super) fn walk(top: impl AsFd, mut visit: impl FnMut(BorrowedFd<'_>, &Name, usize) -> Result<ControlFlow<()>>) -> Result<()> {
+    let mut open = vec![(Dir::read_from(top)?, 0)];
+    while let Some((folder, above)) = open.last_mut() {
+        let Some(entry) = folder.next().transpose()? else {
+            open.pop();
+            continue;
+        };
+        let Some(name) = Name::of_host(entry.file_name(), Name::file) else { continue };
+        let (folder, bytes) = (folder.fd()?, *above + 1 + name.as_str().len());
+        if name.as_str() == hidden::HIDDEN && hidden::is_kept_in(folder) {
+            continue;
+        }
+        if visit(folder, &name, bytes)?.is_break() {
+            break;
+        }
+        if matches!(entry.file_type(), FileType::Directory | FileType::Unknown) {
+            match open_directory(folder, name.on_host()) {
+                Ok(below) => open.push((Dir::new(below)?, bytes)),
+                Err(Errno::NOENT | Errno::STALE | Errno::NOTDIR | Errno::LOOP | Errno::ACCESS) => {}
+                Err(errno) => return Err(errno.into()),
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,127 @@
+//! The shares in a node's configuration, each served or not.
+//!
+//! A node of a cluster serves a share only while its folder is the one that the other nodes have. `members` asks the other nodes what they serve,
+//! `supervisor` probes one folder with them, and `verdict` decides.
+
+mod members;
+mod supervisor;
+mod table;
+mod verdict;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::{BoxFuture, join_all};
+use rpc::client::Admin;
+use rpc::proto::v1 as pb;
+use rpc::{NearShares, NearTable};
+use tokio::sync::{Semaphore, watch};
+
+use crate::config::ShareConfig;
+use crate::files::{Changed, Probe};
+use crate::life::Life;
+use crate::share::{Share, blocking};
+
+/// How long a client that connects waits for a node that is still comparing its folder.
+const COMPARISON_WAIT_MAX: Duration = Duration::from_secs(5);
+/// Probes of one share that a node answers at a time. On a file system that hangs each keeps a thread.
+const PROBES_MAX: usize = 8;
+
+/// The shares in a node's configuration.
+#[derive(Debug)]
+pub struct Shares(Vec<Slot>);
+
+/// One of them.
+#[derive(Debug)]
+pub(crate) struct Slot {
+    pub(crate) config: ShareConfig,
+    state: watch::Sender<State>,
+    probes: Arc<Semaphore>,
+}
+
+/// See [`pb::ShareStatus`].
+#[derive(Debug, Clone, Default)]
+struct State {
+    served: Option<Arc<Share>>,
+    /// The share is not served only because answers of other nodes are missing.
+    undecided: bool,
+    confirmed: bool,
+    established: bool,
+    problems: Vec<String>,
+    file_system: String,
+}
+
+impl Shares {
+    /// None of them is served yet.
+    pub fn new(configs: &[ShareConfig]) -> Shares {
+        let state =
+            State { undecided: true, problems: vec!["the node has not looked at its folder yet".to_owned()], ..State::default() };
+        let slot = |config: &ShareConfig| Slot {
+            config: config.clone(),
+            state: watch::Sender::new(state.clone()),
+            probes: Arc::new(Semaphore::new(PROBES_MAX)),
+        };
+        Shares(configs.iter().map(slot).collect())
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Slot> {
+        self.0.iter()
+    }
+
+    /// Serves each share while its folder is the right one. It never returns.
+    pub(crate) async fn supervise(&self, near: NearTable, others: Admin, life: watch::Receiver<Option<Arc<Life>>>) {
+        let (answers, members) = watch::channel(None);
+        let table = Arc::new(table::Table::new(near.clone(), members.clone(), life));
+        let supervisors = self.iter().map(|slot| supervisor::run(slot, &table, &others, members.clone()));
+        tokio::join!(members::follow(self, &near, &others, answers), join_all(supervisors));
+    }
+}
+
+impl Slot {
+    /// Serves the share without asking any other node.
+    pub(crate) fn serve_alone(&self, share: Share) {
+        self.state.send_replace(State { served: Some(Arc::new(share)), established: true, ..State::default() });
+    }
+
+    /// The share, if it is served. It waits for a moment if the node has not decided yet.
+    pub(crate) async fn served(&self) -> Option<Arc<Share>> {
+        let mut state = self.state.subscribe();
+        tokio::time::timeout(COMPARISON_WAIT_MAX, state.wait_for(|state| !state.undecided)).await.ok()?.ok()?.served.clone()
+    }
+
+    /// Waits until the share is served.
+    pub(crate) async fn once_served(&self) -> Option<Arc<Share>> {
+        self.state.subscribe().wait_for(|state| state.served.is_some()).await.ok()?.served.clone()
+    }
+}
+
+impl NearShares for Shares {
+    fn statuses(&self) -> Vec<pb::ShareStatus> {
+        let status = |slot: &Slot| {
+            let State { served, undecided: _, confirmed, established, problems, file_system } = slot.state.borrow().clone();
+            let (id, name) = (slot.config.share.get(), slot.config.name.clone());
+            pb::ShareStatus { id, name, served: served.is_some(), confirmed, established, problems, file_system }
+        };
+        self.iter().map(status).collect()
+    }
+
+    fn probe(&self, request: pb::ProbeShareRequest) -> BoxFuture<'_, Result<pb::ProbeShareResponse, String>> {
+        Box::pin(async move {
+            let slot = self.iter().find(|slot| slot.config.share.get() == request.share).ok_or("the node has no such share")?;
+            let permit = Arc::clone(&slot.probes).try_acquire_owned().map_err(|_| "the node's file system does not answer")?;
+            let path = slot.config.path.clone();
+            let changed = blocking(move || {
+                let _permit = permit;
+                Probe::answer(&path, request.probe)
+            });
+            let Some(Changed { written, inode, lock_refused, remote }) = changed.await.map_err(|error| error.to_string())? else {
+                return Ok(pb::ProbeShareResponse::default());
+            };
+            if let Some(share) = slot.state.borrow().served.as_ref().filter(|_| request.remote) {
+                // Before the caller serves, so that both take the same kind of lock.
+                share.volume.mount().note_remote_peer();
+            }
+            Ok(pb::ProbeShareResponse { found: true, written, inode, lock_refused, remote })
+        })
+    }
+}

@@ -1,0 +1,59 @@
+//! Asks the other members of the cluster which shares they have.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use lease::ShareId;
+use rpc::NearTable;
+use rpc::client::Admin;
+use rpc::proto::v1 as pb;
+use tokio::sync::watch;
+
+use super::Shares;
+
+/// How long a member may take before it counts as silent.
+const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+/// The pause between two rounds while a share is not served or a member is silent. It grows with the time since the start, from the first to the second.
+const PAUSE_UNSETTLED: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+/// The pause otherwise.
+const PAUSE_SETTLED: Duration = Duration::from_secs(3);
+
+/// Another member.
+#[derive(Debug)]
+pub(super) struct Member {
+    pub(super) name: String,
+    pub(super) address: String,
+    /// None if it has not answered.
+    pub(super) status: Option<pb::StatusResponse>,
+}
+
+impl Member {
+    /// The state of a share on this member.
+    pub(super) fn share(&self, id: ShareId) -> Option<&pb::ShareStatus> {
+        self.status.as_ref()?.shares.iter().find(|share| share.id == id.get())
+    }
+}
+
+/// All other members. None while this node belongs to no cluster.
+pub(super) type Members = Option<Arc<[Member]>>;
+
+/// Asks them in rounds, and publishes the answers of each round.
+pub(super) async fn follow(shares: &Shares, near: &NearTable, others: &Admin, answers: watch::Sender<Members>) {
+    let (others, begun) = (&others.clone().within(ANSWER_WITHIN), Instant::now());
+    loop {
+        let ask = |(name, address): (String, String)| async move {
+            let status = others.status_of(&address).await.ok().filter(|status| status.formed);
+            Member { name, address, status }
+        };
+        let members: Members = match near.other_members().await {
+            Some(members) => Some(join_all(members.into_iter().map(ask)).await.into()),
+            None => None,
+        };
+        let all_answer = members.as_ref().is_some_and(|members| members.iter().all(|member| member.status.is_some()));
+        answers.send_replace(members);
+        let settled = all_answer && shares.iter().all(|slot| slot.state.borrow().served.is_some());
+        let pause = if settled { PAUSE_SETTLED } else { (begun.elapsed() / 10).clamp(PAUSE_UNSETTLED.0, PAUSE_UNSETTLED.1) };
+        tokio::time::sleep(pause).await;
+    }
+}
