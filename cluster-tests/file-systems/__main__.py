@@ -19,12 +19,13 @@ import coherence
 import folders
 import mounts
 import trouble
-from host import run, until
+from host import folder, run, until
 from nodes import Nodes
 
 FILE_SYSTEMS = {"local": mounts.local, "fuse": mounts.fuse, "gluster": mounts.gluster, "ceph": mounts.ceph}
 # How long one check may take, in seconds.
 CHECK_MAX = 1800
+NO_RESERVED_ROOM = "smb2.durable-open.alloc-size  the file system does not report room that is reserved behind the end of a file\n"
 Checks = Iterator[tuple[str, Callable[[], object]]]
 
 
@@ -41,6 +42,13 @@ def parse() -> argparse.Namespace:
 
 def checks_in(module: ModuleType) -> list[tuple[str, Callable[..., None]]]:
     return [(name.removeprefix("check_"), check) for name, check in vars(module).items() if name.startswith("check_")]
+
+
+def shows_reserved_room(point: Path) -> bool:
+    file = point / "reserved"
+    file.touch()
+    subprocess.run(["fallocate", "--keep-size", "--length", "4096", file], check=False)
+    return file.stat().st_blocks > 0
 
 
 def checks_on(points: list[Path], arguments: argparse.Namespace) -> Checks:
@@ -63,7 +71,9 @@ def checks_on(points: list[Path], arguments: argparse.Namespace) -> Checks:
     if arguments.upgrade_from:
         yield "upgrade", partial(trouble.upgrade, share("upgrade"), arguments.upgrade_from)
     if arguments.torture:
-        expected = Path(__file__).parent.parent / "conformance/expected-4.17.txt"
+        expected = folder("torture") / "expected.txt"
+        everywhere = (Path(__file__).parent.parent / "conformance/expected-4.17.txt").read_text()
+        expected.write_text(everywhere + ("" if shows_reserved_room(points[0]) else NO_RESERVED_ROOM))
         command = [arguments.programs / "examples/conformance", "--expected", expected, "--mounts", ",".join(map(str, share("torture")))]
         yield "smbtorture", partial(subprocess.run, command, check=True)
 

@@ -78,6 +78,8 @@ def check_no_append_is_lost(a: Client, b: Client, c: Client, d: str) -> None:
 
 def check_times_attributes_and_ids(a: Client, b: Client, c: Client, d: str) -> None:
     with a.open(f"{d}/f", CREATE) as one, b.open(f"{d}/f") as two:
+        # The attributes that a node stores with a file are not part of its allocation size.
+        equal(two.open.allocation_size, 0)
         new = two.facts()
         equal(c.facts(f"{d}/f"), new)
         one.write(b"data")

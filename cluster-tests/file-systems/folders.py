@@ -102,6 +102,17 @@ def check_a_defect_refuses_a_new_share_and_warns_of_an_old_one() -> None:
         equal(nodes.client(1).get("f"), b"data")
 
 
+def check_clients_can_make_room_on_a_full_disk() -> None:
+    path = folder("small")
+    run("mount", "-t", "tmpfs", "-o", "size=1m", "none", path)
+    (path / ".tenure/streams").mkdir(parents=True)
+    (path / "large").write_bytes(bytes(1 << 20))
+    with Nodes([path] * 3) as nodes:
+        nodes.until_problem(0, "the disk is full", served=True)
+        nodes.client(0).delete("large")
+        until("the folder is confirmed", lambda: "confirmed" not in nodes.ask("status"))
+
+
 def check_flush_syncs_the_names_too() -> None:
     path = folder("share")
     point = view(path)

@@ -101,6 +101,7 @@ pub async fn run(plan: &Plan, seen: impl FnMut(&Outcome)) -> Result<Vec<Outcome>
     let options = Options { nodes: NODES.into(), name: "conformance".to_owned(), smb: Some(smb), ..Options::default() };
     let mut cluster = Cluster::start(Options { mounts: plan.mounts.clone(), ..options }).await?;
     ready(&addresses).await?;
+    all_shares_served(&cluster).await?;
     let nodes = if plan.one_node { &addresses[..1] } else { &addresses[..] };
     let outcomes = tokio::select! {
         outcomes = all(plan, &plan.torture, nodes, folder.path(), (shares::wanted_by, between), seen) => outcomes?,
@@ -236,6 +237,18 @@ pub(crate) async fn ready(addresses: &[SocketAddr]) -> Result<()> {
             }
             ensure!(begun.elapsed() < Duration::from_secs(30), "{address} takes no client");
             tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+    Ok(())
+}
+
+/// Waits until the nodes have compared their folders, which takes seconds on a cluster file system.
+async fn all_shares_served(cluster: &Cluster) -> Result<()> {
+    let begun = Instant::now();
+    for node in 0..cluster.len() {
+        while let Some(share) = cluster.status(node).await?.shares.into_iter().find(|share| !share.served) {
+            ensure!(begun.elapsed() < Duration::from_secs(120), "share {} is not served: {:?}", share.name, share.problems);
+            tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
     Ok(())

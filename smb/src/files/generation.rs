@@ -39,6 +39,11 @@ impl Generations {
         Ok(Generations(RwLock::new(all)))
     }
 
+    /// True if no node has ever stored ids in this share.
+    pub(super) fn are_absent(hidden: &OwnedFd) -> bool {
+        read(hidden).is_ok_and(|(_, all)| all.is_empty())
+    }
+
     /// Reads them again, since another node may have begun one.
     pub(super) fn reload(&self, hidden: &OwnedFd) -> Result<()> {
         let (_, all) = read(hidden)?;

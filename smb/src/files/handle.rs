@@ -225,6 +225,11 @@ impl Handle {
                 Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => {}
                 Err(errno) => return Err(errno.into()),
             }
+            let mount = self.volume.mount();
+            if mount.attribute_blocks > 0 && mount.refresh(data)?.stx_blocks.saturating_mul(STAT_BLOCK_BYTES) < bytes {
+                // This file has no block for attributes, so one of its data is taken for that. The client has the room that it asked for either way.
+                fallocate(data, FallocateFlags::KEEP_SIZE, bytes, mount.attribute_blocks * STAT_BLOCK_BYTES).ok();
+            }
         }
         // The client has changed something of the file, even where the host had nothing to do.
         set_written(&self.file, &before)

@@ -12,6 +12,7 @@ use std::sync::{PoisonError, RwLock};
 use rustix::fs::{Advice, FallocateFlags, FileType, FsWord, RawDir, Statx, fadvise, fallocate, fstatfs};
 
 use super::error::Result;
+use super::stat::STAT_BLOCK_BYTES;
 use super::{directory, identity};
 
 /// File systems on a disk of this machine, by the numbers of statfs(2): ext2 to ext4, XFS, Btrfs, F2FS, ZFS, tmpfs and overlayfs. One kernel has all their
@@ -21,6 +22,8 @@ const LOCAL: [FsWord; 7] = [0xef53, 0x5846_5342, 0x9123_683e, 0xf2f5_2010, 0x2fc
 const BEHIND_ALL_DATA: u64 = (1 << 44) - (32 << 10);
 /// Bytes of entries that are read of a folder to refresh its attributes.
 const FIRST_ENTRIES_BYTES: usize = 4096;
+/// The largest unit in which file systems usually allocate data, in bytes.
+const BLOCK_BYTES: u64 = 4096;
 
 /// The deepest place at which a mount keeps something that another mount has changed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,6 +62,8 @@ pub(crate) struct Mount {
     remote_peer: AtomicBool,
     /// [`punch_behind_end`] leaves a file's times alone.
     punches: bool,
+    /// Blocks of 512 bytes that the host counts for the extended attributes of a file that a client has made.
+    pub(super) attribute_blocks: u64,
     /// Another node sees other inode numbers for the same files.
     inodes_differ: AtomicBool,
     caches: RwLock<Caches>,
@@ -67,7 +72,15 @@ pub(crate) struct Mount {
 impl Mount {
     pub(super) fn new(remote: bool, punches: bool) -> Mount {
         let caches = RwLock::new(if remote { Caches::WORST } else { Caches::default() });
-        Mount { remote, remote_below: false.into(), remote_peer: false.into(), punches, inodes_differ: false.into(), caches }
+        Mount {
+            remote,
+            remote_below: false.into(),
+            remote_peer: false.into(),
+            punches,
+            attribute_blocks: 0,
+            inodes_differ: false.into(),
+            caches,
+        }
     }
 
     /// True if files of the share are on a network or FUSE file system.
@@ -121,12 +134,14 @@ impl Mount {
     }
 
     pub(super) fn refresh_past(&self, cache: Cache, file: impl AsFd) -> Result<Statx> {
-        match cache {
-            Cache::Coherent => return identity::facts(file),
-            Cache::Kernel => {}
-            Cache::Daemon => self.refresh_daemon(&file)?,
+        if cache == Cache::Daemon {
+            self.refresh_daemon(&file)?;
         }
-        identity::synced_facts(file)
+        let mut facts = if cache == Cache::Coherent { identity::facts(file)? } else { identity::synced_facts(file)? };
+        // For clients only data has an allocation size, and an empty file has none.
+        let for_data = facts.stx_size.next_multiple_of(BLOCK_BYTES) / STAT_BLOCK_BYTES;
+        facts.stx_blocks -= facts.stx_blocks.saturating_sub(for_data).min(self.attribute_blocks);
+        Ok(facts)
     }
 
     /// Makes a call that changes nothing, but that the daemon has to pass to its server. The answer replaces what it has cached.

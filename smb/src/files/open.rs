@@ -65,7 +65,7 @@ impl Volume {
     fn examine(&self, file: &impl AsFd, parent: FileId, name: Option<Name>, cache: Cache) -> Result<Found> {
         let facts = self.mount().refresh_past(cache, file)?;
         let (id, changed) = self.identify(file.as_fd(), &facts)?;
-        let facts = if changed { identity::synced_facts(file)? } else { facts };
+        let facts = if changed { self.mount().refresh_past(Cache::Kernel, file)? } else { facts };
         let kind = kind_of(&facts)?;
         let stat = Stat::new(kind, &facts, self.records().read(file, id)?.as_ref());
         Ok(Found { id, parent, name, stream: None, stat })

@@ -32,6 +32,8 @@ const RENAMED: [&str; 2] = ["before", "after"];
 const PROBE_XATTR: &str = "user.tenure.probe";
 /// Sizes of extended attributes that are tried, in bytes.
 const XATTR_SIZES: [usize; 4] = [60_000, 3072, 1024, 256];
+/// One attribute of this size takes as much room as the id and the owner of a new file.
+const USUAL_XATTR_BYTES: usize = 108;
 /// Longer than a tick of the clock that files are stamped with.
 const TICK: Duration = Duration::from_millis(20);
 
@@ -69,7 +71,7 @@ pub enum Defect {
 }
 
 /// What one node can find out about a file system by itself.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Abilities {
     /// It is a network or FUSE file system.
     pub remote: bool,
@@ -80,18 +82,34 @@ pub struct Abilities {
     /// What it lacks.
     pub defects: Vec<Defect>,
     punches: bool,
+    attribute_blocks: u64,
 }
 
 impl Abilities {
     /// Tries the file system of a folder, with files in `.tenure` that are removed again.
+    ///
+    /// Nothing can be tried on a full disk, and no ability is assumed then. That is no defect, because clients have to be able to delete files.
     pub fn of(path: &Path) -> Result<Abilities> {
+        match Abilities::tried(path) {
+            Err(Error::DiskFull) => Ok(Abilities { remote: mount::is_remote(open_root(path)?)?, ..Abilities::default() }),
+            tried => tried,
+        }
+    }
+
+    fn tried(path: &Path) -> Result<Abilities> {
         let probe = Probe::prepare(path)?;
         let (folder, file) = (&probe.scratch.folder, &probe.overwritten);
         let remote = mount::is_remote(folder)?;
         let fits = |bytes: &usize| fsetxattr(file, PROBE_XATTR, &vec![0; *bytes], XattrFlags::empty()).is_ok();
         let attribute_bytes = XATTR_SIZES.into_iter().find(fits).unwrap_or_default();
-        let defects = [(attribute_bytes == 0, Defect::NoAttributes), (fsync(file).is_err(), Defect::NoSync)];
+        let defects = [
+            (probe.attribute().is_none(), Defect::NoAttributes),
+            (!matches!(fsync(file), Ok(()) | Err(Errno::NOSPC | Errno::DQUOT)), Defect::NoSync),
+        ];
+        let empty = open(folder, RENAMED[0], OFlags::TRUNC)?;
+        fsetxattr(&empty, PROBE_XATTR, &[0; USUAL_XATTR_BYTES], XattrFlags::empty()).ok();
         Ok(Abilities {
+            attribute_blocks: identity::synced_facts(empty)?.stx_blocks,
             remote,
             attribute_bytes,
             renames_without_replacing: renameat_with(folder, RENAMED[0], folder, RENAMED[1], RenameFlags::NOREPLACE).is_ok(),
@@ -101,7 +119,9 @@ impl Abilities {
     }
 
     pub(crate) fn mount(&self) -> Mount {
-        Mount::new(self.remote, self.punches)
+        let mut mount = Mount::new(self.remote, self.punches);
+        mount.attribute_blocks = self.attribute_blocks;
+        mount
     }
 }
 

@@ -105,7 +105,11 @@ impl Volume {
             return Err(Error::Unsupported);
         }
         let streams = hidden::directory(&hidden, hidden::STREAMS)?;
-        let generations = matches!(records, Records::Xattrs).then(|| Generations::open(&hidden)).transpose()?;
+        let generations = match matches!(records, Records::Xattrs).then(|| Generations::open(&hidden)).transpose() {
+            // A share of an older version is served with the ids that it has had, so that clients can make room.
+            Err(Error::DiskFull) if Generations::are_absent(&hidden) => None,
+            generations => generations?,
+        };
         Ok(Volume(Arc::new(Inner {
             id,
             root,

@@ -88,7 +88,7 @@ impl Supervisor<'_> {
         let (device, history) = self.on_path(look_at).await?;
         let established = history.is_established();
         self.slot.state.send_modify(|state| state.established = established);
-        let unserved = |undecided, problems| State { undecided, problems, established, ..State::default() };
+        let unserved = |undecided, problems| State { undecided, established, problems, ..State::default() };
         let Some(members) = members else {
             self.report(unserved(true, vec!["the node belongs to no cluster yet".to_owned()]));
             return Ok(None);
@@ -171,15 +171,16 @@ impl Supervisor<'_> {
             let relation = match (&member.status, member.share(self.slot.config.share)) {
                 (None, _) => Relation::Silent,
                 (Some(status), None) if status.reports_shares => Relation::Without,
-                (Some(_), None) => Relation::Older,
+                (Some(_), None) => Relation::Incomparable,
                 // A member that does not serve probes by itself.
                 (Some(_), Some(theirs)) if serves && !theirs.served => Relation::Silent,
                 (Some(_), Some(theirs)) => match self.has_same(folder, member).await {
-                    Ok(true) if theirs.served => Relation::ServesSame,
-                    Ok(true) => Relation::Same,
-                    Ok(false) if theirs.served && theirs.confirmed => Relation::ServesOther,
-                    Ok(false) if theirs.established => Relation::OtherEstablished,
-                    Ok(false) => Relation::OtherNew,
+                    Ok(Some(true)) if theirs.served => Relation::ServesSame,
+                    Ok(Some(true)) => Relation::Same,
+                    Ok(Some(false)) if theirs.served && theirs.confirmed => Relation::ServesOther,
+                    Ok(Some(false)) if theirs.established => Relation::OtherEstablished,
+                    Ok(Some(false)) => Relation::OtherNew,
+                    Ok(None) => Relation::Incomparable,
                     Err(error) => {
                         tracing::debug!(share = self.slot.config.name, member = member.name, error, "a probe has failed");
                         Relation::Silent
@@ -191,12 +192,16 @@ impl Supervisor<'_> {
         relations
     }
 
-    async fn has_same(&self, folder: &mut Folder, member: &Member) -> Result<bool, String> {
+    /// None if the disk has no room for a probe.
+    async fn has_same(&self, folder: &mut Folder, member: &Member) -> Result<Option<bool>, String> {
         let remote = folder.abilities.remote;
         if folder.probes.get(&member.name).is_some_and(|probes| !remote || probes.are_enough()) {
-            return Ok(true);
+            return Ok(Some(true));
         }
-        let probe = self.on_path(Probe::prepare).await.map_err(|error| error.to_string())?;
+        let probe = match self.on_path(Probe::prepare).await {
+            Err(files::Error::DiskFull) => return Ok(None),
+            probe => probe.map_err(|error| error.to_string())?,
+        };
         let request = pb::ProbeShareRequest { share: self.slot.config.share.get(), probe: probe.number(), remote };
         let begun = Instant::now();
         let answer = self.others.probe_share(&member.address, request).await;
@@ -209,12 +214,12 @@ impl Supervisor<'_> {
         });
         let (judged, quick) = judged.await.map_err(|error| error.to_string())?;
         answer.map_err(|error| error.to_string())?;
-        let Some((caches, defects)) = judged else { return Ok(false) };
+        let Some((caches, defects)) = judged else { return Ok(Some(false)) };
         folder.caches = Caches { data: folder.caches.data.max(caches.data), names: folder.caches.names.max(caches.names) };
         folder.defects.extend(defects);
         let probes = folder.probes.entry(member.name.clone()).or_default();
         *probes = Probes { all: probes.all + 1, quick: probes.quick + u32::from(quick), lock_refused };
-        Ok(true)
+        Ok(Some(true))
     }
 
     async fn on_path<T: Send + 'static>(&self, work: impl FnOnce(&Path) -> files::Result<T> + Send + 'static) -> files::Result<T> {
@@ -267,7 +272,10 @@ impl Folder {
         if !others.is_empty() {
             problems.push(verdict::differs_from(&others));
         } else if !confirmed && relations.iter().any(|(_, relation)| *relation != Relation::Without) {
-            problems.push("no other node has confirmed the folder yet: they are down, lack it, or run an older version".to_owned());
+            problems.push(
+                "no other node has confirmed the folder yet: they are down, lack it or run an older version, or the disk is full"
+                    .to_owned(),
+            );
         }
         State {
             served: Some(Arc::clone(share)),

@@ -7,8 +7,8 @@ use crate::files::History;
 pub(super) enum Relation {
     /// The member, or its file system, does not answer.
     Silent,
-    /// It runs a version that does not compare folders.
-    Older,
+    /// It runs a version that does not compare folders, or this node's disk has no room for a probe.
+    Incomparable,
     /// Its configuration has no folder for the share.
     Without,
     /// It has the same folder, and does not serve it yet.
@@ -44,21 +44,21 @@ pub(super) fn differs_from(members: &[&str]) -> String {
 
 /// Decides for a node that does not serve the share yet.
 pub(super) fn decide(history: History, members: &[(&str, Relation)]) -> Verdict {
-    use Relation::{Older, OtherEstablished, OtherNew, Same, ServesOther, ServesSame, Silent};
+    use Relation::{Incomparable, OtherEstablished, OtherNew, Same, ServesOther, ServesSame, Silent};
     let count = |wanted: &[Relation]| named(members, wanted).len();
     let (same, other) = (count(&[Same, ServesSame]), named(members, &[OtherNew, OtherEstablished, ServesOther]));
-    let unknown = named(members, &[Silent, Older]);
+    let unknown = named(members, &[Silent, Incomparable]);
     let majority_answers = 2 * count(&[Silent]) <= members.len();
     let unanimous = other.is_empty() && unknown.is_empty();
     let outnumbers = |others: usize| majority_answers && same > 0 && same >= others;
     let serve = count(&[ServesOther]) == 0
         && match history {
             History::Empty => unanimous,
-            History::Unserved => unanimous || (outnumbers(other.len()) && count(&[OtherEstablished, Older]) == 0),
+            History::Unserved => unanimous || (outnumbers(other.len()) && count(&[OtherEstablished, Incomparable]) == 0),
             History::Unprobed | History::Probed => {
                 // No other node can confirm the folder, and none has a better claim.
                 let only_one = count(&[OtherEstablished]) == 0 && (other.is_empty() || unknown.is_empty());
-                count(&[ServesSame, Older]) > 0 || outnumbers(count(&[OtherEstablished])) || (majority_answers && only_one)
+                count(&[ServesSame, Incomparable]) > 0 || outnumbers(count(&[OtherEstablished])) || (majority_answers && only_one)
             }
         };
     if serve {
@@ -83,7 +83,7 @@ mod tests {
             (History::Empty, &[Same, Without], true, "one node serves no SMB"),
             (History::Empty, &[Same, Silent], false, "the third node may have the real folder"),
             (History::Empty, &[Same, OtherNew], false, "either may be a mount point"),
-            (History::Empty, &[Older, Older], false, "not mounted, during an upgrade"),
+            (History::Empty, &[Incomparable, Incomparable], false, "not mounted, during an upgrade"),
             (History::Unserved, &[Same, OtherNew], true, "existing files become a share"),
             (History::Unserved, &[Same, OtherEstablished], false, "a mount point with a stray file"),
             (History::Probed, &[ServesSame, Silent], true, "a restart while a node is down"),
@@ -95,8 +95,8 @@ mod tests {
             (History::Probed, &[Same, ServesOther], false, "clients work in the other folder"),
             (History::Probed, &[Without, Silent], true, "the only other SMB node is down"),
             (History::Probed, &[Silent, Silent], false, "the node is cut off"),
-            (History::Unprobed, &[Older, Older], true, "the first node of an upgrade"),
-            (History::Unprobed, &[OtherEstablished, Older], true, "the first node had served its mount point"),
+            (History::Unprobed, &[Incomparable, Incomparable], true, "the first node of an upgrade"),
+            (History::Unprobed, &[OtherEstablished, Incomparable], true, "the first node had served its mount point"),
         ] {
             let members: Vec<_> = others.iter().map(|relation| ("n", *relation)).collect();
             assert_eq!(decide(history, &members) == Verdict::Serve, serves, "{case}");

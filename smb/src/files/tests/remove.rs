@@ -77,7 +77,7 @@ fn a_directory_with_entries_stays() {
 fn a_directory_is_not_empty_as_long_as_anything_is_in_it() {
     let share = Share::new();
     let directory = mkdir(&share.a, "d");
-    std::fs::write(share.host().join("d").join("no:name"), "").expect("written");
+    std::os::unix::fs::symlink("nowhere", share.host().join("d").join("link")).expect("linked");
     assert_eq!(super::list(&directory, "*"), [".", ".."]);
     assert_eq!(directory.is_empty(), Ok(false));
     assert_eq!(error(directory.unlink()), Some(Error::NotEmpty));
