@@ -3,6 +3,7 @@
 import http.client
 import os
 import shutil
+import subprocess
 from pathlib import Path
 
 from client import ALL, CREATE, DENIED, NOT_EMPTY, OPEN, SHARING_VIOLATION, TOO_LONG, Client, status
@@ -25,7 +26,8 @@ def established() -> Path:
 
 def restored(path: Path) -> Path:
     backup, new = folder("backup") / "share.tar", folder("restored")
-    run("tar", "--xattrs", "-C", path, "-cf", backup, ".")
+    # tar ends with 1 if a file's times change while it reads, and they seem to when GlusterFS refreshes its cache.
+    assert subprocess.call(["tar", "--xattrs", "--warning=no-file-changed", "-C", path, "-cf", backup, "."]) in (0, 1)
     run("tar", "--xattrs", "-C", new, "-xf", backup)
     return new
 
