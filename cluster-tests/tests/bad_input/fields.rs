@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use tonic::Code;
 use tonic::transport::Channel;
 
-/// Bytes that a file's name may have.
+/// Bytes that a file's name may have at every rule level.
 const NAME_BYTES_MAX: usize = 2048;
 /// How long to wait for a round of refusals during which nothing else enters the log.
 const QUIET_LIMIT: Duration = Duration::from_secs(20);
@@ -32,7 +32,7 @@ const CASES: [Case; 17] = [
     ("share", |open| command(open).share = 0x80),
     ("access", |open| command(open).access = 0x8000_0001),
     ("name", |open| command(open).name.clear()),
-    ("name", |open| command(open).name = "n".repeat(4096)),
+    ("name", |open| command(open).name = "n".repeat(4097)),
     ("file", |open| command(open).file = None),
     ("file", |open| file(open).file = vec![1; 15]),
     ("stream", |open| file(open).stream = Some(String::new())),
