@@ -90,7 +90,8 @@ def check_times_attributes_and_ids(a: Client, b: Client, c: Client, d: str) -> N
     b.facts(d)
     with a.open(d) as folder:
         folder.set_basic(written=WRITTEN)
-    equal(b.facts(d).written, WRITTEN)
+    # GlusterFS with several bricks keeps a folder's times for a second, and only calls that change the folder get past that. habits.c keeps them for a minute.
+    until("the folder has its new time", lambda: b.facts(d).written == WRITTEN, seconds=10)
 
 
 def check_access_lists_of_any_length(a: Client, b: Client, c: Client, d: str) -> None:
