@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use lease::FileId;
-use rustix::fs::{AtFlags, Dir, Statx, XattrFlags, fsetxattr, lgetxattr, linkat, renameat};
+use rustix::fs::{AtFlags, Dir, Statx, StatxAttributes, XattrFlags, fsetxattr, lgetxattr, linkat, renameat};
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -21,6 +21,8 @@ use super::{hidden, identity};
 
 /// A hash of the folder and the name that a node has last given to the file.
 const RENAMED_XATTR: &str = "user.tenure.renamed";
+/// The inode number in listings of a FUSE file system that is mounted without `use_ino`.
+const UNKNOWN_INODE: u64 = 0xffff_ffff;
 /// How long a mount may take to forget a name that is gone, and how often the node looks.
 const FORGOTTEN_WITHIN: (Duration, Duration) = (Duration::from_secs(3), Duration::from_millis(10));
 
@@ -32,11 +34,7 @@ impl Mount {
             look_up_again(&directory, name);
         }
         if cache == Cache::Daemon && folder.is_none_or(|folder| may_be_renamed(&directory, folder, name)) {
-            // The listing also replaces a cached entry whose name has gone to another file.
-            if !is_listed(&directory, name)? {
-                return Err(Error::NotFound);
-            }
-            look_up_again(&directory, name);
+            return listed_entry(&directory, name);
         }
         identity::facts_at(directory, name)
     }
@@ -83,14 +81,38 @@ pub(super) fn look_up_again(directory: impl AsFd, name: &Name) {
     linkat(&directory, ".", &directory, name.on_host(), AtFlags::empty()).ok();
 }
 
+/// The entry that a listing of the folder has under this name.
+///
+/// The listing replaces a cached entry whose name has gone to another file. GlusterFS with several bricks does not do that for folders, so the node
+/// waits until the mount has forgotten the old folder.
+fn listed_entry(directory: impl AsFd, name: &Name) -> Result<Statx> {
+    let (begun, (patience, pause)) = (Instant::now(), FORGOTTEN_WITHIN);
+    while begun.elapsed() < patience {
+        let inode = listed_inode(&directory, name)?.ok_or(Error::NotFound)?;
+        look_up_again(&directory, name);
+        let facts = identity::facts_at(&directory, name)?;
+        // A listing has the inode that a mount point covers.
+        if [facts.stx_ino, UNKNOWN_INODE].contains(&inode) || facts.stx_attributes.contains(StatxAttributes::MOUNT_ROOT) {
+            return Ok(facts);
+        }
+        std::thread::sleep(pause);
+    }
+    Err(Error::Busy)
+}
+
 /// True if a listing of the folder has exactly this name.
 pub(super) fn is_listed(directory: impl AsFd, name: &Name) -> Result<bool> {
+    Ok(listed_inode(directory, name)?.is_some())
+}
+
+fn listed_inode(directory: impl AsFd, name: &Name) -> Result<Option<u64>> {
     for entry in Dir::read_from(directory)? {
-        if entry?.file_name().to_bytes() == name.on_host().as_bytes() {
-            return Ok(true);
+        let entry = entry?;
+        if entry.file_name().to_bytes() == name.on_host().as_bytes() {
+            return Ok(Some(entry.ino()));
         }
     }
-    Ok(false)
+    Ok(None)
 }
 
 /// A path that leads to an open file, for calls that take no descriptor.
