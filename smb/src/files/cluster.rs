@@ -1,4 +1,4 @@
-//! What a volume needs of the cluster whose nodes serve it.
+//! The locks and limits that a volume gets from the cluster whose nodes serve it.
 
 use std::fmt::Debug;
 

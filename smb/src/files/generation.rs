@@ -74,7 +74,7 @@ fn read(hidden: &OwnedFd) -> Result<(Option<u64>, Vec<u64>)> {
     Ok((numbers.next(), numbers.collect()))
 }
 
-/// The same number on every node and in every version.
+/// Nodes store this hash, so every node and every version has to compute it alike.
 pub(super) fn hash(numbers: &[u64]) -> u64 {
     xxh3_64(&bytes_of(numbers))
 }

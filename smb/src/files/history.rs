@@ -1,4 +1,4 @@
-//! Whether a folder has been a share before.
+//! Tells a node whether a folder has been a share before, so that it does not take a mount point for one.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ use super::volume::open_root;
 /// A folder in the hidden one. It is there if the nodes tried the file system before they first served the share.
 const PROBED: &str = "probed";
 
-/// What a folder shows of its past. A backup shows the same, so it does not prove that the folder is the right one.
+/// A folder's past, as a node reads it from the folder. A backup shows the same, so it does not prove that the folder is the right one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum History {
     /// It is empty, as a mount point is.

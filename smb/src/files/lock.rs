@@ -23,7 +23,7 @@ const RETRY_INTERVAL: Duration = Duration::from_micros(200);
 /// How long a thread waits for the other threads of its node, on a file system that may take seconds to answer them.
 pub(super) const REMOTE_WAIT_MAX: Duration = Duration::from_secs(20);
 
-/// What a lock guards. The numbers are part of the lock's key in the lease table, so all versions have the same.
+/// The part of a file or folder that a node locks. The numbers are part of the lock's key in the lease table, so all versions have the same.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Guarded {
     /// The names in a folder.

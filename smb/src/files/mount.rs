@@ -47,11 +47,11 @@ pub(crate) struct Caches {
 }
 
 impl Caches {
-    /// What a node assumes of a remote mount until it knows better.
+    /// A node assumes these caches of a remote mount until its probes are through.
     pub(crate) const WORST: Caches = Caches { data: Cache::Daemon, names: Cache::Daemon };
 }
 
-/// What the node knows of its mount. Probes change it while the share is served.
+/// The node's knowledge of its mount. Probes change it while the share is served.
 #[derive(Debug)]
 pub(crate) struct Mount {
     /// The top of the share is on a network or FUSE file system.

@@ -70,7 +70,7 @@ pub enum Defect {
     InodesDiffer,
 }
 
-/// What one node can find out about a file system by itself.
+/// The properties of a file system that one node can try by itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Abilities {
     /// It is a network or FUSE file system.
@@ -79,7 +79,7 @@ pub struct Abilities {
     pub attribute_bytes: usize,
     /// It has `RENAME_NOREPLACE`.
     pub renames_without_replacing: bool,
-    /// What it lacks.
+    /// The defects that the node has found in it.
     pub defects: Vec<Defect>,
     punches: bool,
     attribute_blocks: u64,
@@ -158,7 +158,7 @@ struct Scratch {
     folder: OwnedFd,
 }
 
-/// What the other node says that it has done.
+/// The other node's report of its changes to the probe's files.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Changed {
     pub(crate) written: u64,

@@ -39,7 +39,7 @@ struct Supervisor<'a> {
     begun: Instant,
 }
 
-/// What the node has found out about the folder that its path leads to.
+/// The findings of the node about the folder that its path leads to.
 struct Folder {
     history: History,
     abilities: Abilities,

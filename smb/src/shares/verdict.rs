@@ -1,4 +1,4 @@
-//! Whether a node may serve the folder that it has.
+//! Decides whether a node may serve the folder that it has.
 
 use crate::files::History;
 
