@@ -12,6 +12,7 @@ mod breaks;
 mod cancel;
 mod close;
 mod contain;
+mod custody;
 mod delegation;
 mod delete;
 mod demand;
@@ -112,7 +113,7 @@ impl Step<'_> {
     /// Carries out a request that is carried out for the first time. Without an answer it is parked, or answered already.
     fn carry_out(&mut self, id: RequestId, command: &Command) -> Option<Answer> {
         match command {
-            Command::DeclineDeletion { .. } | Command::OfferAddresses(_) | Command::ServerDied { .. }
+            Command::DeclineDeletion { .. } | Command::OfferAddresses(_) | Command::ServerDied { .. } | Command::Custody(_)
                 if self.state.rule_level() < command.rule_level() =>
             {
                 Some(Err(crate::Rejection::InvalidParameter))
@@ -128,6 +129,7 @@ impl Step<'_> {
             Command::StopServer => Some(Ok(self.stop_server(id))),
             Command::ServerDied { removed } => Some(Ok(self.server_died(id.server, removed))),
             Command::OfferAddresses(offer) => Some(self.offer_addresses(id, offer)),
+            Command::Custody(command) => Some(self.custody(id, command)),
             Command::AcceptFreeUse => Some(self.accept_free_use(id)),
             Command::StartSession { client, connection, user, previous, id: chosen } => {
                 Some(self.start_session(id, (*client, *connection), user.as_ref(), *previous, *chosen))

@@ -17,6 +17,7 @@ pub use operation::Operation;
 
 use crate::address::AddressOffer;
 use crate::caching::Caching;
+use crate::custody::CustodyCommand;
 use crate::id::{
     ClientGuid, ConnectionId, FileKey, Generation, LeaseKey, NfsClient, NoticeNumber, OpenId, RequestId, Sequence, ServerId,
     SessionId, VolumeId,
@@ -104,6 +105,8 @@ pub enum Command {
     /// The asking server knows what [`Effect::FreeUse`](crate::Effect::FreeUse) and [`Effect::FreeUseEnds`](crate::Effect::FreeUseEnds) mean:
     /// it is told them from here on (rule level 3).
     AcceptFreeUse,
+    /// The asking server borrows a folder, has an open in it recorded, or returns it (rule level 6).
+    Custody(CustodyCommand),
     /// An SMB client has set up a session through the asking server (MS-SMB2 3.3.5.5).
     StartSession {
         /// The client.
@@ -265,6 +268,9 @@ pub enum Command {
 impl Command {
     /// The level of the rules that brought the command: nodes that do not know it can not read a log that has it.
     pub fn rule_level(&self) -> u32 {
+        if matches!(self, Command::Custody(_)) {
+            return crate::CUSTODY_SINCE;
+        }
         if matches!(
             self,
             Command::DeclineDeletion { .. } | Command::OfferAddresses(_) | Command::ServerDied { .. } | Command::MoveAddress { .. }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::caching::Caching;
+use crate::custody::{CustodyChange, Folder};
 use crate::free::FreeUse;
 use crate::id::{
     ClientGuid, ConnectionId, Epoch, FileKey, Generation, Incarnation, LeaseKey, NoticeNumber, OpenId, RequestId, ServerId,
@@ -100,6 +101,17 @@ pub enum Effect {
         file: Option<FileKey>,
         /// The number under which the server confirms it.
         notice: NoticeNumber,
+    },
+    /// The server gets a folder, or has to return it. It is told once: `FreeUseEnds` for all files recalls all folders too.
+    Custody {
+        /// The server.
+        to: ServerId,
+        /// Its life.
+        incarnation: Incarnation,
+        /// The folder.
+        folder: Folder,
+        /// The change.
+        change: CustodyChange,
     },
     /// A session has ended by an operator's word: its server drops the connection. Owed until the server says that it is lost.
     Evicted {
@@ -216,7 +228,9 @@ impl Effect {
             Effect::Break(notice) => (notice.to.server, notice.to.incarnation),
             Effect::OplockBreak(notice) => (notice.to.server, notice.to.incarnation),
             Effect::Recall(recall) => (recall.to.server, recall.to.incarnation),
-            Effect::Delete { to, incarnation, .. } | Effect::FreeUseEnds { to, incarnation, .. } => (*to, *incarnation),
+            Effect::Delete { to, incarnation, .. }
+            | Effect::Custody { to, incarnation, .. }
+            | Effect::FreeUseEnds { to, incarnation, .. } => (*to, *incarnation),
             Effect::Revoked { to, .. }
             | Effect::OplockRevoked { to, .. }
             | Effect::DelegationRevoked { to, .. }

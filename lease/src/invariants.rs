@@ -72,8 +72,18 @@ impl State {
         periods_are_not_over(self)?;
         deletions_are_owed_by_the_living(self)?;
         addresses_are_lent_once(self)?;
+        custody_ends(self)?;
         counters_are_ahead(self)
     }
+}
+
+/// A folder is lent to a server that lives, or has a deadline. Its ids are taken from the table's counter.
+fn custody_ends(state: &State) -> Result<(), Violation> {
+    state.custodies().try_for_each(|(folder, custody)| {
+        let ends = custody.until.map_or(state.is_current(custody.server, custody.incarnation), |until| until > state.now());
+        let counted = custody.first_open.get().saturating_add(crate::limits::OPENS_PER_CUSTODY - 1) <= state.meta().opens;
+        if ends && counted { Ok(()) } else { violated("custody_ends", folder.key()) }
+    })
 }
 
 /// An address is lent to one server, which lives and offers it unless the loan is expiring.

@@ -3,6 +3,7 @@
 mod address;
 mod caching;
 mod command;
+mod custody;
 mod effect;
 pub mod fields;
 mod free;
@@ -20,6 +21,10 @@ pub use caching::{Caching, HANDLE_CACHING, READ_CACHING, UnknownCaching, WRITE_C
 pub use command::{
     Access, AppInstance, AppInstanceVersion, Command, Delegation, Disposition, DurableRequest, Entry, ForeignAccess, LeaseRequest,
     LeaseRequestV2, NfsLock, NfsOwner, NfsUnlock, Open, Operation, Reconnect, Request, Share,
+};
+pub use custody::{
+    CUSTODY_SINCE, Custodian, CustodyAction, CustodyChange, CustodyCommand, CustodyCounts, EarlyGrant, EarlyOpen, Folder,
+    FolderStatus,
 };
 pub use effect::{Break, Effect, OplockBreak, Recall, Route};
 pub use free::FreeUse;

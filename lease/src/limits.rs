@@ -61,6 +61,14 @@ pub const SERVER_TTL_MAX: Duration = Duration::from_secs(600);
 /// How long a server may go on using an open without asking after it has sent the last request that was answered. So long others wait for a server
 /// that does not confirm that its free use has ended.
 pub const FREE_USE: Duration = Duration::from_millis(500);
+/// How long requests wait for a server that does not return a recalled folder. It is longer than an election.
+pub const CUSTODY: Duration = Duration::from_millis(1500);
+/// A server answers nothing early while one of its early answers is this old and not in the log.
+pub const UNRECORDED_MAX: Duration = Duration::from_millis(50);
+/// Ids of opens that come with a folder. A server that has used them up returns the folder and borrows it again.
+pub const OPENS_PER_CUSTODY: u64 = 4096;
+/// Folders that are lent at a time. In further folders the log decides each request.
+pub const LENT_FOLDERS_MAX: usize = 8192;
 /// The shortest and the longest time that a client can be given to acknowledge a break. Shorter settings count as the shortest: a break
 /// that is over in the entry that begins it would be none.
 pub const BREAK_TIMEOUT_MIN: Duration = Duration::from_millis(1);

@@ -61,13 +61,47 @@ pub enum Mutation {
     FreeUseWithoutContact,
     /// A server uses a file freely after it has confirmed that this has ended.
     FreeUseAfterItsEnd,
+    /// The table decides a request while another server has its folder.
+    WaitsForNoFolder,
+    /// The table grants a lease on a lent folder.
+    LeasesLentFolder,
+    /// A rename does not recall the folder of its new name.
+    RenamesIntoLentFolder,
+    /// The table records an early open without its mark for deletion.
+    RecordForgetsDeletion,
+    /// A server returns a folder before its early answers are in the log.
+    ReturnsBeforeRecording,
+    /// A server's request to the log overtakes its early answers about the same file.
+    OvertakesEarlyAnswers,
+    /// A server answers early from a copy of the table that lacks its own last requests.
+    TrustsOldTable,
+    /// A server answers early long after its last contact with the cluster.
+    CustodyWithoutContact,
+    /// A server answers early however old its unrecorded answers are.
+    UnrecordedForLong,
+    /// A server keeps a client whose open is not in the log when the custody ends.
+    KeepsUnrecordedClients,
 }
 
 #[cfg(feature = "mutations")]
 static CHOSEN: std::sync::OnceLock<Mutation> = std::sync::OnceLock::new();
 
 impl Mutation {
-    /// All of them.
+    /// Those that the simulation of custody has to find.
+    pub const OF_CUSTODY: [Mutation; 10] = [
+        Mutation::WaitsForNoFolder,
+        Mutation::LeasesLentFolder,
+        Mutation::RenamesIntoLentFolder,
+        Mutation::RecordForgetsDeletion,
+        Mutation::ReturnsBeforeRecording,
+        Mutation::OvertakesEarlyAnswers,
+        Mutation::TrustsOldTable,
+        Mutation::CustodyWithoutContact,
+        Mutation::UnrecordedForLong,
+        Mutation::KeepsUnrecordedClients,
+    ];
+
+    /// Those that the simulation of whole clusters has to find.
     pub const ALL: [Mutation; 28] = [
         Mutation::EpochStaysInBreak,
         Mutation::EpochBeginsAnew,

@@ -4,6 +4,7 @@ mod addresses;
 mod below;
 mod client;
 mod clients;
+mod custody;
 mod delegation;
 mod deleting;
 mod edit;
@@ -31,6 +32,7 @@ mod who;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::custody::Folder;
 use crate::id::{ClientGuid, Incarnation, ServerId, ShareId};
 use crate::settings::{Settings, ShareSettings};
 use crate::snapshot::{Digest, Group, RecordOf, StateHash, View};
@@ -38,6 +40,7 @@ use crate::time::LogTime;
 
 pub(crate) use client::{Client, Connection, Lapses, Session};
 pub use clients::ClientInfo;
+pub(crate) use custody::{Custody, Needs};
 pub use delegation::DelegationInfo;
 pub(crate) use deleting::{Deleter, Deleting};
 pub(crate) use edit::FileEdit;
@@ -74,7 +77,8 @@ pub use who::{FileInfo, ParkedInfo};
 /// | 3 | servers use opens without asking ([`FreeUse`](crate::FreeUse)) |
 /// | 4 | paths have up to [`PATH_BYTES_MAX`](crate::limits::PATH_BYTES_MAX) |
 /// | 5 | addresses are lent to servers ([`Loan`](crate::Loan)); a dead server is not waited for; a server can decline a deletion |
-pub const RULE_LEVEL: u32 = 5;
+/// | 6 | folders are lent to servers ([`Custodian`](crate::Custodian)) |
+pub const RULE_LEVEL: u32 = 6;
 /// From this rule level on servers hand work over to each other.
 pub const FAILOVER_SINCE: u32 = 5;
 /// From this rule level on paths can be longer than stream names.
@@ -109,6 +113,7 @@ pub struct State {
     settings: Arc<Settings>,
     /// What ends by itself, and when.
     periods: BTreeMap<Period, LogTime>,
+    lent: Arc<BTreeMap<Folder, Custody>>,
     servers: BTreeMap<ServerId, Arc<Server>>,
     clients: Table<Client>,
     sessions: Table<Session>,
@@ -137,6 +142,7 @@ impl State {
             meta,
             settings: Arc::default(),
             periods: BTreeMap::new(),
+            lent: Arc::default(),
             servers: BTreeMap::new(),
             clients: Table::new(CLIENT_GROUPS),
             sessions: Table::new(CLIENT_GROUPS),
@@ -206,6 +212,7 @@ impl State {
             meta: self.meta,
             settings: Arc::clone(&self.settings),
             periods: self.periods.clone(),
+            lent: Arc::clone(&self.lent),
             servers: self.servers.clone(),
             clients: self.clients.clone(),
             sessions: self.sessions.clone(),

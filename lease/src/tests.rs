@@ -6,6 +6,7 @@ mod answers;
 mod breaks;
 mod chosen_id;
 mod containment;
+mod custody;
 mod foreign;
 mod golden;
 mod keys;

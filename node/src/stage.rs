@@ -363,8 +363,14 @@ impl Set {
 /// The one share of a demonstration that serves SMB: open to everybody, and continuously available.
 fn share(folder: &Path) -> (ShareId, NamedShare) {
     let settings = ShareSettings { continuously_available: true, ..ShareSettings::default() };
-    let served =
-        Served { path: folder.to_owned(), anonymous: true, read_only: false, follow_symlinks: false, hide_if_denied: false };
+    let served = Served {
+        path: folder.to_owned(),
+        anonymous: true,
+        read_only: false,
+        follow_symlinks: false,
+        hide_if_denied: false,
+        early_answers: false,
+    };
     (ShareId::new(1), NamedShare { name: SHARE.to_owned(), settings, served: Some(served) })
 }
 

@@ -44,6 +44,9 @@ pub trait NearShares: Debug + Send + Sync {
     /// True if each share is served and its file system answers.
     fn all_work(&self) -> bool;
 
+    /// The figures of custody in the present life of the SMB server. All are zero without early answers.
+    fn custody(&self) -> lease::CustodyCounts;
+
     /// Carries out `ProbeShare`. The error is a sentence for operators.
     fn probe(&self, request: pb::ProbeShareRequest) -> BoxFuture<'_, Result<pb::ProbeShareResponse, String>>;
 }
@@ -130,6 +133,12 @@ impl NearTable {
         if self.0.progress().wait_for(|progress| progress.address_changes != seen).await.is_err() {
             std::future::pending::<()>().await;
         }
+    }
+
+    /// Reads this node's copy of the table. Also returns a log index that the copy has reached.
+    pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Option<(u64, T)> {
+        let index = self.0.progress().borrow().applied?.index;
+        Some((index, self.0.read(Consistency::Stale, read).await.ok()?))
     }
 
     /// The path of an open file, after every rename that any node has answered.

@@ -38,13 +38,14 @@ pub(crate) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         // Boxed, so that requests about files do not carry its size.
         return Box::pin(pipe::answer(context, pipes, message, out)).await;
     }
+    // The largest futures are boxed too, since each request would copy their size.
     match context.header.command {
         Command::Negotiate => negotiate::answer(context, message, out),
         Command::SessionSetup => session_setup::answer(context, message, out).await,
         Command::Logoff => session_setup::log_off(context, out).await,
         Command::TreeConnect => tree::connect(context, message, out).await,
         Command::TreeDisconnect => tree::disconnect(context, out).await,
-        Command::Create => create::answer(context, message, out).await,
+        Command::Create => Box::pin(create::answer(context, message, out)).await,
         Command::Close => close::answer(context, message, out).await,
         Command::Echo => {
             // ECHO (MS-SMB2 3.3.5.17).
@@ -58,9 +59,9 @@ pub(crate) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         Command::QueryDirectory => query_directory::answer(context, message, out).await,
         Command::ChangeNotify => change_notify::answer(context, message, out).await,
         Command::QueryInfo => query_info::answer(context, message, out).await,
-        Command::SetInfo => set_info::answer(context, message, out).await,
+        Command::SetInfo => Box::pin(set_info::answer(context, message, out)).await,
         Command::Lock => lock::answer(context, message, out).await,
-        Command::Ioctl => ioctl::answer(context, message, out).await,
+        Command::Ioctl => Box::pin(ioctl::answer(context, message, out)).await,
         // CANCEL is carried out where it is received.
         Command::Cancel | Command::Unknown(_) => Err(NtStatus::INVALID_PARAMETER),
     }

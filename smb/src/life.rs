@@ -2,6 +2,7 @@
 //! next begins with nothing.
 
 mod channels;
+mod custody;
 mod looks;
 mod notices;
 mod opening;
@@ -13,12 +14,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use lease::{ClientGuid, ConnectionId, CreateGuid, FileKey, Generation, LeaseKey, OpenId, Operation, SessionId};
+use lease::{ClientGuid, Command, ConnectionId, CreateGuid, FileKey, Generation, LeaseKey, OpenId, Operation, SessionId};
 use rpc::client::{Attached, ClientError, Notices, Server, ServerOptions};
 use tokio::sync::{Semaphore, watch};
 use tokio_util::task::TaskTracker;
 
 use self::channels::Subject;
+pub(crate) use self::custody::EARLY_ANSWER_HOLDS;
 pub(crate) use self::opening::OpeningGuard;
 use crate::buffers::Buffers;
 use crate::config::Config;
@@ -73,6 +75,9 @@ impl Life {
         options: ServerOptions,
     ) -> Result<(Arc<Life>, Notices), ClientError> {
         let (table, notices) = Server::start(options).await?;
+        if let Some(custodian) = config.custodian() {
+            table.set_custodian(custodian);
+        }
         let life = Life {
             attachment: table.attachment(),
             looks: looks::Looks::default(),
@@ -177,6 +182,9 @@ impl Life {
 
     /// Has the table know that a file was deleted. Nobody finds it any more, so no client has to wait until the table does.
     pub(crate) async fn report_gone(self: &Arc<Self>, file: FileKey) {
+        if self.table.answer_early(|| Command::Deleted { file: file.clone() }).is_some() {
+            return;
+        }
         let Ok(room) = Arc::clone(&self.reports).acquire_owned().await else { return };
         let life = Arc::clone(self);
         tokio::spawn(async move {

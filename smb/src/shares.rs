@@ -8,7 +8,7 @@ mod supervisor;
 mod table;
 mod verdict;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
@@ -33,6 +33,7 @@ const PROBES_MAX: usize = 8;
 pub struct Shares {
     slots: Vec<Slot>,
     members: watch::Sender<members::Members>,
+    life: OnceLock<watch::Receiver<Option<Arc<Life>>>>,
 }
 
 /// One of them.
@@ -68,7 +69,7 @@ impl Shares {
             state: watch::Sender::new(state.clone()),
             probes: Arc::new(Semaphore::new(PROBES_MAX)),
         };
-        Shares { slots: configs.iter().map(slot).collect(), members: watch::Sender::default() }
+        Shares { slots: configs.iter().map(slot).collect(), members: watch::Sender::default(), life: OnceLock::new() }
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Slot> {
@@ -90,6 +91,7 @@ impl Shares {
     /// Serves each share while its folder is the right one. It never returns.
     pub(crate) async fn supervise(&self, near: NearTable, others: Admin, life: watch::Receiver<Option<Arc<Life>>>) {
         let members = self.members.subscribe();
+        self.life.get_or_init(|| life.clone());
         let table = Arc::new(table::Table::new(near.clone(), members.clone(), life));
         let supervisors = self.iter().map(|slot| supervisor::run(slot, &table, &others, members.clone()));
         tokio::join!(members::follow(self, &near, &others), join_all(supervisors));
@@ -128,6 +130,11 @@ impl NearShares for Shares {
             pb::ShareStatus { id, name, served: served.is_some(), hangs, confirmed, established, problems, file_system }
         };
         self.iter().map(status).collect()
+    }
+
+    fn custody(&self) -> lease::CustodyCounts {
+        let life = self.life.get().and_then(|life| life.borrow().clone());
+        life.and_then(|life| life.table.with_custodian(|custodian, _| custodian.counts())).unwrap_or_default()
     }
 
     fn all_work(&self) -> bool {

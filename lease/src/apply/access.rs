@@ -1,5 +1,7 @@
 //! What is done to a file by who has no open of it: clients of NFSv3, programs on a server's host.
 
+use std::sync::Arc;
+
 use super::Step;
 use super::demand::{Actor, Demands, Taken, Taker};
 use super::sharing::demands_of_sharing;
@@ -7,7 +9,10 @@ use crate::command::{Access, ForeignAccess, Operation, Share};
 use crate::id::{FileKey, RequestId};
 use crate::limits::{NAME_BYTES_MAX, path_bytes_max};
 use crate::outcome::{Limit, Rejection};
-use crate::state::{Answer, Own, State, Waiting};
+use crate::state::{Answer, Needs, Own, State, Waiting};
+
+/// The stream of file 0 on which accesses to unknown files wait for a lent folder.
+const WAITING_FOR_FOLDERS: &str = "waiting for folders";
 
 /// What an open of SMB would have to be allowed for this. A server whose NFS clients heed the share modes of SMB asks that of each access, for
 /// these clients have no open that would have asked before.
@@ -46,7 +51,7 @@ impl Step<'_> {
         if let Err(rejection) = check(asked, self.state.rule_level()) {
             return Some(Err(rejection));
         }
-        match self.attempt_access(asked, false) {
+        match self.attempt_access(id, asked, false) {
             Ok(answer) => Some(answer),
             Err(behind) => {
                 let line = self.state.line_of(&asked.file, behind).cloned().expect("what is waited for is known");
@@ -57,8 +62,15 @@ impl Step<'_> {
     }
 
     /// Tries an access, from the beginning each time. Without an answer it has to wait for breaks, which now run.
-    pub(super) fn attempt_access(&mut self, asked: &ForeignAccess, parked: bool) -> Result<Answer, Option<u64>> {
+    pub(super) fn attempt_access(&mut self, id: RequestId, asked: &ForeignAccess, parked: bool) -> Result<Answer, Option<u64>> {
         let ForeignAccess { file, parent, operation } = asked;
+        if self.recall_for(id, Needs::of_access(asked)) {
+            // An access names neither the path nor the kind of its file, so it cannot make that file known.
+            let name = Arc::from(WAITING_FOR_FOLDERS);
+            let spare = FileKey { volume: file.volume, stream: Some(Arc::clone(&name)), ..FileKey::default() };
+            let line = if self.state.file(file).is_some() { file } else { &spare };
+            return self.make_line((line, &name, false), None, parked).err().map(Err).ok_or(Some(spare.behind()));
+        }
         let allowed = || self.state.check_kept_from_all(file).and_then(|()| self.state.check_grace(file.volume, false, parked));
         if operation.takes_anything()
             && let Err(rejection) = allowed()

@@ -15,6 +15,7 @@ impl Step<'_> {
             match deadline {
                 Deadline::Server(server) => self.lose_life(server, true),
                 Deadline::Return(server, number) => self.forget_return(server, number),
+                Deadline::Custody(folder) => self.end_custody(folder),
                 Deadline::Break(hold) => self.revoke(hold),
                 Deadline::Open(open) => self.scavenge(open),
                 Deadline::Client(client) => self.state.set_lapses(client, None),

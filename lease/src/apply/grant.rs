@@ -64,6 +64,12 @@ pub(super) fn grant(edit: &mut FileEdit<'_>, id: HoldId, asked: LeaseRequest, no
     grant_of(asked.key, known.expect("only a lease that is there does not change"))
 }
 
+/// The lease that the only open of a file gets.
+pub(super) fn grant_alone(open: &Open, client: ClientGuid, asked: LeaseRequest) -> Grant {
+    let file = File::new(open.file.clone(), std::sync::Arc::clone(&open.name), open.directory);
+    grant_of(asked.key, &new_hold(&file, HoldId::lease(client, asked.key), asked, LogTime::ZERO))
+}
+
 /// A lease that begins. Its epoch is the client's plus one, or the client's own if nothing was granted (LS-119, LS-120).
 fn new_hold(file: &File, id: HoldId, asked: LeaseRequest, now: LogTime) -> Hold {
     let state = best(file, id, asked.state);

@@ -10,7 +10,7 @@ use crate::id::{FileKey, NfsClient, RequestId};
 use crate::limits::{LOCKS_PER_CLIENT_MAX, LOCKS_PER_FILE_MAX, PARKED_OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX};
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::range::{ByteRange, LockOwner};
-use crate::state::{Answer, File, Keyed, LockRecord, Locks, Own, Replaced, State, Waiting};
+use crate::state::{Answer, File, Keyed, LockRecord, Locks, Needs, Own, Replaced, State, Waiting};
 
 /// Whether a range is one that NFS can lock: "to the end of the file" is spelt out by then, and nothing at all is not locked.
 fn check_range(range: ByteRange) -> Result<(), Rejection> {
@@ -27,7 +27,7 @@ impl Step<'_> {
         if let Err(rejection) = self.check_nfs_lock(asked) {
             return Some(Err(rejection));
         }
-        let answer = self.attempt_nfs_lock(asked, false);
+        let answer = self.attempt_nfs_lock(id, asked, false);
         if answer.is_none() {
             self.park(id, &asked.file, Some(asked.owner.client.guid()), Waiting::NfsLock(asked.clone()));
         }
@@ -54,8 +54,11 @@ impl Step<'_> {
 
     /// Tries to lock, from the beginning each time. No answer means that it has to wait: for breaks, which now run, or for locks. It takes from
     /// SMB clients what a lock of another one of them does (LS-058, LS-060).
-    pub(super) fn attempt_nfs_lock(&mut self, asked: &NfsLock, parked: bool) -> Option<Answer> {
+    pub(super) fn attempt_nfs_lock(&mut self, id: RequestId, asked: &NfsLock, parked: bool) -> Option<Answer> {
         let NfsLock { file, name, owner, lock, wait, reclaim, allocation } = asked;
+        if self.state.check_grace(file.volume, *reclaim, parked).is_ok() && self.recall_for(id, Needs::of_file(file, None)) {
+            return self.make_line((file, name, false), None, parked).err().map(Err);
+        }
         let allowed = self.state.check_kept_from_all(file).and_then(|()| self.state.check_grace(file.volume, *reclaim, parked));
         if let Err(rejection) = allowed {
             return Some(Err(rejection));

@@ -7,17 +7,27 @@ use super::free::Wanted;
 use super::grant::{grant, grant_oplock, will_cache};
 use super::policy::{delegation_asked, lease_asked, oplock_asked, through_share, undisputed};
 use super::sharing::demands_of_open;
-use crate::command::{Disposition, LeaseRequest, Open};
+use crate::command::{Delegation, Disposition, LeaseRequest, Open};
 use crate::free::FreeUse;
 use crate::id::{ClientGuid, LeaseKey, OpenId, RequestId};
 use crate::limits::OPENS_PER_FILE_MAX;
 use crate::oplock::OplockLevel;
 use crate::outcome::{Limit, Outcome, Rejection};
-use crate::state::{Answer, Deleting, File, Handle, HoldId, Keyed, OpenRecord, Session, Under, Waiting};
+use crate::state::{Answer, Deleting, File, Handle, HoldId, Keyed, Needs, OpenRecord, Session, State, Under, Waiting};
 
 /// The key of the directory lease that what is done through this open does not break: only a lease context has one (LS-130).
-fn parent_key(open: &Open) -> Option<LeaseKey> {
+pub(super) fn parent_key(open: &Open) -> Option<LeaseKey> {
     open.lease.and_then(|lease| lease.v2).and_then(|v2| v2.parent)
+}
+
+impl State {
+    /// Refuses an open that is invalid whatever the table holds.
+    pub(super) fn check_open(&self, open: &Open) -> Result<(), Rejection> {
+        self.check_names(&open.name, &open.file)?;
+        let asked = [open.lease.is_some(), open.oplock != OplockLevel::None, open.delegation.is_some()];
+        let several = asked.into_iter().filter(|asked| *asked).count() > 1;
+        if !open.access.is_valid() || !open.share.is_valid() || several { Err(Rejection::InvalidParameter) } else { Ok(()) }
+    }
 }
 
 impl Step<'_> {
@@ -41,7 +51,7 @@ impl Step<'_> {
         if open.created {
             self.tell_parent(open);
         }
-        let answer = self.attempt(open, client, false);
+        let answer = self.attempt(id, open, client, false);
         if answer.is_none() {
             self.park(id, &open.file, Some(client), Waiting::Open(open.clone()));
         }
@@ -50,18 +60,16 @@ impl Step<'_> {
 
     fn validate(&self, id: RequestId, open: &Open) -> Result<ClientGuid, Rejection> {
         let client = self.session_of(id, open.session)?.client;
-        self.state.check_names(&open.name, &open.file)?;
-        let asked = [open.lease.is_some(), open.oplock != OplockLevel::None, open.delegation.is_some()];
-        let several = asked.into_iter().filter(|asked| *asked).count() > 1;
-        if !open.access.is_valid() || !open.share.is_valid() || several {
-            return Err(Rejection::InvalidParameter);
-        }
-        Ok(client)
+        self.state.check_open(open).map(|()| client)
     }
 
     /// Tries an open: the whole check, from the beginning, each time (LS-046). No answer means that it has to wait for breaks, which now
     /// run.
-    pub(super) fn attempt(&mut self, open: &Open, client: ClientGuid, parked: bool) -> Option<Answer> {
+    pub(super) fn attempt(&mut self, id: RequestId, open: &Open, client: ClientGuid, parked: bool) -> Option<Answer> {
+        // A request that has waited counts as one that came within a grace period.
+        if self.state.check_grace(open.file.volume, open.reclaim, parked).is_ok() && self.recall_for(id, Needs::of_open(open)) {
+            return self.make_line((&open.file, &open.name, open.directory), Some(client), parked).err().map(Err);
+        }
         let kept = self.state.check_kept_from(open, client);
         if let Err(rejection) = kept.and_then(|()| self.state.check_grace(open.file.volume, open.reclaim, parked)) {
             return Some(Err(rejection));
@@ -129,11 +137,22 @@ impl Step<'_> {
     }
 
     fn succeed(&mut self, open: &Open, client: ClientGuid, asked: Option<LeaseRequest>) -> Outcome {
-        let Open { session, file, name, directory, access, share, disposition, parent, delete_on_close, .. } = open;
         let id = OpenId::new(self.state.meta().opens + 1);
         self.state.meta_mut().opens = id.get();
         let oplock = oplock_asked(self.state, open, client);
         let delegation = delegation_asked(self.state, open, client);
+        self.add_open(id, open, client, (asked, oplock, delegation))
+    }
+
+    /// Adds an open with as much of this caching as it can have beside the others.
+    pub(super) fn add_open(
+        &mut self,
+        id: OpenId,
+        open: &Open,
+        client: ClientGuid,
+        (asked, oplock, delegation): (Option<LeaseRequest>, OplockLevel, Option<Delegation>),
+    ) -> Outcome {
+        let Open { session, file, name, directory, access, share, disposition, parent, delete_on_close, .. } = open;
         let now = self.state.granted_at();
         let frees = self.state.frees(Some(*session)).filter(|to| !self.state.awaits_return(file, Some(to.server)));
         let mut edit = self.state.know_file(file, name, *directory);

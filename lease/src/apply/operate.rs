@@ -9,7 +9,7 @@ use crate::id::{FileId, FileKey, OpenId, RequestId, SessionId};
 use crate::limits::path_bytes_max;
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::range::LockOwner;
-use crate::state::{Answer, Deleting, File, Keyed, Locks, State, Waiting};
+use crate::state::{Answer, Deleting, File, Keyed, Locks, Needs, State, Waiting};
 
 impl Step<'_> {
     /// Answers, or parks the operation and says so.
@@ -24,7 +24,7 @@ impl Step<'_> {
             return Some(Err(Rejection::LimitReached(Limit::NameBytes)));
         }
         self.use_open(&file, open);
-        match self.attempt_operation(&file, open, operation, false) {
+        match self.attempt_operation(id, &file, open, operation, false) {
             Ok(answer) => Some(answer),
             Err(behind) => {
                 let client = self.state.session(session).expect("the session was just looked at").client;
@@ -47,12 +47,16 @@ impl Step<'_> {
     /// file or on another.
     pub(super) fn attempt_operation(
         &mut self,
+        id: RequestId,
         file: &FileKey,
         open: OpenId,
         operation: &Operation,
         parked: bool,
     ) -> Result<Answer, Option<u64>> {
         let by = Taker::through(self.state.file(file).and_then(|record| record.open(open)), parked);
+        if self.recall_for(id, Needs::of_operation(file, operation)) {
+            return self.state.room_in_line(file, by.client).err().filter(|_| !parked).map(Err).ok_or(None);
+        }
         match self.take(file, by, |state| state.demands_of(file, &state.actor(file, open)?, operation)) {
             Err(rejection) => Ok(Err(rejection)),
             Ok(Taken::Waits(behind)) => Err(behind),

@@ -1,11 +1,28 @@
 //! Requests that wait: put in line, and tried again.
 
+use std::sync::Arc;
+
 use super::Step;
 use crate::effect::Effect;
 use crate::id::{ClientGuid, FileKey, RequestId};
+use crate::outcome::Rejection;
 use crate::state::{Answer, Parked, Waiting};
 
 impl Step<'_> {
+    /// Makes a file known, so that a request can be parked on it that is not `parked` yet.
+    pub(super) fn make_line(
+        &mut self,
+        (file, name, directory): (&FileKey, &Arc<str>, bool),
+        client: Option<ClientGuid>,
+        parked: bool,
+    ) -> Result<(), Rejection> {
+        if !parked {
+            self.state.room_in_line(file, client)?;
+            self.state.know_file(file, name, directory);
+        }
+        Ok(())
+    }
+
     /// Puts a request at the end of the line of a file, and says so.
     pub(super) fn park(&mut self, request: RequestId, file: &FileKey, client: Option<ClientGuid>, waiting: Waiting) {
         self.park_behind(request, file, client, waiting, None);
@@ -32,12 +49,14 @@ impl Step<'_> {
         match &parked.waiting {
             Waiting::Open(open) => {
                 let client = parked.client.expect("an open that waits is a client's");
-                self.attempt(open, client, true).ok_or(None)
+                self.attempt(parked.request, open, client, true).ok_or(None)
             }
             Waiting::Lock(asked) => self.attempt_lock(file, asked, true).ok_or(None),
-            Waiting::Operation { session: _, open, operation } => self.attempt_operation(file, *open, operation, true),
-            Waiting::Access(asked) => self.attempt_access(asked, true),
-            Waiting::NfsLock(asked) => self.attempt_nfs_lock(asked, true).ok_or(None),
+            Waiting::Operation { session: _, open, operation } => {
+                self.attempt_operation(parked.request, file, *open, operation, true)
+            }
+            Waiting::Access(asked) => self.attempt_access(parked.request, asked, true),
+            Waiting::NfsLock(asked) => self.attempt_nfs_lock(parked.request, asked, true).ok_or(None),
         }
     }
 }

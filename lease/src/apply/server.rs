@@ -119,6 +119,7 @@ impl Step<'_> {
             self.end_loans(server, until);
         }
         let sessions: Vec<SessionId> = self.state.index().sessions_of(server, None).collect();
+        self.end_custodies(server, over);
         if over {
             self.given_up.extend(&sessions);
             self.forget_returns(server);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{AppInstance, DurableRequest};
 use crate::caching::Caching;
-use crate::id::{Epoch, FileId, FileKey, LeaseKey, SessionId, ShareId};
+use crate::id::{CreateGuid, Epoch, FileId, FileKey, LeaseKey, SessionId, ShareId};
 use crate::oplock::OplockLevel;
 use crate::outcome::CreateAction;
 
@@ -66,6 +66,10 @@ impl Open {
             (false, Disposition::Overwrite) => CreateAction::Overwritten,
             (false, Disposition::Supersede) => CreateAction::Superseded,
         }
+    }
+
+    pub(crate) fn create_guid(&self) -> Option<CreateGuid> {
+        if let Some(DurableRequest::V2 { create_guid, .. }) = self.durable { Some(create_guid) } else { None }
     }
 
     /// Whether it is one of an NFSv4 client, as far as that can be told.

@@ -19,6 +19,7 @@ impl Display for Command {
             Command::ServerDied { removed } => write!(f, "server died, {removed:?} removed"),
             Command::OfferAddresses(offer) => write!(f, "offer {:?}, release {:?}", offer.addresses, offer.released),
             Command::MoveAddress { address, to } => write!(f, "move {address} to {to}"),
+            Command::Custody(command) => write!(f, "{command}"),
             Command::AcceptFreeUse => f.write_str("accept free use"),
             Command::BreakLease { client, key, into } => write!(f, "break {key} of {client} to {into}"),
             Command::Evict { client } => write!(f, "evict {client}"),

@@ -65,6 +65,7 @@ impl Display for Effect {
                 }
                 write!(f, " {notice} to {to}.{incarnation}")
             }
+            Effect::Custody { to, incarnation, folder, change } => write!(f, "{} {change} to {to}.{incarnation}", folder.key()),
             Effect::Evicted { to, session, client } => write!(f, "evicted {session} of {client} to {to}"),
             Effect::Revoked { to, client, key, file, generation, notice } => {
                 write!(f, "revoked {file} {key} of {client} {generation} {notice} to {to}")

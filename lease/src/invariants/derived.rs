@@ -14,6 +14,9 @@ pub(super) fn indexes_match_records(state: &State) -> Result<(), Violation> {
     for (period, until) in state.periods() {
         index.deadlines.insert((until, crate::state::Deadline::Period(period)));
     }
+    for (folder, custody) in state.custodies() {
+        index.deadlines.extend(custody.until.map(|until| (until, crate::state::Deadline::Custody(folder))));
+    }
     for (id, server) in state.server_records() {
         for (number, returning) in &server.returning {
             index.returning.insert((returning.file.clone(), returning.ordinal), (id, *number));
@@ -44,6 +47,7 @@ pub(super) fn digest_matches_records(state: &State) -> Result<(), Violation> {
         server.answers.iter().for_each(|(sequence, known)| digest.add(&RecordOf::Answer(id, sequence, &known.answer)));
         server.returning.iter().for_each(|(number, returning)| digest.add(&RecordOf::Returning(id, *number, returning)));
     }
+    state.custodies().for_each(|(folder, custody)| digest.add(&RecordOf::Custody(folder, custody)));
     state.periods().for_each(|(period, until)| digest.add(&RecordOf::Period(period, until)));
     state.settings().shares.iter().for_each(|(id, share)| digest.add(&RecordOf::Share(*id, share)));
     state.clients().for_each(|client| digest.add(&RecordOf::Client(client)));

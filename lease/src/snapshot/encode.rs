@@ -13,13 +13,14 @@ use prost::Message;
 
 use super::key::{self, Place};
 use super::wire;
+use crate::custody::Folder;
 use crate::effect::Route;
 use crate::id::{Epoch, FileKey, LeaseKey, NoticeNumber, OpenId, Sequence, ServerId, SessionId, ShareId};
 use crate::mutation::Mutation;
 use crate::settings::{Settings, ShareSettings};
 use crate::state::{
-    Answer, Breaking, Client, Connection, Deleter, Deleting, File, Handle, Hold, HoldV2, Keyed, Lapses, LockRecord, Locks, Meta,
-    News, Notice, OpenRecord, Parked, Period, Replays, Returning, Server, Session, Standing, Under,
+    Answer, Breaking, Client, Connection, Custody, Deleter, Deleting, File, Handle, Hold, HoldV2, Keyed, Lapses, LockRecord, Locks,
+    Meta, News, Notice, OpenRecord, Parked, Period, Replays, Returning, Server, Session, Standing, Under,
 };
 use crate::time::LogTime;
 
@@ -29,6 +30,7 @@ pub(crate) enum RecordOf<'a> {
     Meta(&'a Meta, &'a Settings),
     Share(ShareId, &'a ShareSettings),
     Period(Period, LogTime),
+    Custody(Folder, &'a Custody),
     Server(ServerId, &'a Server),
     Answer(ServerId, Sequence, &'a Answer),
     Returning(ServerId, NoticeNumber, &'a Returning),
@@ -49,6 +51,7 @@ impl RecordOf<'_> {
         match self {
             RecordOf::Meta(..) => super::Group::Meta.write_prefix(out),
             RecordOf::Share(share, _) => key::write_share(*share, out),
+            RecordOf::Custody(folder, _) => super::Group::Custody(*folder).write_prefix(out),
             RecordOf::Period(period, _) => key::write_period(*period, out),
             RecordOf::Server(server, _) | RecordOf::Answer(server, ..) | RecordOf::Returning(server, ..) => {
                 key::write_server(*server, out);
@@ -67,6 +70,7 @@ impl RecordOf<'_> {
             RecordOf::Meta(..)
             | RecordOf::Share(..)
             | RecordOf::Period(..)
+            | RecordOf::Custody(..)
             | RecordOf::Server(..)
             | RecordOf::Client(_)
             | RecordOf::Session(_)
@@ -88,6 +92,7 @@ impl RecordOf<'_> {
         match self {
             RecordOf::Meta(part, settings) => write(&settings::meta(part, settings), out),
             RecordOf::Share(_, part) => write(&settings::share(part), out),
+            RecordOf::Custody(_, part) => write(&custody(part), out),
             RecordOf::Period(_, until) => write(&foreign::period(*until), out),
             RecordOf::Server(_, part) => write(&server(part), out),
             RecordOf::Answer(_, _, part) => write(&answer::encode(part), out),
@@ -141,6 +146,17 @@ fn server(part: &Server) -> wire::Server {
         notices: notices.get(),
         uses_freely: *uses_freely,
         addresses: addresses::to_wire(addresses),
+    }
+}
+
+fn custody(Custody { server, incarnation, first_open, recorded, until }: &Custody) -> wire::Custody {
+    wire::Custody {
+        version: wire::VERSION,
+        server: server.get(),
+        incarnation: incarnation.get(),
+        first_open: first_open.get(),
+        recorded: recorded.clone(),
+        until: until.map(LogTime::as_millis),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::custody::Folder;
 use crate::id::{ClientGuid, FileId, FileKey, LeaseKey, NoticeNumber, OpenId, Sequence, ServerId, SessionId, ShareId, VolumeId};
 use crate::state::{HoldId, Period};
 
@@ -22,6 +23,8 @@ pub enum Group {
     Share(ShareId),
     /// What ends by itself.
     Period(Period),
+    /// A folder that is lent (rule level 6).
+    Custody(Folder),
 }
 
 const META: u8 = 1;
@@ -32,6 +35,7 @@ const FILE: u8 = 5;
 const SHARE: u8 = 6;
 const GRACE: u8 = 7;
 const DISPUTE: u8 = 8;
+const CUSTODY: u8 = 9;
 
 impl Group {
     /// What the keys of the group's records begin with, and no other group's.
@@ -46,6 +50,11 @@ impl Group {
             Group::Meta => out.push(META),
             Group::Share(share) => write_share(*share, out),
             Group::Period(period) => write_period(*period, out),
+            Group::Custody(Folder { volume, id }) => {
+                out.push(CUSTODY);
+                out.extend_from_slice(&volume.get().to_be_bytes());
+                out.extend_from_slice(&id.to_bytes());
+            }
             Group::Server(server) => write_server(*server, out),
             Group::Client(client) => write_client(*client, out),
             Group::Session(session) => write_session(*session, out),
@@ -211,6 +220,9 @@ impl Reader<'_> {
             DISPUTE => {
                 let volume = VolumeId::new(self.number()?);
                 Some(Group::Period(Period::Dispute(volume, FileId::from_bytes(self.array()?))))
+            }
+            CUSTODY => {
+                Some(Group::Custody(Folder { volume: VolumeId::new(self.number()?), id: FileId::from_bytes(self.array()?) }))
             }
             SHARE => Some(Group::Share(ShareId::new(self.number()?))),
             SERVER => Some(Group::Server(ServerId::new(self.number()?))),

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Group, Record, RecordOf, StateHash};
+use crate::custody::Folder;
 use crate::id::ServerId;
 use crate::settings::Settings;
-use crate::state::{Client, File, Keyed, Meta, Period, Server, Session, Table};
+use crate::state::{Client, Custody, File, Keyed, Meta, Period, Server, Session, Table};
 use crate::time::LogTime;
 
 /// The primary records of a state as they were when the view was taken. Taking one takes microseconds, whatever the size of the
@@ -16,6 +17,7 @@ pub struct View {
     pub(crate) meta: Meta,
     pub(crate) settings: Arc<Settings>,
     pub(crate) periods: BTreeMap<Period, LogTime>,
+    pub(crate) lent: Arc<BTreeMap<Folder, Custody>>,
     pub(crate) servers: BTreeMap<ServerId, Arc<Server>>,
     pub(crate) clients: Table<Client>,
     pub(crate) sessions: Table<Session>,
@@ -33,6 +35,7 @@ impl View {
             .chain(self.sessions.iter().map(|session| Group::Session(session.id)))
             .chain(self.files.iter().map(|file| Group::File(file.key().clone())))
             .chain(self.settings.shares.keys().map(|share| Group::Share(*share)))
+            .chain(self.lent.keys().map(|folder| Group::Custody(*folder)))
     }
 
     /// The records of a group, sorted by key; none if the group is gone.
@@ -55,6 +58,9 @@ impl View {
             }
             Group::Period(period) => {
                 self.periods.get(period).into_iter().for_each(|until| visit(RecordOf::Period(*period, *until)));
+            }
+            Group::Custody(folder) => {
+                self.lent.get(folder).into_iter().for_each(|custody| visit(RecordOf::Custody(*folder, custody)));
             }
             Group::Server(id) => {
                 if let Some(server) = self.servers.get(id) {

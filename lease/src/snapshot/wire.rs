@@ -341,3 +341,20 @@ pub(super) struct Notice {
     #[prost(uint32, optional, tag = "5")]
     pub(super) epoch: Option<u32>,
 }
+
+/// A folder that is lent.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(super) struct Custody {
+    #[prost(uint32, tag = "1")]
+    pub(super) version: u32,
+    #[prost(uint64, tag = "2")]
+    pub(super) server: u64,
+    #[prost(uint64, tag = "3")]
+    pub(super) incarnation: u64,
+    #[prost(uint64, tag = "4")]
+    pub(super) first_open: u64,
+    #[prost(bytes = "vec", tag = "5")]
+    pub(super) recorded: Vec<u8>,
+    #[prost(uint64, optional, tag = "6")]
+    pub(super) until: Option<u64>,
+}

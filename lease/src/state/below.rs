@@ -48,7 +48,7 @@ impl State {
             }
             Waiting::Operation { .. } | Waiting::Access(_) => true,
         };
-        file.blocks(parked) || parked.behind.is_some_and(behind) || !returned()
+        file.blocks(parked) || parked.behind.is_some_and(behind) || !returned() || self.awaits_folder(file, parked)
     }
 }
 

@@ -38,6 +38,8 @@ pub(crate) enum Deadline {
     Client(ClientGuid),
     /// Nobody waits any longer for a server to confirm that its free use of a file has ended.
     Return(ServerId, NoticeNumber),
+    /// A server has not returned a recalled folder in time.
+    Custody(crate::Folder),
 }
 
 /// The hash of the one file that a lease is bound to (MS-SMB2 3.3.5.9.8), by the hash of the lease. Two hashes tell where to look, in
@@ -230,7 +232,7 @@ impl Index {
     }
 
     /// The opens that may lie in a directory, with the hashes of their files: all that do, and others by chance.
-    pub(crate) fn below_of(&self, directory: &FileKey) -> impl Iterator<Item = (u64, OpenId)> {
+    pub(crate) fn below_of(&self, directory: &FileKey) -> impl DoubleEndedIterator<Item = (u64, OpenId)> {
         let hash = directory.spread();
         let below = self.below.range((hash, OpenId::new(0))..=(hash, OpenId::new(u64::MAX)));
         below.map(|((_, open), file)| (*file, *open))

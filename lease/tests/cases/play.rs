@@ -89,6 +89,7 @@ impl Player {
                 | Effect::Delete { .. }
                 | Effect::FreeUse { .. }
                 | Effect::FreeUseEnds { .. }
+                | Effect::Custody { .. }
                 | Effect::Evicted { .. } => None,
             });
             player.sessions.insert(client, session.expect("a session begins"));

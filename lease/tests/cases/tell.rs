@@ -39,6 +39,7 @@ impl Told {
             | Effect::Delete { .. }
             | Effect::FreeUse { .. }
             | Effect::FreeUseEnds { .. }
+            | Effect::Custody { .. }
             | Effect::Evicted { .. } => {
                 unreachable!("nobody asked for {effect}")
             }

@@ -162,6 +162,7 @@ impl Driver {
                 | Effect::Recall(_)
                 | Effect::FreeUse { .. }
                 | Effect::FreeUseEnds { .. }
+                | Effect::Custody { .. }
                 | Effect::Delete { .. } => continue,
                 Effect::Evicted { to, .. } => {
                     self.evicted.push((to.server.get(), to.connection));

@@ -320,6 +320,7 @@ impl Model {
             | Command::DeclareGrace { .. }
             | Command::AcceptFreeUse
             | Command::OfferAddresses(_)
+            | Command::Custody(_)
             | Command::ServerDied { .. }
             | Command::MoveAddress { .. }
             | Command::DeclineDeletion { .. }
@@ -364,6 +365,7 @@ impl Model {
                 | Effect::Delete { .. }
                 | Effect::FreeUse { .. }
                 | Effect::FreeUseEnds { .. }
+                | Effect::Custody { .. }
                 | Effect::Evicted { .. }
                 | Effect::Reply { .. }
                 | Effect::Parked { .. } => {

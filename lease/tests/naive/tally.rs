@@ -27,7 +27,7 @@ impl Tally {
                 Effect::DelegationRevoked { .. } => "delegation revoked".to_owned(),
                 Effect::Delete { .. } => "delete".to_owned(),
                 Effect::Evicted { .. } => "evicted".to_owned(),
-                Effect::FreeUse { .. } | Effect::FreeUseEnds { .. } => "free use".to_owned(),
+                Effect::FreeUse { .. } | Effect::FreeUseEnds { .. } | Effect::Custody { .. } => "free use".to_owned(),
                 Effect::OplockBreak(told) => {
                     let how = if told.ack_by.is_some() { "" } else { " at once" };
                     let second = matches!(entry.command, Command::AcknowledgeOplock { .. });

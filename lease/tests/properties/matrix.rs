@@ -120,6 +120,7 @@ fn breaks(effects: &[Effect]) -> Vec<(Caching, Caching, bool)> {
         | Effect::Delete { .. }
         | Effect::FreeUse { .. }
         | Effect::FreeUseEnds { .. }
+        | Effect::Custody { .. }
         | Effect::Evicted { .. } => None,
     });
     notices.collect()
@@ -140,6 +141,7 @@ fn opened(effects: &[Effect]) -> Option<Result<Option<Caching>, Rejection>> {
         | Effect::Delete { .. }
         | Effect::FreeUse { .. }
         | Effect::FreeUseEnds { .. }
+        | Effect::Custody { .. }
         | Effect::Evicted { .. } => None,
     })
 }

@@ -59,6 +59,7 @@ fn told_of(effect: &Effect) -> Option<Of> {
         | Effect::Delete { .. }
         | Effect::FreeUse { .. }
         | Effect::FreeUseEnds { .. }
+        | Effect::Custody { .. }
         | Effect::Evicted { .. } => None,
     }
 }
@@ -85,7 +86,7 @@ impl Debts {
                     self.replace(*notice, effect);
                 }
                 Effect::Delete { file, .. } => self.note_deletion(file, effect),
-                Effect::FreeUse { .. } => {}
+                Effect::FreeUse { .. } | Effect::Custody { .. } => {}
                 Effect::FreeUseEnds { notice, .. } => self.owed(effect).ended = *notice,
                 Effect::Evicted { .. } => unreachable!("nobody asked for {effect}"),
             }
@@ -160,6 +161,7 @@ impl Debts {
                 | Effect::Delete { .. }
                 | Effect::FreeUse { .. }
                 | Effect::FreeUseEnds { .. }
+                | Effect::Custody { .. }
                 | Effect::Evicted { .. }
                 | Effect::Reply { .. }
                 | Effect::Parked { .. } => true,
@@ -223,6 +225,7 @@ fn forget_name(effect: &mut Effect) {
         | Effect::DelegationRevoked { .. }
         | Effect::FreeUse { .. }
         | Effect::FreeUseEnds { .. }
+        | Effect::Custody { .. }
         | Effect::Evicted { .. } => {}
     }
 }

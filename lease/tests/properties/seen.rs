@@ -43,6 +43,7 @@ fn kind(effect: &Effect) -> String {
         Effect::Delete { .. } => "delete".to_owned(),
         Effect::Evicted { .. } => "evicted".to_owned(),
         Effect::FreeUse { .. } => "free use".to_owned(),
+        Effect::Custody { .. } => "custody".to_owned(),
         Effect::FreeUseEnds { .. } => "no free use".to_owned(),
     }
 }

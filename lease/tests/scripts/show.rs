@@ -46,6 +46,7 @@ fn line(world: &World, effect: &Effect) -> String {
         }
         Effect::Delete { file, .. } => format!("delete {}", world.file_name(file)),
         Effect::FreeUse { open, free, .. } => format!("{} is free to {free}", world.name_of(*open)),
+        Effect::Custody { folder, change, .. } => format!("{} {change}", world.file_name(&folder.key())),
         Effect::FreeUseEnds { file: Some(file), notice, .. } => format!("no free use of {} ({notice})", world.file_name(file)),
         Effect::FreeUseEnds { file: None, notice, .. } => format!("no free use at all ({notice})"),
         Effect::Evicted { to, client, .. } => format!("drop {}", place(world, *to, Client::of(*client))),

@@ -129,6 +129,7 @@ impl World {
                 Effect::Break(_)
                 | Effect::OplockBreak(_)
                 | Effect::FreeUse { .. }
+                | Effect::Custody { .. }
                 | Effect::Parked { .. }
                 | Effect::Recall(_)
                 | Effect::Delete { .. }

@@ -47,6 +47,8 @@ pub(crate) struct Share {
     follow_symlinks: bool,
     #[serde(default)]
     hide_if_denied: bool,
+    #[serde(default)]
+    early_answers: bool,
 }
 
 /// A share whose name is there once, and what is set for it.
@@ -74,6 +76,8 @@ pub(crate) struct Served {
     pub(crate) follow_symlinks: bool,
     /// The list of shares shows it only to users who may list its top folder.
     pub(crate) hide_if_denied: bool,
+    /// The node may answer in folders that it alone uses before the log has the request.
+    pub(crate) early_answers: bool,
 }
 
 impl Share {
@@ -97,6 +101,7 @@ impl Share {
             read_only: false,
             follow_symlinks: false,
             hide_if_denied: false,
+            early_answers: false,
         };
         (ShareId::new(1), NamedShare { name: "projects".to_owned(), settings, served: Some(served) })
     }
@@ -134,6 +139,7 @@ impl Share {
             read_only: served.as_ref().is_some_and(|served| served.read_only),
             follow_symlinks: served.as_ref().is_some_and(|served| served.follow_symlinks),
             hide_if_denied: served.as_ref().is_some_and(|served| served.hide_if_denied),
+            early_answers: served.as_ref().is_some_and(|served| served.early_answers),
         }
     }
 
@@ -156,6 +162,7 @@ impl Share {
             read_only,
             follow_symlinks,
             hide_if_denied,
+            early_answers,
         } = self;
         let period = |Period(value): Period| value;
         let settings = ShareSettings {
@@ -170,7 +177,7 @@ impl Share {
             persistent_oplock_break_timeout: persistent_oplock_break_timeout.map(period),
             durable_timeout: durable_timeout.map(period),
         };
-        let served = path.map(|path| Served { path, anonymous, read_only, follow_symlinks, hide_if_denied });
+        let served = path.map(|path| Served { path, anonymous, read_only, follow_symlinks, hide_if_denied, early_answers });
         (ShareId::new(id.get()), NamedShare { name, settings, served })
     }
 }
@@ -197,6 +204,12 @@ pub(super) fn shares(written: Vec<Share>) -> Result<BTreeMap<ShareId, NamedShare
             && !served.path.is_absolute()
         {
             return refuse(format!("share.path of '{name}' ({}) must be an absolute path", served.path.display()));
+        }
+        if share.settings.continuously_available && share.served.as_ref().is_some_and(|served| served.early_answers) {
+            return refuse(format!(
+                "share '{name}' has both early_answers and continuously_available, but an early answer can be lost with its node: \
+                 set early_answers = false"
+            ));
         }
         if let Some((other, path)) = shares.values().find_map(|known| overlap(known, &share)) {
             return refuse(format!(

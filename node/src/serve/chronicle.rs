@@ -238,6 +238,7 @@ impl Chronicle {
             | Effect::Delete { .. }
             | Effect::FreeUse { .. }
             | Effect::FreeUseEnds { .. }
+            | Effect::Custody { .. }
             | Effect::Evicted { .. } => {}
         }
     }

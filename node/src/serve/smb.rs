@@ -44,6 +44,7 @@ pub(super) fn read(config: &Config) -> Result<Option<smb::Config>, Failure> {
                 read_only: served.read_only,
                 follow_symlinks: served.follow_symlinks,
                 hide_if_denied: served.hide_if_denied,
+                early_answers: served.early_answers,
                 continuously_available: share.settings.continuously_available,
                 scale_out: share.settings.scale_out,
             })

@@ -5,6 +5,7 @@
 
 mod address;
 mod command;
+mod custody;
 mod foreign;
 mod handle;
 mod lock;

@@ -4,6 +4,7 @@
 mod address;
 mod answer;
 mod command;
+mod custody;
 mod delivery;
 mod field;
 mod ids;

@@ -14,6 +14,7 @@ pub mod codec;
 mod connect;
 #[doc(hidden)]
 pub mod convert;
+mod custody;
 mod dialer;
 mod fence;
 mod free;

@@ -74,7 +74,7 @@ pub enum Notice {
     },
     /// A connection is to be dropped, and its loss reported ([`Server::disconnect`](super::Server::disconnect)).
     Evicted {
-        /// The log index that it came from.
+        /// The log index that it came from; 0 if the reason is an early answer that the log does not have.
         index: u64,
         /// The session that has ended, and its connection.
         evicted: Evicted,
@@ -265,7 +265,7 @@ impl Outlet {
     }
 
     /// Whether it was taken. After the first that was not, none is until [`recovered`](Outlet::recovered): order would be lost.
-    fn give(&mut self, notice: Notice) -> bool {
+    pub(super) fn give(&mut self, notice: Notice) -> bool {
         if self.overflowed {
             return false;
         }

@@ -93,6 +93,23 @@ impl Table {
         self.unsent.insert(sequence);
     }
 
+    /// Keeps a request that was just added from being sent.
+    pub(super) fn hold(&mut self, sequence: u64) {
+        self.owed.remove(&sequence);
+        self.unsent.remove(&sequence);
+    }
+
+    pub(super) fn command(&self, sequence: u64) -> Option<Wire> {
+        self.requests.get(&sequence).map(|pending| pending.command.clone())
+    }
+
+    /// Lets a request that was held back be sent, in this form.
+    pub(super) fn release(&mut self, sequence: u64, command: Wire) {
+        self.requests.entry(sequence).and_modify(|pending| pending.command = command);
+        self.owed.insert(sequence);
+        self.unsent.insert(sequence);
+    }
+
     /// How many have neither an answer nor a place to wait in the state.
     pub(super) fn owed(&self) -> usize {
         self.owed.len()
@@ -143,7 +160,7 @@ impl Table {
                 pending.parked = false;
                 pending.last_heard = Some(now);
                 self.owed.insert(*sequence);
-            } else {
+            } else if self.owed.contains(sequence) {
                 self.unsent.insert(*sequence);
             }
         }

@@ -2,6 +2,7 @@
 
 mod asking;
 mod call;
+mod custody;
 mod freely;
 mod handles;
 mod nfs;
@@ -18,6 +19,7 @@ use lease::{
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::custody::SharedCustodian;
 use super::fence::Fence;
 use super::link::Trouble;
 use super::notices::{NOTICES_MAX, Notice, Notices};
@@ -53,6 +55,7 @@ struct Inner {
     /// Where answers are told too, as long as the life goes on.
     notices: mpsc::WeakSender<Notice>,
     free: SharedUses,
+    custodian: SharedCustodian,
     trouble: Trouble,
 }
 
@@ -123,7 +126,7 @@ impl Server {
         let sequences = Arc::new(Sequences::default());
         let trouble = Trouble::default();
         let trouble_seen = trouble.clone();
-        let free = SharedUses::default();
+        let (free, custodian) = (SharedUses::default(), SharedCustodian::default());
         let ends = Ends {
             orders: order_queue,
             notices,
@@ -131,6 +134,7 @@ impl Server {
             attached,
             sequences: Arc::clone(&sequences),
             free: Arc::clone(&free),
+            custodian: custodian.clone(),
             trouble,
         };
         tokio::spawn(Session::new(options.clone(), incarnation, ends).run());
@@ -144,6 +148,7 @@ impl Server {
             attached: attached_seen,
             notices: notices_seen,
             free,
+            custodian,
             trouble: trouble_seen,
         };
         (Server { inner: Arc::new(inner) }, Notices::new(notice_queue, fence_seen))
@@ -219,7 +224,8 @@ impl Server {
     /// Begins to ask whether something is in the way of an operation, and lets the caller see whether it is parked, and cancel it. What the server may do
     /// without asking is answered at once.
     pub fn begin_operation(&self, session: SessionId, open: OpenId, operation: &Operation) -> PendingOperation {
-        if self.uses_freely(open, operation).is_some() {
+        let command = || Command::Operate { session, open, operation: operation.clone() };
+        if self.uses_freely(open, operation).is_some() || self.answer_early(command).is_some() {
             return self.answered(Outcome::Clear, parkable::clear);
         }
         self.begin(Wire::Operate(operate_to(session, open, operation)), parkable::clear)

@@ -1,5 +1,6 @@
 //! The task that owns everything about one life of one server: its requests, its stream, its fence.
 
+mod custody;
 mod deliveries;
 mod freely;
 
@@ -10,6 +11,7 @@ use lease::Incarnation;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::connect::{Up, Who};
+use super::custody::SharedCustodian;
 use super::fence::Fence;
 use super::free::FreeUses;
 use super::link::{Event, Link, Trouble};
@@ -93,6 +95,9 @@ pub(super) struct Session {
     fence: watch::Sender<Fence>,
     attached: watch::Sender<Option<Attached>>,
     free: SharedUses,
+    custodian: SharedCustodian,
+    /// When the custodian has its next tick.
+    custody_at: Option<Instant>,
     /// The table knows that this server knows what free use is.
     uses_freely: bool,
     link: Link,
@@ -116,6 +121,7 @@ pub(super) struct Ends {
     pub(super) attached: watch::Sender<Option<Attached>>,
     pub(super) sequences: Arc<Sequences>,
     pub(super) free: SharedUses,
+    pub(super) custodian: SharedCustodian,
     pub(super) trouble: Trouble,
 }
 
@@ -124,7 +130,7 @@ pub(super) type SharedUses = Arc<Mutex<FreeUses<Instant>>>;
 
 impl Session {
     pub(super) fn new(options: ServerOptions, incarnation: Incarnation, ends: Ends) -> Session {
-        let Ends { orders, notices, fence, attached, sequences, free, trouble } = ends;
+        let Ends { orders, notices, fence, attached, sequences, free, custodian, trouble } = ends;
         let now = Instant::now();
         let (returns, returned) = mpsc::channel(OPENS_PENDING_MAX);
         let who = Who { server: options.server, incarnation, seen_index: 0, dialer: options.dialer.clone() };
@@ -144,6 +150,8 @@ impl Session {
             fence,
             attached,
             free,
+            custodian,
+            custody_at: None,
             uses_freely: false,
             outbound: None,
             last_message: now,
@@ -160,6 +168,7 @@ impl Session {
     /// Runs until the life ends.
     pub(super) async fn run(mut self) {
         let ended = loop {
+            self.serve_custodian();
             if let Some(ended) = self.ended {
                 break ended;
             }
@@ -241,7 +250,7 @@ impl Session {
                         // The deletion may come back before the answer does, and is no repeat then.
                         self.outlet.deleted(&file);
                     }
-                    self.table.add(sequence, command, asker);
+                    self.add(sequence, command, asker);
                 }
             }
             Order::FetchOwed => self.search("everything that is owed is fetched again", true),
@@ -282,7 +291,7 @@ impl Session {
 
     fn next_timer(&self) -> Instant {
         let timer = self.alive_until.map_or(self.tick_at, |until| until.min(self.tick_at));
-        self.table.next_retry().map_or(timer, |retry| retry.min(timer))
+        [self.table.next_retry(), self.custody_at].into_iter().flatten().fold(timer, Instant::min)
     }
 
     /// Looks after everything that depends on time.

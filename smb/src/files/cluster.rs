@@ -8,8 +8,8 @@ use super::error::Result;
 
 /// The cluster, as a volume sees it.
 pub(crate) trait Cluster: Debug + Send + Sync {
-    /// Blocks until no other thread of any node holds the lock with this key.
-    fn lock(&self, key: FileKey) -> Result<Box<dyn ClusterLock>>;
+    /// Blocks until no other thread of any node holds the lock with this key. A `frequent` lock is one that a node takes many times in a row.
+    fn lock(&self, key: FileKey, frequent: bool) -> Result<Box<dyn ClusterLock>>;
 
     /// Bytes of the longest path that the lease table takes now.
     fn path_bytes_max(&self) -> usize;

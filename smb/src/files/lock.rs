@@ -49,7 +49,9 @@ impl Volume {
         let key = FileId::from_u128(xxh3_128_with_seed(&id.to_bytes(), guarded as u64));
         let cluster = self.cluster().filter(|_| self.mount().locks_in_table());
         let turn = self.turns().wait(key, if cluster.is_some() { REMOTE_WAIT_MAX } else { WAIT_MAX });
-        let table = cluster.map(|cluster| cluster.lock(FileKey { volume: self.id(), file: key, stream: None })).transpose()?;
+        let frequent = matches!(guarded, Guarded::Names);
+        let table =
+            cluster.map(|cluster| cluster.lock(FileKey { volume: self.id(), file: key, stream: None }, frequent)).transpose()?;
         Ok(Exclusive { _host: exclusive(file), table, _turn: turn })
     }
 }

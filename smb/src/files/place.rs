@@ -37,6 +37,15 @@ impl Handle {
         matches!(self.locate(), Err(Error::NotFound))
     }
 
+    /// False if the file has left this folder for another, or if it has several names and is to have `one_name`.
+    pub fn stays_in(&self, folder: Option<FileId>, one_name: bool) -> bool {
+        let links = || identity::synced_facts(&self.file).map_or(0, |facts| facts.stx_nlink);
+        match self.locate() {
+            Ok((parent, _)) => Some(parent.id) == folder && !(one_name && self.kind == Kind::File && links() > 1),
+            Err(_) => self.place().names.is_empty() || links() == 0,
+        }
+    }
+
     /// The security descriptors that were kept with the directories above it when it was opened, from the root of the share on; none once they
     /// were forgotten.
     pub fn above(&self) -> &[Vec<u8>] {
@@ -92,10 +101,19 @@ impl Handle {
     /// Whether the entry of that name is the file.
     pub(super) fn is_entry(&self, parent: &Directory, name: &Name) -> Result<bool> {
         match parent.entry(name) {
-            Ok(facts) => Ok(self.volume.id_at(parent, name, &facts)? == Some(self.id)),
+            Ok(facts) => self.is(parent, name, &facts),
             Err(Error::NotFound) => Ok(false),
             Err(error) => Err(error),
         }
+    }
+
+    /// True if an entry with these attributes is the file. A local file system gives the inode of an open file to no other.
+    fn is(&self, parent: &Directory, name: &Name, facts: &Statx) -> Result<bool> {
+        if self.volume.mount().is_remote() || !self.volume.is_on_top_device(facts) {
+            return Ok(self.volume.id_at(parent, name, facts)? == Some(self.id));
+        }
+        let own = identity::facts(&self.file)?;
+        Ok(own.stx_ino == facts.stx_ino && self.volume.is_on_top_device(&own))
     }
 
     /// The place of these names, if the file is there.
@@ -106,7 +124,7 @@ impl Handle {
             other => other?,
         };
         let (name, facts) = parent.find(name)?.ok_or(Error::NotFound)?;
-        if self.volume.id_at(&parent, &name, &facts)? != Some(self.id) {
+        if !self.is(&parent, &name, &facts)? {
             return Err(Error::NotFound);
         }
         actual.push(name.clone());

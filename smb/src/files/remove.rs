@@ -1,6 +1,7 @@
 //! Deleting.
 
 use std::fs::File;
+use std::time::Instant;
 
 use lease::FileId;
 use rustix::fs::{AtFlags, FileType, unlinkat};
@@ -21,6 +22,14 @@ impl Handle {
     /// [`NotFound`](Error::NotFound) if it has no name any more that can be found; [`NotEmpty`](Error::NotEmpty);
     /// [`AccessDenied`](Error::AccessDenied) for the root.
     pub fn unlink(&self) -> Result<()> {
+        self.unlink_until(None)
+    }
+
+    /// Deletes it unless the wait for its folder lasts beyond a deadline.
+    ///
+    /// # Errors
+    /// [`Unavailable`](Error::Unavailable) then, and as [`unlink`](Handle::unlink).
+    pub fn unlink_until(&self, deadline: Option<Instant>) -> Result<()> {
         if self.stream.is_some() {
             return self.unlink_stream();
         }
@@ -33,6 +42,9 @@ impl Handle {
             let flags = if self.kind == Kind::Directory { AtFlags::REMOVEDIR } else { AtFlags::empty() };
             self.volume.before_unlink(&self.file)?;
             lock.confirm()?;
+            if deadline.is_some_and(|deadline| deadline <= Instant::now()) {
+                return Err(Error::Unavailable);
+            }
             unlinkat(&parent, name.on_host(), flags)?;
             self.volume.mount().note_folder_changed(&parent);
             self.volume.after_unlink(&self.file, self.id);

@@ -1,6 +1,7 @@
 //! CLOSE (MS-SMB2 3.3.5.10).
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use lease::Operation;
 
@@ -63,7 +64,7 @@ pub(super) async fn close(life: &Arc<Life>, session: &Session, open: &Arc<Open>)
             life.table.operate(session.id, id, operation).await.ok();
         }
     }
-    let delete = life.table.close(session.id, id).await.map_err(|error| of_call(&error))?;
+    let (delete, early_until) = life.close(session.id, id).await.map_err(|error| of_call(&error))?;
     if !delete {
         if open.options.contains(CreateOptions::DELETE_ON_CLOSE) {
             // It goes with the opens that others have.
@@ -71,22 +72,35 @@ pub(super) async fn close(life: &Arc<Life>, session: &Session, open: &Arc<Open>)
         }
         return Ok(());
     }
+    delete_file(life, session, open, early_until).await
+}
+
+/// Deletes the file whose last open is closed. An early answer allows that only until a time: a node that was paused may have lost the folder.
+async fn delete_file(life: &Arc<Life>, session: &Session, open: &Arc<Open>, early_until: Option<Instant>) -> Result<(), NtStatus> {
     // A life that has ended owes nothing any more: another server is told to.
     if !life.allows() {
         return Err(NtStatus::FILE_NOT_AVAILABLE);
     }
     let (handle, meant) = (Arc::clone(&open.handle), open.deletes());
-    let deleted = blocking(move || {
+    // The file is open here, so the host does not free its blocks yet.
+    let deleted = shortly(&open.share.volume, move || {
         if !meant && handle.has_other_names()? {
             // Who wanted one name of several gone is not here any more to say which.
             return Err(files::Error::NotFound);
         }
-        match handle.unlink() {
+        match handle.unlink_until(early_until) {
+            Err(files::Error::Unavailable) if early_until.is_some() => Ok(false),
             Err(files::Error::NotFound) if handle.stream_name().is_none() && handle.stat()?.links > 0 => Ok(false),
             unlinked => unlinked.map(|()| true),
         }
     });
     match deleted.await {
+        Ok(false) if early_until.is_some() => {
+            // If the table has recorded the close, it has the file deleted. The client cannot be told which.
+            life.confirm(session.id, open.id).await.ok();
+            life.table.fetch_owed();
+            return Err(NtStatus::FILE_NOT_AVAILABLE);
+        }
         Ok(false) => {
             // Another machine has renamed it. The table knows how it is called, and says so to whom it still has to delete it.
             life.table.fetch_owed();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lease::{ForeignAccess, Operation, Rejection};
+use lease::{Folder, ForeignAccess, Operation, Rejection};
 use rpc::client::CallError;
 
 use super::wait::{answer_to, answer_to_last};
@@ -153,6 +153,9 @@ pub(super) async fn settle(context: &mut Context, open: &Open, operation: &Opera
 
 /// Tells what was done through an open that the table does not know, or not any more.
 async fn tell(context: &Context, open: &Open, operation: &Operation) -> Result<(), NtStatus> {
+    if open.share.config.early_answers && *operation == Operation::SetAttributes {
+        context.connection.life.borrow_folder(Folder::beside(&open.key, open.handle.parent())).await;
+    }
     let access = ForeignAccess { file: open.key.clone(), parent: Some(open.handle.parent()), operation: operation.clone() };
     context.connection.life.table.foreign_access(&access).await.map_err(|error| of_call(&error))
 }

@@ -164,6 +164,9 @@ async fn enter(
     previous: Option<SessionId>,
 ) -> Result<(), NtStatus> {
     let life = &connection.life;
+    if let Some(previous) = previous {
+        life.await_records_of(previous).await;
+    }
     let entered = life.table.start_session_as(negotiated.client, connection.id, user, previous, Some(id)).await;
     entered.map_err(|error| of_call(&error))?;
     // What it takes the place of may have been here: the table has closed its opens already, if it is the same user's.

@@ -13,6 +13,7 @@ use rpc::client::CallError;
 use super::Life;
 use crate::files::Kind;
 use crate::open::Open;
+use crate::share::shortly;
 
 /// The table counts its opens from 1. Those that it does not know begin here.
 const LOOKS_FROM: u64 = 1 << 63;
@@ -102,6 +103,11 @@ impl Life {
     /// What the table calls an open. One that it does not know is opened there.
     pub(crate) async fn known(&self, session: SessionId, open: &Open) -> Result<OpenId, CallError> {
         let Some(look) = &open.look else { return Ok(open.id) };
+        let (handle, parent) = (Arc::clone(&open.handle), Some(open.handle.parent()));
+        // The file may have moved into a lent folder. An open that names no folder has all of them recalled.
+        let moved = open.share.config.early_answers
+            && !look.initialized()
+            && shortly(&open.share.volume, move || Ok(handle.stays_in(parent, false))).await != Ok(true);
         let wanted = lease::Open {
             session,
             file: open.key.clone(),
@@ -110,7 +116,7 @@ impl Life {
             access: Access(open.access.bits()),
             share: SHARED,
             share_id: open.share.config.share,
-            parent: Some(open.handle.parent()),
+            parent: parent.filter(|_| !moved),
             options: open.options.bits(),
             ..lease::Open::default()
         };
@@ -131,6 +137,9 @@ impl Life {
 
     /// Whether a file is being deleted, as the node says that this server is attached to and runs on; none if it is attached elsewhere.
     pub(crate) async fn deletes(&self, file: &FileKey) -> Option<bool> {
+        if self.table.with_custodian(|custodian, _| custodian.deletes(file)) == Some(true) {
+            return Some(true);
+        }
         let near = self.config.near.as_ref()?;
         let node = self.attachment.borrow().as_ref()?.node;
         near.deletes(node, file).await

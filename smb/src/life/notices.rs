@@ -58,6 +58,10 @@ impl Life {
                 Notice::Delete { deletion, .. } => {
                     tokio::spawn(Arc::clone(&self).delete(deletion));
                 }
+                // An early open is lost. The session of the server's own locks has no socket, and its other locks have to stay.
+                Notice::Evicted { evicted, index: 0 } => {
+                    self.connections_of(evicted.connection).iter().for_each(|connection| connection.end());
+                }
                 Notice::Evicted { evicted, .. } => {
                     tracing::info!(connection = %evicted.connection, client = %evicted.client, "evicted");
                     self.end_connection(evicted.connection);

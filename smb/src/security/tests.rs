@@ -45,6 +45,7 @@ fn share(anonymous: bool) -> ShareConfig {
         read_only: false,
         follow_symlinks: false,
         hide_if_denied: false,
+        early_answers: false,
         continuously_available: false,
         scale_out: false,
     }

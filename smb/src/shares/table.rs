@@ -14,7 +14,7 @@ use tokio::sync::{Mutex, watch};
 
 use super::members::Members;
 use crate::files::{self, Cluster, ClusterLock};
-use crate::life::Life;
+use crate::life::{EARLY_ANSWER_HOLDS, Life};
 use crate::wire::create::AccessMask;
 
 /// Nodes that take part in this level of the rules read stored ids and large access lists.
@@ -41,6 +41,8 @@ struct Held {
     life: Arc<Life>,
     session: SessionId,
     open: OpenId,
+    /// Until when the lock holds without a word of the table, if it was granted early.
+    early_until: Option<Instant>,
     runtime: Handle,
 }
 
@@ -69,14 +71,21 @@ impl Table {
         Ok(session)
     }
 
-    async fn acquire(&self, file: FileKey) -> Result<Held, CallError> {
+    async fn acquire(&self, file: FileKey, frequent: bool) -> Result<Held, CallError> {
         let (life, begun) = (self.life().ok_or(CallError::Fenced)?, Instant::now());
         let (name, access) = (Arc::from(SHOWN_AS.1), Access(AccessMask::DELETE.bits()));
-        let alone = lease::Open { file, name, access, share: ShareMode(0), ..lease::Open::default() };
+        let early = frequent && life.config.shares.iter().any(|share| share.volume == file.volume && share.early_answers);
+        // The lock is its own folder, which the table can lend. Without a folder it would have all folders of the volume recalled.
+        let alone = lease::Open { parent: Some(file.file), file, name, access, share: ShareMode(0), ..lease::Open::default() };
         loop {
             let session = self.session(&life).await?;
-            match life.table.open(lease::Open { session, ..alone.clone() }).await {
-                Ok(opened) => return Ok(Held { life, session, open: opened.open, runtime: self.runtime.clone() }),
+            let (open, runtime) = (lease::Open { session, ..alone.clone() }, self.runtime.clone());
+            let early_until = Some(Instant::now() + EARLY_ANSWER_HOLDS);
+            if early && let Some(opened) = life.open_early(&open).await {
+                return Ok(Held { life, session, open: opened.open, early_until, runtime });
+            }
+            match life.table.open(open).await {
+                Ok(opened) => return Ok(Held { life, session, open: opened.open, early_until: None, runtime }),
                 Err(error) if begun.elapsed() > LOCK_WAIT_MAX => return Err(error),
                 Err(CallError::Rejected(Rejection::SharingViolation)) => {}
                 // An operator has evicted the session.
@@ -91,9 +100,9 @@ impl Table {
 }
 
 impl Cluster for Arc<Table> {
-    fn lock(&self, key: FileKey) -> files::Result<Box<dyn ClusterLock>> {
+    fn lock(&self, key: FileKey, frequent: bool) -> files::Result<Box<dyn ClusterLock>> {
         let table = Arc::clone(self);
-        match wait_for(&self.runtime, async move { table.acquire(key).await }) {
+        match wait_for(&self.runtime, async move { table.acquire(key, frequent).await }) {
             Some(Ok(held)) => Ok(Box::new(held)),
             Some(Err(error)) => {
                 tracing::warn!(%error, "a client's change is refused, since the lease table has not granted the lock for it");
@@ -120,7 +129,10 @@ impl Cluster for Arc<Table> {
 
 impl ClusterLock for Held {
     fn holds(&self) -> bool {
-        self.life.allows()
+        let (life, session, open) = (Arc::clone(&self.life), self.session, self.open);
+        let recorded = async move { life.confirm(session, open).await.is_ok() };
+        (self.early_until.is_none_or(|until| Instant::now() < until) || wait_for(&self.runtime, recorded) == Some(true))
+            && self.life.allows()
     }
 }
 
@@ -128,7 +140,7 @@ impl Drop for Held {
     fn drop(&mut self) {
         let (life, session, open) = (Arc::clone(&self.life), self.session, self.open);
         // The thread waits for the answer, so that other nodes get a chance before the next thread of this one. If it fails, the lock ends with the life.
-        wait_for(&self.runtime, async move { life.table.close(session, open).await });
+        wait_for(&self.runtime, async move { life.close(session, open).await });
     }
 }
 

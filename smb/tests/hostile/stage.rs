@@ -68,6 +68,7 @@ impl Stage {
             read_only: false,
             follow_symlinks: false,
             hide_if_denied: false,
+            early_answers: false,
             scale_out: false,
             continuously_available: false,
         };

@@ -54,7 +54,11 @@ impl Server {
             Effect::FreeUse { to, session, open, file, free } => self.free_use(to, session, open, (file, free)),
             Effect::FreeUseEnds { file, notice, .. } => self.free_use_ends(file.as_ref(), notice),
             // The clients here have neither oplocks nor delegations, delete nothing, and nobody evicts them.
-            Effect::OplockBreak(_) | Effect::Recall(_) | Effect::Delete { .. } | Effect::Evicted { .. } => {}
+            Effect::OplockBreak(_)
+            | Effect::Recall(_)
+            | Effect::Delete { .. }
+            | Effect::Evicted { .. }
+            | Effect::Custody { .. } => {}
         }
     }
 

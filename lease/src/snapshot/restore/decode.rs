@@ -17,8 +17,8 @@ use crate::settings::{Settings, ShareSettings};
 use crate::snapshot::encode::{addresses, free, handle as handles, lock, parked, settings};
 use crate::snapshot::wire;
 use crate::state::{
-    Answers, Breaking, Client, Connection, Deleter, Deleting, Handle, Head, Hold, HoldId, HoldV2, Lapses, LockRecord, Meta, News,
-    Notice, OpenRecord, Parked, Replays, Returning, Server, Session, Standing, Under,
+    Answers, Breaking, Client, Connection, Custody, Deleter, Deleting, Handle, Head, Hold, HoldId, HoldV2, Lapses, LockRecord,
+    Meta, News, Notice, OpenRecord, Parked, Replays, Returning, Server, Session, Standing, Under,
 };
 use crate::time::LogTime;
 
@@ -72,6 +72,18 @@ pub(super) fn server(value: &[u8]) -> Option<Server> {
 
 pub(super) fn returning(value: &[u8]) -> Option<Returning> {
     free::returning_from(versioned(value, |returning: &wire::Returning| returning.version)?)
+}
+
+pub(super) fn custody(value: &[u8]) -> Option<Custody> {
+    let wire::Custody { version: _, server, incarnation, first_open, recorded, until } =
+        versioned(value, |custody: &wire::Custody| custody.version)?;
+    Some(Custody {
+        server: ServerId::new(server),
+        incarnation: Incarnation::new(incarnation),
+        first_open: OpenId::new(first_open),
+        recorded,
+        until: until.map(LogTime::from_millis),
+    })
 }
 
 fn route(wire::Route { server, incarnation, connection }: wire::Route) -> Route {

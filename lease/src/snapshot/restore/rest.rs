@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use prost::Message;
 
 use super::RestoreError;
-use super::decode::{client, meta, period, returning, server, session, share};
+use super::decode::{client, custody, meta, period, returning, server, session, share};
 use crate::id::{NoticeNumber, RequestId, Sequence, ServerId, ShareId};
 use crate::settings::{Settings, ShareSettings};
 use crate::snapshot::encode::answer;
@@ -62,6 +62,7 @@ impl Rest {
                 self.answers.insert((*id, sequence), answer).is_none()
             }
             (Group::Server(id), Place::Returning(number)) => self.returning.insert((*id, number), returning(value)?).is_none(),
+            (Group::Custody(folder), Place::Head) => state.set_custody(*folder, Some(custody(value)?)).is_none(),
             (Group::Client(id), Place::Head) => state.restore_client(client(*id, value)?),
             (Group::Session(id), Place::Head) => state.restore_session(session(*id, value)?),
             _ => return None,

@@ -73,6 +73,7 @@ impl Model {
                     | Effect::Delete { .. }
                     | Effect::FreeUse { .. }
                     | Effect::FreeUseEnds { .. }
+                    | Effect::Custody { .. }
                     | Effect::Evicted { .. }
                     | Effect::Reply { .. }
                     | Effect::Parked { .. } => {}
@@ -95,6 +96,7 @@ impl Model {
                 | Effect::Delete { .. }
                 | Effect::FreeUse { .. }
                 | Effect::FreeUseEnds { .. }
+                | Effect::Custody { .. }
                 | Effect::Evicted { .. }
                 | Effect::Reply { .. }
                 | Effect::Parked { .. } => {
@@ -118,6 +120,7 @@ fn number(told: &Effect) -> Option<NoticeNumber> {
         | Effect::Delete { .. }
         | Effect::FreeUse { .. }
         | Effect::FreeUseEnds { .. }
+        | Effect::Custody { .. }
         | Effect::Evicted { .. }
         | Effect::Reply { .. }
         | Effect::Parked { .. } => None,

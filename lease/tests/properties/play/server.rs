@@ -184,6 +184,7 @@ impl Play {
             | Effect::Delete { .. }
             | Effect::FreeUse { .. }
             | Effect::FreeUseEnds { .. }
+            | Effect::Custody { .. }
             | Effect::Evicted { .. } => {}
             Effect::DelegationRevoked { open, .. } => {
                 self.beliefs.delegations.remove(open);

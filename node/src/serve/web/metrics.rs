@@ -59,6 +59,11 @@ fn node(registry: &mut Registry, web: &Web) {
     gauge(registry, "shares_unserved", "Shares of this node's configuration that it does not serve", unserved);
     let warned = shares.iter().filter(|share| share.served && !share.problems.is_empty()).count() as u64;
     gauge(registry, "shares_with_warnings", "Shares that this node serves with a warning", warned);
+    let custody = options.shares.as_ref().map(|shares| shares.custody()).unwrap_or_default();
+    gauge(registry, "folders_in_custody", "Folders in which this node may answer early", custody.folders as u64);
+    counter(registry, "folders_recalled", "Folders that this node had to return for another request", custody.recalls);
+    counter(registry, "early_opens", "Opens that this node has answered before the log had them", custody.opens);
+    counter(registry, "early_opens_lost", "Early opens that did not reach the log, so that their client was dropped", custody.lost);
 
     let breaks = Family::<[(&str, &str); 1], Counter>::default();
     breaks.get_or_create(&[("ended", "acknowledged")]).inc_by(chronicle.answered().count());

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use lease::{ClientGuid, LeaseKey};
 
 use super::address::{AddressesRecord, MoveRecord, OfferRecord};
+use super::custody::EarlyOpenRecord;
 use super::foreign::{ForeignAccessRecord, GraceRecord, NfsLockRecord};
 use super::handle::{MakeResilientRecord, ReconnectRecord};
 use super::lock::LockRecord;
@@ -131,6 +132,15 @@ pub enum CommandRecord {
     /// An operator moves an address (rule level 5).
     #[prost(message, tag = "52")]
     MoveAddress(MoveRecord),
+    /// A server asks for a folder (rule level 6).
+    #[prost(message, tag = "53")]
+    BorrowFolder(FileKeyRecord),
+    /// A server has answered an open early (rule level 6).
+    #[prost(message, tag = "54")]
+    RecordOpen(Box<EarlyOpenRecord>),
+    /// A server gives a folder back (rule level 6).
+    #[prost(message, tag = "55")]
+    ReturnFolder(FileKeyRecord),
 }
 
 /// A command without parameters.

@@ -18,6 +18,7 @@ fn told(deliveries: &[Delivery]) -> Vec<(u64, String)> {
         Effect::Delete { file, .. } => format!("delete {file}"),
         Effect::Evicted { session, .. } => format!("evicted {session}"),
         Effect::FreeUse { open, free, .. } => format!("{open} is free to {free}"),
+        Effect::Custody { change, .. } => change.to_string(),
         Effect::FreeUseEnds { notice, .. } => format!("no free use {notice}"),
     };
     let each = |delivery: &Delivery| match delivery {

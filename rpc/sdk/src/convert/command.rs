@@ -4,9 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::limits::{SERVER_TTL_MAX, SERVER_TTL_MIN, USER_BYTES_MAX};
-use lease::{Command, ConnectionId, Generation, NoticeNumber, OpenId, Request, RequestId, Sequence, SessionId, VolumeId};
+use lease::{
+    Command, ConnectionId, CustodyCommand, Generation, NoticeNumber, OpenId, Request, RequestId, Sequence, SessionId, VolumeId,
+};
 
 use super::address::{offer_from, offer_to};
+use super::custody::{about_folder, custody_to, record_from};
 use super::field::BadField;
 use super::ids::{client_guid, file_key, file_key_to, incarnation, lease_key, not_zero, server_id};
 use super::lock::{lock_from, lock_to, unlock_from, unlock_to};
@@ -44,6 +47,9 @@ pub fn command_from(command: Option<&Wire>) -> Result<Command, BadField> {
         Wire::RenewServer(pb::RenewServer {}) => Ok(Command::RenewServer),
         Wire::StopServer(pb::StopServer {}) => Ok(Command::StopServer),
         Wire::OfferAddresses(offer) => offer_from(offer).map(Command::OfferAddresses),
+        Wire::BorrowFolder(pb::BorrowFolder { folder }) => about_folder(folder.as_ref(), CustodyCommand::Borrow),
+        Wire::RecordOpen(early) => record_from(early),
+        Wire::ReturnFolder(pb::ReturnFolder { folder }) => about_folder(folder.as_ref(), CustodyCommand::Return),
         Wire::AcceptFreeUse(pb::AcceptFreeUse {}) => Ok(Command::AcceptFreeUse),
         Wire::StartSession(start) => start_session_from(start),
         Wire::EndSession(pb::EndSession { session }) => Ok(Command::EndSession { session: session_id(*session)? }),
@@ -171,6 +177,7 @@ pub fn command_to(command: &Command) -> Option<Wire> {
         Command::StopServer => Wire::StopServer(pb::StopServer {}),
         Command::MoveAddress { .. } | Command::ServerDied { .. } => return None,
         Command::OfferAddresses(offer) => Wire::OfferAddresses(offer_to(offer)),
+        Command::Custody(command) => custody_to(command),
         Command::AcceptFreeUse => Wire::AcceptFreeUse(pb::AcceptFreeUse {}),
         Command::StartSession { client, connection, user, previous, id } => Wire::StartSession(pb::StartSession {
             client: client.to_bytes().to_vec(),

@@ -3,6 +3,7 @@
 use lease::{Break, Effect, Epoch, FreeUse, LogTime, NoticeNumber, OplockBreak, Outcome, Recall, Rejection, Sequence};
 
 use super::answer::{answer, oplock_level_to};
+use super::custody::change_to;
 use super::ids::file_key_to;
 use crate::proto::v1 as pb;
 use crate::proto::v1::delivery::What;
@@ -54,6 +55,7 @@ pub fn delivery(index: u64, effect: &Effect) -> pb::Delivery {
         Effect::FreeUseEnds { to: _, incarnation: _, file, notice } => {
             What::FreeUseEnds(pb::FreeUseEnds { file: file.as_ref().map(file_key_to), notice: notice.get() })
         }
+        Effect::Custody { to: _, incarnation: _, folder, change } => What::Custody(change_to(*folder, *change)),
         Effect::Evicted { to, session, client } => What::Evicted(pb::Evicted {
             connection: to.connection.get(),
             session: session.get(),

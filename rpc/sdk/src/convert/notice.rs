@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use lease::{
-    Break, Caching, ClientGuid, ConnectionId, Effect, Epoch, FileKey, FreeUse, Generation, Incarnation, LeaseKey, LogTime,
-    NoticeNumber, OpenId, OplockBreak, Outcome, Recall, Rejection, Route, ServerId, SessionId,
+    Break, Caching, ClientGuid, ConnectionId, CustodyChange, Effect, Epoch, FileKey, Folder, FreeUse, Generation, Incarnation,
+    LeaseKey, LogTime, NoticeNumber, OpenId, OplockBreak, Outcome, Recall, Rejection, Route, ServerId, SessionId,
 };
 
 use super::answer::{answer_from, oplock_level_from};
+use super::custody::change_from;
 use super::delivery::delivery;
 use super::ids::{client_guid, file_key, lease_key};
 use crate::proto::v1 as pb;
@@ -41,6 +42,8 @@ pub enum Told {
     FreeUse { connection: ConnectionId, session: SessionId, open: OpenId, file: FileKey, free: FreeUse },
     /// Free use of a file has ended, or of all files.
     FreeUseEnds { file: Option<FileKey>, notice: NoticeNumber },
+    /// A folder is lent or recalled.
+    Custody((Folder, CustodyChange)),
     /// A request has no answer.
     Failure { sequence: u64, reason: pb::FailureReason, message: String },
 }
@@ -110,6 +113,7 @@ pub fn told(server: ServerId, incarnation: Incarnation, delivery: pb::Delivery) 
             };
             Told::FreeUseEnds { file, notice: NoticeNumber::new(notice) }
         }
+        What::Custody(custody) => Told::Custody(change_from(&custody)?),
         What::Failure(pb::Failure { sequence, reason, message }) => {
             Told::Failure { sequence, reason: pb::FailureReason::try_from(reason).ok()?, message }
         }

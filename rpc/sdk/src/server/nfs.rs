@@ -24,6 +24,9 @@ impl Server {
 
     /// Begins to ask whether something is in the way of who has no open, and lets the caller see whether that is parked, and cancel it.
     pub fn begin_foreign_access(&self, access: &ForeignAccess) -> PendingAccess {
+        if let Some(outcome) = self.answer_early(|| Command::ForeignAccess(access.clone())) {
+            return self.answered(outcome, parkable::clear);
+        }
         self.begin(Wire::ForeignAccess(foreign_access_to(access)), parkable::clear)
     }
 

@@ -41,6 +41,10 @@ impl Session {
                     self.uses().begin(open, (connection, session), file, free);
                 }
                 Told::FreeUseEnds { file, notice } => self.end_use(file.as_ref(), notice),
+                Told::Custody((folder, change)) => {
+                    tracing::debug!(folder = %folder.key(), %change, "custody of a folder changes");
+                    self.custodian.with(|custodian, now| custodian.change(index, folder, change, now));
+                }
                 Told::Failure { sequence, reason, message } => self.on_failure(sequence, reason, message, now),
             }
         }
@@ -59,6 +63,7 @@ impl Session {
         match reason {
             pb::FailureReason::Invalid => {
                 if let Some(pending) = self.table.remove(sequence) {
+                    self.tell_custodian(sequence, None, 0, &Err(Rejection::InvalidParameter));
                     refuse(sequence, pending.asker, message);
                 }
             }
@@ -83,6 +88,7 @@ impl Session {
         if self.alive_until.is_some() && matches!(outcome, Err(Rejection::StaleIncarnation { .. })) {
             self.ended = Some(Ended::Fenced);
         }
+        self.tell_custodian(sequence, pending.first_sent.filter(|_| self.ended.is_none()), index, &outcome);
         match &outcome {
             Ok(Outcome::Alive { .. }) => self.on_alive(&pending),
             Ok(Outcome::Stopped) => self.ended = Some(Ended::Stopped),

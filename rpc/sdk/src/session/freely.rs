@@ -29,6 +29,9 @@ impl Session {
     /// Free use of a file has ended, or of all files: others wait until the table knows that this server does not go on.
     pub(super) fn end_use(&mut self, file: Option<&FileKey>, notice: NoticeNumber) {
         self.uses().end(file);
+        if file.is_none() {
+            self.custodian.with(|custodian, _| custodian.give_all_back());
+        }
         if self.outlet.confirm(notice) {
             self.renew();
         }
@@ -42,6 +45,7 @@ impl Session {
     /// Asks something now and then while files are used freely: that ends half a second after the last answer.
     pub(super) fn stay_in_contact(&mut self, now: Instant) {
         let needed = self.uses().needs_contact(now);
+        let needed = needed || self.custodian.with(|custodian, now| custodian.needs_contact(now)) == Some(true);
         if needed && self.alive_until.is_some() && self.table.renewals() < RENEWALS_PENDING_MAX {
             self.renew();
         }

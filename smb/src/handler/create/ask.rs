@@ -12,7 +12,7 @@ use crate::connection::Context;
 use crate::files::Kind;
 use crate::handler::wait::answer_to;
 use crate::ntstatus::of_call;
-use crate::share::Share;
+use crate::share::{Share, shortly};
 use crate::wire::NtStatus;
 use crate::wire::create::{CreateDisposition, CreateOptions};
 use crate::wire::negotiate::Capabilities;
@@ -45,8 +45,27 @@ pub(super) async fn ask(
         ..asked
     };
     context.set_granted(None);
-    let pending = context.connection.life.table.begin_open(open);
-    answer_to(context, pending).await.inspect(|opened| context.set_granted(Some((opened.open, opened.index))))
+    let (life, session, parent) = (Arc::clone(&context.connection.life), open.session, open.parent);
+    // Another name of the file may lie in a folder that this server does not have.
+    let early = if share.config.early_answers && !linked { life.open_early(&open).await } else { None };
+    let is_early = early.is_some();
+    let opened = match early {
+        Some(opened) => opened,
+        None => answer_to(context, life.table.begin_open(open)).await?,
+    };
+    context.set_granted(Some((opened.open, opened.index)));
+    if share.config.early_answers {
+        // Custody protects a file by its folder. If the file has moved since it was looked up, the open has named the wrong one.
+        let handle = Arc::clone(handle);
+        let stayed = shortly(&share.volume, move || Ok(handle.stays_in(parent, is_early))).await;
+        if stayed != Ok(true) {
+            let recalled = life.recall_folders(share.config.volume).await;
+            let confirmed = if is_early { life.confirm(session, opened.open).await } else { Ok(()) };
+            // Nobody could close the open if its client does not get it.
+            recalled.and(confirmed).inspect_err(|_| context.connection.end())?;
+        }
+    }
+    Ok(opened)
 }
 
 /// Asks the table whether a CREATE was carried out already: before the file is looked at, which is then as the first request left it. None if
@@ -80,7 +99,7 @@ fn asked(context: &Context, share: &Share, wanted: &Wanted, directory: bool) -> 
         access: Access(wanted.access.bits()),
         share: ShareMode(u8::try_from(wanted.share_access.bits()).unwrap_or(u8::MAX)),
         delete_on_close: wanted.options.contains(CreateOptions::DELETE_ON_CLOSE),
-        lease: lease(context, wanted, directory),
+        lease: lease(context, share, wanted, directory),
         oplock: wanted.oplock,
         share_id: share.config.share,
         options: wanted.options.bits(),
@@ -93,8 +112,11 @@ fn asked(context: &Context, share: &Share, wanted: &Wanted, directory: bool) -> 
 
 /// The lease that is asked for. A client without SMB2_GLOBAL_CAP_DIRECTORY_LEASING gets none on a directory, as with a context of version 1,
 /// but may still not name a key that is another file's.
-fn lease(context: &Context, wanted: &Wanted, directory: bool) -> Option<LeaseRequest> {
+///
+/// A share with early answers grants none either: the table lends no folder that a client caches.
+fn lease(context: &Context, share: &Share, wanted: &Wanted, directory: bool) -> Option<LeaseRequest> {
     let negotiated = context.connection.negotiated()?;
-    let leased = Capabilities::from_bits_retain(negotiated.capabilities).contains(Capabilities::DIRECTORY_LEASING);
+    let leased = Capabilities::from_bits_retain(negotiated.capabilities).contains(Capabilities::DIRECTORY_LEASING)
+        && !share.config.early_answers;
     wanted.lease.map(|lease| LeaseRequest { v2: lease.v2.filter(|_| leased || !directory), ..lease })
 }

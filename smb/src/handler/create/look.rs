@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lease::{Access, ForeignAccess, Operation, OplockLevel};
+use lease::{Access, Folder, ForeignAccess, Operation, OplockLevel};
 
 use super::again::Place;
 use super::check::Wanted;
@@ -49,6 +49,9 @@ pub(super) async fn open(
         return Ok(None);
     }
     if target.made {
+        if place.share.config.early_answers {
+            life.borrow_folder(Folder::beside(&key, target.handle.parent())).await;
+        }
         // Who caches the folder does not know of it.
         let access = ForeignAccess { file: key.clone(), parent: Some(target.handle.parent()), operation: Operation::SetAttributes };
         life.table.foreign_access(&access).await.map_err(|error| of_call(&error))?;

@@ -1,6 +1,7 @@
 //! What a CREATE opens, and how it is taken back if nothing comes of that.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use lease::{Access, Operation, Share as ShareMode};
 use rpc::client::CallError;
@@ -61,11 +62,14 @@ async fn take_back(context: &Context, Place { tree, share }: Place<'_>, handle: 
         ..lease::Open::default()
     };
     let mut pending = life.table.begin_open(alone);
-    if pending.parked().await {
-        // Somebody has it open. Dropping the request takes it back.
-        return Ok(());
-    }
-    let id = pending.finish().await?.open;
+    let id = if pending.parked().await {
+        // Unless it waits for a lent folder, somebody has the file open. Dropping the request takes it back.
+        let patience = if share.config.early_answers { lease::limits::CUSTODY * 2 } else { Duration::ZERO };
+        let Ok(opened) = tokio::time::timeout(patience, pending.answer()).await else { return Ok(()) };
+        opened?.open
+    } else {
+        pending.finish().await?.open
+    };
     let open = Arc::new(Open::new(id, (tree.id, share), Arc::clone(&handle), AccessMask::DELETE, CreateOptions::empty()));
     // Somebody may have had it open meanwhile, and written to it; or have given it a stream, and have that open.
     let used = move || {

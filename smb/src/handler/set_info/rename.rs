@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use lease::{FileId, FileKey, Operation};
+use lease::{FileId, FileKey, Folder, Operation};
 
 use super::stream;
 use crate::connection::Context;
@@ -45,6 +45,7 @@ pub(super) async fn rename(context: &mut Context, open: &Arc<Open>, asked: &Rena
     if open.handle.kind() == Kind::Directory {
         context.connection.life.tell_all_looks().await;
     }
+    context.connection.life.prepare_rename(open.id, Folder::beside(&open.key, parent), replaces).await;
     let asked = Instant::now();
     operate::ask(context, open, &operation).await?;
     let renamed = operate::make(context, open, &operation, asked, move |handle| {

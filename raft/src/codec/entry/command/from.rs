@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{Caching, Command, ConnectionId, Generation, OpenId, Sequence, ServerId, SessionId, VolumeId};
+use lease::{Caching, Command, ConnectionId, CustodyCommand, Generation, OpenId, Sequence, ServerId, SessionId, VolumeId};
 
 use super::{
     AcknowledgeOplockRecord, AcknowledgeRecord, BreakLeaseRecord, CommandRecord, EmptyRecord, LeaseIdRecord, OpenIdRecord,
@@ -11,6 +11,7 @@ use super::{
 };
 use crate::codec::CodecError;
 use crate::codec::entry::address::{MoveRecord, ip_address};
+use crate::codec::entry::custody::{folder_from, record_from};
 use crate::codec::entry::foreign::{GraceRecord, nfs_client};
 use crate::codec::entry::handle::MakeResilientRecord;
 
@@ -33,6 +34,9 @@ impl TryFrom<CommandRecord> for Command {
             CommandRecord::MoveAddress(MoveRecord { address, to }) => {
                 Command::MoveAddress { address: ip_address(&address)?, to: ServerId::new(to) }
             }
+            CommandRecord::BorrowFolder(folder) => Command::Custody(CustodyCommand::Borrow(folder_from(folder)?)),
+            CommandRecord::RecordOpen(early) => Command::Custody(record_from(*early)?),
+            CommandRecord::ReturnFolder(folder) => Command::Custody(CustodyCommand::Return(folder_from(folder)?)),
             CommandRecord::AcceptFreeUse(EmptyRecord {}) => Command::AcceptFreeUse,
             CommandRecord::StartSession(record) => start_session(record)?,
             CommandRecord::EndSession(session) => Command::EndSession { session: SessionId::new(session) },

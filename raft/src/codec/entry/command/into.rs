@@ -17,11 +17,10 @@ impl From<&Command> for CommandRecord {
             Command::Tick => CommandRecord::Tick(EmptyRecord {}),
             Command::Configure(settings) => CommandRecord::Configure(settings.into()),
             Command::RaiseRules { level } => CommandRecord::RaiseRules(*level),
-            Command::BreakLease { client, key, into } => CommandRecord::BreakLease(BreakLeaseRecord {
-                client: bytes(client.to_bytes()),
-                key: bytes(key.to_bytes()),
-                into: into.bits(),
-            }),
+            Command::BreakLease { client, key, into } => {
+                let LeaseIdRecord { client, key } = lease_id(*client, *key);
+                CommandRecord::BreakLease(BreakLeaseRecord { client, key, into: into.bits() })
+            }
             Command::Evict { client } => CommandRecord::Evict(bytes(client.to_bytes())),
             Command::StartServer { ttl } => CommandRecord::StartServer(millis(*ttl)),
             Command::RenewServer => CommandRecord::RenewServer(EmptyRecord {}),
@@ -31,6 +30,7 @@ impl From<&Command> for CommandRecord {
             Command::MoveAddress { address, to } => {
                 CommandRecord::MoveAddress(MoveRecord { address: lease::address_to_bytes(address), to: to.get() })
             }
+            Command::Custody(command) => command.into(),
             Command::AcceptFreeUse => CommandRecord::AcceptFreeUse(EmptyRecord {}),
             Command::StartSession { client, connection, user, previous, id } => CommandRecord::StartSession(StartSessionRecord {
                 client: bytes(client.to_bytes()),
@@ -43,11 +43,10 @@ impl From<&Command> for CommandRecord {
             Command::Disconnect { connection } => CommandRecord::Disconnect(connection.get()),
             Command::Open(open) => CommandRecord::Open(open.into()),
             Command::Reconnect(reconnect) => CommandRecord::Reconnect(reconnect.into()),
-            Command::MakeResilient { session, open, timeout } => CommandRecord::MakeResilient(MakeResilientRecord {
-                session: session.get(),
-                open: open.get(),
-                timeout: millis(*timeout),
-            }),
+            Command::MakeResilient { session, open, timeout } => {
+                let OpenIdRecord { session, open } = open_id(*session, *open);
+                CommandRecord::MakeResilient(MakeResilientRecord { session, open, timeout: millis(*timeout) })
+            }
             Command::Close { session, open } => CommandRecord::Close(open_id(*session, *open)),
             Command::CloseWritten { session, open } => CommandRecord::CloseWritten(open_id(*session, *open)),
             Command::Operate { session, open, operation } => CommandRecord::Operate(OperateRecord::new(*session, *open, operation)),
@@ -55,12 +54,10 @@ impl From<&Command> for CommandRecord {
             Command::Deleted { file } => CommandRecord::Deleted(file.into()),
             Command::Lock(lock) => CommandRecord::Lock(lock.into()),
             Command::Unlock(unlock) => CommandRecord::Unlock(unlock.into()),
-            Command::Acknowledge { client, key, state, generation } => CommandRecord::Acknowledge(AcknowledgeRecord {
-                client: bytes(client.to_bytes()),
-                key: bytes(key.to_bytes()),
-                state: *state,
-                generation: generation.map(Generation::get),
-            }),
+            Command::Acknowledge { client, key, state, generation } => {
+                let (LeaseIdRecord { client, key }, generation) = (lease_id(*client, *key), generation.map(Generation::get));
+                CommandRecord::Acknowledge(AcknowledgeRecord { client, key, state: *state, generation })
+            }
             Command::AcknowledgeOplock { session, open, level, generation } => {
                 let (session, open, level) = (session.get(), open.get(), u32::from(*level));
                 let generation = generation.map(Generation::get);

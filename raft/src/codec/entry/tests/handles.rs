@@ -154,7 +154,7 @@ pub(super) fn commands() -> Vec<(Command, &'static str)> {
             "e202260a10000000000000000000000000000000c112100000000000000000000000000000001e1803",
         ),
         (Command::Evict { client: client() }, "ea0210000000000000000000000000000000c1"),
-    ].into_iter().chain(of_failover()).collect()
+    ].into_iter().chain(of_failover()).chain(of_custody()).collect()
 }
 
 /// The commands of rule level 5.
@@ -171,6 +171,20 @@ fn of_failover() -> Vec<(Command, &'static str)> {
         ),
         (Command::ServerDied { removed: [[10, 0, 0, 50].into()].into() }, "9a03060a040a000032"),
         (Command::MoveAddress { address: [10, 0, 0, 50].into(), to: lease::ServerId::new(2) }, "a203080a040a0000321002"),
+    ]
+}
+
+/// The commands of rule level 6.
+fn of_custody() -> [(Command, &'static str); 3] {
+    let open = Open { session: SessionId::new(17), file: file(), ..Open::default() };
+    let early = lease::EarlyOpen { id: OpenId::new(5), folder: file().file, open, written: true, deleting: true };
+    [
+        (Command::Custody(lease::CustodyCommand::Borrow(file().into())), "aa03140801121000000000000000000000000000000007"),
+        (
+            Command::Custody(lease::CustodyCommand::Record(Box::new(early))),
+            "b203360805121408011210000000000000000000000000000000071a1808111214080112100000000000000000000000000000000720012801",
+        ),
+        (Command::Custody(lease::CustodyCommand::Return(file().into())), "ba03140801121000000000000000000000000000000007"),
     ]
 }
 

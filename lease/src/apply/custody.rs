@@ -1,0 +1,161 @@
+//! Lending a folder, recalling it, and recording the opens that its server has answered.
+
+use super::Step;
+use super::grant::grant_alone;
+use super::policy::{lease_asked, oplock_asked, through_share, undisputed};
+use crate::command::{DurableRequest, Open};
+use crate::custody::{CustodyChange, CustodyCommand, EarlyGrant, EarlyOpen, Folder};
+use crate::effect::Effect;
+use crate::id::{ClientGuid, FileKey, OpenId, RequestId, ServerId};
+use crate::limits::{CUSTODY, OPENS_PER_CUSTODY};
+use crate::mutation::Mutation;
+use crate::oplock::OplockLevel;
+use crate::outcome::{Outcome, Rejection};
+use crate::state::{Answer, Custody, Deleting, File, HoldId, Needs, State};
+
+/// The log decides the open of a folder that is open so often already.
+const LISTINGS_MAX: usize = 64;
+
+impl Open {
+    /// False if the answer depends on more than the file, or has to survive the server.
+    fn can_be_early(&self) -> bool {
+        let persistent = matches!(self.durable, Some(DurableRequest::V2 { persistent: true, .. }));
+        let finds_another = self.replay || self.only_replay || self.app.is_some();
+        let leases_folder = self.directory && self.lease_context().is_some();
+        !persistent && !finds_another && !leases_folder && !self.is_nfs() && self.file.stream.is_none()
+    }
+}
+
+impl State {
+    /// The grant for an open of a file that nobody uses. None if the log has to decide. Only a [`Custodian`](crate::Custodian) knows whether this
+    /// copy of the table is new enough to act on.
+    pub fn early_grant(&self, open: &Open) -> Option<EarlyGrant> {
+        let folder = Folder::beside(&open.file, open.parent?);
+        let session = self.session(open.session).filter(|session| !session.evicted)?;
+        let (client, connection) = (session.client, session.route.connection);
+        self.check_open(open).and(self.room_for_open(client)).and(self.check_grace(folder.volume, false, false)).ok()?;
+        let available = self.share(open.share_id).is_some_and(|share| share.continuously_available);
+        let listed = |file: &File| {
+            open.only_lists() && file.opens().len() < LISTINGS_MAX && file.parked().is_empty() && file.is_only_listed()
+        };
+        let unused = self.is_unused(&open.file) || self.file(&open.file).is_some_and(listed);
+        let simple = open.can_be_early() && unused && self.has_new_names(open, client);
+        let oplock = if open.directory { OplockLevel::None } else { oplock_asked(self, open, client) };
+        // A client's own write breaks its level II oplock.
+        if available || !simple || !self.room_for_lease(client) || oplock == OplockLevel::LevelII {
+            return None;
+        }
+        let mut open = Open { oplock, ..through_share(self, open).into_owned() };
+        let asked = lease_asked(self, &open, client).map(|asked| undisputed(self, &open, asked));
+        open.lease = asked.or(open.lease);
+        let lease = asked.map(|asked| grant_alone(&open, client, asked));
+        let durable = self.handle_for(&open, lease.as_ref(), oplock).and_then(|handle| handle.durable());
+        if let (Some(DurableRequest::V2 { timeout, .. }), Some(durable)) = (&mut open.durable, durable) {
+            // The default may change before the open is recorded.
+            *timeout = durable.timeout;
+        }
+        Some(EarlyGrant { folder, open, client, connection, lease, durable })
+    }
+
+    /// True if the client uses neither the open's lease key nor its CreateGuid.
+    fn has_new_names(&self, open: &Open, client: ClientGuid) -> bool {
+        let mut namesakes = open.create_guid().into_iter().flat_map(|guid| self.called(guid));
+        open.lease.is_none_or(|lease| self.hold(HoldId::lease(client, lease.key)).is_none())
+            && namesakes.all(|(_, other)| other.client != client)
+    }
+}
+
+impl Step<'_> {
+    pub(super) fn custody(&mut self, id: RequestId, command: &CustodyCommand) -> Answer {
+        match command {
+            CustodyCommand::Borrow(folder) => self.lend_folder(id, *folder),
+            CustodyCommand::Record(early) => self.record(id, early),
+            CustodyCommand::Return(folder) => {
+                if self.state.custody(*folder).is_some_and(|custody| custody.is_of(id)) {
+                    self.end_custody(*folder);
+                }
+                Ok(Outcome::Noted)
+            }
+        }
+    }
+
+    fn lend_folder(&mut self, RequestId { server, incarnation, .. }: RequestId, folder: Folder) -> Answer {
+        if !self.state.would_lend(folder, server) {
+            return Err(Rejection::FileNotAvailable);
+        }
+        let first_open = OpenId::new(self.state.meta().opens + 1);
+        self.state.meta_mut().opens += OPENS_PER_CUSTODY;
+        self.state.set_custody(folder, Some(Custody { server, incarnation, first_open, recorded: Vec::new(), until: None }));
+        self.effects.push(Effect::Custody { to: server, incarnation, folder, change: CustodyChange::Lent { first_open } });
+        Ok(Outcome::Noted)
+    }
+
+    /// Records an early open, unless the custody is over or the table's invariants would break. The server then drops the client.
+    fn record(&mut self, request: RequestId, EarlyOpen { id, folder, open, written, deleting }: &EarlyOpen) -> Answer {
+        let client = self.session_of(request, open.session)?.client;
+        self.state.check_open(open)?;
+        let parent = open.parent.filter(|_| open.can_be_early()).ok_or(Rejection::InvalidParameter)?;
+        let [folder, parent] = [*folder, parent].map(|id| Folder::beside(&open.file, id));
+        let own = |folder| self.state.custody(folder).filter(|custody| custody.is_of(request));
+        let custody = own(parent).and(own(folder)).and_then(|custody| custody.with_recorded(*id));
+        let guarded = open.guards_folder().then(|| Folder::from(open.file.clone()));
+        let custody = custody.filter(|_| guarded.is_none_or(|folder| own(folder).is_some())).ok_or(Rejection::FileNotAvailable)?;
+        // Requests that wait for the folder may have made the file known.
+        let used = |file: &File| {
+            !file.opens().is_empty() || file.locks().is_some() || file.deleting().is_some() || file.directory() != open.directory
+        };
+        if self.state.file(&open.file).is_some_and(|file| used(file) && !(open.only_lists() && file.is_only_listed())) {
+            return Err(Rejection::SharingViolation);
+        }
+        if !self.state.has_new_names(open, client) {
+            return Err(Rejection::KeyOnOtherFile);
+        }
+        self.state.set_custody(folder, Some(custody));
+        let outcome = self.add_open(*id, open, client, (open.lease_context(), open.oplock, None));
+        let mut edit = self.state.edit_file(&open.file);
+        if *edit.file().name() != open.name {
+            edit.rename(&open.name);
+        }
+        edit.edit_open(*id, |open| open.modified = *written);
+        if *deleting && !Mutation::RecordForgetsDeletion.is_on() {
+            edit.set_deleting(Some(Deleting::Pending { parent_key: super::open::parent_key(open) }));
+        }
+        if let Some(folder) = guarded {
+            self.recall_folder(folder);
+        }
+        Ok(outcome)
+    }
+
+    /// Recalls the folders that a request needs. True if the request has to wait for one.
+    pub(super) fn recall_for(&mut self, request: RequestId, needs: Needs) -> bool {
+        let folders: Vec<Folder> = self.state.lent_among(needs, request).map(|(folder, _)| folder).collect();
+        for folder in &folders {
+            self.recall_folder(*folder);
+        }
+        !folders.is_empty() && !Mutation::WaitsForNoFolder.is_on()
+    }
+
+    fn recall_folder(&mut self, folder: Folder) {
+        let Some(custody) = self.state.custody(folder).filter(|custody| custody.until.is_none()).cloned() else { return };
+        let Custody { server: to, incarnation, .. } = custody;
+        self.state.set_custody(folder, Some(Custody { until: Some(self.state.now().after(CUSTODY)), ..custody }));
+        self.effects.push(Effect::Custody { to, incarnation, folder, change: CustodyChange::Recalled });
+    }
+
+    pub(super) fn end_custody(&mut self, folder: Folder) {
+        if self.state.set_custody(folder, None).is_some_and(|custody| custody.until.is_some()) {
+            let lines: Vec<FileKey> = self.state.lines_needing(folder).cloned().collect();
+            self.wake.extend(lines);
+        }
+    }
+
+    /// A server's life ends. Unless it is known to be `over`, its process may still answer clients, and keeps its folders for their time.
+    pub(super) fn end_custodies(&mut self, server: ServerId, over: bool) {
+        let life = self.state.server(server).map(|known| (server, known.incarnation));
+        let own = self.state.custodies().filter(|(_, custody)| Some((custody.server, custody.incarnation)) == life);
+        let folders: Vec<Folder> = own.map(|(folder, _)| folder).collect();
+        for folder in folders {
+            if over { self.end_custody(folder) } else { self.recall_folder(folder) }
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! Connects the custodian to the stream: it sees each request and each answer, and its own requests are sent.
+
+use std::time::{Duration, Instant};
+
+use lease::{CustodyAction, Outcome, Rejection, Sequence};
+
+use super::{Asker, Ended, Session};
+use crate::convert::{command_from, command_to};
+use crate::proto::v1::request::Command as Wire;
+use crate::{Evicted, Notice};
+
+impl Session {
+    /// Adds a request. It is held back while early answers about the same thing are not in the log.
+    pub(super) fn add(&mut self, sequence: u64, command: Wire, asker: Asker) {
+        let held = self.custodian.with(|custodian, _| {
+            command_from(Some(&command)).is_ok_and(|command| !custodian.admit(Sequence::new(sequence), &command))
+        });
+        self.table.add(sequence, command, asker);
+        if held == Some(true) {
+            self.table.hold(sequence);
+        }
+    }
+
+    /// Shows the custodian an answer. Without `sent` the answer proves no contact with the cluster.
+    pub(super) fn tell_custodian(&self, sequence: u64, sent: Option<Instant>, index: u64, answer: &Result<Outcome, Rejection>) {
+        self.custodian.with(|custodian, now| {
+            let sent = sent.map_or(Duration::ZERO, |sent| now.saturating_sub(sent.elapsed()));
+            custodian.answered(Sequence::new(sequence), sent, index, answer);
+        });
+    }
+
+    /// Carries out the custodian's actions, and sets the time of its next tick.
+    pub(super) fn serve_custodian(&mut self) {
+        if self.custody_at.take_if(|at| *at <= Instant::now()).is_some() {
+            self.custodian.with(lease::Custodian::tick);
+        }
+        while let Some(actions) = self.custodian.with(|custodian, _| custodian.actions()).filter(|actions| !actions.is_empty()) {
+            for action in actions {
+                self.carry_out(action);
+            }
+        }
+        if self.custody_at.is_none() {
+            let wait = self.custodian.with(|custodian, now| Some(custodian.next_tick(now)?.saturating_sub(now)));
+            self.custody_at = wait.flatten().map(|wait| Instant::now() + wait);
+        }
+    }
+
+    fn carry_out(&mut self, action: CustodyAction) {
+        match action {
+            CustodyAction::Ask(command) => self.ask(command_to(&command).expect("a custodian asks as a server"), Asker::Nobody),
+            CustodyAction::Release(sequence) => {
+                // The record that it has waited for may have brought free use of the open that it ends.
+                if let Some(command) = self.table.command(sequence.get()) {
+                    self.table.release(sequence.get(), self.give_up_use(command));
+                }
+            }
+            CustodyAction::FetchOwed => self.search("a file has to be deleted", true),
+            CustodyAction::Drop(connection, session, client) => {
+                tracing::warn!(%client, %session, "dropping a client: the log has not recorded an open that was answered early");
+                // The table would not tell this notice again.
+                if !self.outlet.give(Notice::Evicted { index: 0, evicted: Evicted { connection, session, client } }) {
+                    self.ended = Some(Ended::Fenced);
+                }
+            }
+        }
+    }
+}
