@@ -50,6 +50,15 @@ static void nobody(const char *server, const char *share, char *group, int group
     if (password_size > 0) *password = 0;
 }
 
+/* The same folder through a second node, for the operations that use two. */
+static const char *second_folder;
+
+static void change_node(void)
+{
+    const char *first = folder;
+    folder = second_folder, second_folder = first;
+}
+
 static const char *path(const char *kind, int index)
 {
     static char paths[2][1024];
@@ -75,6 +84,25 @@ static void get(const char *name)
     checked("close", smbc_close(file));
 }
 
+/* The time of an open through one node, in a new folder that the other node has just used. */
+static double take_over(int index)
+{
+    char name[1100];
+    checked("mkdir", smbc_mkdir(path("d", index), 0755));
+    snprintf(name, sizeof name, "%s/f", path("d", index));
+    put(name);
+    change_node();
+    snprintf(name, sizeof name, "%s/f", path("d", index));
+    double before = now();
+    int file = checked("open", smbc_open(name, O_RDONLY, 0));
+    double took = now() - before;
+    checked("close", smbc_close(file));
+    checked("unlink", smbc_unlink(name));
+    change_node();
+    checked("rmdir", smbc_rmdir(path("d", index)));
+    return took;
+}
+
 /* Once, of the file that is open for it, if one is. */
 static void carry_out(int file, int index)
 {
@@ -95,8 +123,9 @@ static void carry_out(int file, int index)
         checked("unlink", smbc_unlink(path("f", index)));
     } else if (is("mkdir")) {
         checked("mkdir", smbc_mkdir(path("d", index), 0755));
-    } else if (is("small")) {
+    } else if (is("small") || is("turns")) {
         put(path("f", index));
+        if (is("turns")) change_node();
         get(path("f", index));
         checked("unlink", smbc_unlink(path("f", index)));
     } else {
@@ -107,11 +136,12 @@ static void carry_out(int file, int index)
 
 int main(int count_of_arguments, char **arguments)
 {
-    if (count_of_arguments != 5) {
-        fprintf(stderr, "usage: files smb://HOST:PORT/SHARE/FOLDER OPERATION COUNT NUMBER\n");
+    if (count_of_arguments != 5 && count_of_arguments != 6) {
+        fprintf(stderr, "usage: files smb://HOST:PORT/SHARE/FOLDER OPERATION COUNT NUMBER [smb://SECOND-HOST:PORT/SHARE/FOLDER]\n");
         return 2;
     }
     folder = arguments[1], operation = arguments[2], number = arguments[4];
+    second_folder = count_of_arguments == 6 ? arguments[5] : folder;
     int count = atoi(arguments[3]);
     double *times = calloc(count > 0 ? count : 1, sizeof *times);
     SMBCCTX *context = smbc_new_context();
@@ -141,6 +171,10 @@ int main(int count_of_arguments, char **arguments)
 
     double begun = now();
     for (int index = 0; index < count && !is("hold"); index++) {
+        if (is("takeover")) {
+            times[index] = take_over(index);
+            continue;
+        }
         double before = now();
         carry_out(file, index);
         times[index] = now() - before;

@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import Path
 
 import coherence
+import early
 import folders
 import mounts
 import trouble
@@ -20,7 +21,7 @@ NO_RESERVED_ROOM = "smb2.durable-open.alloc-size  the file system does not repor
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="file-systems", description=__doc__)
-    parser.add_argument("what", nargs="+", choices=["folders", *FILE_SYSTEMS], help="file systems, or the checks of a share's folder")
+    parser.add_argument("what", nargs="+", choices=["folders", "early", *FILE_SYSTEMS], help="file systems, or the checks of a share's folder or of early answers")
     parser.add_argument("--programs", type=Path, default=Path("target/debug"), help="the folder that cargo has built into")
     parser.add_argument("--only", default="", help="only checks with this in their name")
     parser.add_argument("--kills", type=int, metavar="SECONDS", help="also kill nodes under load for so long")
@@ -51,8 +52,15 @@ def checks_on(points: list[Path], arguments: argparse.Namespace) -> Checks:
             for name, check in checks_in(coherence):
                 clients[0].mkdir(f"{stage}-{name}")
                 yield f"{stage}: {name}", partial(check, *clients, f"{stage}-{name}")
+    with Nodes(share("early"), early.SHARE) as nodes:
+        clients = [nodes.client(node) for node in range(3)]
+        for name, check in checks_in(coherence):
+            lent = early.new_folder(nodes, 0, clients[0])
+            clients[0].delete(f"{lent}/first")
+            yield f"early answers: {name}", partial(check, *clients, lent)
     if arguments.kills:
-        yield "kills", partial(trouble.kills, share("kills"), arguments.kills)
+        yield "kills", partial(trouble.kills, share("kills"), "continuously_available = true", arguments.kills)
+        yield "kills with early answers", partial(trouble.kills, share("early-kills"), early.SHARE, arguments.kills)
     if arguments.upgrade_from:
         yield "upgrade", partial(trouble.upgrade, share("upgrade"), arguments.upgrade_from)
     if arguments.torture:
@@ -63,9 +71,15 @@ def checks_on(points: list[Path], arguments: argparse.Namespace) -> Checks:
         yield "smbtorture", partial(subprocess.run, command, check=True)
 
 
+def early_checks() -> Checks:
+    with Nodes(mounts.local(), early.SHARE) as nodes:
+        yield from ((name, partial(check, nodes)) for name, check in checks_in(early))
+
+
 def all_checks(arguments: argparse.Namespace) -> Checks:
+    groups = {"folders": iter(checks_in(folders)), "early": early_checks()}
     for what in arguments.what:
-        for name, check in checks_in(folders) if what == "folders" else checks_on(FILE_SYSTEMS[what](), arguments):
+        for name, check in groups.get(what) or checks_on(FILE_SYSTEMS[what](), arguments):
             yield f"{what}: {name}", check
 
 

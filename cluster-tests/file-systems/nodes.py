@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import subprocess
+from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 
@@ -64,6 +65,13 @@ class Nodes:
         """The share on one node, as `tenure status` shows it."""
         members = json.loads(self.ask("status", "-o", "json") or "{}").get("members", [])
         return next((share for member in members[node : node + 1] for share in member["shares"]), {"served": False, "problems": []})
+
+    def metric(self, node: int, name: str) -> float:
+        web = HTTPConnection(self.hosts[node], 7180, timeout=PATIENCE)
+        web.request("GET", "/metrics")
+        lines = web.getresponse().read().decode().splitlines()
+        web.close()
+        return next(float(line.split()[1]) for line in lines if line.startswith(f"tenure_{name} "))
 
     def until_problem(self, node: int, words: str, served: bool = False) -> None:
         def has_it() -> bool:

@@ -6,6 +6,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import early
 from client import ALL, COLLISION, CREATE, OK, OPEN, SHARING_VIOLATION, status
 from folders import restored
 from host import equal, until
@@ -13,9 +14,9 @@ from nodes import Nodes
 from smbprotocol.exceptions import SMBException
 
 
-def kills(paths: list[Path], seconds: int) -> None:
+def kills(paths: list[Path], share: str, seconds: int) -> None:
     """A client on each node makes files, and renames them to names that all want. Each file that was written has to be there in the end."""
-    with Nodes(paths, "continuously_available = true") as nodes:
+    with Nodes(paths, share) as nodes:
         end = time.monotonic() + seconds
         written: list[bytes] = []
         won: list[tuple[str, bytes]] = []
@@ -74,11 +75,16 @@ def upgrade(paths: list[Path], older: str) -> None:
             for node in range(3):
                 if turn == 2:
                     nodes.config(node).write_text(nodes.config(node).read_text().replace(held, ""))
+                # The older build does not know the key.
+                plain = nodes.config(node).read_text().replace(early.SHARE, "")
+                nodes.config(node).write_text(plain if program else plain + early.SHARE)
                 with nodes.client((node + 1) % 3).open(f"new-{turn}-{node}", CREATE, shared=0):
                     nodes.kill(node)
                     nodes.start(node, program)
                     equal(status(nodes.client(node).open, f"new-{turn}-{node}", OPEN, 0, ALL, 0), SHARING_VIOLATION)
                 is_whole(nodes, node, "used")
+                assert turn > 0 or nodes.metric(node, "early_opens_total") == 0, "a node answers early under the old rules"
+        early.new_folder(nodes, 0, nodes.client(0))
         until("the ids are stored", lambda: any("have their ids stored;" in nodes.log(node) for node in range(3)))
     with Nodes([restored(paths[0])]) as nodes:
         for name in ids:

@@ -8,12 +8,13 @@ import alternatives
 import domain
 import linux
 import pool
+import speed
 import torture
 import witness
 import writer
 from runner import checks_in, main
 
-GROUPS = {"pool": pool, "alternatives": alternatives, "linux": linux, "domain": domain, "witness": witness, "torture": torture}
+GROUPS = {"pool": pool, "alternatives": alternatives, "linux": linux, "domain": domain, "witness": witness, "torture": torture, "speed": speed}
 
 parser = argparse.ArgumentParser(prog="network", description=__doc__)
 parser.add_argument("what", nargs="+", choices=GROUPS, help="groups of checks")

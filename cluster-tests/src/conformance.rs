@@ -99,14 +99,23 @@ pub async fn run(plan: &Plan, seen: impl FnMut(&Outcome)) -> Result<Vec<Outcome>
     let between = plan.between.then(|| runner.clone());
     let smb = Smb { addresses: addresses.clone(), users, shares, runner: Some(runner) };
     let options = Options { nodes: NODES.into(), name: "conformance".to_owned(), smb: Some(smb), ..Options::default() };
-    let mut cluster = Cluster::start(Options { mounts: plan.mounts.clone(), ..options }).await?;
+    let early = plan.share.contains("early_answers");
+    let log = if early { "info,tenure_sdk::session::deliveries=debug" } else { "info" }.to_owned();
+    let mut cluster = Cluster::start(Options { mounts: plan.mounts.clone(), log, ..options }).await?;
     ready(&addresses).await?;
     all_shares_served(&cluster).await?;
+    if early {
+        custody_begins(&cluster).await?;
+    }
     let nodes = if plan.one_node { &addresses[..1] } else { &addresses[..] };
     let outcomes = tokio::select! {
         outcomes = all(plan, &plan.torture, nodes, folder.path(), (shares::wanted_by, between), seen) => outcomes?,
         Err(error) = nodes::heed(&listener, &mut cluster, plan.loss) => return Err(error),
     };
+    if early {
+        let recalls: usize = (0..cluster.len()).map(|node| cluster.log(node).matches("change=recalled").count()).sum();
+        eprintln!("the table has recalled a folder {recalls} times");
+    }
     cluster.done();
     Ok(outcomes)
 }
@@ -250,6 +259,16 @@ async fn all_shares_served(cluster: &Cluster) -> Result<()> {
             ensure!(begun.elapsed() < Duration::from_secs(120), "share {} is not served: {:?}", share.name, share.problems);
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
+    }
+    Ok(())
+}
+
+/// Waits until the cluster follows the rules under which it lends folders.
+async fn custody_begins(cluster: &Cluster) -> Result<()> {
+    let begun = Instant::now();
+    while cluster.status(0).await?.rule_level < lease::CUSTODY_SINCE {
+        ensure!(begun.elapsed() < Duration::from_secs(60), "the leader does not raise the rule level");
+        tokio::time::sleep(Duration::from_millis(100)).await;
     }
     Ok(())
 }

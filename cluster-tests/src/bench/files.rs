@@ -1,6 +1,7 @@
 //! File operations as a client sees them that others wrote: Samba's libsmbclient and smbclient, on three nodes and on Samba's own server by turns.
 
 mod client;
+mod early;
 
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -20,6 +21,8 @@ use client::{Clients, Times};
 
 /// The share, on both sides.
 const SHARE: &str = "bench";
+/// A second share of the nodes, with early answers.
+const EARLY: &str = "early";
 /// Clients at once.
 const CLIENTS: [usize; 3] = [1, 8, 64];
 /// Clients at once that put small files, get them and delete them.
@@ -94,7 +97,8 @@ pub async fn measure(plan: &Plan) -> Result<Vec<Figure>> {
     for operation in &OPERATIONS[..4] {
         figures.push(bench.through_two_nodes(operation).await?);
     }
-    figures.push(bench.small_files().await?);
+    figures.push(bench.small_files(SHARE, "small", "in one folder").await?);
+    figures.extend(bench.early_answers().await?);
     figures.push(bench.large_folder().await?);
     figures.extend(bench.large_file().await?);
     bench.cluster.done();
@@ -105,19 +109,20 @@ impl Bench<'_> {
     async fn start<'a>(plan: &'a Plan, folder: &Path) -> Result<Bench<'a>> {
         ensure!(Samba::is_installed(), "these figures stand beside smbd's: apt-get install samba smbclient libsmbclient-dev gcc");
         let clients = Clients::build(folder).await?;
-        let [ours, theirs, own] = ["ours", "theirs", "samba"].map(|name| folder.join(name));
-        for path in [&ours, &theirs, &own] {
+        let [ours, early, theirs, own] = ["ours", EARLY, "theirs", "samba"].map(|name| folder.join(name));
+        for path in [&ours, &early, &theirs, &own] {
             std::fs::create_dir(path)?;
         }
         std::fs::set_permissions(folder, std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
-        for path in [&ours, &theirs] {
+        for path in [&ours, &early, &theirs] {
             std::fs::create_dir(path.join("small"))?;
+            (0..SMALL_FILE_CLIENTS).try_for_each(|client| std::fs::create_dir(path.join(format!("own{client}"))))?;
         }
         let addresses = ports::same_port(3)?;
         let smb = Smb {
             addresses: addresses.clone(),
             users: users(folder)?,
-            shares: vec![(SHARE.to_owned(), ours, String::new())],
+            shares: vec![(SHARE.to_owned(), ours, String::new()), (EARLY.to_owned(), early, "early_answers = true".to_owned())],
             runner: None,
         };
         let cluster = Cluster::start(Options { smb: Some(smb), ..plan.options.clone() }).await?;
@@ -143,14 +148,14 @@ impl Bench<'_> {
 
     /// An operation on both by turns, in a folder of the share.
     async fn compare(&self, argument: &str, clients: usize, folder: &str) -> Result<Compared> {
-        self.compare_times(self.count(clients), argument, clients, folder).await
+        self.compare_times(self.count(clients), argument, clients, (SHARE, folder)).await
     }
 
     /// Compares both sides when each client does something `count` times.
-    async fn compare_times(&self, count: usize, argument: &str, clients: usize, folder: &str) -> Result<Compared> {
+    async fn compare_times(&self, count: usize, argument: &str, clients: usize, (share, folder): (&str, &str)) -> Result<Compared> {
         let mut compared = Compared::default();
         for _ in 0..self.plan.rounds {
-            let run = self.clients.start(&self.ours, &format!("{SHARE}/{folder}"), argument, clients, count).await?;
+            let run = self.clients.start(&self.ours, &format!("{share}/{folder}"), argument, clients, count).await?;
             let before = self.applied().await?;
             let (times, run) = run.go().await?;
             compared.entries.push((self.applied().await? - before) as f64 / (count * clients) as f64);
@@ -206,13 +211,13 @@ impl Bench<'_> {
         })
     }
 
-    async fn small_files(&self) -> Result<Figure> {
+    async fn small_files(&self, share: &str, folder: &str, place: &str) -> Result<Figure> {
         // Long enough that it makes no difference when the clients begin, and that the last one finishes alone.
         let count = (self.plan.singles / 5).max(5);
-        let compared = self.compare_times(count, "small", SMALL_FILE_CLIENTS, "small").await?;
+        let compared = self.compare_times(count, "small", SMALL_FILE_CLIENTS, (share, folder)).await?;
         let files = (count * SMALL_FILE_CLIENTS) as f64;
         Ok(Figure {
-            name: format!("files of 4 KiB put, got and deleted by {SMALL_FILE_CLIENTS} clients"),
+            name: format!("files of 4 KiB put, got and deleted by {SMALL_FILE_CLIENTS} clients {place}"),
             tenure: files / compared.ours(|times| times.all) * 1e6,
             peer: Some(files / compared.theirs(|times| times.all) * 1e6),
             unit: "/s",

@@ -43,7 +43,7 @@ impl Clients {
         Ok(Clients { program })
     }
 
-    /// Starts so many, at these addresses by turns, and waits until all are ready.
+    /// Starts so many, at these addresses by turns, and waits until all are ready. A `#` in the folder stands for the client's number.
     pub(super) async fn start(
         &self,
         addresses: &[String],
@@ -55,7 +55,9 @@ impl Clients {
         let mut running = Vec::new();
         for (number, address) in (0..clients).zip(addresses.iter().cycle()) {
             let mut command = Command::new(&self.program);
+            let folder = folder.replace('#', &number.to_string());
             command.arg(format!("smb://{address}/{folder}")).args([operation, &count.to_string(), &number.to_string()]);
+            command.arg(format!("smb://{}/{folder}", addresses[(number + 1) % addresses.len()]));
             let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
             let input = child.stdin.take().context("its input is ours")?;
             let output = BufReader::new(child.stdout.take().context("its output is ours")?).lines();
