@@ -1,4 +1,4 @@
-//! `docs/operations.md`, as an operator reads it: each command that it shows for a cluster that runs, typed at a terminal, does what it says there.
+//! Each command that `docs/operations.md` and `docs/upgrade.md` show for a running cluster does what they say, typed at a terminal.
 
 mod common;
 
@@ -7,6 +7,15 @@ use common::{Nodes, err, run};
 use lease::{Access, Caching, ClientGuid, ConnectionId, FileId, FileKey, LeaseKey, LeaseRequest, Open, ServerId, Share, VolumeId};
 use rpc::Tls;
 use rpc::client::{Notices, Server, ServerOptions};
+
+/// The pages and sections whose commands are run, in this order.
+const SECTIONS: [(&str, &str); 5] = [
+    ("operations.md", "Everyday commands"),
+    ("operations.md", "SHARING_VIOLATION: who has the file?"),
+    ("operations.md", "Stop and restart a node"),
+    ("upgrade.md", "Can I upgrade now?"),
+    ("upgrade.md", "Upgrade without losing a lease"),
+];
 
 /// The commands that wait for a key: the beginning of the command, the text after which the operator types, and what he types.
 const TYPED: [(&str, (&str, &str)); 4] = [
@@ -67,13 +76,13 @@ async fn holder(nodes: &Nodes) -> (Server, Notices) {
 
 #[test]
 fn each_command_of_the_page_does_what_it_says() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operations.md")).expect("the page is there");
     let nodes = secured(["admin", "server/srv4"]);
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let _held = runtime.block_on(holder(&nodes));
     let mut exported = String::new();
     let mut ran = 0;
-    for title in ["Talk to it", "Stop and restart a node", "Upgrade without losing a lease"] {
+    for (name, title) in SECTIONS {
+        let page = std::fs::read_to_string(format!("{}/../docs/{name}", env!("CARGO_MANIFEST_DIR"))).expect("the page is there");
         for mut command in commands_under(&page, title) {
             for (node, address) in &nodes.addresses {
                 command = command.replace(&format!("10.0.0.{node}:7101"), address);

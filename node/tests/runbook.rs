@@ -36,12 +36,12 @@ systemctl() {
 }
 "#;
 
-/// The part of the page that is about one case: from its bold beginning to the next.
-fn case(begin: &str) -> String {
+/// The part of the page that is about one case: from its heading to the next.
+fn case(heading: &str) -> String {
     let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/recovery.md");
     let page = fs::read_to_string(page).expect("the page is there");
-    let (_, rest) = page.split_once(&format!("\n**{begin}")).expect("the page has this case");
-    let end = ["\n**", "\n## "].into_iter().filter_map(|next| rest.find(next)).min().unwrap_or(rest.len());
+    let (_, rest) = page.split_once(&format!("## {heading}\n")).expect("the page has this case");
+    let end = rest.find("\n##").unwrap_or(rest.len());
     commands(&rest[..end])
 }
 
@@ -118,7 +118,7 @@ fn a_node_that_lost_its_folder_is_turned_away_without_a_trace_and_replaced() {
     }
     assert!(nodes.log(2).contains("n2 must not serve: its log is empty, but cluster 'test' exists already"), "{}", nodes.log(2));
 
-    let _service = carry_out(&nodes, &desk, 2, &case("The folder is gone, or empty."));
+    let _service = carry_out(&nodes, &desk, 2, &case("The data folder is gone or empty"));
     until("n4 to vote", || (voters(&nodes) == ["n1", "n3", "n4"]).then_some(()));
 }
 
@@ -130,7 +130,7 @@ fn a_node_whose_log_is_damaged_is_replaced() {
     nodes.start(2);
     assert_eq!(nodes.ended(2), Some(1), "it notices: {}", nodes.log(2));
 
-    let both = [case("The log is damaged."), case("The folder is gone, or empty.")].join("\n");
+    let both = [case("The log is damaged"), case("The data folder is gone or empty")].join("\n");
     let _service = carry_out(&nodes, &desk, 2, &both);
     until("n4 to vote", || (voters(&nodes) == ["n1", "n3", "n4"]).then_some(()));
 }
@@ -148,7 +148,7 @@ fn what_one_node_has_begins_a_new_cluster() {
     drop(server);
 
     // In between, whoever reads it stops the node that is left.
-    let all = case("A majority is gone for good.");
+    let all = case("A majority is lost");
     let (save, rest) = all.split_once("\ntenure cert init").expect("the table is saved first");
     drop(carry_out(&nodes, &desk, 3, save));
     nodes.kill(3);
