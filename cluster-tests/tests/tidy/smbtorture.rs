@@ -93,7 +93,7 @@ fn is_meant(scenario: &str, name: &str) -> bool {
 /// What the document says has no script.
 fn without_script() -> Vec<String> {
     let document = fs::read_to_string(absolute("docs/conformance.md")).expect("docs/conformance.md is there");
-    let (_, section) = document.split_once("\n## Samba's tests\n").expect("the document has a section on Samba's tests");
+    let (_, section) = document.split_once("\n## Samba tests without a script\n").expect("the document has this section");
     let section = section.split("\n## ").next().unwrap_or_default();
     let cells = section.lines().filter_map(|line| line.strip_prefix("| `")?.split(" | ").next());
     let names = cells.flat_map(|cell| cell.split('`').step_by(2).map(str::to_owned).collect::<Vec<_>>());
