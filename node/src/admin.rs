@@ -59,7 +59,7 @@ pub(crate) async fn status(asked: &StatusArgs) -> Result<(), Failure> {
     match asked.expect_voters {
         _ if report.survives_failures.is_none() => Err(Failure::Unavailable(report.summary)),
         Some(wanted) if report.voters_up() < wanted => {
-            Err(Failure::Refused(format!("{} voters are up, and {wanted} are expected", report.voters_up())))
+            Err(Failure::Refused(format!("{} voters are up, but {wanted} are expected", report.voters_up())))
         }
         Some(_) | None => Ok(()),
     }

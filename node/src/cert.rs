@@ -35,13 +35,13 @@ fn init(asked: &CertInit) -> Result<(), Failure> {
     let CertInit { cluster, out } = asked;
     if !is_trust_domain(cluster) {
         return Err(Failure::Usage(format!(
-            "--cluster '{cluster}' may have only lower case letters, digits, '.', '-' and '_' to stand in certificates"
+            "--cluster '{cluster}' may have only lower case letters, digits, '.', '-' and '_', because it is used in certificates"
         )));
     }
     let (certificate, key) = (out.join("ca.crt"), out.join("ca.key"));
     if let Some(there) = [&certificate, &key].into_iter().find(|path| path.exists()) {
         return Err(Failure::Refused(format!(
-            "{} is there already: a second authority would lock out whom the first let in",
+            "{} already exists: a new certificate authority would lock out every certificate that the old one issued",
             there.display()
         )));
     }
@@ -54,7 +54,8 @@ fn init(asked: &CertInit) -> Result<(), Failure> {
     write(&key, &secret.serialize_pem(), 0o600)?;
     write(&certificate, &own.pem(), 0o644)?;
     line(&format!(
-        "{} can let anybody into '{cluster}': keep it where only you are. Now: tenure cert issue --authority {} --out <folder> node/n1",
+        "Keep {} secret: anyone who has it can issue certificates for '{cluster}'. Next: tenure cert issue --authority {} --out \
+         <folder> node/n1",
         key.display(),
         out.display()
     ))
@@ -83,7 +84,12 @@ fn issue(asked: &CertIssue) -> Result<(), Failure> {
     {
         write(&asked.out.join(name), &text, mode)?;
     }
-    line(&format!("{} is {} of '{cluster}' for {} days", asked.out.display(), names.join(" and "), asked.days))
+    line(&format!(
+        "{} holds a certificate for {} of '{cluster}', valid for {} days",
+        asked.out.display(),
+        names.join(" and "),
+        asked.days
+    ))
 }
 
 /// What authorities and others have in common.

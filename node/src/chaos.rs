@@ -74,14 +74,17 @@ pub(crate) fn run(chaos: &Chaos) -> Result<(), Failure> {
     }
     let mut where_to_look = vec![chaos.report.display().to_string()];
     where_to_look.extend(figures.logs.iter().map(|log| log.display().to_string()));
-    Err(Failure::Refused(format!("it did not hold; see {}", where_to_look.join(", "))))
+    Err(Failure::Refused(format!("a check failed; see {}", where_to_look.join(", "))))
 }
 
 /// Finds what makes no sense before anything is started.
 fn check(chaos: &Chaos) -> Result<(), Failure> {
     let wrong = |what: String| Err(Failure::Usage(what));
     if chaos.clients < 2 || chaos.clients > CLIENTS_MAX {
-        return wrong(format!("--clients ({}) must be from 2 to {CLIENTS_MAX}: one alone has nobody to fight with", chaos.clients));
+        return wrong(format!(
+            "--clients ({}) must be from 2 to {CLIENTS_MAX}: a single client causes no conflicts",
+            chaos.clients
+        ));
     }
     let longest = Period(Duration::from_secs(CLIENT_MINUTES_MAX / chaos.clients * 60));
     if chaos.duration.0.is_zero() || chaos.duration > longest {
@@ -91,21 +94,21 @@ fn check(chaos: &Chaos) -> Result<(), Failure> {
         ));
     }
     if chaos.report.extension().is_some_and(|extension| extension == "jsonl") {
-        return wrong("--report names the page: the history takes the same name with .jsonl".to_owned());
+        return wrong("--report must name the HTML report: the history is written to the same name with .jsonl".to_owned());
     }
     if !chaos.attach.is_empty() {
         theirs::check(&chaos.faults)?;
         if !chaos.yes_use_this_cluster {
             return wrong(format!(
-                "this puts load on the cluster at {}{}, and whoever uses it may notice: say --yes-use-this-cluster if that is meant",
+                "this puts load on the cluster at {}{}, and its users may notice: pass --yes-use-this-cluster to confirm",
                 chaos.attach.join(", "),
-                if chaos.faults.is_empty() { "" } else { " and breaks its nodes" }
+                if chaos.faults.is_empty() { "" } else { " and injects faults into its nodes" }
             ));
         }
     }
     match &chaos.other_build {
         None if chaos.faults.contains(&Fault::Upgrade) => {
-            return wrong("the fault upgrade needs --other-build: the program that nodes go back to".to_owned());
+            return wrong("the fault 'upgrade' needs --other-build: the tenure binary to upgrade from and downgrade to".to_owned());
         }
         Some(program) if !program.is_file() => {
             return wrong(format!("--other-build {}: there is no such program", program.display()));
@@ -115,7 +118,7 @@ fn check(chaos: &Chaos) -> Result<(), Failure> {
     // The report is what all this is for: better to know now that it cannot be written.
     let folder = chaos.report.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     if chaos.report.is_dir() || !folder.is_dir() {
-        return wrong(format!("--report {}: that is no file in a folder that is there", chaos.report.display()));
+        return wrong(format!("--report {}: the path must name a file in an existing folder", chaos.report.display()));
     }
     Ok(())
 }
@@ -144,7 +147,7 @@ async fn play(chaos: &Chaos) -> Result<Figures, Failure> {
     let had_enough = async {
         interrupts.next().await;
         enough.cancel();
-        timeline.tell("Interrupted: what was broken is mended, and the report written. Once more ends it at once.");
+        timeline.tell("Interrupted: undoing the faults and writing the report. Interrupt again to quit at once.");
         interrupts.next().await;
     };
     let played = async {
@@ -205,7 +208,7 @@ async fn own(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> 
         let whole = tokio::time::timeout(PATIENCE, whole).await;
         (
             trouble.faults.made,
-            whole.unwrap_or_else(|_| Err(Failure::Refused("the cluster is not whole again after the last fault".to_owned()))),
+            whole.unwrap_or_else(|_| Err(Failure::Refused("the cluster did not fully recover after the last fault".to_owned()))),
         )
     })
     .await?;
@@ -239,7 +242,7 @@ async fn attached(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken
     };
     let target = Target { addresses, break_timeout: chaos.break_timeout.0, run, servers, dialer };
     let seed = chaos.seed.unwrap_or(run);
-    let what = if breaks { format!("Its nodes break themselves, seed {seed}") } else { "Break it now".to_owned() };
+    let what = if breaks { format!("Injecting faults into its nodes, seed {seed}") } else { "Inject your faults now".to_owned() };
     timeline.tell(format!("Clients work on {}, for {}. {what}; Ctrl-C ends it early.", chaos.attach.join(", "), chaos.duration));
     let happenings = Happenings::begin();
     watched(chaos, &target, &happenings, seed, async |watch| {

@@ -44,57 +44,57 @@ Exit codes: 0 done, 1 refused or failed, 2 wrong use or configuration, 3 the clu
 pub(crate) enum Verb {
     /// Start three nodes on this machine and watch leases survive the loss of one
     Demo(Demo),
-    /// Break a cluster in every way on this machine, and check that no client lost anything
+    /// Inject faults into a test cluster on this machine, and check that no client lost anything
     Chaos(Chaos),
     /// Run a node
     Serve(Box<Serve>),
-    /// Show the cluster: leader, members, what it survives, how many leases
+    /// Show the cluster: leader, members, how many failures it survives, how many leases it holds
     Status(StatusArgs),
-    /// Find out what is wrong, or will be soon
+    /// Check the cluster for current and upcoming problems
     Doctor(Remote),
-    /// Show the cluster on the whole screen, anew every second
+    /// Show a full-screen view of the cluster, refreshed every second
     Top(Remote),
-    /// Print what happens, as it happens
+    /// Print cluster events as they happen
     Watch(Watch),
-    /// Look at leases, or break one
+    /// List, show or break leases
     #[command(subcommand)]
     Lease(Lease),
-    /// Look at breaks
+    /// Show which files have the most breaks
     #[command(subcommand)]
     Break(Break),
-    /// Look at clients, or throw one out
+    /// List clients, or evict one
     #[command(subcommand)]
     Client(Client),
-    /// Look at byte-range locks
+    /// List byte-range locks
     #[command(subcommand)]
     Lock(Lock),
-    /// Look at files
+    /// Show who has a file open
     #[command(subcommand)]
     File(File),
-    /// Look at SMB servers
+    /// List SMB servers
     #[command(subcommand)]
     Server(Server),
     /// List the addresses of the pool, or move one
     #[command(subcommand)]
     Address(Address),
-    /// Drain a node before it is stopped
+    /// List the nodes, drain one before you stop it, or resume it
     #[command(subcommand)]
     Node(Node),
-    /// Upgrade node by node
+    /// Check the next step of a rolling upgrade
     #[command(subcommand)]
     Upgrade(Upgrade),
     /// List the members, or add, promote or remove a node
     #[command(subcommand)]
     Member(Member),
-    /// Choose the leader
+    /// Transfer leadership to another node
     #[command(subcommand)]
     Leader(Leader),
-    /// Write down how the cluster is, for whoever is to help with it
+    /// Write the state of the cluster to a file, to attach to a bug report
     Bundle(Bundle),
-    /// Compare the tables of the nodes
+    /// Compare the lease tables of the nodes
     #[command(subcommand)]
     State(State),
-    /// Save the lease table, and begin a new cluster with it
+    /// Save the lease table, or restore it into a new cluster
     #[command(subcommand)]
     Snapshot(Snapshot),
     /// Make certificates
@@ -103,12 +103,12 @@ pub(crate) enum Verb {
     /// Manage the users that may log on to SMB with a password
     #[command(subcommand)]
     User(User),
-    /// Check the logon with Kerberos
+    /// Check the setup for Kerberos logons
     #[command(subcommand)]
     Domain(Domain),
     /// Print the version
     Version,
-    /// Print what makes a shell complete commands
+    /// Print a shell completion script
     Completions {
         /// The shell
         #[arg(ignore_case = true)]
@@ -116,7 +116,7 @@ pub(crate) enum Verb {
     },
     /// Write the manual pages
     Man {
-        /// A folder that is there
+        /// An existing folder to write them to
         #[arg(value_name = "FOLDER")]
         folder: PathBuf,
     },
@@ -126,7 +126,7 @@ pub(crate) enum Verb {
         /// The node's PID
         parent: u32,
     },
-    /// Have the process that started this one stand still for a while
+    /// Pause the parent process for a while
     #[command(hide = true)]
     PauseParent {
         /// For how long
@@ -151,7 +151,7 @@ pub(crate) struct Demo {
 /// How to reach the cluster, and how to print what it says.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Remote {
-    /// A node, as host:port; give several to go on when one is down
+    /// A node, as host:port; give several in case one is down
     #[arg(
         long = "endpoint",
         short = 'e',
@@ -165,7 +165,7 @@ pub(crate) struct Remote {
     /// Folder with ca.crt, tls.crt and tls.key, for a cluster with TLS
     #[arg(long, env = "TENURE_TLS", value_name = "FOLDER")]
     pub(crate) tls: Option<PathBuf>,
-    /// How long to try
+    /// How long to wait for the cluster
     #[arg(long, value_name = "TIME", default_value = "5s")]
     pub(crate) timeout: Period,
     /// A table for people, or JSON for scripts
@@ -190,7 +190,7 @@ pub(crate) enum Lease {
     List(LeaseList),
     /// Show one lease
     Show(LeaseShow),
-    /// Take caching from a lease, as a conflict would
+    /// Break a lease, as a conflicting open would
     Break(LeaseBreak),
 }
 
@@ -203,10 +203,10 @@ pub(crate) struct LeaseList {
     /// Only leases on this file, as vol1/<32 hexadecimal digits>
     #[arg(long, value_name = "FILE", value_parser = file)]
     pub(crate) file: Option<lease::FileKey>,
-    /// Only leases whose client is reached through this SMB server, as srv4
+    /// Only leases whose client is reached through this SMB server, such as srv4
     #[arg(long, value_name = "ID", value_parser = server)]
     pub(crate) server: Option<ServerId>,
-    /// Only leases with exactly this caching, as RWH
+    /// Only leases with exactly this caching, such as RWH
     #[arg(long, value_name = "STATE", value_parser = caching)]
     pub(crate) state: Option<Caching>,
     /// Only leases that are being broken
@@ -215,10 +215,10 @@ pub(crate) struct LeaseList {
     /// Only leases that have been held for longer than this
     #[arg(long, value_name = "TIME")]
     pub(crate) older_than: Option<Period>,
-    /// At most this many
+    /// Show at most this many
     #[arg(long, value_name = "N", default_value = "1000")]
     pub(crate) limit: usize,
-    /// Take the answer of one node, even if it is behind or cut off
+    /// Accept the answer of a single node, even if it is behind or cut off from the majority
     #[arg(long)]
     pub(crate) stale: bool,
     #[command(flatten)]
@@ -234,7 +234,7 @@ pub(crate) struct LeaseShow {
     /// The client; needed if two clients use the key
     #[arg(long, value_name = "GUID", value_parser = client)]
     pub(crate) client: Option<ClientGuid>,
-    /// Take the answer of one node, even if it is behind or cut off
+    /// Accept the answer of a single node, even if it is behind or cut off from the majority
     #[arg(long)]
     pub(crate) stale: bool,
     #[command(flatten)]
@@ -244,7 +244,7 @@ pub(crate) struct LeaseShow {
 /// See [`Verb::Lock`].
 #[derive(Debug, Subcommand)]
 pub(crate) enum Lock {
-    /// List byte-range locks, held and waited for, in the order in which they came
+    /// List held and waiting byte-range locks, in order of arrival
     #[command(alias = "ls")]
     List(LockList),
 }
@@ -258,13 +258,13 @@ pub(crate) struct LockList {
     /// Only locks on this file, as vol1/<32 hexadecimal digits>
     #[arg(long, value_name = "FILE", value_parser = file)]
     pub(crate) file: Option<lease::FileKey>,
-    /// Only locks that are waited for
+    /// Only lock requests that are waiting
     #[arg(long)]
     pub(crate) waiting: bool,
-    /// At most this many
+    /// Show at most this many
     #[arg(long, value_name = "N", default_value = "1000")]
     pub(crate) limit: usize,
-    /// Take the answer of one node, even if it is behind or cut off
+    /// Accept the answer of a single node, even if it is behind or cut off from the majority
     #[arg(long)]
     pub(crate) stale: bool,
     #[command(flatten)]
@@ -274,7 +274,7 @@ pub(crate) struct LockList {
 /// See [`Verb::File`].
 #[derive(Debug, Subcommand)]
 pub(crate) enum File {
-    /// Show who has a file: its opens, leases and oplocks, and who waits
+    /// Show who has a file open: its opens, leases, oplocks and waiting requests
     Who(FileWho),
 }
 
@@ -284,7 +284,7 @@ pub(crate) struct FileWho {
     /// The path, as the SMB server named it, or the file as vol1/<32 hexadecimal digits>
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
-    /// Take the answer of one node, even if it is behind or cut off
+    /// Accept the answer of a single node, even if it is behind or cut off from the majority
     #[arg(long)]
     pub(crate) stale: bool,
     #[command(flatten)]
@@ -301,21 +301,21 @@ impl FileWho {
 /// See [`Verb::Member`].
 #[derive(Debug, Subcommand)]
 pub(crate) enum Member {
-    /// List the nodes of the cluster, and how each is
+    /// List the nodes of the cluster and their state
     #[command(alias = "ls")]
     List(Remote),
     /// Add a running node as a learner: it receives the log and does not vote
     Add(MemberAdd),
-    /// Let a learner vote
+    /// Promote a learner to a voter
     Promote(MemberOne),
-    /// Remove a node for good: its id is never used again
+    /// Remove a node permanently: its id can never be used again
     Remove(MemberOne),
 }
 
 /// See [`Member::Add`].
 #[derive(Debug, Args)]
 pub(crate) struct MemberAdd {
-    /// The new node's id, as n4
+    /// The new node's id, such as n4
     #[arg(value_name = "ID")]
     pub(crate) node: Id,
     /// Where the other nodes reach it, as host:port
@@ -328,7 +328,7 @@ pub(crate) struct MemberAdd {
 /// See [`Member::Promote`] and [`Member::Remove`].
 #[derive(Debug, Args)]
 pub(crate) struct MemberOne {
-    /// The node's id, as n2
+    /// The node's id, such as n2
     #[arg(value_name = "ID")]
     pub(crate) node: Id,
     #[command(flatten)]
@@ -338,14 +338,14 @@ pub(crate) struct MemberOne {
 /// See [`Verb::Leader`].
 #[derive(Debug, Subcommand)]
 pub(crate) enum Leader {
-    /// Let another node lead
+    /// Make another node the leader
     Transfer(Transfer),
 }
 
 /// See [`Leader::Transfer`].
 #[derive(Debug, Args)]
 pub(crate) struct Transfer {
-    /// Which node; without it, the one whose log is furthest
+    /// The new leader; by default, the node with the most up-to-date log
     #[arg(long, value_name = "ID")]
     pub(crate) to: Option<Id>,
     #[command(flatten)]

@@ -137,7 +137,7 @@ impl Config {
         let (file, faults) = read::file(path);
         let unnamed = || {
             let (path, example) = (path.display(), "users = \"/etc/tenure/users\" below [smb]");
-            ConfigError::Relation(format!("{path} names no file of users: write {example}, or say --file"))
+            ConfigError::Relation(format!("{path} names no file of users: write {example}, or pass --file"))
         };
         match (file.smb.and_then(|smb| smb.users), faults.into_iter().next()) {
             (Some(users), _) => Ok((users, file.data)),

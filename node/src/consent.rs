@@ -16,11 +16,11 @@ pub(crate) fn confirmed(consent: &Consent, what: &str) -> Result<(), Failure> {
     }
     let input = std::io::stdin();
     if !input.is_terminal() || !std::io::stderr().is_terminal() {
-        return Err(Failure::Usage(format!("{what} Nobody can be asked here: say --yes if that is meant")));
+        return Err(Failure::Usage(format!("{what} There is no terminal to ask for confirmation: pass --yes to confirm")));
     }
     let mut answer = String::new();
     let asked = write!(std::io::stderr().lock(), "{what} Go on? [y/N] ").and_then(|()| input.lock().read_line(&mut answer));
-    asked.map_err(|error| Failure::Refused(format!("cannot ask: {error}")))?;
+    asked.map_err(|error| Failure::Refused(format!("cannot ask for confirmation: {error}")))?;
     if is_yes(&answer) { Ok(()) } else { Err(Failure::Refused("nothing was done".to_owned())) }
 }
 

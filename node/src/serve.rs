@@ -70,6 +70,6 @@ fn warn_of_variables() {
         .filter_map(|argument| Some(argument.get_env()?.to_string_lossy().into_owned()))
         .collect();
     for (name, near) in suspicious_variables(&known, std::env::vars_os().filter_map(|(name, _)| name.into_string().ok())) {
-        tracing::warn!("nothing reads the environment variable {name}; did you mean {near}?");
+        tracing::warn!("ignoring the unknown environment variable {name}; did you mean {near}?");
     }
 }

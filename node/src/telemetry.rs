@@ -25,7 +25,7 @@ pub(crate) struct Telemetry {
 pub(crate) fn start(config: &Config) -> Result<Telemetry, Failure> {
     let filter = &config.log_filter;
     let filter = EnvFilter::builder().parse(format!("{QUIET},{filter}")).map_err(|error| {
-        Failure::Usage(format!("log.filter ({filter}) is no filter: {error}; write as in \"info\" or \"warn,raft=debug\""))
+        Failure::Usage(format!("log.filter ({filter}) is not a valid filter: {error}; write as in \"info\" or \"warn,raft=debug\""))
     })?;
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_span_events(FmtSpan::NONE);
     let lines = match config.log_format {

@@ -42,8 +42,8 @@ impl Report for Outcome {
         let Outcome { user, done, file } = self;
         let what = match *done {
             "added" => "can log on now",
-            "changed" => "has a new password, and keeps his groups",
-            _ => "can log on no more",
+            "changed" => "has a new password, and keeps the same groups",
+            _ => "can no longer log on",
         };
         format!("{user} {what}: {} is read again within seconds. The file has to be the same on all nodes", file.display())
     }
@@ -108,7 +108,7 @@ fn password(name: &str) -> Result<String, Failure> {
     let input = std::io::stdin();
     let password = if input.is_terminal() {
         let first = rpassword::prompt_password(format!("Password of {name}: ")).map_err(failed)?;
-        if rpassword::prompt_password("Once more: ").map_err(failed)? != first {
+        if rpassword::prompt_password("Repeat the password: ").map_err(failed)? != first {
             return Err(Failure::Refused("the two passwords differ: nothing was changed".to_owned()));
         }
         first
@@ -118,7 +118,7 @@ fn password(name: &str) -> Result<String, Failure> {
         line.trim_end_matches(['\r', '\n']).to_owned()
     };
     if password.is_empty() {
-        return Err(Failure::Usage("the password is empty, which lets everybody in: nothing was changed".to_owned()));
+        return Err(Failure::Usage("the password is empty, which would let anyone log on: nothing was changed".to_owned()));
     }
     Ok(password)
 }

@@ -159,7 +159,7 @@ fn nodes_of_somebody_else_break_themselves_once_all_have_consented() {
     let refused = run().output().expect("the binary starts");
     assert_eq!((refused.status.code(), out(&refused)), (Some(1), String::new()));
     let said = err(&refused);
-    assert!(said.contains("nothing was broken. n2: this node has not consented") && !said.contains("n1"), "{said}");
+    assert!(said.contains("no fault was injected. n2: this node has not consented") && !said.contains("n1"), "{said}");
     assert!(nodes.revive().is_empty(), "a node has ended");
 
     let text = std::fs::read_to_string(nodes.config(2)).expect("a configuration");
@@ -193,8 +193,8 @@ fn nonsense_is_said_to_be_that() {
         (&["--faults", "meteor"], "possible values: kill"),
         (&["--report", "nowhere/report.html"], "--report nowhere/report.html"),
         (&["--yes-use-this-cluster"], "--attach"),
-        (&["--attach", "127.0.0.1:1", "--faults", "kill"], "breaks its nodes"),
-        (&["--attach", "127.0.0.1:1", "--faults", "kill,delay"], "with --attach there are kill, pause, restart, transfer"),
+        (&["--attach", "127.0.0.1:1", "--faults", "kill"], "injects faults into its nodes"),
+        (&["--attach", "127.0.0.1:1", "--faults", "kill,delay"], "--attach supports only kill, pause, restart, transfer"),
     ] {
         let output = tenure().arg("chaos").args(arguments).current_dir(folder.path()).output().expect("the binary starts");
         assert_eq!(output.status.code(), Some(2), "{arguments:?}: {}", err(&output));

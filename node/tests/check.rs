@@ -74,9 +74,9 @@ fn all_that_is_wrong_is_named_in_one_run() {
         "is for node/n2, and not for n1",
         "line 1 of the file of users",
         "share.path of 'projects'",
-        "/data) is no folder",
-        "another program has it",
-        "stands for no address",
+        "/data) is not a folder",
+        "another program is using it",
+        "cannot be resolved",
     ] {
         assert!(said.contains(part), "{part} in {said}");
     }

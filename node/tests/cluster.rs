@@ -51,7 +51,7 @@ fn a_second_signal_does_not_wait_for_the_handing_over() {
     until("the node to notice", || nodes.log(leader).contains("stopping: SIGTERM").then_some(()));
     signal(process, "TERM");
     assert_eq!(nodes.ended(leader), Some(1), "{}", nodes.log(leader));
-    assert!(nodes.log(leader).contains("stopped at once by a second call to stop (SIGTERM)"), "{}", nodes.log(leader));
+    assert!(nodes.log(leader).contains("stopped immediately by a second stop request (SIGTERM)"), "{}", nodes.log(leader));
 }
 
 #[test]
@@ -77,8 +77,8 @@ fn a_node_is_added_promoted_and_removed() {
         assert_eq!(output.status.code(), Some(1), "{arguments:?}");
         assert!(err(&output).contains(why), "{arguments:?}: {}", err(&output));
     };
-    refused(&["member", "add", "n4", &common::free_address()], "nobody answers at");
-    refused(&["member", "add", "n5", &address], "n5 cannot be added: n4 answers at");
+    refused(&["member", "add", "n4", &common::free_address()], "no node answers at");
+    refused(&["member", "add", "n5", &address], &format!("n5 cannot be added: the node at {address} is n4"));
     refused(&["member", "add", "n2", &nodes.addresses[&2]], "n2 cannot be added: it is a member already");
     refused(&["member", "promote", "n4"], "n4 is no member; add it first");
     assert_eq!(nodes.ask(&["member", "add", "n4", &address])["change"], "added");
@@ -100,7 +100,7 @@ fn a_node_is_added_promoted_and_removed() {
     let status = nodes.ask(&["status"]);
     assert_eq!(status["members"].as_array().map(Vec::len), Some(3), "{status}");
     assert_eq!(nodes.ended(gone), Some(2), "it stops by itself: {}", nodes.log(gone));
-    assert!(nodes.log(gone).contains(&format!("n{gone} is no member of cluster 'test' any more")), "{}", nodes.log(gone));
+    assert!(nodes.log(gone).contains(&format!("n{gone} is no longer a member of cluster 'test'")), "{}", nodes.log(gone));
 }
 
 /// A wrong id in a runbook, or a node too many, must not cost the cluster.
@@ -127,7 +127,7 @@ fn nothing_is_taken_away_that_the_cluster_can_not_do_without() {
         assert_eq!(nodes.ask(&["node", "drain", &id(*node)])["change"], "drained");
     }
     let refused = nodes.operate(&["node", "drain", &id(leader)]);
-    assert!(err(&refused).contains("is the last that serves"), "{}", err(&refused));
+    assert!(err(&refused).contains("is the last node that serves"), "{}", err(&refused));
     assert!(out(&nodes.operate(&["status"])).contains("(drained)"));
     // Better one that was drained leads than nobody.
     nodes.kill(leader);

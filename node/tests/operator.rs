@@ -28,14 +28,14 @@ fn a_lease_is_broken_and_a_client_thrown_out() {
         assert_eq!(output.status.code(), Some(code), "{arguments:?}: {}{}", out(&output), err(&output));
         assert!(err(&output).contains(why), "{arguments:?}: {}", err(&output));
     };
-    refused(&["lease", "break", KEY, "--to", "RH"], 2, "say --yes if that is meant");
+    refused(&["lease", "break", KEY, "--to", "RH"], 2, "pass --yes to confirm");
     refused(&["client", "evict", CLIENT], 2, "will lose 1 open, 1 lease and 1 session");
     refused(
         &["lease", "break", "0000000000000000000000000000000b", "--to", "RH", "--yes"],
         1,
         "no client has a lease with the key",
     );
-    refused(&["lease", "break", KEY, "--to", "WH", "--yes"], 2, "is no caching state");
+    refused(&["lease", "break", KEY, "--to", "WH", "--yes"], 2, "is not a caching state");
     refused(&["client", "evict", "0000000000000000000000000000000b", "--yes"], 1, "is known");
     assert_eq!(audit(&nodes), Vec::<String>::new(), "nothing was done");
 
@@ -54,7 +54,7 @@ fn a_lease_is_broken_and_a_client_thrown_out() {
         .expect("acknowledged");
     assert_eq!(nodes.ask(&["lease", "list", "--breaking"])["leases"].as_array().map(Vec::len), Some(0));
     let stays = nodes.operate(&["lease", "break", KEY, "--to", "RH", "--yes"]);
-    assert_eq!(out(&stays), "the lease on 'report.doc' is RH, and stays so\n");
+    assert_eq!(out(&stays), "the lease on 'report.doc' is unchanged: RH\n");
 
     let table = out(&nodes.operate(&["client", "list"]));
     assert!(table.contains(CLIENT) && table.ends_with("\n\n1 client\n"), "{table}");

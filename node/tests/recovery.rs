@@ -32,10 +32,10 @@ fn a_cluster_begins_again_with_what_one_node_has() {
     let saved = nodes.ask(&["snapshot", "save", "--stale", file]);
     assert_eq!(saved["table"]["leases"], 1, "{saved}");
     let again = nodes.operate(&["snapshot", "save", "--stale", file]);
-    assert_eq!((again.status.code(), err(&again).contains("is there already")), (Some(2), true));
+    assert_eq!((again.status.code(), err(&again).contains("already exists")), (Some(2), true));
     nodes.kill(3);
     let verified = out(&common::run(&["snapshot", "verify", file]));
-    assert!(verified.contains("is whole: 1 lease of 1 client on 1 file"), "{verified}");
+    assert!(verified.contains("is intact: 1 lease of 1 client on 1 file"), "{verified}");
 
     let restore = |nodes: &Nodes, node: u64| {
         let config = nodes.config(node);

@@ -129,18 +129,18 @@ fn a_certificate_is_renewed_without_a_restart() {
         let own = findings.into_iter().find(|finding| finding["check"] == "certificate" && finding["subject"] == "n2");
         own.map(|finding| finding["found"].as_str().unwrap_or_default().to_owned())
     };
-    assert_eq!(certificate(&nodes).as_deref(), Some("it ends in 364 days"));
+    assert_eq!(certificate(&nodes).as_deref(), Some("expires in 364 days"));
     issue(&authority, "tls2", &["node/n2"], "5");
-    until("the new certificate", || certificate(&nodes).filter(|found| found == "it ends in 4 days"));
+    until("the new certificate", || certificate(&nodes).filter(|found| found == "expires in 4 days"));
     until("a warning", || nodes.log(2).contains("a certificate ends soon").then_some(()));
     // What is cut off is put right again by the next that can be read.
     std::fs::write(nodes.folder.path().join("tls2/tls.crt"), "nothing").expect("it is written");
     until("a complaint", || nodes.log(2).contains("the certificates cannot be read again").then_some(()));
-    assert_eq!(certificate(&nodes).as_deref(), Some("it ends in 4 days"));
+    assert_eq!(certificate(&nodes).as_deref(), Some("expires in 4 days"));
     issue(&self::authority(nodes.folder.path(), "other"), "tls2", &["node/n2"], "90");
     until("another complaint", || nodes.log(2).contains("does not name node/n2 of 'test'").then_some(()));
     issue(&authority, "tls2", &["node/n2"], "30");
-    until("the next certificate", || certificate(&nodes).filter(|found| found == "it ends in 29 days"));
+    until("the next certificate", || certificate(&nodes).filter(|found| found == "expires in 29 days"));
 }
 
 #[test]
@@ -155,14 +155,14 @@ fn chaos_shows_a_certificate_of_servers_that_nobody_else_is() {
     };
     let refused = chaos(nodes.operator.as_ref().expect("an operator"));
     assert_eq!(refused.status.code(), Some(2));
-    assert!(err(&refused).contains("is for no SMB server"), "{}", err(&refused));
+    assert!(err(&refused).contains("has no SMB server role"), "{}", err(&refused));
 
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let own = issue(&authority, "chaos", &["admin", "server/srv901", "server/srv902"], "1");
     let (other, notices) = runtime.block_on(server(&nodes, &own, 902)).expect("attached");
     let refused = chaos(&own);
     assert_eq!(refused.status.code(), Some(1));
-    assert!(err(&refused).contains("srv902 is at work"), "{}", err(&refused));
+    assert!(err(&refused).contains("srv902 is in use"), "{}", err(&refused));
     drop(notices);
     runtime.block_on(other.stop());
 
@@ -236,7 +236,7 @@ fn an_authority_is_made_once_and_signs_only_for_members() {
     let (from, to) = (authority.to_str().expect("text"), folder.path().join("out"));
     let to = to.to_str().expect("text");
     for (arguments, code, says) in [
-        (&["cert", "init", "--cluster", "nas-east", "--out", from][..], 1, "is there already"),
+        (&["cert", "init", "--cluster", "nas-east", "--out", from][..], 1, "already exists"),
         (&["cert", "init", "--cluster", "NAS East", "--out", to], 2, "only lower case letters"),
         (&["cert", "issue", "--authority", from, "--out", to], 2, "<ROLE>"),
         (&["cert", "issue", "--authority", from, "--out", to, "n1"], 2, "write node/n1, server/srv1, admin or viewer"),

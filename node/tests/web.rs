@@ -102,7 +102,7 @@ fn the_page_and_the_commands_show_what_is_held_and_who_waits() {
     let attached = runtime.block_on(async { server.attached_to() }).expect("attached");
     assert_eq!(attached.node.get(), node);
     let events = until("the server's coming", || {
-        Some(out(&nodes.operate(&["watch", "--past"]))).filter(|events| events.contains("srv900 has come"))
+        Some(out(&nodes.operate(&["watch", "--past"]))).filter(|events| events.contains("srv900 has registered"))
     });
     assert!(events.contains(" leads\n"), "{events}");
 
@@ -110,7 +110,10 @@ fn the_page_and_the_commands_show_what_is_held_and_who_waits() {
     let write = ["bundle", bundle.to_str().expect("text")];
     nodes.ask(&write);
     let text = std::fs::read_to_string(&bundle).expect("it was written");
-    assert!(text.contains("srv900 has come") && text.contains("\"check\": \"quorum\"") && !text.contains("report.doc"), "{text}");
+    assert!(
+        text.contains("srv900 has registered") && text.contains("\"check\": \"quorum\"") && !text.contains("report.doc"),
+        "{text}"
+    );
     assert_eq!(nodes.operate(&write).status.code(), Some(2), "what is there is not overwritten");
     let leases = |state: &str| nodes.ask(&["lease", "list", "--state", state])["leases"].as_array().map(Vec::len);
     assert_eq!((leases("RWH"), leases("R")), (Some(1), Some(0)));

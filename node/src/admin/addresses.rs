@@ -127,7 +127,7 @@ pub(crate) async fn move_address(cluster: &Admin, address: IpAddr, node: NodeId,
     loop {
         let (_, answers) = survey::ask(cluster, timeout).await?;
         let answer =
-            answers.get(&node.get()).ok_or_else(|| Failure::Refused(format!("{node} is no member, or does not answer")))?;
+            answers.get(&node.get()).ok_or_else(|| Failure::Refused(format!("{node} is not a member, or does not answer")))?;
         let status = answer.addresses.iter().find(|status| status.address.parse() == Ok(address));
         let status = status
             .ok_or_else(|| Failure::Refused(format!("{address} is not in smb.addresses of {node}; see tenure address list")))?;

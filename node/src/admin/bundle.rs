@@ -24,7 +24,10 @@ pub(super) struct Written {
 
 impl Report for Written {
     fn for_people(&self) -> String {
-        format!("{} says how the cluster is. Add what the nodes have logged (journalctl -u tenure)", self.file)
+        format!(
+            "Wrote the state of the cluster to {}. Send it together with the logs of the nodes (journalctl -u tenure)",
+            self.file
+        )
     }
 }
 

@@ -94,11 +94,7 @@ impl Diagnosis {
     /// How the command ends.
     pub(super) fn end(&self) -> Result<(), Failure> {
         let bad = self.findings.iter().filter(|finding| finding.verdict == Verdict::Bad).count();
-        if bad == 0 {
-            Ok(())
-        } else {
-            Err(Failure::Refused(format!("{bad} of {} checks found something that does not work", self.findings.len())))
-        }
+        if bad == 0 { Ok(()) } else { Err(Failure::Refused(format!("{bad} of {} checks failed", self.findings.len()))) }
     }
 }
 
@@ -138,7 +134,11 @@ fn one(answer: &pb::StatusResponse, now: u64) -> Vec<Finding> {
     let mut say = |verdict, check, found| findings.push(finding(verdict, answer.node, check, found));
     say(if answer.serving == "ready" { Verdict::Ok } else { Verdict::Warning }, "serves", answer.serving.clone());
     let lag = answer.committed_index.saturating_sub(answer.applied_index);
-    say(if lag > LAG_MAX { Verdict::Warning } else { Verdict::Ok }, "table", format!("{lag} entries behind its log"));
+    say(
+        if lag > LAG_MAX { Verdict::Warning } else { Verdict::Ok },
+        "table",
+        format!("{lag} committed log entries not yet applied"),
+    );
     if let Some(sync) = answer.sync.filter(|sync| sync.count > 0) {
         let p99 = Duration::from_micros(sync.p99_us);
         let found = format!("99 of 100 log syncs took less than {p99:.1?}");
@@ -155,9 +155,9 @@ fn one(answer: &pb::StatusResponse, now: u64) -> Vec<Finding> {
     }
     if let Some(expires) = answer.certificate_expires {
         let (verdict, found) = match expires.checked_sub(now).map(|left| left / DAY) {
-            None => (Verdict::Bad, "it has ended".to_owned()),
-            Some(days @ 0..14) => (Verdict::Warning, format!("it ends in {days} days")),
-            Some(days) => (Verdict::Ok, format!("it ends in {days} days")),
+            None => (Verdict::Bad, "expired".to_owned()),
+            Some(days @ 0..14) => (Verdict::Warning, format!("expires in {days} days")),
+            Some(days) => (Verdict::Ok, format!("expires in {days} days")),
         };
         say(verdict, "certificate", found);
     }
@@ -178,7 +178,7 @@ fn reach(node: u64, probed: &pb::ProbePeersResponse) -> Vec<Finding> {
     let found = |peer: &pb::ProbedPeer| {
         let other = NodeId::new(peer.node);
         match peer.round_trip_us.map(Duration::from_micros) {
-            None => finding(Verdict::Bad, node, "network", format!("{other} is not reached: {}", peer.error)),
+            None => finding(Verdict::Bad, node, "network", format!("cannot reach {other}: {}", peer.error)),
             Some(took) => {
                 let verdict = if took > SLOW { Verdict::Warning } else { Verdict::Ok };
                 finding(verdict, node, "network", format!("{other} answers within {took:.1?}"))

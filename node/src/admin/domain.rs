@@ -12,7 +12,9 @@ use crate::output::print;
 pub(crate) async fn domain(cli::Domain::Check(asked): cli::Domain) -> Result<(), Failure> {
     let Config { node, smb, .. } = Config::load(Some(&asked.config), asked.overrides)?;
     let Some((domain, pool)) = smb.and_then(|smb| Some((smb.domain?, smb.addresses))) else {
-        return Err(Failure::Usage("the node is in no domain: set smb.domain.keytab, as docs/domain.md says".to_owned()));
+        return Err(Failure::Usage(
+            "the node is not configured for a domain: set smb.domain.keytab, as docs/domain.md says".to_owned(),
+        ));
     };
     let findings = match Domain::load(domain) {
         Ok(domain) => domain.check(&pool.iter().map(|address| address.ip).collect::<Vec<_>>()).await,

@@ -28,15 +28,17 @@ pub(super) async fn drain(cluster: &Admin, asked: &NodeOne, resume: bool) -> Res
     }
     let done = cluster.drain(&endpoint, node, resume).await?;
     let node = NodeId::new(done.node).to_string();
-    let leads =
-        done.leader.map_or_else(|| "nobody leads at the moment".to_owned(), |leader| format!("{} leads", NodeId::new(leader)));
+    let leads = done
+        .leader
+        .map_or_else(|| "there is no leader at the moment".to_owned(), |leader| format!("{} leads", NodeId::new(leader)));
     let (change, message) = if resume {
         ("resumed", format!("{node} serves again; {leads}"))
     } else {
         (
             "drained",
             format!(
-                "{node} leads nobody, and its SMB servers go to others; it still votes. {leads}. Stop it now, or take this back: tenure node resume {node}"
+                "{node} is drained: it still votes, but its SMB servers move to other nodes; {leads}. Stop {node} now, or undo \
+                 the drain: tenure node resume {node}"
             ),
         )
     };
@@ -57,7 +59,9 @@ async fn leaves_one(cluster: &Admin, node: Option<NodeId>, endpoint: &str) -> Re
     if members.len() == 1 || others.any(|member| member.up && !member.is_drained()) {
         return Ok(());
     }
-    Err(Failure::Refused(format!("{node} is the last that serves: every other node is drained or down (tenure node resume n1)")))
+    Err(Failure::Refused(format!(
+        "{node} is the last node that serves: every other node is drained or down (tenure node resume n1)"
+    )))
 }
 
 /// Where a node is reached: at one of the endpoints if it is there, since operators may not be served where other nodes are.
@@ -72,6 +76,6 @@ async fn endpoint_of(cluster: &Admin, node: NodeId) -> Result<String, Failure> {
     match members.find(|member| member.node == node.get()) {
         Some(member) => Ok(member.address.clone()),
         None if answers.is_empty() => Err(Failure::Unavailable(format!("no answer from {}", cluster.endpoints().join(", ")))),
-        None => Err(Failure::Refused(format!("{node} is no member"))),
+        None => Err(Failure::Refused(format!("{node} is not a member"))),
     }
 }

@@ -118,7 +118,7 @@ impl HashReport {
             ))),
             _ if self.nodes.is_empty() => Err(Failure::Refused("the node belongs to no cluster yet".to_owned())),
             _ if !silent.is_empty() => Err(Failure::Unavailable(format!("no answer from {}", silent.join(", ")))),
-            None => Err(Failure::Unavailable("the nodes were not seen at one position of the log: one of them lags".to_owned())),
+            None => Err(Failure::Unavailable("cannot compare the nodes at the same log index: one of them lags behind".to_owned())),
             Some(_) => Ok(()),
         }
     }
@@ -136,7 +136,7 @@ impl Report for HashReport {
         let verdict = match (self.equal, self.applied_index) {
             (true, Some(index)) => format!("All tables are equal at {index}"),
             (false, Some(index)) => format!("Not all tables could be compared, or some differ, at {index}"),
-            (_, None) => "The tables could not be compared at one position".to_owned(),
+            (_, None) => "The tables could not be compared at the same log index".to_owned(),
         };
         format!("{verdict}\n\n{}", table(&["NODE", "APPLIED#", "HASH"], rows))
     }

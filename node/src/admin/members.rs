@@ -36,7 +36,7 @@ pub(super) async fn add(cluster: &Admin, asked: &MemberAdd) -> Result<Done, Fail
     let node = asked.node;
     is_new(cluster, node.0, &asked.address).await?;
     cluster.add_member(node.0, &asked.address).await?;
-    let message = format!("{node} receives the log; once it has caught up, let it vote: tenure member promote {node}");
+    let message = format!("{node} was added as a learner; once it has caught up, make it a voter: tenure member promote {node}");
     Ok(Done { change: "added", node: node.to_string(), message })
 }
 
@@ -49,7 +49,7 @@ pub(super) async fn promote(cluster: &Admin, node: Id) -> Result<Done, Failure> 
 /// See `tenure member remove`.
 pub(super) async fn remove(cluster: &Admin, node: Id) -> Result<Done, Failure> {
     cluster.remove(node.0).await?;
-    let message = format!("{node} is no member any more: stop it, and never use the id {node} again");
+    let message = format!("{node} was removed: stop it, and never use the id {node} again");
     Ok(Done { change: "removed", node: node.to_string(), message })
 }
 
@@ -59,20 +59,21 @@ async fn is_new(cluster: &Admin, node: NodeId, address: &str) -> Result<(), Fail
     let refused = |why: String| Err(Failure::Refused(format!("{node} cannot be added: {why}")));
     let here = cluster.status().await.map_err(Failure::unanswered)?;
     let Ok(there) = cluster.clone().within(ANSWER_WITHIN).status_of(address).await else {
-        return refused(format!("nobody answers at {address}; start it first, with join set to nodes of this cluster"));
+        return refused(format!("no node answers at {address}; start it first, with join set to nodes of this cluster"));
     };
     let (found, same) = (NodeId::new(there.node), there.cluster == here.cluster);
     if !same {
         refused(format!("the node at {address} is configured for another cluster"))
     } else if found != node {
-        refused(format!("{found} answers at {address}"))
+        refused(format!("the node at {address} is {found}"))
     } else if here.members.iter().any(|member| member.node == node.get()) {
         refused("it is a member already".to_owned())
     } else if there.formed {
-        refused("its log is not empty; a node that was a member comes back under a new id and with an empty folder".to_owned())
+        refused("its log is not empty; a former member must join with a new id and an empty data folder".to_owned())
     } else if !there.ready {
         refused(
-            "it waits to form a cluster with others; take members out of its configuration and set join to nodes of this cluster"
+            "it is waiting to form a new cluster; remove the key 'members' from its configuration and set 'join' to nodes of this \
+             cluster"
                 .to_owned(),
         )
     } else {

@@ -34,24 +34,27 @@ impl Report for Broken {
 pub(super) async fn break_lease(cluster: &Admin, asked: &LeaseBreak) -> Result<Broken, Failure> {
     let lease = only(cluster, asked.client, asked.key).await?;
     let (name, client, into) = (&lease.name, &lease.client, asked.to);
-    confirmed(&asked.consent, &format!("Client {client} has {} on '{name}', and will be left {}.", lease.state, left(into)))?;
-    let guid = client.parse().map_err(|_| Failure::Refused(format!("the cluster named an odd client: {client}")))?;
+    confirmed(&asked.consent, &format!("Client {client} has {} on '{name}', and will be left with {}.", lease.state, left(into)))?;
+    let guid = client.parse().map_err(|_| Failure::Refused(format!("the cluster returned an invalid client GUID: {client}")))?;
     let done = cluster.break_lease(guid, asked.key, into, &asked.consent.reason).await?;
     let before = Caching::from_bits(done.before).map_or_else(|| format!("{:#x}", done.before), |state| state.to_string());
     let lease = done.lease.map(|entry| LeaseReport::new(&entry, done.log_time_ms));
     let message = match &lease {
-        None => format!("client {client} could not be told, and lost its opens under the lease on '{name}'"),
+        None => format!("the break could not be sent to client {client}, so it lost its opens under the lease on '{name}'"),
         Some(LeaseReport { breaking: Some(_), .. }) => {
-            format!("the lease on '{name}' breaks: {}", lease.as_ref().map(LeaseReport::state_for_people).unwrap_or_default())
+            format!(
+                "the lease on '{name}' is being broken: {}",
+                lease.as_ref().map(LeaseReport::state_for_people).unwrap_or_default()
+            )
         }
-        Some(LeaseReport { state, .. }) if *state == before => format!("the lease on '{name}' is {state}, and stays so"),
-        Some(LeaseReport { state, .. }) => format!("the lease on '{name}' was {before} and is {state}"),
+        Some(LeaseReport { state, .. }) if *state == before => format!("the lease on '{name}' is unchanged: {state}"),
+        Some(LeaseReport { state, .. }) => format!("the lease on '{name}' was {before} and is now {state}"),
     };
     Ok(Broken { lease, before, index: done.index, message })
 }
 
 fn left(into: Caching) -> String {
-    if into == Caching::None { "nothing".to_owned() } else { format!("{into} of it at most") }
+    if into == Caching::None { "nothing".to_owned() } else { format!("at most {into}") }
 }
 
 /// A client that was thrown out.

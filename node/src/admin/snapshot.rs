@@ -71,8 +71,8 @@ impl Report for SnapshotReport {
     fn for_people(&self) -> String {
         let SnapshotReport { file, bytes, cluster, index, rule_level, hash, table, .. } = self;
         format!(
-            "{file} is whole: {} of {} on {}, as of position {index} of the log\n\
-             cluster {cluster}, table {hash}, lease rules of level {rule_level}, {}",
+            "{file} is intact: {} of {} on {}, as of position {index} of the log\ncluster {cluster}, table {hash}, lease rules of \
+             level {rule_level}, {}",
             count(table.leases, "lease"),
             count(table.clients, "client"),
             count(table.files, "file"),
@@ -96,8 +96,8 @@ impl Report for Restored {
     fn for_people(&self) -> String {
         let Restored { snapshot, node, data } = self;
         format!(
-            "{data} is the data of {node}, the only member of a cluster with {} on {}\n\
-             Start {node} now (tenure serve), then the others with join set to its address, and the SMB servers at last",
+            "Restored into {data} for {node}, the only member of a cluster with {} on {}\nStart {node} now (tenure serve), then \
+             the others with join set to its address, and the SMB servers last",
             count(snapshot.table.leases, "lease"),
             count(snapshot.table.files, "file"),
         )
@@ -118,7 +118,7 @@ pub(super) async fn save(cluster: &Admin, asked: &SnapshotSave) -> Result<Snapsh
     let path = &asked.file;
     let cannot_write = |error: &std::io::Error| Failure::Refused(format!("cannot write {}: {error}", path.display()));
     if path.exists() {
-        return Err(Failure::Usage(format!("{} is there already", path.display())));
+        return Err(Failure::Usage(format!("{} already exists", path.display())));
     }
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let mut part = NamedTempFile::new_in(folder).map_err(|error| cannot_write(&error))?;
@@ -126,7 +126,9 @@ pub(super) async fn save(cluster: &Admin, asked: &SnapshotSave) -> Result<Snapsh
     // Shows itself on a terminal only.
     let style = ProgressStyle::with_template("{bar:40} {bytes} of {total_bytes}").expect("a template");
     let progress = ProgressBar::no_length().with_style(style);
-    while let Some(piece) = pieces.message().await.map_err(|status| Failure::Unavailable(format!("it broke off: {status}")))? {
+    while let Some(piece) =
+        pieces.message().await.map_err(|status| Failure::Unavailable(format!("the transfer was interrupted: {status}")))?
+    {
         part.write_all(&piece.piece).map_err(|error| cannot_write(&error))?;
         progress.set_length(piece.size);
         progress.inc(piece.piece.len() as u64);
@@ -144,8 +146,8 @@ fn tell_wait(wait: Duration) {
     // If the message cannot be printed, the command waits all the same.
     let _unread = writeln!(
         std::io::stderr().lock(),
-        "waiting {seconds} s: for so long the SMB servers of the old cluster may have gone on after the table was saved, and may have let their clients \
-         write"
+        "waiting {seconds} s: the SMB servers of the old cluster may have let their clients write for that long after the table \
+         was saved"
     );
 }
 
@@ -155,7 +157,7 @@ pub(super) async fn restore(asked: SnapshotRestore) -> Result<Restored, Failure>
     let config = Config::load(config.as_deref(), overrides).map_err(|error| Failure::Usage(error.to_string()))?;
     if config.members.len() != 1 {
         return Err(Failure::Usage(format!(
-            "a cluster begins again with one node: members must name {} alone, and the others join it",
+            "a restored cluster starts with one node: members must name only {}, and the other nodes join it later",
             config.node
         )));
     }

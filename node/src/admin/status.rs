@@ -195,7 +195,7 @@ impl ClusterReport {
         } else {
             // A leader does not notice at once that no node follows it any more.
             let leader =
-                self.leader.as_ref().map_or_else(|| "no leader".to_owned(), |leader| format!("{leader} leads no majority"));
+                self.leader.as_ref().map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader} has no majority"));
             format!("Not serving: {leader}, {up} of {} up, and {} are needed", count_voters(voters.len()), voters.len() / 2 + 1)
         };
     }

@@ -46,7 +46,7 @@ fn each_state_has_its_sentence() {
         (Some("n2"), three(true), "Healthy: n2 leads in term 3, 3 of 3 voters up, survives 1 failure"),
         (Some("n2"), three(false), "Degraded, n3 down: n2 leads in term 3, 2 of 3 voters up, survives no failure"),
         (None, three(false), "Not serving: no leader, 2 of 3 voters up, and 2 are needed"),
-        (Some("n2"), two_silent(), "Not serving: n2 leads no majority, 1 of 3 voters up, and 2 are needed"),
+        (Some("n2"), two_silent(), "Not serving: leader n2 has no majority, 1 of 3 voters up, and 2 are needed"),
         (Some("n1"), vec![member("n1", "leader", true)], "Healthy: n1 leads in term 3, 1 of 1 voter up, survives no failure"),
         (None, vec![], "n1 belongs to no cluster yet: it waits to be formed or added"),
     ] {
@@ -62,7 +62,7 @@ fn a_leader_that_hears_a_majority_serves() {
     report.sum_up(Reach { heard: 3, spare: None });
     assert_eq!(report.summary, "Degraded, no answer here from n1 and n3: n2 leads in term 3, 1 of 3 voters up, survives 1 failure");
     report.sum_up(Reach { heard: 1, spare: None });
-    assert!(report.summary.starts_with("Not serving: n2 leads no majority"), "{}", report.summary);
+    assert!(report.summary.starts_with("Not serving: leader n2 has no majority"), "{}", report.summary);
 }
 
 #[test]

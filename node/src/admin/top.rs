@@ -30,7 +30,7 @@ pub(super) async fn top(cluster: &Admin, asked: &Remote) -> Result<(), Failure> 
     let timeout = asked.timeout.0;
     if asked.output != Format::Table || !(stdin().is_terminal() && stdout().is_terminal()) {
         return Err(Failure::Usage(
-            "top draws on a terminal; for scripts there are status, lease list --breaking and watch".to_owned(),
+            "tenure top needs a terminal; in scripts, use status, lease list --breaking or watch".to_owned(),
         ));
     }
     let failed = |error: io::Error| Failure::Refused(format!("cannot draw: {error}"));
@@ -94,7 +94,7 @@ impl Screen {
             parts: vec![
                 ("Tenure (q ends)", text(status)),
                 ("Breaks in flight", text(breaks)),
-                ("Files that clients take from each other", text(files)),
+                ("Files with the most breaks", text(files)),
                 ("Lately", events),
             ],
         }

@@ -35,7 +35,7 @@ fn about(verdict: Verdict, subject: &str, check: &'static str, found: String) ->
 /// Whoever takes a node down needs one to spare.
 fn quorum(report: &ClusterReport) -> Finding {
     let (verdict, why) = match report.survives_failures {
-        None | Some(0) => (Verdict::Bad, ": with one node less nothing is granted"),
+        None | Some(0) => (Verdict::Bad, ": the cluster cannot grant anything if another node stops"),
         Some(_) => (Verdict::Ok, ""),
     };
     about(verdict, "cluster", "quorum", format!("{}{why}", report.summary))
@@ -85,7 +85,7 @@ fn next(report: &ClusterReport) -> Option<Finding> {
     let mut order = if all { up } else { behind };
     order.sort_by_key(|member| (member.role == "leader", Reverse(member.role == "learner")));
     let names: Vec<&str> = order.iter().map(|member| member.node.as_str()).collect();
-    let whom = if all { "all run the same version; for another: " } else { "" };
+    let whom = if all { "all nodes run the same version; order for the next upgrade: " } else { "" };
     Some(about(Verdict::Ok, "cluster", "order", format!("{whom}{}", names.join(", then "))))
 }
 
@@ -99,9 +99,9 @@ fn rules(report: &ClusterReport, answers: &BTreeMap<u64, pb::StatusResponse>) ->
     let behind = answers.values().filter(|answer| takes_part(answer) < newest).map(|answer| NodeId::new(answer.node).to_string());
     let back: BTreeSet<String> = down.chain(behind).collect();
     let found = if followed >= newest {
-        format!("level {followed}; a version that does not know it can not come back")
+        format!("level {followed}; nodes cannot be downgraded to a version without this level")
     } else if back.is_empty() {
-        format!("level {followed}, and {newest} in a moment, since every node takes part in it")
+        format!("level {followed}; changing to {newest} shortly, because every node supports it")
     } else {
         let back: Vec<&str> = back.iter().map(String::as_str).collect();
         format!("level {followed}; level {newest} waits for {}", back.join(" and "))

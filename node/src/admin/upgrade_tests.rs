@@ -48,7 +48,7 @@ fn found<'a>(diagnosis: &'a Diagnosis, check: &str) -> &'a str {
 fn the_leader_comes_last_and_who_is_new_not_at_all() {
     let before = judged(&[(1, "0.9.0", 1), (2, "0.9.0", 1), (3, "0.9.0", 1)], |_| ());
     assert_eq!(before.verdict, Verdict::Ok);
-    assert_eq!(found(&before, "order"), "all run the same version; for another: n2, then n3, then n1");
+    assert_eq!(found(&before, "order"), "all nodes run the same version; order for the next upgrade: n2, then n3, then n1");
     assert!(found(&before, "lease rules").starts_with("level 1;"));
     let half = judged(&[(1, "0.9.0", 1), (2, "0.10.0", 2), (3, "0.9.0", 0)], |_| ());
     assert_eq!(found(&half, "order"), "n3, then n1");

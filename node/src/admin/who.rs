@@ -224,7 +224,7 @@ impl Report for FileReport {
             kind += "to be deleted, ";
         }
         if let Some(left) = self.disputed_for_ms {
-            kind = format!("{kind}cached for reading only for {} s, ", left.div_ceil(1000));
+            kind = format!("{kind}only read caching is granted for the next {} s, ", left.div_ceil(1000));
         }
         let opens = self.opens.iter().map(|open| {
             let session = open.session_for_people();
@@ -253,7 +253,7 @@ impl Report for FileReport {
 impl Report for WhoReport {
     fn for_people(&self) -> String {
         if self.files.is_empty() {
-            return "Nobody has it".to_owned();
+            return "Nobody has the file open".to_owned();
         }
         self.files.iter().map(Report::for_people).collect::<Vec<_>>().join("\n\n")
     }

@@ -38,7 +38,7 @@ fn opens_say_what_they_cache_and_who_waits_is_named() {
     let text = report.for_people();
     assert!(
         text.starts_with(
-            "reports/2026.docx (to be deleted, cached for reading only for 20 s, vol1/00000000000000000000000000000007)\nOPEN"
+            "reports/2026.docx (to be deleted, only read caching is granted for the next 20 s, vol1/00000000000000000000000000000007)\nOPEN"
         ),
         "{text}"
     );
@@ -55,7 +55,7 @@ fn opens_say_what_they_cache_and_who_waits_is_named() {
 
 #[test]
 fn a_file_that_nobody_has_is_said() {
-    assert_eq!(WhoReport { files: Vec::new(), applied_index: 3 }.for_people(), "Nobody has it");
+    assert_eq!(WhoReport { files: Vec::new(), applied_index: 3 }.for_people(), "Nobody has the file open");
 }
 
 #[test]

@@ -273,7 +273,7 @@ impl Client {
                 self.memory().unanswered.push((file, ask, recorder.at(called)));
                 Err(Over)
             }
-            CallError::Invalid(why) => panic!("a client asks for what makes no sense: {why}"),
+            CallError::Invalid(why) => panic!("a client sent an invalid request: {why}"),
         }
     }
 

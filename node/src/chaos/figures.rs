@@ -147,7 +147,7 @@ impl Figures {
             ("violations", self.violations.len().to_string()),
             ("requests answered", self.operations.to_string()),
             ("leases acknowledged", self.leases_acknowledged.to_string()),
-            ("breaks", format!("{}, {} unanswered until the time was over", self.breaks, self.breaks_timed_out)),
+            ("breaks", format!("{}, {} timed out", self.breaks, self.breaks_timed_out)),
             ("faults", if faults.is_empty() { "none of ours".to_owned() } else { faults.join(", ") }),
             ("leader changes", self.leader_changes.to_string()),
             (

@@ -50,7 +50,7 @@ impl Links {
                 let listener = TcpListener::bind("127.0.0.1:0").await?;
                 Ok::<_, io::Error>((listener.local_addr()?.to_string(), listener))
             };
-            let (entrance, listener) = laid.await.map_err(|error| cannot("lay a link between nodes", &error))?;
+            let (entrance, listener) = laid.await.map_err(|error| cannot("set up a link between nodes", &error))?;
             entrances.entry(from).or_default().insert(to, entrance);
             let there = passages[&(from, to)].subscribe();
             let back = passages[&(to, from)].subscribe();

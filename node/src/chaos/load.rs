@@ -47,7 +47,7 @@ impl Load {
         };
         let mut found = Vec::new();
         if tokio::time::timeout(within, all).await.is_err() {
-            let what = format!("a client had no answer {} s after the last fault was over", within.as_secs());
+            let what = format!("a client still had no answer {} s after the last fault was over", within.as_secs());
             found.push(Violation { check: Check::Cluster, at: self.workload.recorder.now(), what });
         }
         (rested, found)

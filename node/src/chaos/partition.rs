@@ -59,11 +59,11 @@ impl Partition {
             }
             3 => {
                 let closed = order[1..].iter().map(|other| (one, *other)).collect();
-                (format!("mute {one}"), format!("{one} hears the others and is not heard"), vec![one], closed)
+                (format!("mute {one}"), format!("{one} can receive but not send"), vec![one], closed)
             }
             _ => {
                 let (left, right) = order[1..].split_at((order.len() - 1) / 2);
-                let what = format!("{} and {} meet only at {one}", named(left), named(right));
+                let what = format!("{} and {} cannot reach each other, but both reach {one}", named(left), named(right));
                 (format!("bridge {one}"), what, order[1..].to_vec(), between(left, right))
             }
         };

@@ -24,5 +24,5 @@ fn over_a_bridge_everybody_reaches_a_majority() {
     let bridge = Partition::of_shape(4, &nodes(5));
     assert_eq!(bridge.closed.len(), 8);
     assert_eq!(powerless(4, 5), Vec::<u64>::new());
-    assert_eq!(bridge.what, "n2, n3 and n4, n5 meet only at n1");
+    assert_eq!(bridge.what, "n2, n3 and n4, n5 cannot reach each other, but both reach n1");
 }

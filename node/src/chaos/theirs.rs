@@ -33,8 +33,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 fn of_node(fault: Fault) -> Option<(NodeFault, &'static str)> {
     match fault {
         Fault::Kill => Some((NodeFault::Kill, "is killed (SIGKILL)")),
-        Fault::Pause => Some((NodeFault::Pause, "stands still (SIGSTOP)")),
-        Fault::Restart => Some((NodeFault::Restart, "is restarted in order")),
+        Fault::Pause => Some((NodeFault::Pause, "is paused (SIGSTOP)")),
+        Fault::Restart => Some((NodeFault::Restart, "is restarted gracefully")),
         Fault::Partition | Fault::Delay | Fault::DiskFull | Fault::Transfer | Fault::Upgrade => None,
     }
 }
@@ -45,7 +45,7 @@ pub(super) fn check(faults: &[Fault]) -> Result<(), Failure> {
     let Some(fault) = faults.iter().copied().find(|fault| !possible(fault)) else { return Ok(()) };
     let all: Vec<String> = Fault::value_variants().iter().copied().filter(possible).map(Fault::name).collect();
     Err(Failure::Usage(format!(
-        "the fault {} needs a cluster of this machine; with --attach there are {}",
+        "the fault {} needs a cluster that tenure chaos starts itself; --attach supports only {}",
         fault.name(),
         all.join(", ")
     )))
@@ -63,7 +63,7 @@ pub(super) async fn consent(cluster: &Admin, addresses: &BTreeMap<u64, String>, 
         let asked = BreakNodeRequest { node: *node, fault: fault.into(), for_ms: STILL.start, only_ask: true };
         against.extend(cluster.break_node(address, asked).await.err().map(|why| format!("{}: {why}", NodeId::new(*node))));
     }
-    if against.is_empty() { Ok(()) } else { Err(Failure::Refused(format!("nothing was broken. {}", against.join("; ")))) }
+    if against.is_empty() { Ok(()) } else { Err(Failure::Refused(format!("no fault was injected. {}", against.join("; ")))) }
 }
 
 /// The SMB servers that a certificate is for. Each begins a new life, which would cost another who is the same server all that it has.
@@ -74,13 +74,13 @@ pub(super) async fn servers(cluster: &Admin, tls: &Tls) -> Result<Vec<ServerId>,
     let alive = |server: &ServerId| known.iter().any(|entry| entry.server == server.get() && entry.until_ms.is_some());
     match servers.iter().find(|server| alive(server)) {
         _ if servers.is_empty() => Err(Failure::Usage(
-            "the certificate of --tls is for no SMB server: clients need some that nobody else is, as in \
-             tenure cert issue … admin server/srv901 server/srv902 server/srv903"
+            "the certificate of --tls has no SMB server role: the test clients need unused server ids, as in tenure cert issue … \
+             admin server/srv901 server/srv902 server/srv903"
                 .to_owned(),
         )),
-        Some(taken) => Err(Failure::Refused(format!(
-            "{taken} is at work: the certificate of --tls must be for SMB servers that nobody else is"
-        ))),
+        Some(taken) => {
+            Err(Failure::Refused(format!("{taken} is in use: the certificate of --tls must name only unused SMB server ids")))
+        }
         None => Ok(servers),
     }
 }
@@ -161,11 +161,13 @@ impl Theirs<'_> {
         let within = PATIENCE.as_secs();
         Err(Failure::Refused(match ended.filter(|(node, _)| !up.contains(node)) {
             Some((node, _)) => format!(
-                "{} ended as it was told to, and nobody has started it again within {within} s: that is for whoever looks after it, as systemd does",
+                "{} exited as requested, but was not restarted within {within} s: it needs a service manager, such as systemd, \
+                 that restarts it",
                 NodeId::new(node)
             ),
             None => format!(
-                "the cluster was not whole within {within} s: not all of its nodes are up, follow one leader and have caught up"
+                "the cluster did not fully recover within {within} s: every node must be up, follow the same leader and have \
+                 caught up"
             ),
         }))
     }

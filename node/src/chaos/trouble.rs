@@ -117,7 +117,7 @@ impl Trouble<'_> {
         let (name, what) = match how {
             Down::Killed => ("kill", "is killed (SIGKILL)"),
             Down::Full => ("full", "has no room left on its disk"),
-            Down::Restarted => ("restart", "is restarted in order"),
+            Down::Restarted => ("restart", "is restarted gracefully"),
             Down::Replaced => ("upgrade", build),
         };
         let fault = self.faults.begin(format!("{name} {node}"), format!("{node}{} {what}", self.faults.role(node)), &[node]);
@@ -150,7 +150,7 @@ impl Trouble<'_> {
     async fn pause(&mut self, enough: &CancellationToken) -> Result<(), Failure> {
         let node = self.any();
         let fault =
-            self.faults.begin(format!("pause {node}"), format!("{node}{} stands still (SIGSTOP)", self.faults.role(node)), &[node]);
+            self.faults.begin(format!("pause {node}"), format!("{node}{} is paused (SIGSTOP)", self.faults.role(node)), &[node]);
         self.stage.signal(node, Signal::STOP)?;
         self.faults.watch.fell(node.get(), Instant::now());
         self.is(node, Condition::Paused);
@@ -187,7 +187,8 @@ impl Trouble<'_> {
         let slow = if self.faults.dice.random_range(0..2) == 0 { nodes.clone() } else { vec![self.any()] };
         let delay = Duration::from_millis(self.faults.dice.random_range(DELAY));
         let who = if slow.len() == 1 { slow[0].to_string() } else { "every node".to_owned() };
-        let fault = self.faults.begin("delay".to_owned(), format!("what {who} sends arrives {} ms late", delay.as_millis()), &slow);
+        let fault =
+            self.faults.begin("delay".to_owned(), format!("messages from {who} arrive {} ms late", delay.as_millis()), &slow);
         let links = slow.iter().flat_map(|from| nodes.iter().map(|to| (*from, *to)));
         self.set(links, Passage::Open(delay));
         self.wait(LATE, enough).await;

@@ -40,7 +40,7 @@ impl Watch {
         let watch = Watch { happenings: happenings.clone(), reigns: Arc::default(), conditions };
         for (node, address) in &target.addresses {
             let endpoint = Endpoint::from_shared(format!("http://{address}"))
-                .map_err(|error| Failure::Usage(format!("{address} is no address: {error}")))?;
+                .map_err(|error| Failure::Usage(format!("{address} is not an address: {error}")))?;
             let endpoint = endpoint.connect_timeout(ANSWER_WITHIN).tcp_nodelay(true);
             let channel = target.dialer.as_ref().map_or_else(|| endpoint.connect_lazy(), |dialer| dialer.connect_lazy(&endpoint));
             let (watch, node, over) = (watch.clone(), *node, over.clone());

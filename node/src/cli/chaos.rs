@@ -15,19 +15,19 @@ pub(crate) struct Chaos {
     /// How many nodes to start: 3 or 5
     #[arg(long, value_name = "N", default_value = "3", value_parser = nodes)]
     pub(crate) nodes: usize,
-    /// How long to make trouble
+    /// How long to inject faults
     #[arg(long, value_name = "TIME", default_value = "30s")]
     pub(crate) duration: Period,
-    /// What may go wrong; without it, everything that can, and nothing with --attach
+    /// Faults to inject; by default all that are possible, or none with --attach
     #[arg(long, value_name = "FAULT", value_delimiter = ',', ignore_case = true, value_parser = Trimmed(EnumValueParser::<Fault>::new()))]
     pub(crate) faults: Vec<Fault>,
-    /// Another build of this program, for the fault `upgrade`: the cluster begins with it
+    /// Another tenure binary, for the fault `upgrade`: the cluster starts on that build
     #[arg(long, value_name = "PROGRAM", conflicts_with = "attach")]
     pub(crate) other_build: Option<PathBuf>,
-    /// Draws the faults and what the clients do; without it, another one each time
+    /// Seed for choosing the faults and the clients' requests; random by default
     #[arg(long, value_name = "NUMBER")]
     pub(crate) seed: Option<u64>,
-    /// How many SMB clients fight for files
+    /// How many SMB clients compete for files
     #[arg(long, value_name = "N", default_value = "12")]
     pub(crate) clients: u64,
     /// Where to write the report (HTML); the history is written beside it, as JSON lines
@@ -36,13 +36,13 @@ pub(crate) struct Chaos {
     /// Lines for people, or one JSON object for scripts
     #[arg(long, short, value_name = "FORMAT", default_value = "table", ignore_case = true)]
     pub(crate) output: Format,
-    /// Load and watch this running cluster instead, while you break it yourself or --faults says how: all its nodes, as host:port
+    /// Test a running cluster instead: give all its nodes, as host:port. Inject faults yourself or with --faults
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = endpoint, conflicts_with = "nodes")]
     pub(crate) attach: Vec<String>,
-    /// Folder with ca.crt, tls.crt and tls.key for that cluster, if it has TLS: of an operator and of SMB servers that nobody else is
+    /// Folder with ca.crt, tls.crt and tls.key for --attach; the certificate needs the admin role and unused SMB server ids
     #[arg(long, env = "TENURE_TLS", value_name = "FOLDER")]
     pub(crate) tls: Option<PathBuf>,
-    /// You may put load on the cluster that --attach names, and break its nodes if there are --faults
+    /// Confirm that the test may put load on the cluster of --attach, and inject any --faults into its nodes
     #[arg(long, requires = "attach")]
     pub(crate) yes_use_this_cluster: bool,
     /// The break timeout of the cluster that --attach names
@@ -55,19 +55,19 @@ pub(crate) struct Chaos {
 pub(crate) enum Fault {
     /// A node is killed with SIGKILL, and starts again
     Kill,
-    /// A node stands still for a while (SIGSTOP)
+    /// A node is paused for a while (SIGSTOP)
     Pause,
-    /// Nodes cannot reach each other: one, a minority, a majority, in one direction only, or with one node between both sides
+    /// The network cuts off one node, a minority or a majority, fails in one direction, or leaves one node between two sides
     Partition,
-    /// What nodes send to each other arrives late
+    /// Messages between nodes are delayed
     Delay,
-    /// A node stops in order, and starts again
+    /// A node stops gracefully, and starts again
     Restart,
-    /// A node can write nothing more and gives up, and starts again when there is room
+    /// A node exits because it cannot write to its disk, and starts again when there is space
     DiskFull,
-    /// Another node is told to lead
+    /// Leadership is transferred to another node
     Transfer,
-    /// The next node stops in order and starts again as this build, until all have; then one after the other goes back to --other-build
+    /// The nodes restart one by one on this build, then go back one by one to --other-build
     Upgrade,
 }
 
@@ -82,6 +82,6 @@ fn nodes(text: &str) -> Result<usize, String> {
     match text.trim() {
         "3" => Ok(3),
         "5" => Ok(5),
-        _ => Err("a cluster has 3 or 5 nodes here".to_owned()),
+        _ => Err("the test cluster must have 3 or 5 nodes".to_owned()),
     }
 }

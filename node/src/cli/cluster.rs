@@ -11,10 +11,10 @@ use crate::config::Id;
 /// See [`Verb::Node`](super::Verb::Node).
 #[derive(Debug, Subcommand)]
 pub(crate) enum Node {
-    /// List the nodes of the cluster, and how each is
+    /// List the nodes of the cluster and their state
     #[command(alias = "ls")]
     List(Remote),
-    /// Send whoever is served by a node to others, leadership too; it stays a member and goes on voting
+    /// Move a node's SMB servers, clients and leadership to other nodes; it stays a member and still votes
     Drain(NodeOne),
     /// Let a drained node serve again
     Resume(NodeOne),
@@ -23,7 +23,7 @@ pub(crate) enum Node {
 /// See [`Node`].
 #[derive(Debug, Args)]
 pub(crate) struct NodeOne {
-    /// The node's id, as n2; without it, the node at the first endpoint
+    /// The node's id, such as n2; by default, the node at the first endpoint
     #[arg(value_name = "ID")]
     pub(crate) node: Option<Id>,
     #[command(flatten)]
@@ -33,14 +33,14 @@ pub(crate) struct NodeOne {
 /// See [`Verb::Break`](super::Verb::Break).
 #[derive(Debug, Subcommand)]
 pub(crate) enum Break {
-    /// List the files that clients take from each other most, since the node that answers was started
+    /// List the files with the most breaks since the answering node started
     Top(BreakTop),
 }
 
 /// See [`Break::Top`].
 #[derive(Debug, Args)]
 pub(crate) struct BreakTop {
-    /// At most this many
+    /// Show at most this many
     #[arg(long, value_name = "N", default_value = "20", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub(crate) limit: u32,
     #[command(flatten)]
@@ -50,7 +50,7 @@ pub(crate) struct BreakTop {
 /// See [`Verb::Upgrade`](super::Verb::Upgrade).
 #[derive(Debug, Subcommand)]
 pub(crate) enum Upgrade {
-    /// Say whether a node can be taken down now, which one comes next, and which lease rules hold
+    /// Show whether a node can be stopped now, which one to upgrade next, and which level of the lease rules applies
     Check(Remote),
 }
 
@@ -75,7 +75,7 @@ pub(crate) struct StatusArgs {
 /// See [`Verb::Watch`](super::Verb::Watch).
 #[derive(Debug, Args)]
 pub(crate) struct Watch {
-    /// Print what has happened lately, and stop
+    /// Print recent events, and exit
     #[arg(long)]
     pub(crate) past: bool,
     #[command(flatten)]
@@ -85,7 +85,7 @@ pub(crate) struct Watch {
 /// See [`Verb::Bundle`](super::Verb::Bundle).
 #[derive(Debug, Args)]
 pub(crate) struct Bundle {
-    /// The file, which must not be there yet; it has ids and addresses, and no names of files or people
+    /// The file to write, which must not exist; it will hold ids and addresses, but no file or user names
     #[arg(value_name = "FILE", default_value = "tenure-bundle.json")]
     pub(crate) file: PathBuf,
     #[command(flatten)]
@@ -105,10 +105,10 @@ pub(crate) enum Address {
 /// See [`Address::Move`].
 #[derive(Debug, Args)]
 pub(crate) struct AddressMove {
-    /// The address, as 10.0.0.50
+    /// The address, such as 10.0.0.50
     #[arg(value_name = "ADDRESS", value_parser = ip_address)]
     pub(crate) address: IpAddr,
-    /// The node's id, as n2
+    /// The node's id, such as n2
     #[arg(value_name = "ID")]
     pub(crate) node: Id,
     #[command(flatten)]
@@ -118,5 +118,5 @@ pub(crate) struct AddressMove {
 /// An address, also with the prefix and the interface that it has in the configuration.
 fn ip_address(text: &str) -> Result<IpAddr, String> {
     let address = text.split('/').next().unwrap_or_default().trim().trim_matches(['[', ']']);
-    address.parse().map_err(|_| "write an IP address, as 10.0.0.50".to_owned())
+    address.parse().map_err(|_| "write an IP address, such as 10.0.0.50".to_owned())
 }

@@ -10,7 +10,7 @@ use crate::config::Overrides;
 /// See [`Verb::Domain`](super::Verb::Domain).
 #[derive(Debug, Subcommand)]
 pub(crate) enum Domain {
-    /// Say whether this node's keytab and clock, the server's DNS names and the domain controllers fit together
+    /// Check that this node's keytab and clock, the server's DNS names and the domain controllers agree
     Check(Box<DomainCheck>),
 }
 

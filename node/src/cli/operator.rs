@@ -27,20 +27,20 @@ pub(crate) struct LeaseBreak {
 /// See [`Verb::Client`](super::Verb::Client).
 #[derive(Debug, Subcommand)]
 pub(crate) enum Client {
-    /// List clients and what they have
+    /// List clients and what they hold
     #[command(alias = "ls")]
     List(ClientList),
-    /// Throw a client out: closes its opens, and has its servers drop its connections
+    /// Evict a client: close its opens, and tell its SMB servers to drop its connections
     Evict(ClientEvict),
 }
 
 /// See [`Client::List`].
 #[derive(Debug, Args)]
 pub(crate) struct ClientList {
-    /// At most this many
+    /// Show at most this many
     #[arg(long, value_name = "N", default_value = "1000")]
     pub(crate) limit: usize,
-    /// Take the answer of one node, even if it is behind or cut off
+    /// Accept the answer of a single node, even if it is behind or cut off from the majority
     #[arg(long)]
     pub(crate) stale: bool,
     #[command(flatten)]
@@ -62,10 +62,10 @@ pub(crate) struct ClientEvict {
 /// Whether it is meant, and why.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Consent {
-    /// Do not ask; needed where nobody can be asked
+    /// Do not ask for confirmation; required without a terminal
     #[arg(long, short)]
     pub(crate) yes: bool,
-    /// Why, for the audit log
+    /// The reason, for the audit log
     #[arg(long, value_name = "TEXT", default_value = "")]
     pub(crate) reason: String,
 }

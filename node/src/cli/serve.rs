@@ -13,10 +13,10 @@ pub(crate) struct Serve {
     /// Configuration file (TOML)
     #[arg(long, short, env = "TENURE_CONFIG", value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
-    /// Print the configuration as it is with all overrides and defaults, and stop
+    /// Print the effective configuration, with all overrides and defaults, and exit
     #[arg(long)]
     pub(crate) print_config: bool,
-    /// Try everything that can be tried without serving, name all that is wrong, and stop
+    /// Check the configuration, files and ports without serving, report every problem, and exit
     #[arg(long, conflicts_with = "print_config")]
     pub(crate) check: bool,
     /// Stop when standard input closes, unless a line that says `keep` came before

@@ -12,26 +12,26 @@ use crate::config::Overrides;
 pub(crate) enum Snapshot {
     /// Save the lease table of the running cluster to a file
     Save(SnapshotSave),
-    /// Read a saved table whole, and say what is in it
+    /// Check that a saved table is intact, and summarize its contents
     Verify {
-        /// The file
+        /// The saved table
         #[arg(value_name = "FILE")]
         file: PathBuf,
         /// A table for people, or JSON for scripts
         #[arg(long, short, value_name = "FORMAT", default_value = "table", ignore_case = true)]
         output: Format,
     },
-    /// Make an empty data folder that of the first node of a new cluster, which goes on from a saved table
+    /// Restore a saved table into an empty data folder, for the first node of a new cluster
     Restore(Box<SnapshotRestore>),
 }
 
 /// See [`Snapshot::Save`].
 #[derive(Debug, Args)]
 pub(crate) struct SnapshotSave {
-    /// The file, which must not be there yet
+    /// The file to write, which must not exist
     #[arg(value_name = "FILE")]
     pub(crate) file: PathBuf,
-    /// Take the table of one node, even if it is behind or cut off: all that is left when a majority is lost
+    /// Save the table of a single node, even if it is behind or cut off; use this when the majority is lost
     #[arg(long)]
     pub(crate) stale: bool,
     #[command(flatten)]
@@ -41,10 +41,10 @@ pub(crate) struct SnapshotSave {
 /// See [`Snapshot::Restore`].
 #[derive(Debug, Args)]
 pub(crate) struct SnapshotRestore {
-    /// The file
+    /// The saved table
     #[arg(value_name = "FILE")]
     pub(crate) file: PathBuf,
-    /// Configuration of the new node (TOML), with another name for the cluster
+    /// Configuration of the new node (TOML); the cluster name must differ from the old one
     #[arg(long, short, env = "TENURE_CONFIG", value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
     /// A table for people, or JSON for scripts

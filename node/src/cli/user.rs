@@ -9,7 +9,7 @@ use super::Format;
 /// See [`Verb::User`](super::Verb::User).
 #[derive(Debug, Subcommand)]
 pub(crate) enum User {
-    /// Add a user, or change the password of one: it is asked for, or read from standard input
+    /// Add a user or change a user's password; prompts for the password, or reads it from standard input
     Add(UserOne),
     /// List who may log on
     List(UserFile),
@@ -20,7 +20,7 @@ pub(crate) enum User {
 /// See [`User::Add`] and [`User::Remove`].
 #[derive(Debug, Args)]
 pub(crate) struct UserOne {
-    /// The user's name; capitals and small letters are the same
+    /// The user's name (case-insensitive)
     #[arg(value_name = "NAME")]
     pub(crate) name: String,
     #[command(flatten)]
@@ -30,7 +30,7 @@ pub(crate) struct UserOne {
 /// Where users are, and how to print what was done.
 #[derive(Debug, Args)]
 pub(crate) struct UserFile {
-    /// The file of users; without it, the one that the configuration names (smb.users)
+    /// The file of users; by default, smb.users from the configuration
     #[arg(long, short, value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
     /// Configuration file of the node

@@ -37,7 +37,7 @@ pub(super) fn caching(text: &str) -> Result<Caching, String> {
     }
     let sorted: String = "RWH".chars().filter(|letter| letters.contains(*letter)).collect();
     let state = if sorted.len() == letters.len() { sorted.parse() } else { text.trim().parse() };
-    state.map_err(|_| format!("'{text}' is no caching state: use -, R, RH, RW or RWH"))
+    state.map_err(|_| format!("'{text}' is not a caching state: use -, R, RH, RW or RWH"))
 }
 
 /// Reads `node/n1`, `server/srv1`, `admin` or `viewer`.
@@ -56,12 +56,12 @@ pub(super) fn key(text: &str) -> Result<LeaseKey, String> {
 /// Reads all 32 digits: with fewer, something else could be meant.
 fn digits<T: std::str::FromStr>(text: &str, what: &str) -> Result<T, String> {
     let whole = Some(text.trim()).filter(|text| text.len() == 32);
-    whole.and_then(|text| text.parse().ok()).ok_or_else(|| format!("'{text}' is no {what}: write 32 hexadecimal digits"))
+    whole.and_then(|text| text.parse().ok()).ok_or_else(|| format!("'{text}' is not a {what}: write 32 hexadecimal digits"))
 }
 
 /// Reads `srv4`.
 pub(super) fn server(text: &str) -> Result<ServerId, String> {
-    plain(text).parse().map_err(|_| format!("'{text}' is no SMB server: write srv and a number, as in srv4"))
+    plain(text).parse().map_err(|_| format!("'{text}' is not an SMB server id: write srv and a number, as in srv4"))
 }
 
 /// Reads `vol1/<file id>` and `vol1/<file id>:<stream>`. The name of a stream stays as it is written.
@@ -82,8 +82,8 @@ pub(super) fn exact_file(text: &str) -> Result<FileKey, String> {
         None => (rest, None),
     };
     Ok(FileKey {
-        volume: volume.parse().map_err(|_| format!("'{volume}' is no volume: write vol and a number"))?,
-        file: file.parse().map_err(|_| format!("'{file}' is no file id: write 32 hexadecimal digits"))?,
+        volume: volume.parse().map_err(|_| format!("'{volume}' is not a volume: write vol and a number"))?,
+        file: file.parse().map_err(|_| format!("'{file}' is not a file id: write 32 hexadecimal digits"))?,
         stream,
     })
 }

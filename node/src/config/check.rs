@@ -158,7 +158,7 @@ fn joining(
     // A node that replaces a lost one has its address, and asks the others to be added.
     join.retain(|address| address != advertise);
     faults.unless(!joined || !join.is_empty(), || {
-        format!("{node} can join nobody: its own address ({advertise}) is the only one there")
+        format!("{node} has no node to join: its own address ({advertise}) is the only one configured")
     });
     (members, join)
 }
@@ -167,12 +167,15 @@ fn joining(
 fn traces(written: file::Traces) -> Result<Option<Traces>, ConfigError> {
     let file::Traces { collector, one_in } = written;
     let Some(collector) = collector else {
-        hold(one_in.is_none(), || "traces.one_in is set, and nobody collects traces: traces.collector must say who".to_owned())?;
+        hold(one_in.is_none(), || {
+            "traces.one_in is set, but traces.collector is not: set it to the address of a collector".to_owned()
+        })?;
         return Ok(None);
     };
     hold(collector.strip_prefix("http://").is_some_and(|address| is_address(address.trim_end_matches('/'))), || {
         format!(
-            "traces.collector ({collector}) must be http://host:port, as in http://127.0.0.1:4317: a collector nearby, which may pass traces on"
+            "traces.collector ({collector}) must be http://host:port, as in http://127.0.0.1:4317: use a nearby collector, which \
+             can forward the traces"
         )
     })?;
     Ok(Some(Traces { collector, one_in: one_in.unwrap_or(NonZeroU32::MIN) }))
@@ -201,10 +204,7 @@ fn names(config: &Config, faults: &mut Faults) {
         format!("cluster must be at most {CLUSTER_BYTES_MAX} bytes of printable text, and it has {}", name.len())
     });
     faults.unless(config.rule_level <= RULE_LEVEL, || {
-        format!(
-            "rule_level ({}) is newer than this version, which knows the lease rules up to level {RULE_LEVEL}",
-            config.rule_level
-        )
+        format!("rule_level ({}) is too high: this version supports lease rules up to level {RULE_LEVEL}", config.rule_level)
     });
     faults.unless(!config.data.as_os_str().is_empty(), || "data must name a folder".to_owned());
     faults.unless((SEGMENT_MIN..=SEGMENT_MAX).contains(&config.segment), || {
@@ -215,7 +215,10 @@ fn names(config: &Config, faults: &mut Faults) {
 fn addresses(config: &Config, faults: &mut Faults) {
     let anywhere = config.listen.ip().is_unspecified();
     faults.unless(!(anywhere && config.advertise == config.listen.to_string()), || {
-        format!("listen ({}) is every address of this machine: set advertise to the one that others reach it at", config.listen)
+        format!(
+            "listen ({}) is every address of this machine: set advertise to the address at which other nodes reach this one",
+            config.listen
+        )
     });
     let advertised = std::iter::once(("advertise".to_owned(), &config.advertise));
     let joined = config.join.iter().map(|address| ("join".to_owned(), address));
@@ -281,7 +284,7 @@ fn timings(config: &Config, faults: &mut Faults) {
         ("scan_interval", config.scan_interval),
         ("checkpoint_interval", config.checkpoint_interval),
     ] {
-        at_least(faults, (name, value), 1, ("the clock's step", millisecond), "it cannot be nothing");
+        at_least(faults, (name, value), 1, ("the clock resolution", millisecond), "it cannot be zero");
     }
     let (heartbeat, min, max) = (config.heartbeat, config.election_min, config.election_max);
     at_least(
@@ -293,7 +296,7 @@ fn timings(config: &Config, faults: &mut Faults) {
     );
     faults.unless(max > min, || {
         format!(
-            "timings.election_max ({}) must be more than timings.election_min ({}): nodes that wait equally long stand against each other",
+            "timings.election_max ({}) must be more than timings.election_min ({}): equal election timeouts cause split votes",
             Period(max),
             Period(min)
         )
@@ -345,7 +348,7 @@ fn waits(config: &Config, faults: &mut Faults) {
 
 fn wait(config: &Config, name: &str, value: Duration, most: Duration, faults: &mut Faults) {
     let own = (name, value);
-    at_least(faults, own, 1, ("scan_interval", config.scan_interval), "the scanner must look in time");
-    at_least(faults, own, 1, ("timings.election_max", config.election_max), "an election must not cost a client what it has");
+    at_least(faults, own, 1, ("scan_interval", config.scan_interval), "timeouts are checked only once per scan");
+    at_least(faults, own, 1, ("timings.election_max", config.election_max), "a client must not time out because of an election");
     faults.unless(value <= most, || format!("{name} ({}) must be at most {}", Period(value), Period(most)));
 }

@@ -129,16 +129,17 @@ fn shares_that_make_no_sense_are_refused() {
         ("id = 1", format!("{FILE}:7: share: missing field `name`")),
         (
             "id = 1\nname = \"a\"\nbreak_timeout = 35",
-            format!("{FILE}:10: share.break_timeout: '35' is no length of time without its unit"),
+            format!("{FILE}:10: share.break_timeout: '35' is not a duration, because it has no unit"),
         ),
         ("id = 1\nname = \" \"", "share.name of share.id 1 must be 1 to 256 bytes of printable text".to_owned()),
         (&format!("id = 1\nname = \"{long}\""), "share.name of share.id 1 must be 1 to 256 bytes of printable text".to_owned()),
-        ("id = 1\nname = \"a\"\n[[share]]\nid = 1\nname = \"b\"", "share.id (1) is there for 'a' and 'b'".to_owned()),
-        ("id = 1\nname = \"a\"\n[[share]]\nid = 2\nname = \"a\"", "share.name ('a') is there for share.id 1 and 2".to_owned()),
-        ("id = 1\nname = \"a\"\n[[share]]\nid = 2\nname = \"A\"", "share.name ('A') is there for share.id 1 and 2".to_owned()),
+        ("id = 1\nname = \"a\"\n[[share]]\nid = 1\nname = \"b\"", "share.id (1) is used by both 'a' and 'b'".to_owned()),
+        ("id = 1\nname = \"a\"\n[[share]]\nid = 2\nname = \"a\"", "share.name ('a') is used by both share.id 1 and 2".to_owned()),
+        ("id = 1\nname = \"a\"\n[[share]]\nid = 2\nname = \"A\"", "share.name ('A') is used by both share.id 1 and 2".to_owned()),
         (
             "id = 1\nname = \"a\"\nbreak_timeout = \"900ms\"",
-            "share.break_timeout of 'a' (900ms) must be at least scan_interval (1s): the scanner must look in time".to_owned(),
+            "share.break_timeout of 'a' (900ms) must be at least scan_interval (1s): timeouts are checked only once per scan"
+                .to_owned(),
         ),
         ("id = 1\nname = \"a\"\ndurable_timeout = \"6m\"", "share.durable_timeout of 'a' (6m) must be at most 5m".to_owned()),
     ];
@@ -153,12 +154,9 @@ fn shares_that_make_no_sense_are_refused() {
 #[test]
 fn a_value_of_the_wrong_kind_is_named_with_its_line() {
     for (line, says) in [
-        (
-            "break_timeout = 35",
-            "break_timeout: '35' is no length of time without its unit: write s for seconds behind it, ms for milliseconds, m or h, as in \"35s\"",
-        ),
-        ("break_timeout = \"35x\"", "break_timeout: '35x' is no length of time: write a number and ms, s, m or h, as in \"35s\""),
-        ("segment = \"64MB\"", "segment: '64MB' is no size: write a number and B, KiB, MiB or GiB, as in \"64MiB\""),
+        ("break_timeout = 35", "break_timeout: '35' is not a duration, because it has no unit: add ms, s, m or h, as in \"35s\""),
+        ("break_timeout = \"35x\"", "break_timeout: '35x' is not a duration: write a number and ms, s, m or h, as in \"35s\""),
+        ("segment = \"64MB\"", "segment: '64MB' is not a size: write a number and B, KiB, MiB or GiB, as in \"64MiB\""),
         (
             "join = true",
             "join: invalid type: boolean `true`, expected a sequence; write it as in join = [\"10.0.0.1:7101\", \"10.0.0.2:7101\"]",
@@ -168,14 +166,17 @@ fn a_value_of_the_wrong_kind_is_named_with_its_line() {
             "limits.mailbox_effects = 0",
             "limits.mailbox_effects: invalid value: integer `0`, expected a nonzero usize; write it as in mailbox_effects = 16384",
         ),
-        ("http.listen = \"127.0.0.1\"", "http.listen: '127.0.0.1' is no address with a port: write one as in \"127.0.0.1:7102\""),
+        (
+            "http.listen = \"127.0.0.1\"",
+            "http.listen: '127.0.0.1' is not an address with a port: write one as in \"127.0.0.1:7102\"",
+        ),
     ] {
         assert_eq!(refusal(&format!("{SMALL}{line}\n")), format!("{FILE}:7: {says}"));
     }
     let second = SMALL.replace("n2 =", "second =");
     assert_eq!(
         refusal(&second),
-        format!("{FILE}:6: members.second: 'second' is no node id: write n and a number from 1 on, as in \"n1\"")
+        format!("{FILE}:6: members.second: 'second' is not a node id: write n and a number from 1 on, as in \"n1\"")
     );
 }
 
@@ -201,7 +202,10 @@ fn a_missing_key_says_how_to_set_it() {
 #[test]
 fn values_that_do_not_go_together_are_named_both() {
     for (line, says) in [
-        ("scan_interval = \"40s\"", "break_timeout (35s) must be at least scan_interval (40s): the scanner must look in time"),
+        (
+            "scan_interval = \"40s\"",
+            "break_timeout (35s) must be at least scan_interval (40s): timeouts are checked only once per scan",
+        ),
         (
             "break_timeout = \"200ms\"\nscan_interval = \"100ms\"",
             "break_timeout (200ms) must be at least timings.election_max (250ms)",
@@ -213,11 +217,11 @@ fn values_that_do_not_go_together_are_named_both() {
         ("recall_timeout = \"2h\"", "recall_timeout (2h) must be at most 1h"),
         (
             "persistent_lease_break_timeout = \"10ms\"",
-            "persistent_lease_break_timeout (10ms) must be at least scan_interval (1s): the scanner must look in time",
+            "persistent_lease_break_timeout (10ms) must be at least scan_interval (1s): timeouts are checked only once per scan",
         ),
-        ("scan_interval = \"0s\"", "scan_interval (0ms) must be at least the clock's step (1ms)"),
+        ("scan_interval = \"0s\"", "scan_interval (0ms) must be at least the clock resolution (1ms)"),
         ("segment = \"1MiB\"", "segment (1MiB) must lie between 4MiB and 1GiB"),
-        ("traces.one_in = 10", "traces.one_in is set, and nobody collects traces: traces.collector must say who"),
+        ("traces.one_in = 10", "traces.one_in is set, but traces.collector is not: set it to the address of a collector"),
         ("traces.collector = \"https://far:4317\"", "traces.collector (https://far:4317) must be http://host:port"),
         (
             "advertise = \"10.0.0.9:7101\"",
@@ -263,9 +267,9 @@ fn clients_of_a_share_do_not_reach_what_the_node_needs() {
     let share = "smb.listen = \"127.0.0.1:7445\"\n[[share]]\nid = 1\nname = \"a\"\npath = \"/srv/a\"\n";
     assert!(load(&format!("{SMALL}{share}")).is_ok());
     let refused = refusal(&format!("{}{share}", SMALL.replace("/var/lib/tenure", "/srv/a/tenure")));
-    assert!(refused.starts_with("data (/srv/a/tenure) lies in the folder of share 'a' (/srv/a)"), "{refused}");
+    assert!(refused.starts_with("data (/srv/a/tenure) is inside the folder of share 'a' (/srv/a)"), "{refused}");
     let refused = refusal(&format!("{}{share}", SMALL.replace("/var/lib/tenure", "/srv")));
-    assert!(refused.starts_with("share.path of 'a' (/srv/a) lies in data (/srv)"), "{refused}");
+    assert!(refused.starts_with("share.path of 'a' (/srv/a) is inside data (/srv)"), "{refused}");
 }
 
 #[test]
@@ -274,7 +278,7 @@ fn a_share_that_is_served_has_a_name_that_clients_can_connect_to() {
         |name: &str, path: &str| format!("{SMALL}smb.listen = \"127.0.0.1:7445\"\n[[share]]\nid = 1\nname = '{name}'\n{path}\n");
     for name in ["IPC$", "ipc$", "pro/jects", "a\\b", "c:"] {
         let refused = refusal(&named(name, "path = \"/srv/a\""));
-        assert!(refused.starts_with(&format!("share.name ('{name}') is none that a client can connect to")), "{refused}");
+        assert!(refused.starts_with(&format!("share.name ('{name}') is not a name that a client can connect to")), "{refused}");
         assert!(load(&named(name, "")).is_ok(), "other SMB servers may call theirs as they like: {name}");
     }
     assert!(load(&named("Projekte 2026 (neu)$", "path = \"/srv/a\"")).is_ok());
@@ -292,7 +296,7 @@ fn a_node_that_is_no_first_member_joins_those_who_are() {
     assert_eq!(load(&replaced).expect("it joins the others").join, ["127.0.0.1:7102", "127.0.0.1:7103"]);
     let alone = SMALL.replace("node = \"n1\"", "node = \"n4\"\njoin = [\"127.0.0.1:7101\"]");
     assert!(
-        refusal(&alone).starts_with("n4 can join nobody: its own address (127.0.0.1:7101) is the only one"),
+        refusal(&alone).starts_with("n4 has no node to join: its own address (127.0.0.1:7101) is the only one"),
         "{}",
         refusal(&alone)
     );
@@ -302,16 +306,16 @@ fn a_node_that_is_no_first_member_joins_those_who_are() {
 fn without_certificates_only_this_machine_is_served_unless_it_is_said_so() {
     let far = SMALL.replace("127.0.0.1", "10.0.0.1");
     let refused = refusal(&far);
-    assert!(refused.starts_with("listen (10.0.0.1:7101) is reached from other machines"), "{refused}");
+    assert!(refused.starts_with("listen (10.0.0.1:7101) is reachable from other machines"), "{refused}");
     for more in ["plaintext = true", "tls = \"/etc/tenure/tls\""] {
         assert!(load(&format!("{more}\n{far}")).is_ok(), "{more}");
     }
     let refused = refusal(&format!("tls = \"/etc/tenure/tls\"\n{}", SMALL.replace("\"nas-east\"", "\"NAS East\"")));
-    assert!(refused.contains("stands in the certificates"), "{refused}");
+    assert!(refused.contains("is used in the TLS certificates"), "{refused}");
     let refused = refusal(&format!("http.listen = \"127.0.0.1:7101\"\n{SMALL}"));
-    assert!(refused.starts_with("http.listen (127.0.0.1:7101) must be another address than listen"), "{refused}");
+    assert!(refused.starts_with("http.listen (127.0.0.1:7101) must differ from listen"), "{refused}");
     let page = format!("http.listen = \"0.0.0.0:7102\"\n{SMALL}");
-    assert!(refusal(&page).starts_with("http.listen (0.0.0.0:7102) is reached from other machines"), "{}", refusal(&page));
+    assert!(refusal(&page).starts_with("http.listen (0.0.0.0:7102) is reachable from other machines"), "{}", refusal(&page));
     assert!(load(&format!("http.plaintext = true\n{page}")).is_ok());
 }
 
@@ -382,7 +386,7 @@ fn all_faults_are_found_at_once() {
     let faults: Vec<String> = faults.iter().map(ToString::to_string).collect();
     let found = |says: &str| faults.iter().filter(|fault| fault.contains(says)).count();
     assert_eq!(
-        (faults.len(), found("'first' is no node id"), found("'brek_timeout'"), found("segment:")),
+        (faults.len(), found("'first' is not a node id"), found("'brek_timeout'"), found("segment:")),
         (4, 1, 1, 1),
         "{faults:#?}"
     );

@@ -51,7 +51,8 @@ pub(crate) enum ConfigError {
     },
     /// A name that stands for no address, at least not now.
     #[error(
-        "{key} ({place}) stands for no address: {why}; write the address, as in \"10.0.0.1:7101\", or see to it that this machine finds the name"
+        "{key} ({place}) cannot be resolved: {why}; write the address, as in \"10.0.0.1:7101\", or fix name resolution on this \
+         machine"
     )]
     Nowhere {
         /// The key.

@@ -15,24 +15,21 @@ pub(super) fn others(config: &Config, faults: &mut Faults) {
     for (place, (name, address)) in listeners.iter().enumerate() {
         for (other, taken) in &listeners[..place] {
             faults.unless(address.is_none() || address != taken, || {
-                format!(
-                    "{name} ({}) must be another address than {other}",
-                    address.map_or_else(String::new, |address| address.to_string())
-                )
+                format!("{name} ({}) must differ from {other}", address.map_or_else(String::new, |address| address.to_string()))
             });
         }
     }
     let page = config.http.filter(|address| !address.ip().is_loopback()).map_or_else(String::new, |address| address.to_string());
     faults.unless(page.is_empty() || config.plaintext || config.http_plaintext, || {
         format!(
-            "http.listen ({page}) is reached from other machines, and knows neither encryption nor passwords: everybody there could read who has which \
-             file open. Listen on 127.0.0.1, or set http.plaintext = true if that is meant"
+            "http.listen ({page}) is reachable from other machines and has no encryption or authentication: anyone could see who \
+             has which file open. Listen on 127.0.0.1, or set http.plaintext = true to accept that"
         )
     });
     if config.tls.is_some() {
         return faults.unless(rpc::tls::is_trust_domain(&config.cluster), || {
             format!(
-                "cluster ('{}') stands in the certificates of tls, and may have only lower case letters, digits, '.', '-' and '_' there",
+                "cluster ('{}') is used in the TLS certificates, so it may have only lower case letters, digits, '.', '-' and '_'",
                 config.cluster
             )
         });
@@ -42,8 +39,8 @@ pub(super) fn others(config: &Config, faults: &mut Faults) {
     faults.unless(config.plaintext || open.is_none(), || {
         let (name, address) = open.expect("there is one");
         format!(
-            "{name} ({address}) is reached from other machines, and without certificates everybody there could do everything: set tls to a folder \
-             with certificates (tenure cert makes them), or plaintext = true if that is meant"
+            "{name} ({address}) is reachable from other machines, and without TLS anyone could control the cluster: set tls to a \
+             folder with certificates (tenure cert makes them), or set plaintext = true to accept that"
         )
     });
 }
@@ -54,7 +51,10 @@ pub(super) fn clients(config: &Config, faults: &mut Faults) {
     match (&config.smb, served) {
         (None, Some(share)) => {
             faults.unless(false, || {
-                format!("share.path is set for '{}', and nothing serves it: smb.listen must say where", share.name)
+                format!(
+                    "share.path is set for '{}', but smb.listen is not: set it to the address on which to serve SMB",
+                    share.name
+                )
             });
         }
         (Some(smb), _) => {
@@ -72,12 +72,13 @@ pub(super) fn clients(config: &Config, faults: &mut Faults) {
                 faults.unless(exposed.is_none(), || {
                     let (key, path) = exposed.expect("there is one");
                     let (path, share, top) = (path.display(), &share.name, served.path.display());
-                    format!("{key} ({path}) lies in the folder of share '{share}' ({top}): its clients could read and delete it")
+                    format!("{key} ({path}) is inside the folder of share '{share}' ({top}): its clients could read and delete it")
                 });
                 faults.unless(!served.path.starts_with(&config.data), || {
                     let (path, share, data) = (served.path.display(), &share.name, config.data.display());
                     format!(
-                        "share.path of '{share}' ({path}) lies in data ({data}), the node's own folder, which goes when the node is replaced"
+                        "share.path of '{share}' ({path}) is inside data ({data}), the node's own folder, which is deleted when \
+                         the node is replaced"
                     )
                 });
             }
@@ -94,14 +95,15 @@ pub(super) fn clients(config: &Config, faults: &mut Faults) {
 /// Checks the address pool.
 fn pool(config: &Config, smb: &Smb, faults: &mut Faults) {
     let count = smb.addresses.len();
-    faults.unless(count <= ADDRESSES_MAX, || format!("smb.addresses has {count} addresses, and at most {ADDRESSES_MAX} are taken"));
+    faults
+        .unless(count <= ADDRESSES_MAX, || format!("smb.addresses has {count} addresses, but at most {ADDRESSES_MAX} are allowed"));
     let members = config.members.values().chain([&config.advertise]).filter_map(|address| address.parse().ok());
     let own: Vec<SocketAddr> =
         members.chain([config.listen, smb.listen]).chain(config.http).chain(config.admin).chain(smb.witness).collect();
     for (place, ip) in smb.addresses.iter().map(|address| address.ip).enumerate().take(ADDRESSES_MAX) {
         faults.unless(smb.addresses[..place].iter().all(|other| other.ip != ip), || format!("smb.addresses has {ip} twice"));
         faults.unless(own.iter().all(|own| own.ip() != ip), || {
-            format!("smb.addresses has {ip}, on which a node listens: a pool needs addresses that no machine has for itself")
+            format!("smb.addresses has {ip}, on which a node listens: a pool address must not be a machine's own address")
         });
     }
 }
@@ -111,14 +113,15 @@ fn domain_and_witness(smb: &Smb, faults: &mut Faults) {
         let is_served = !own.ip().is_unspecified() && (smb.listen.ip().is_unspecified() || smb.listen.ip() == own.ip());
         faults.unless(is_served && ![0, 135, smb.listen.port()].contains(&own.port()), || {
             format!(
-                "smb.witness ({own}) must be an address on which this node serves SMB, with a port of its own, as \"10.0.0.1:7135\""
+                "smb.witness ({own}) must be an address on which this node serves SMB, with a port of its own, such as \
+                 \"10.0.0.1:7135\""
             )
         });
     }
     for host in smb.domain.iter().flat_map(|domain| &domain.controllers) {
         let is_name = host.contains(char::is_alphabetic) && host.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
         faults.unless(is_name, || {
-            format!("smb.domain.controllers has {host:?}, and Kerberos needs a DNS name alone, as \"dc1.example.net\"")
+            format!("smb.domain.controllers has {host:?}, but Kerberos needs a plain DNS name, such as \"dc1.example.net\"")
         });
     }
 }

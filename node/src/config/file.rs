@@ -140,7 +140,7 @@ pub(crate) enum LogFormat {
     /// A line for people.
     #[default]
     Text,
-    /// A JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
@@ -162,7 +162,7 @@ impl std::str::FromStr for Id {
     fn from_str(text: &str) -> Result<Id, String> {
         match text.trim().to_ascii_lowercase().parse::<NodeId>() {
             Ok(id) if id.get() > 0 => Ok(Id(id)),
-            Ok(_) | Err(_) => Err(format!("'{text}' is no node id: write n and a number from 1 on, as in \"n1\"")),
+            Ok(_) | Err(_) => Err(format!("'{text}' is not a node id: write n and a number from 1 on, as in \"n1\"")),
         }
     }
 }

@@ -46,7 +46,9 @@ pub(super) fn read(written: Option<&str>) -> Result<String, ConfigError> {
     let parts: Vec<String> = parts.map(part).collect::<Result<_, _>>().map_err(ConfigError::Relation)?;
     let filter = if parts.is_empty() { DEFAULT.to_owned() } else { parts.join(",") };
     EnvFilter::builder().parse(&filter).map_err(|error| {
-        ConfigError::Relation(format!("log.filter ({filter}) is no filter: {error}; write as in \"info\" or \"warn,raft=debug\""))
+        ConfigError::Relation(format!(
+            "log.filter ({filter}) is not a valid filter: {error}; write as in \"info\" or \"warn,raft=debug\""
+        ))
     })?;
     Ok(filter)
 }
@@ -90,7 +92,7 @@ fn unknown(part: &str, word: &str, levels: &[&'static str]) -> String {
     let near = nearest(word, levels.iter().copied()).or_else(|| nearest(word, TARGETS));
     let near = near.map(|near| format!("; did you mean '{}'?", part.replacen(word, near, 1))).unwrap_or_default();
     format!(
-        "log.filter: '{word}' is neither a level ({}) nor the name of something that logs ({}){near}",
+        "log.filter: '{word}' is neither a level ({}) nor a log target ({}){near}",
         LEVELS.join(", "),
         TARGETS[..OWN_TARGETS].join(", ")
     )

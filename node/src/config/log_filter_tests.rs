@@ -27,7 +27,7 @@ fn what_would_be_taken_for_a_name_is_refused() {
     for (written, says) in [
         (
             "infos",
-            "log.filter: 'infos' is neither a level (off, error, warn, info, debug, trace) nor the name of something that logs \
+            "log.filter: 'infos' is neither a level (off, error, warn, info, debug, trace) nor a log target \
                    (audit, lease, raft, rpc, smb, tenure, trace); did you mean 'info'?",
         ),
         ("warn,rafd=debug", "did you mean 'raft=debug'?"),

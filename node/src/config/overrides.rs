@@ -9,15 +9,15 @@ use super::units::{Period, Size, truth};
 
 /// One key of the configuration each; a flag wins over the environment, and both over the file.
 #[derive(Debug, Clone, Default, clap::Args)]
-#[command(next_help_heading = "Instead of the configuration file")]
+#[command(next_help_heading = "Configuration overrides")]
 pub(crate) struct Overrides {
     /// Name of the cluster, the same on all its nodes
     #[arg(long, env = "TENURE_CLUSTER", value_name = "NAME")]
     cluster: Option<String>,
-    /// This node's id, as n1
+    /// This node's id, such as n1
     #[arg(long, env = "TENURE_NODE", value_name = "ID")]
     node: Option<Id>,
-    /// Where to listen, as 10.0.0.1:7101
+    /// Where to listen, such as 10.0.0.1:7101
     #[arg(long, env = "TENURE_LISTEN", value_name = "ADDRESS")]
     listen: Option<Place>,
     /// Where others reach this node, as host:port
@@ -26,104 +26,105 @@ pub(crate) struct Overrides {
     /// Folder of the log and the lease table
     #[arg(long, env = "TENURE_DATA", value_name = "FOLDER")]
     data: Option<PathBuf>,
-    /// Nodes of a running cluster that this one is to be added to, as host:port,host:port
+    /// Nodes of a running cluster to join, as host:port,host:port
     #[arg(long, env = "TENURE_JOIN", value_name = "HOST:PORT", value_delimiter = ',')]
     join: Vec<String>,
     /// Folder with ca.crt, tls.crt and tls.key
     #[arg(long, env = "TENURE_TLS", value_name = "FOLDER")]
     tls: Option<PathBuf>,
-    /// Without TLS, let everybody who reaches this node do everything
+    /// Allow running without TLS: anyone who can reach this node has full access
     #[arg(long, env = "TENURE_PLAINTEXT", value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", value_parser = truth)]
     plaintext: Option<bool>,
     /// Let `tenure chaos --attach` kill, restart and pause this node
     #[arg(long, env = "TENURE_CHAOS_MAY_BREAK_THIS_NODE", value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", value_parser = truth)]
     chaos_may_break_this_node: Option<bool>,
-    /// Where to serve the status page, health and metrics over HTTP, as 127.0.0.1:7102
+    /// Where to serve the status page, health and metrics over HTTP, such as 127.0.0.1:7102
     #[arg(long, env = "TENURE_HTTP_LISTEN", value_name = "ADDRESS")]
     http_listen: Option<Place>,
-    /// Let other machines reach that, without encryption or passwords
+    /// Let other machines reach the HTTP listener, which has no encryption or authentication
     #[arg(long, env = "TENURE_HTTP_PLAINTEXT", value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", value_parser = truth)]
     http_plaintext: Option<bool>,
-    /// Where to serve operators, who may then only look at the other address
+    /// Separate address for operators' commands; operators then have read-only access on --listen
     #[arg(long, env = "TENURE_ADMIN_LISTEN", value_name = "ADDRESS")]
     admin_listen: Option<Place>,
-    /// First members of the cluster, as n1=host:port,n2=host:port
+    /// Initial members of the cluster, as n1=host:port,n2=host:port
     #[arg(long = "members", env = "TENURE_MEMBERS", value_name = "ID=HOST:PORT", value_delimiter = ',', value_parser = member)]
     members: Vec<(Id, String)>,
     /// How long a client has to acknowledge a break
     #[arg(long, env = "TENURE_BREAK_TIMEOUT", value_name = "TIME")]
     break_timeout: Option<Period>,
-    /// The same for a lease with a persistent open
+    /// Break timeout for a lease with a persistent open
     #[arg(long, env = "TENURE_PERSISTENT_LEASE_BREAK_TIMEOUT", value_name = "TIME")]
     persistent_lease_break_timeout: Option<Period>,
-    /// The same for the oplock of a persistent open
+    /// Break timeout for the oplock of a persistent open
     #[arg(long, env = "TENURE_PERSISTENT_OPLOCK_BREAK_TIMEOUT", value_name = "TIME")]
     persistent_oplock_break_timeout: Option<Period>,
     /// How long an NFS client has to return a delegation
     #[arg(long, env = "TENURE_RECALL_TIMEOUT", value_name = "TIME")]
     recall_timeout: Option<Period>,
-    /// How long a durable open is kept without a connection if its client does not say
+    /// How long a disconnected durable open is kept if its client requested no timeout
     #[arg(long, env = "TENURE_DURABLE_TIMEOUT", value_name = "TIME")]
     durable_timeout: Option<Period>,
-    /// Breaks that a client may let time out in a row until it is barred from caching writes and handles; 0 for any number
+    /// Break timeouts in a row after which a client is barred from write and handle caching; 0 never bars a client
     #[arg(long, env = "TENURE_TIMEOUTS_UNTIL_BARRED", value_name = "COUNT")]
     timeouts_until_barred: Option<u32>,
-    /// How long it is barred, and how long a timeout counts
+    /// How long a client stays barred, and how long a break timeout counts against it
     #[arg(long, env = "TENURE_BARRED_FOR", value_name = "TIME")]
     barred_for: Option<Period>,
     /// Newest level of the lease rules that the cluster may follow while this node is a member
     #[arg(long, env = "TENURE_RULE_LEVEL", value_name = "N")]
     rule_level: Option<NonZeroU32>,
-    /// How often the break scanner looks
+    /// How often to check for breaks that have timed out
     #[arg(long, env = "TENURE_SCAN_INTERVAL", value_name = "TIME")]
     scan_interval: Option<Period>,
-    /// How often the lease table is written behind the log
+    /// How often the lease table is checkpointed to disk
     #[arg(long, env = "TENURE_CHECKPOINT_INTERVAL", value_name = "TIME")]
     checkpoint_interval: Option<Period>,
-    /// Size of a file of the log
+    /// Size of each segment file of the Raft log
     #[arg(long, env = "TENURE_SEGMENT", value_name = "SIZE")]
     segment: Option<Size>,
-    /// Entries of the log after which a snapshot is written
+    /// Number of log entries between snapshots
     #[arg(long, env = "TENURE_SNAPSHOT_ENTRIES", value_name = "COUNT")]
     snapshot_entries: Option<NonZeroU64>,
-    /// How often the leader says that it is there
+    /// How often the leader sends a heartbeat
     #[arg(long, env = "TENURE_TIMINGS_HEARTBEAT", value_name = "TIME")]
     heartbeat: Option<Period>,
-    /// Shortest silence of the leader after which a node stands for election
+    /// Minimum time without a heartbeat before a node starts an election
     #[arg(long, env = "TENURE_TIMINGS_ELECTION_MIN", value_name = "TIME")]
     election_min: Option<Period>,
-    /// Longest silence of the leader after which a node stands for election
+    /// Maximum time without a heartbeat before a node starts an election
     #[arg(long, env = "TENURE_TIMINGS_ELECTION_MAX", value_name = "TIME")]
     election_max: Option<Period>,
     /// How long a request may wait for the cluster
     #[arg(long, env = "TENURE_TIMINGS_REQUEST", value_name = "TIME")]
     request: Option<Period>,
-    /// Effects that wait for one attached SMB server
+    /// Maximum number of effects, such as breaks, queued for one attached SMB server
     #[arg(long, env = "TENURE_LIMITS_MAILBOX_EFFECTS", value_name = "N")]
     mailbox_effects: Option<NonZeroUsize>,
-    /// Requests that wait in this node
+    /// Maximum number of requests waiting in this node
     #[arg(long, env = "TENURE_LIMITS_REQUESTS_IN_FLIGHT", value_name = "N")]
     requests_in_flight: Option<NonZeroUsize>,
-    /// SMB servers attached to this node
+    /// Maximum number of SMB servers attached to this node
     #[arg(long, env = "TENURE_LIMITS_SERVERS_ATTACHED", value_name = "N")]
     servers_attached: Option<NonZeroUsize>,
-    /// What to log, as info or warn,raft=debug
+    /// Log filter, such as info or warn,raft=debug
     #[arg(long, env = "TENURE_LOG_FILTER", value_name = "FILTER")]
     log_filter: Option<String>,
-    /// How to log
+    /// Format of log lines
     #[arg(long, env = "TENURE_LOG_FORMAT", value_name = "FORMAT", ignore_case = true)]
     log_format: Option<LogFormat>,
-    /// Where to send traces of requests, as http://127.0.0.1:4317
+    /// Where to send traces of requests, such as http://127.0.0.1:4317
     #[arg(long, env = "TENURE_TRACES_COLLECTOR", value_name = "URL")]
     traces_collector: Option<String>,
-    /// Trace one request in so many
+    /// Trace one in this many requests
     #[arg(long, env = "TENURE_TRACES_ONE_IN", value_name = "N")]
     traces_one_in: Option<NonZeroU32>,
 }
 
 /// Reads `n1=host:port`.
 fn member(text: &str) -> Result<(Id, String), String> {
-    let (id, address) = text.split_once('=').ok_or_else(|| format!("'{text}' is no member: write its id, = and its address"))?;
+    let (id, address) =
+        text.split_once('=').ok_or_else(|| format!("'{text}' is not a valid member: write its id, = and its address"))?;
     Ok((id.trim().parse()?, address.trim().to_owned()))
 }
 

@@ -47,7 +47,7 @@ impl FromStr for Place {
         if text.parse::<SocketAddr>().is_ok() || is_address(text) {
             return Ok(Place(text.to_owned()));
         }
-        Err(format!("'{text}' is no address with a port: write one as in \"{}\"", meant(text, 7101)))
+        Err(format!("'{text}' is not an address with a port: write one as in \"{}\"", meant(text, 7101)))
     }
 }
 
@@ -81,13 +81,14 @@ impl Place {
         let found: Vec<SocketAddr> = if four.is_empty() { found } else { four }.into_iter().collect();
         let wrong = |why: String| Err(ConfigError::Relation(format!("{key} ({self}) {why}")));
         match found[..] {
-            [address] if address.ip().is_loopback() && !self.0.contains("localhost") => {
-                wrong(format!("is {} here, which no other machine reaches: write the address that others reach", address.ip()))
-            }
+            [address] if address.ip().is_loopback() && !self.0.contains("localhost") => wrong(format!(
+                "resolves to {}, which other machines cannot reach: write an address that they can reach",
+                address.ip()
+            )),
             [address] => Ok(address),
             _ => {
                 let all: Vec<String> = found.iter().map(ToString::to_string).collect();
-                wrong(format!("stands for several addresses: write the one to listen on, of {}", all.join(", ")))
+                wrong(format!("resolves to several addresses: choose the one to listen on from {}", all.join(", ")))
             }
         }
     }

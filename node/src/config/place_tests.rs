@@ -31,7 +31,7 @@ fn what_is_no_place_says_what_may_have_been_meant() {
         ("10.0.0.1:99999", "10.0.0.1:7101"),
     ] {
         let refusal = resolved(text).expect_err(text);
-        assert_eq!(refusal, format!("'{text}' is no address with a port: write one as in \"{example}\""));
+        assert_eq!(refusal, format!("'{text}' is not an address with a port: write one as in \"{example}\""));
         assert_eq!(meant(text, 7101), example);
     }
 }
@@ -40,5 +40,5 @@ fn what_is_no_place_says_what_may_have_been_meant() {
 #[test]
 fn a_name_that_stands_for_nothing_is_named() {
     let refusal = resolved(&format!("{}:7101", "x".repeat(64))).expect_err("there is none");
-    assert!(refusal.starts_with("listen (xxx") && refusal.contains("stands for no address"), "{refusal}");
+    assert!(refusal.starts_with("listen (xxx") && refusal.contains("cannot be resolved"), "{refusal}");
 }

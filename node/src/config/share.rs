@@ -195,10 +195,10 @@ pub(super) fn shares(written: Vec<Share>) -> Result<BTreeMap<ShareId, NamedShare
             return refuse(format!("share.name of share.id {} must be 1 to {NAME_BYTES_MAX} bytes of printable text", id.get()));
         }
         if let Some(why) = smb::ShareConfig::unreachable_as(name).filter(|_| share.served.is_some()) {
-            return refuse(format!("share.name ('{name}') is none that a client can connect to: {why}"));
+            return refuse(format!("share.name ('{name}') is not a name that a client can connect to: {why}"));
         }
         if let Some((other, _)) = shares.iter().find(|(_, known)| known.name.eq_ignore_ascii_case(name)) {
-            return refuse(format!("share.name ('{name}') is there for share.id {} and {}", other.get(), id.get()));
+            return refuse(format!("share.name ('{name}') is used by both share.id {} and {}", other.get(), id.get()));
         }
         if let Some(served) = &share.served
             && !served.path.is_absolute()
@@ -213,11 +213,11 @@ pub(super) fn shares(written: Vec<Share>) -> Result<BTreeMap<ShareId, NamedShare
         }
         if let Some((other, path)) = shares.values().find_map(|known| overlap(known, &share)) {
             return refuse(format!(
-                "share.path of '{name}' ({path}) and of '{other}' lie in each other: a file must be on one share"
+                "share.path of '{name}' ({path}) and of '{other}' overlap: a file may belong to only one share"
             ));
         }
         if let Some(known) = shares.get(&id) {
-            return refuse(format!("share.id ({}) is there for '{}' and '{name}'", id.get(), known.name));
+            return refuse(format!("share.id ({}) is used by both '{}' and '{name}'", id.get(), known.name));
         }
         shares.insert(id, share);
     }

@@ -16,7 +16,7 @@ pub(crate) struct Size(pub(crate) u64);
 
 /// A text that is no value of the expected kind.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("'{text}' is no {kind}")]
+#[error("'{text}' is not a {kind}")]
 pub(crate) struct NotAValue {
     text: String,
     kind: &'static str,
@@ -101,16 +101,13 @@ impl FromStr for Period {
     fn from_str(text: &str) -> Result<Period, NotAValue> {
         // Nobody can tell seconds from milliseconds, and the file has keys for both.
         if !text.trim().is_empty() && text.trim().bytes().all(|byte| byte.is_ascii_digit()) {
-            let kind = "length of time without its unit: write s for seconds behind it, ms for milliseconds, m or h, as in \"35s\"";
+            let kind = "duration, because it has no unit: add ms, s, m or h, as in \"35s\"";
             return Err(NotAValue { text: text.to_owned(), kind });
         }
         scaled(text, &TIMES)
             .filter(|millis| *millis <= PERIOD_MAX_MILLIS)
             .map(|millis| Period(Duration::from_millis(millis)))
-            .ok_or_else(|| NotAValue {
-                text: text.to_owned(),
-                kind: "length of time: write a number and ms, s, m or h, as in \"35s\"",
-            })
+            .ok_or_else(|| NotAValue { text: text.to_owned(), kind: "duration: write a number and ms, s, m or h, as in \"35s\"" })
     }
 }
 

@@ -45,7 +45,7 @@ fn what_is_no_period_is_refused() {
         "9999999h",
     ] {
         let error = text.parse::<Period>().expect_err(text).to_string();
-        assert!(error.starts_with(&format!("'{text}' is no length of time")), "{error}");
+        assert!(error.starts_with(&format!("'{text}' is not a duration")), "{error}");
     }
 }
 

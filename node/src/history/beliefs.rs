@@ -61,7 +61,7 @@ pub(super) fn check(events: &[&Event], break_timeout: Duration) -> Vec<Violation
         let mut say = |what: String| found.push(Violation { check: Check::Beliefs, at, what });
         for (other, belief) in beliefs.iter().filter(|(other, _)| **other != client) {
             if belief.state.writes() {
-                say(format!("client {client} was let in on file {file} while client {other} caches writes"));
+                say(format!("client {client} was allowed to open file {file} while client {other} caches writes"));
             } else if alone && !belief.opens.is_empty() {
                 say(format!("client {client} may cache writes on file {file} while client {other} has it open"));
             }

@@ -90,7 +90,7 @@ pub(super) fn check(events: &[&Event], breaks: &BTreeMap<(u64, u64), Break>, bre
         if let Some(due) = due(events, *client, *at, break_timeout)
             && *at < due
         {
-            say(*at, format!("client {client} lost its lease on file {file} {:?} before its time was over", due.since(*at)));
+            say(*at, format!("client {client} lost its lease on file {file} {:?} before the break timeout", due.since(*at)));
         }
     }
     for ((client, generation), one) in breaks {
@@ -98,11 +98,13 @@ pub(super) fn check(events: &[&Event], breaks: &BTreeMap<(u64, u64), Break>, bre
         if one.acknowledged && one.revoked {
             say(
                 told,
-                format!("client {client} acknowledged break {generation} of file {file}, and lost its lease for not doing so"),
+                format!(
+                    "client {client} acknowledged break {generation} of file {file}, but lost its lease as if the break had timed out"
+                ),
             );
         }
         if !one.is_over(*client, Moment::END, events) {
-            say(told, format!("break {generation} of file {file}, which client {client} was told of, has no end"));
+            say(told, format!("break {generation} of file {file} was sent to client {client} and never ended"));
         }
     }
     found

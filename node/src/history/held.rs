@@ -27,7 +27,7 @@ pub(super) fn check(events: &[&Event], breaks: &BTreeMap<(u64, u64), Break>, bre
     for event in events {
         let Event { client, file, what: What::Refused { ask, why, answered, .. } } = event else { continue };
         let what = match ask {
-            Ask::Open => format!("client {client} was refused file {file}, which nobody keeps from it: {why}"),
+            Ask::Open => format!("client {client} was refused file {file} although nothing conflicts: {why}"),
             Ask::Close { open } => format!("client {client} lost its open {open} of file {file}: {why}"),
             Ask::Acknowledge { generation, .. } => {
                 let over = breaks.get(&(*client, *generation)).is_some_and(|one| one.is_over(*client, *answered, events));

@@ -46,12 +46,15 @@ pub(super) fn check(events: &[Event], seen: &Seen) -> Vec<Violation> {
             let Event { client, file, .. } = event;
             say(
                 call.answered,
-                format!("client {client} was answered at index {} on file {file}, which was over when it asked", call.index),
+                format!(
+                    "client {client} was answered at index {} on file {file}, but the log had reached that index before the request",
+                    call.index
+                ),
             );
         }
         if let What::Opened { open, call, .. } = &event.what {
             if !opens.insert(*open) {
-                say(call.answered, format!("open {open} was given twice"));
+                say(call.answered, format!("open id {open} was assigned twice"));
             }
             answered.push((call.answered, *open));
         }

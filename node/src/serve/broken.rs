@@ -42,7 +42,7 @@ async fn obey(mut asked: mpsc::Receiver<Breakage>, again: CancellationToken) {
                 let mut other = Command::new("/proc/self/exe");
                 other.arg("pause-parent").arg(Period(time).to_string()).stdin(Stdio::null());
                 if let Err(error) = other.status().await {
-                    tracing::warn!("cannot start what would pause and wake this node: {error}");
+                    tracing::warn!("cannot start the helper process that pauses and resumes this node: {error}");
                 }
             }
         }
@@ -51,7 +51,7 @@ async fn obey(mut asked: mpsc::Receiver<Breakage>, again: CancellationToken) {
 
 /// Has the process that started this one stand still for a while: it could not wake itself.
 pub(crate) fn pause_parent(time: Duration) -> Result<(), Failure> {
-    let parent = getppid().ok_or_else(|| Failure::Refused("nobody here has started this process".to_owned()))?;
+    let parent = getppid().ok_or_else(|| Failure::Refused("there is no parent process to pause".to_owned()))?;
     let send = |signal| kill_process(parent, signal).map_err(|error| Failure::Refused(format!("cannot pause a node: {error}")));
     send(Signal::STOP)?;
     std::thread::sleep(time);

@@ -74,7 +74,9 @@ impl Findings {
         self.faults.extend(config.smb.as_ref().and_then(|smb| smb::domain::Domain::load(smb.domain.clone()?).err()));
         for address in config.smb.iter().flat_map(|smb| &smb.addresses) {
             let problem = smb::pool::check(address).err();
-            self.notes.extend(problem.map(|why| format!("started like this, the node serves without {}: {why}", address.ip)));
+            self.notes.extend(
+                problem.map(|why| format!("if started like this, the node cannot take the pool address {}: {why}", address.ip)),
+            );
         }
         for NamedShare { name, served, .. } in config.shares.values() {
             let Some(served) = served else { continue };
@@ -102,7 +104,7 @@ impl Findings {
             }
         }
         if abilities.remote {
-            self.notes.push(format!("share '{name}' is on a remote file system; two running nodes of this version try its caches, and tenure doctor shows the result"));
+            self.notes.push(format!("share '{name}' is on a remote file system; two running nodes of this version test its caching, and tenure doctor shows the result"));
         }
         Ok(())
     }
@@ -112,7 +114,7 @@ impl Findings {
         let data = config.data.as_path();
         let Some(there) = data.ancestors().find(|folder| folder.exists()) else { return };
         if let Err(why) = usable(there, Access::READ_OK | Access::WRITE_OK) {
-            let missing = if there == data { String::new() } else { format!("is not there, and {} ", there.display()) };
+            let missing = if there == data { String::new() } else { format!("does not exist, and {} ", there.display()) };
             self.faults.push(format!("data ({}) {missing}{why}", data.display()));
             return;
         }
@@ -126,7 +128,8 @@ impl Findings {
         let owner = there.metadata().map_or(0, |data| data.uid());
         if there == data && rustix::process::geteuid().is_root() && owner != 0 {
             self.notes.push(format!(
-                "files and ports were tried as root, and the node runs as user {owner}, who owns its data: sudo -u '#{owner}' tries them as he"
+                "files and ports were checked as root, but the node runs as user {owner}, who owns its data: repeat the check \
+                 with sudo -u '#{owner}'"
             ));
         }
     }
@@ -135,7 +138,7 @@ impl Findings {
     fn listeners(&mut self, config: &Config) {
         let runs = is_locked(&config.data);
         if runs {
-            self.notes.push(format!("{} runs, so the ports that it has were not tried", config.node));
+            self.notes.push(format!("{} is running, so the ports that it uses were not checked", config.node));
         }
         let smb = config.smb.as_ref().map(|smb| smb.listen);
         for (key, address) in
@@ -163,7 +166,7 @@ impl Findings {
         });
         for ((key, address), looked_up) in places.iter().zip(looked_up) {
             if let Ok(Err(error)) = looked_up {
-                self.faults.push(format!("{key} ({address}) stands for no address: {error}"));
+                self.faults.push(format!("{key} ({address}) cannot be resolved: {error}"));
             }
         }
     }
@@ -175,9 +178,9 @@ fn shown(address: Option<SocketAddr>) -> String {
 
 /// Whether a folder is there that this process may use so.
 fn usable(path: &Path, needed: Access) -> Result<(), String> {
-    let folder = path.metadata().map_err(|error| format!("cannot be looked at: {error}"))?;
+    let folder = path.metadata().map_err(|error| format!("cannot be accessed: {error}"))?;
     if !folder.is_dir() {
-        return Err("is no folder".to_owned());
+        return Err("is not a folder".to_owned());
     }
     let who = rustix::process::geteuid().as_raw();
     rustix::fs::access(path, needed | Access::EXEC_OK).map_err(|error| {
@@ -189,12 +192,9 @@ fn usable(path: &Path, needed: Access) -> Result<(), String> {
 /// Says why the node cannot listen there, and what to do.
 fn unbound(error: &io::Error) -> String {
     let advice = [
-        (ErrorKind::AddrInUse, "; another program has it"),
-        (ErrorKind::AddrNotAvailable, "; it is no address of this machine"),
-        (
-            ErrorKind::PermissionDenied,
-            "; a port below 1024 needs root or CAP_NET_BIND_SERVICE, which the unit of a service can give",
-        ),
+        (ErrorKind::AddrInUse, "; another program is using it"),
+        (ErrorKind::AddrNotAvailable, "; it is not an address of this machine"),
+        (ErrorKind::PermissionDenied, "; a port below 1024 needs root or CAP_NET_BIND_SERVICE, which a systemd unit can grant"),
     ];
     let advice = advice.iter().find(|(kind, _)| *kind == error.kind()).map_or("", |(_, advice)| advice);
     format!("{error}{advice}")

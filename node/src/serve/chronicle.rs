@@ -153,7 +153,7 @@ impl Chronicle {
                 *before = now;
             }
             Some(_) => {}
-            None => self.events.tell(EventKind::Leader, "no leader is heard of"),
+            None => self.events.tell(EventKind::Leader, "no leader is known"),
         }
     }
 
@@ -181,8 +181,8 @@ impl Chronicle {
                     Some((raft::Role::Learner, _)) if *role != raft::Role::Learner => {
                         self.events.tell(EventKind::Member, format!("{node} votes"));
                     }
-                    Some((_, true)) if !reached => self.events.tell(EventKind::Member, format!("{node} is not reached")),
-                    Some((_, false)) if *reached => self.events.tell(EventKind::Member, format!("{node} is reached again")),
+                    Some((_, true)) if !reached => self.events.tell(EventKind::Member, format!("{node} is unreachable")),
+                    Some((_, false)) if *reached => self.events.tell(EventKind::Member, format!("{node} is reachable again")),
                     Some(_) => {}
                 }
             }
@@ -259,7 +259,7 @@ impl Chronicle {
             return;
         }
         for server in alive.difference(&before) {
-            self.events.tell(EventKind::Server, format!("{server} has come"));
+            self.events.tell(EventKind::Server, format!("{server} has registered"));
         }
         for server in before.difference(&alive) {
             if stopped.contains(server) {
@@ -268,7 +268,7 @@ impl Chronicle {
                 self.expired.fetch_add(1, Ordering::Relaxed);
                 self.events.tell(
                     EventKind::Server,
-                    format!("{server} was not heard of in time: its clients come back elsewhere, or lose what they had"),
+                    format!("{server} timed out: its clients must reconnect to another SMB server, or lose their opens and leases"),
                 );
             }
         }

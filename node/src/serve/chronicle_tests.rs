@@ -107,11 +107,11 @@ fn servers_come_stop_and_are_missed() {
     watched.wait(Duration::from_secs(1));
     assert_eq!(
         (watched.told(), watched.chronicle.expired()),
-        (vec!["srv1 has come".to_owned(), "srv2 has come".to_owned(), "srv1 has stopped".to_owned()], 0)
+        (vec!["srv1 has registered".to_owned(), "srv2 has registered".to_owned(), "srv1 has stopped".to_owned()], 0)
     );
     watched.wait(Duration::from_secs(61));
     assert_eq!(watched.chronicle.expired(), 1);
-    assert!(watched.told().last().is_some_and(|text| text.starts_with("srv2 was not heard of in time")));
+    assert!(watched.told().last().is_some_and(|text| text.starts_with("srv2 timed out")));
 }
 
 #[test]

@@ -73,7 +73,7 @@ impl Before {
     /// Removes what has come since. The node has to have stopped.
     pub(super) fn restore(self) {
         if let Err(error) = self.remove_new() {
-            tracing::warn!(%error, folder = %self.data.display(), "the data folder could not be left as it was; empty it before another node uses it");
+            tracing::warn!(%error, folder = %self.data.display(), "cannot restore the data folder to its earlier state; empty it before another node uses it");
         }
     }
 

@@ -56,7 +56,8 @@ impl Joining {
             return Ok(());
         }
         Err(Failure::Usage(format!(
-            "{node} is no member of cluster '{cluster_name}' any more ({} at {address} says so): it was removed, and its id is never used again",
+            "{node} is no longer a member of cluster '{cluster_name}' ({} at {address} says so): it was removed, and its id is \
+             never used again",
             said.node
         )))
     }

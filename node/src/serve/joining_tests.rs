@@ -55,7 +55,7 @@ fn a_node_was_removed_if_who_has_come_as_far_does_not_have_it() {
     let said = |members: &[u64], led, applied| Said { applied, ..said(members, led) };
     let asked = |said: &Said| joining().is_member("nas1:7101", said, 70);
     let removed = asked(&said(&[1, 2, 3], true, 70)).expect_err("it was removed").to_string();
-    assert!(removed.starts_with("n4 is no member of cluster 'nas-east' any more (n1 at nas1:7101 says so)"), "{removed}");
+    assert!(removed.starts_with("n4 is no longer a member of cluster 'nas-east' (n1 at nas1:7101 says so)"), "{removed}");
     assert_eq!(asked(&said(&[1, 2, 3], true, 69)), Ok(()), "it may not know yet that n4 was added");
     assert_eq!(asked(&said(&[1, 2, 3], false, 70)), Ok(()), "it may be the one that is cut off");
     assert_eq!(asked(&said(&[1, 2, 4], true, 70)), Ok(()));

@@ -86,14 +86,14 @@ pub(super) async fn live(config: Config, lifeline: bool, peer_addresses: Vec<(Id
         why = ends.next() => Ok((why, Ok(()))),
         () = again.cancelled() => {
             // systemd starts only those again that have failed.
-            let restart = Failure::Refused(format!("{node} has stopped in order, to be started again"));
-            Ok(("an operator has it start again", Err(restart)))
+            let restart = Failure::Refused(format!("{node} stopped on request; its service manager should restart it"));
+            Ok(("an operator requested a restart", Err(restart)))
         }
     };
     let (why, end) = ended?;
     tokio::select! {
         () = hand_over(coordinator, left, serving, smb, why) => end,
-        why = ends.next() => Err(Failure::Refused(format!("stopped at once by a second call to stop ({why})"))),
+        why = ends.next() => Err(Failure::Refused(format!("stopped immediately by a second stop request ({why})"))),
     }
 }
 

@@ -30,7 +30,7 @@ const FOLLOWS_EVERY: Duration = Duration::from_secs(5);
 /// Whether the node's log belongs to a formed cluster.
 pub(super) async fn is_formed(coordinator: &Coordinator) -> Result<bool, Failure> {
     let status = coordinator.status().await;
-    status.map(|status| status.formed).map_err(|error| Failure::Refused(format!("the node ended while it started: {error}")))
+    status.map(|status| status.formed).map_err(|error| Failure::Refused(format!("the node stopped during startup: {error}")))
 }
 
 /// Waits, answering nothing but who it is, until the node may speak Raft. Returns what it knows of the other first members, if it is
@@ -103,7 +103,7 @@ async fn ask_to_join(config: &Config, cluster: ClusterId, others: &Admin) -> Res
     let addresses: BTreeMap<usize, String> = config.join.iter().cloned().enumerate().collect();
     let mut every = pace();
     let mut said_last = Instant::now();
-    tracing::info!("{} is none of the first members, and is to be added to a cluster at {}", config.node, config.join.join(", "));
+    tracing::info!("{} is not an initial member, and will join the cluster at {}", config.node, config.join.join(", "));
     loop {
         every.tick().await;
         let mut may_join = false;

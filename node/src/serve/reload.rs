@@ -12,7 +12,7 @@ pub(super) fn on_hangup(tls: Option<Tls>, users: Option<Users>) -> Result<(), Fa
     let mut hangup = hangup.map_err(|error| Failure::Refused(format!("cannot listen for signals: {error}")))?;
     tokio::spawn(async move {
         while hangup.recv().await.is_some() {
-            tracing::info!("SIGHUP: looking at certificates and users again; a changed configuration needs a restart");
+            tracing::info!("SIGHUP: reloading certificates and users; a changed configuration needs a restart");
             if let Some(tls) = &tls {
                 tls.look_now();
             }

@@ -30,7 +30,7 @@ pub(super) fn load(config: &Config) -> Result<Security, Failure> {
     let tls = config.tls.as_deref().map(|folder| certificates(config, folder)).transpose()?;
     if let Some(tls) = &tls {
         if let Some(why) = tls.disbelieved() {
-            tracing::warn!(why, "other nodes will not believe this node's certificate");
+            tracing::warn!(why, "other nodes will reject this node's certificate");
         }
         tokio::spawn(tls.clone().follow(Role::Node(config.node)));
     }
@@ -57,7 +57,7 @@ pub(super) fn certificates(config: &Config, folder: &Path) -> Result<Tls, Failur
         let named: Vec<String> = roles.iter().map(ToString::to_string).collect();
         // Operators export it for their own certificate.
         let exported = std::env::var_os("TENURE_TLS").is_some_and(|set| Path::new(&set) == folder);
-        let why = if exported { ". TENURE_TLS is set, and counts instead of the configuration's tls" } else { "" };
+        let why = if exported { ". TENURE_TLS is set, and overrides tls in the configuration" } else { "" };
         return Err(Failure::Usage(format!(
             "tls: the certificate in {} is for {}, and not for {}: tenure cert issue makes one for node/{}{why}",
             folder.display(),

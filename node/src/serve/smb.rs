@@ -51,7 +51,7 @@ pub(super) fn read(config: &Config) -> Result<Option<smb::Config>, Failure> {
         })
         .collect();
     if shares.is_empty() {
-        tracing::warn!("smb.listen is set, and no [[share]] has a path: clients will find nothing");
+        tracing::warn!("smb.listen is set, but no [[share]] has a path: clients will see no shares");
     }
     Ok(Some(smb::Config {
         names: ServerNames::new(&wanted.name),

@@ -77,13 +77,13 @@ async fn supervise(facts: Facts, holdings: watch::Receiver<Holdings>, near: Near
         let (mut child, socket) = match spawn() {
             Ok(spawned) => spawned,
             Err(error) => {
-                return tracing::warn!(%error, "the node cannot start its watcher, so the cluster would notice its death only after seconds");
+                return tracing::warn!(%error, "cannot start the watcher process: if this node crashes, the cluster will take seconds to notice");
             }
         };
         tokio::select! {
             () = stop.cancelled() => {}
-            ended = child.wait() => tracing::warn!(?ended, "the watcher has ended, and the node starts another"),
-            Err(error) = inform(&socket, facts.clone(), holdings.clone(), &near) => tracing::warn!(%error, "the watcher does not listen, and the node starts another"),
+            ended = child.wait() => tracing::warn!(?ended, "the watcher process exited; starting a new one"),
+            Err(error) = inform(&socket, facts.clone(), holdings.clone(), &near) => tracing::warn!(%error, "cannot send to the watcher process; starting a new one"),
         }
         child.kill().await.ok();
         stop.run_until_cancelled(sleep(LOOK_EVERY)).await;

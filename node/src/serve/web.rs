@@ -91,7 +91,7 @@ pub(super) async fn serve(listener: TcpListener, web: Web) {
         .route("/readyz", get(ready))
         .route("/readyz/shares", get(ready_with_shares))
         .route("/metrics", get(measure))
-        .fallback((StatusCode::NOT_FOUND, "There are /, /livez, /readyz and /metrics here.\n"))
+        .fallback((StatusCode::NOT_FOUND, "Not found. The paths are /, /livez, /readyz and /metrics.\n"))
         .with_state(Arc::new(web));
     let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     while let Ok(place) = Arc::clone(&places).acquire_owned().await {

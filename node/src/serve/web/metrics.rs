@@ -43,15 +43,15 @@ fn counter(registry: &mut Registry, name: &str, help: &str, value: u64) {
 /// What the node knows of itself.
 fn node(registry: &mut Registry, web: &Web) {
     let (options, chronicle) = (&web.options, &web.chronicle);
-    registry.register("build", "The program", Info::new([("version", options.version.clone())]));
+    registry.register("build", "Version of the running binary", Info::new([("version", options.version.clone())]));
     let ready = *options.readiness.watch().borrow() == Ready::Yes;
-    gauge(registry, "ready", "Whether the node serves", ready.into());
+    gauge(registry, "ready", "1 if this node is ready to serve", ready.into());
     let started =
         SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().saturating_sub(options.activity.begun().elapsed());
-    gauge(registry, "process_start_time_seconds", "When the node was started, since 1970", started.as_secs());
-    counter(registry, "leader_changes", "How often another node began to lead", chronicle.leaders());
-    counter(registry, "refused_calls", "Calls refused because of who made them, or where", options.activity.refused());
-    counter(registry, "smb_servers_expired", "SMB servers that were not heard of in time", chronicle.expired());
+    gauge(registry, "process_start_time_seconds", "Start time of the node, in Unix seconds", started.as_secs());
+    counter(registry, "leader_changes", "Leader changes that this node has seen", chronicle.leaders());
+    counter(registry, "refused_calls", "Calls refused for the caller's identity or the listener used", options.activity.refused());
+    counter(registry, "smb_servers_expired", "SMB servers that stopped responding and timed out", chronicle.expired());
     let attached = options.activity.attached().len() as u64;
     gauge(registry, "smb_servers_attached", "SMB servers attached to this node", attached);
     let shares: Vec<_> = options.shares.iter().flat_map(|shares| shares.statuses()).collect();
@@ -61,7 +61,7 @@ fn node(registry: &mut Registry, web: &Web) {
     gauge(registry, "shares_with_warnings", "Shares that this node serves with a warning", warned);
     let custody = options.shares.as_ref().map(|shares| shares.custody()).unwrap_or_default();
     gauge(registry, "folders_in_custody", "Folders in which this node may answer early", custody.folders as u64);
-    counter(registry, "folders_recalled", "Folders that this node had to return for another request", custody.recalls);
+    counter(registry, "folders_recalled", "Folders recalled from this node's custody by another request", custody.recalls);
     counter(registry, "early_opens", "Opens that this node has answered before the log had them", custody.opens);
     counter(registry, "early_opens_lost", "Early opens that did not reach the log, so that their client was dropped", custody.lost);
 
@@ -74,13 +74,13 @@ fn node(registry: &mut Registry, web: &Web) {
     for (name, help, times) in [
         (
             "commit_seconds",
-            "How long batches took from entering the log until they were carried out, while this node led",
+            "Time from appending a batch to the log to applying it, while this node was the leader",
             &*coordinator.commit_times(),
         ),
         ("log_sync_seconds", "How long writing and syncing the log took", coordinator.sync_gauge().times()),
         (
             "grant_seconds",
-            "How long SMB servers waited here for the answer to an open that no break held up",
+            "Time that SMB servers waited for this node to answer an open that no break delayed",
             options.activity.grants(),
         ),
         ("break_seconds", "How long clients took to acknowledge a lease break", chronicle.answered()),
@@ -93,13 +93,13 @@ fn node(registry: &mut Registry, web: &Web) {
         gauge(
             registry,
             "certificate_expires_timestamp_seconds",
-            "When nobody believes the node's certificate any more, since 1970",
+            "Expiry time of this node's TLS certificate, in Unix seconds",
             expires,
         );
     }
     if let Some((free, size)) = options.disk() {
-        gauge(registry, "data_free_bytes", "What is free on the disk of the data folder", free);
-        gauge(registry, "data_size_bytes", "The size of that disk", size);
+        gauge(registry, "data_free_bytes", "Free space on the disk of the data folder", free);
+        gauge(registry, "data_size_bytes", "Size of the disk of the data folder", size);
     }
 }
 
@@ -115,24 +115,24 @@ fn addresses(registry: &mut Registry, web: &Web) {
         held.get_or_create(&label).set(status.held.into());
         usable.get_or_create(&label).set(status.problem.is_empty().into());
     }
-    registry.register("address_held", "1 if this node answers for the address of the pool", held);
-    registry.register("address_usable", "1 if this node can take it", usable);
+    registry.register("address_held", "1 if this node holds the pool address", held);
+    registry.register("address_usable", "1 if this node can take the pool address", usable);
 }
 
 /// What it knows of the others.
 fn cluster(registry: &mut Registry, status: &Status) {
-    gauge(registry, "has_leader", "Whether the node knows a leader", status.leader.is_some().into());
+    gauge(registry, "has_leader", "1 if this node knows a leader", status.leader.is_some().into());
     let leads = status.leader == Some(status.node);
-    gauge(registry, "is_leader", "Whether it leads", leads.into());
-    gauge(registry, "term", "The term", status.term);
+    gauge(registry, "is_leader", "1 if this node is the leader", leads.into());
+    gauge(registry, "term", "Current Raft term", status.term);
     let voters = || status.members.iter().filter(|member| member.role != Role::Learner);
     gauge(registry, "voters", "Members that vote", voters().count() as u64);
     let reached = |member: &&MemberStatus| member.node == status.node || member.reachable == Some(true);
     let reached = if leads { voters().filter(reached).count() as u64 } else { 0 };
-    gauge(registry, "voters_reachable", "Voters that the leader has heard of lately, itself included; 0 on other nodes", reached);
-    gauge(registry, "last_log_index", "The last entry of the log", status.last_log.unwrap_or(0));
-    gauge(registry, "committed_index", "The last entry known to be committed", status.committed.unwrap_or(0));
-    gauge(registry, "applied_index", "The last entry that was carried out", status.applied.unwrap_or(0));
+    gauge(registry, "voters_reachable", "Voters that the leader can reach, itself included; 0 on other nodes", reached);
+    gauge(registry, "last_log_index", "Index of the last log entry", status.last_log.unwrap_or(0));
+    gauge(registry, "committed_index", "Index of the last entry known to be committed", status.committed.unwrap_or(0));
+    gauge(registry, "applied_index", "Index of the last entry applied to the table", status.applied.unwrap_or(0));
 }
 
 /// What the lease table holds, which is the same on all nodes.
@@ -147,8 +147,8 @@ fn table(registry: &mut Registry, status: &Status) {
         ("locks", "Byte-range locks", counts.locks),
         ("parked_requests", "Requests that wait for breaks or locks", counts.parked),
         ("breaks_in_flight", "Leases that are being broken", counts.breaking),
-        ("free_reads", "Opens through which SMB servers read without asking", counts.free_reads),
-        ("free_writes", "Opens through which SMB servers read and write without asking", counts.free_writes),
+        ("free_reads", "Opens through which SMB servers read without asking the cluster", counts.free_reads),
+        ("free_writes", "Opens through which SMB servers read and write without asking the cluster", counts.free_writes),
         ("smb_servers", "SMB servers that the cluster knows", counts.servers),
     ] {
         gauge(registry, name, help, value as u64);
