@@ -300,11 +300,11 @@ impl Coordinator {
             inner.tasks.close();
             inner.tasks.wait().await;
             if let Err(error) = inner.raft.shutdown().await {
-                tracing::warn!(%error, "consensus did not end in order");
+                tracing::warn!(%error, "Raft did not shut down cleanly");
             }
             // The state machine goes a moment after consensus has ended; only then is the folder free for another start.
             if tokio::time::timeout(END_TIMEOUT, inner.machine.gone()).await.is_err() {
-                tracing::warn!("the state machine did not end in time");
+                tracing::warn!("timed out waiting for the state machine to stop; the shutdown continues");
             }
             inner.log.end().await;
             drop(inner.dir.lock().unwrap_or_else(PoisonError::into_inner).take());

@@ -35,7 +35,7 @@ pub enum Unavailable {
 /// Where the leader is, as the end of a sentence.
 fn hint(leader: Option<&(NodeId, Member)>) -> String {
     match leader {
-        Some((node, member)) => format!("; {node} at {} is", member.address),
+        Some((node, member)) => format!("; {node} at {} is the leader", member.address),
         None => String::new(),
     }
 }

@@ -53,7 +53,7 @@ pub(crate) struct Membership<'a> {
 impl Membership<'_> {
     pub(crate) async fn form(&self, members: BTreeMap<NodeId, Member>) -> Result<(), MembershipError> {
         if !members.contains_key(&self.node) {
-            return Err(MembershipError::Refused(format!("{} is not among the members to be", self.node)));
+            return Err(MembershipError::Refused(format!("{} is not among the initial members", self.node)));
         }
         check_addresses(&members)?;
         match self.raft.initialize(members).await {
@@ -152,9 +152,7 @@ impl Membership<'_> {
                 return Ok(());
             }
             if Instant::now() >= deadline {
-                return Err(MembershipError::Refused(format!(
-                    "{node} is {lag} entries behind; a vote is given to it when it has caught up"
-                )));
+                return Err(MembershipError::Refused(format!("{node} is {lag} entries behind; promote it when it has caught up")));
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -164,7 +162,7 @@ impl Membership<'_> {
     async fn change(&self, change: Change, retain: bool) -> Result<(), MembershipError> {
         let (term, metrics) = self.wait_until_settled().await?;
         if voters_changed(&change, &voters(&metrics)).is_none_or(|changed| changed > 1) {
-            return Err(MembershipError::Refused("one node at a time is given a vote, or loses it".to_owned()));
+            return Err(MembershipError::Refused("only one voter can be added or removed at a time".to_owned()));
         }
         // It takes two steps, and between them both majorities have to agree to everything: it is finished also if nobody waits for it.
         let raft = self.raft.clone();
@@ -234,10 +232,10 @@ pub(crate) async fn finish_changes(raft: Raft, leadership: watch::Receiver<Leade
         let half_done = metrics.membership_config.membership().get_joint_config().len() > 1;
         let now = term.filter(|_| half_done).map(|term| (term, *metrics.membership_config.log_id()));
         if let Some((term, _)) = now.filter(|_| now == seen) {
-            tracing::info!("a change of the voters was left half done, and is finished");
+            tracing::info!("completing an interrupted membership change");
             let nothing_more = ChangeMembers::AddVoterIds(BTreeSet::new());
             if let Err(error) = raft.change_membership_if(nothing_more, true, unchanged_since(term, &metrics)).await {
-                tracing::warn!(%error, "a change of the voters stays half done");
+                tracing::warn!(%error, "cannot complete an interrupted membership change; the leader will retry");
             }
         }
         seen = now;

@@ -181,8 +181,8 @@ impl Link {
         match has.filter(|has| *has < self.left_behind.load(Ordering::Relaxed)) {
             None => Ok(result),
             Some(has) => {
-                tracing::warn!(follower = %self.target, has, "a follower is slower than the log grows, and gets a snapshot");
-                Err(RPCError::Network(NetworkError::from_string("it is left behind")))
+                tracing::warn!(follower = %self.target, has, "a follower cannot keep up with the Raft log and will get a snapshot");
+                Err(RPCError::Network(NetworkError::from_string("the follower is too far behind and needs a snapshot")))
             }
         }
     }
@@ -271,7 +271,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         let sending = async move {
             let sent = sending.await;
             if let Err(error @ TransportError::Remote(_)) = &sent {
-                tracing::warn!(to = %target, %error, again = ?pause, "a snapshot was not taken");
+                tracing::warn!(to = %target, %error, again = ?pause, "a follower refused a snapshot; the leader will retry");
                 tokio::time::sleep(pause).await;
             }
             sent

@@ -75,7 +75,7 @@ impl PeerEndpoint {
             .scan((), move |(), decoded| {
                 let request = decoded
                     .map_err(|error| {
-                        tracing::warn!(%from, %error, "an unreadable append");
+                        tracing::warn!(%from, %error, "cannot decode an AppendEntries request; closing the stream");
                         *found.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
                     })
                     .ok();
@@ -105,7 +105,7 @@ impl PeerEndpoint {
         from: NodeId,
         mut chunks: BoxStream<'static, Result<Bytes, PeerError>>,
     ) -> Result<Bytes, PeerError> {
-        let head = chunks.next().await.ok_or_else(|| PeerError::Malformed("a snapshot without a head".to_owned()))??;
+        let head = chunks.next().await.ok_or_else(|| PeerError::Malformed("the snapshot stream is empty".to_owned()))??;
         let vote = decode::<Vote>(head)?;
         let file = receive(self.snapshots.clone(), chunks).await?;
         tracing::info!(%from, meta = %file.meta(), bytes = file.size(), "installing a snapshot of the leader");
@@ -163,7 +163,7 @@ impl PeerEndpoint {
     async fn take_forward(&self, from: NodeId, batch: Bytes) -> Result<(), PeerError> {
         let decoded = decode_batch(&Batch(batch)).map_err(|error| malformed(&error))?;
         if decoded.entries.iter().any(|entry| entry.request.is_none()) {
-            return Err(PeerError::Malformed("a forwarded command of nobody".to_owned()));
+            return Err(PeerError::Malformed("a forwarded command has no request id".to_owned()));
         }
         let leadership = self.leadership.borrow().clone();
         if leadership.mine.is_none() {

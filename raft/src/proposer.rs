@@ -299,7 +299,7 @@ impl Desk {
                     self.backlog.push_front(Proposal { request, command, done });
                     break;
                 }
-                Err(error) => tracing::warn!(%error, request = ?entry.request, "a request that fits in no batch is dropped"),
+                Err(error) => tracing::warn!(%error, request = ?entry.request, "dropped a request too large for a Raft log entry"),
             }
         }
         if batch.entries() == 0 {
@@ -314,7 +314,7 @@ impl Desk {
         };
         let (begun, commits) = (Instant::now(), Arc::clone(&self.terms.commits));
         let Some(done) = entry.begin().await else {
-            tracing::info!("consensus takes no more entries");
+            tracing::info!("Raft accepts no more entries; this node stops proposing");
             return None;
         };
         reign.in_flight.push(Box::pin(async move {

@@ -70,13 +70,13 @@ impl Rules {
         let levels = others.iter().map(|other| other.answer.as_ref().map_or(0, |(_, level)| *level));
         let level = levels.fold(self.level, u32::min);
         if level <= followed {
-            tracing::debug!(followed, ?others, "not every member takes part in newer rules");
+            tracing::debug!(followed, ?others, "the rule level stays: a member is unreachable or supports no higher level");
             return;
         }
         *offered = Some((term, level));
         match operator.enter(Command::RaiseRules { level }).await {
-            Ok(_) => tracing::info!(level, "every member knows newer lease rules: they hold from here on"),
-            Err(error) => tracing::info!(level, %error, "newer lease rules could not be entered in the log; again in a moment"),
+            Ok(_) => tracing::info!(level, "the cluster now follows newer lease rules, since every member supports them"),
+            Err(error) => tracing::info!(level, %error, "newer lease rules could not be entered in the log; the leader will retry"),
         }
     }
 

@@ -82,7 +82,7 @@ impl Watchdog {
         let Watchdog { node, raft, leadership, election_timeout, limit, .. } = self;
         let membership = Membership { node: *node, raft, leadership, timeout: *limit, election_timeout: *election_timeout };
         if let Err(error) = membership.transfer(Some(to)).await {
-            tracing::warn!(%error, "the handover did not work");
+            tracing::warn!(%error, "cannot transfer leadership away from this node, whose disk hangs");
         }
     }
 }

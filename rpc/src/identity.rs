@@ -50,7 +50,7 @@ pub(crate) fn check(metadata: &MetadataMap, cluster: ClusterId, node: NodeId) ->
 /// A value that must be there and make sense.
 fn number<T: std::str::FromStr>(metadata: &MetadataMap, key: &'static str) -> Result<T, Status> {
     let value = metadata.get(key).ok_or_else(|| refuse(format!("{key} is missing")))?;
-    value.to_str().ok().and_then(|text| text.parse().ok()).ok_or_else(|| refuse(format!("{key} makes no sense")))
+    value.to_str().ok().and_then(|text| text.parse().ok()).ok_or_else(|| refuse(format!("{key} is malformed")))
 }
 
 /// The call does not belong here.

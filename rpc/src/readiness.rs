@@ -120,7 +120,7 @@ impl Reserve {
         let Some(leader) = leader else {
             let since = *self.leaderless_since.get_or_insert(now);
             if !self.stands && now - since > LEADERLESS_MAX {
-                tracing::info!("nobody leads: this node stands for election, though it is drained");
+                tracing::info!("the cluster has no leader: this node stands for election, though it is drained");
                 self.stands = coordinator.may_lead(true).await.is_ok();
             }
             return;

@@ -41,7 +41,7 @@ impl Acceptor {
                 Ok(accepted) => accepted,
                 Err(error) => {
                     // Out of descriptors, most likely: others have to go first.
-                    tracing::warn!(%error, "a connection could not be taken");
+                    tracing::warn!(%error, "cannot accept an SMB connection; retrying");
                     tokio::time::sleep(RETRY).await;
                     continue;
                 }

@@ -81,7 +81,7 @@ pub enum AuthError {
     #[error("malformed or unexpected authentication token")]
     Malformed,
     /// Nothing that both sides speak (a mechanism that the server does not offer, LM, NTLMv1, OEM strings): STATUS_LOGON_FAILURE.
-    #[error("the client offers no way of authentication that this server takes")]
+    #[error("the client offers no authentication mechanism that this server supports")]
     Unsupported,
     /// Unknown user, wrong password or a token that was tampered with, which cannot be told apart: STATUS_LOGON_FAILURE.
     #[error("logon failure")]

@@ -267,7 +267,7 @@ impl Connection {
         *queued += usize::from(sent.is_ok());
         if let Err(error) = &sent {
             if matches!(error, mpsc::error::TrySendError::Full(_)) && !self.has_ended() {
-                self.refuse(Refusal::Stall, "it reads nothing of what is sent to it");
+                self.refuse(Refusal::Stall, "the client does not read its responses: the send queue is full");
             }
             self.end();
         }

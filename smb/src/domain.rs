@@ -76,10 +76,10 @@ impl Domain {
             match read {
                 Ok(files) if files != *self.files() => {
                     self.0.files.send_replace(Arc::new(files));
-                    tracing::info!("the keytab or the SID map has changed, and holds for logons from now on");
+                    tracing::info!("the keytab or the SID map has changed and was reloaded for new logons");
                 }
                 Err(error) if problem != logged => {
-                    tracing::error!(error, "the node goes on with the keytab and the SID map from before");
+                    tracing::error!(error, "cannot reload the keytab or the SID map; the previous ones stay in use");
                 }
                 Ok(_) | Err(_) => {}
             }

@@ -69,6 +69,6 @@ pub(crate) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
 
 /// What a message that can not be read is answered with.
 pub(crate) fn malformed(error: WireError) -> NtStatus {
-    tracing::debug!(%error, "a request can not be read");
+    tracing::debug!(%error, "malformed SMB request; answering STATUS_INVALID_PARAMETER");
     NtStatus::INVALID_PARAMETER
 }

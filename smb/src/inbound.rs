@@ -77,10 +77,10 @@ impl<S> Requests<S> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
     /// Neither SMB 2 nor anything that leads to it (MS-SMB2 3.3.5.2).
-    #[error("this is no message of SMB 2")]
+    #[error("not an SMB 2 message")]
     Foreign,
     /// SMB1 after a dialect of SMB2 was agreed on (MS-SMB2 3.3.5.3).
-    #[error("SMB 1 is not spoken here")]
+    #[error("SMB 1 is not supported")]
     Smb1,
     /// A header, or where it says that the next one is, makes no sense (MS-SMB2 3.3.5.2.7).
     #[error(transparent)]
@@ -89,25 +89,25 @@ pub enum Violation {
     #[error(transparent)]
     Sealed(#[from] OpenError),
     /// Sealed by a session that does not exist on this connection, or has no key (MS-SMB2 3.3.5.2.1.1).
-    #[error("sealed by a session that does not exist or has no key")]
+    #[error("a message is encrypted for a session that does not exist or has no key")]
     NoKey,
     /// Sealed by one session and said to be another's (MS-SMB2 3.3.5.2.1.1).
-    #[error("sealed by one session and said to be another's")]
+    #[error("a message is encrypted with the key of one session but names another")]
     OthersKey,
     /// More elements than [`ELEMENTS_MAX`].
     #[error("a compound of too many elements")]
     TooManyElements,
     /// A response (MS-SMB2 3.3.5.2).
-    #[error("a client sends no responses")]
+    #[error("a request has the response flag set")]
     Response,
     /// SMB2_FLAGS_ASYNC_COMMAND on anything but CANCEL (MS-SMB2 3.2.4.24, 2.2.1.1).
-    #[error("only a CANCEL names a request by its AsyncId")]
+    #[error("a request other than CANCEL has an AsyncId")]
     Async,
     /// Anything before NEGOTIATE, NEGOTIATE again, or NEGOTIATE with company (MS-SMB2 3.3.5.2.2, 3.3.5.3).
-    #[error("NEGOTIATE comes first, alone, and once")]
+    #[error("NEGOTIATE is missing, repeated or part of a compound")]
     Negotiate,
     /// More bytes than the credits pay for (MS-SMB2 3.3.5.2.5).
-    #[error("a message larger than what was paid for it")]
+    #[error("a message is larger than its CreditCharge allows")]
     Unpaid,
     /// A message id that the client does not have (MS-SMB2 3.3.5.2.3).
     #[error(transparent)]

@@ -176,7 +176,7 @@ impl Life {
     async fn report_lost(&self, id: ConnectionId) {
         if let Err(error) = self.table.disconnect(id).await {
             // The SDK repeats it until the life ends, and then the table knows anyway.
-            tracing::debug!(connection = %id, %error, "the loss of a connection is not confirmed");
+            tracing::debug!(connection = %id, %error, "the cluster has not confirmed a disconnect; the SDK retries");
         }
     }
 
@@ -190,7 +190,7 @@ impl Life {
         tokio::spawn(async move {
             if let Err(error) = life.table.report_deleted(file).await {
                 // Another server is told to delete it, and finds it gone.
-                tracing::debug!(%error, "a deletion is not confirmed");
+                tracing::debug!(%error, "cannot report a deletion to the cluster; another server may be asked to repeat it");
             }
             drop(room);
         });

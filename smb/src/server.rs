@@ -186,7 +186,7 @@ impl SmbServer {
         self.stop.cancel();
         self.tasks.close();
         if tokio::time::timeout(STOP_LIMIT, self.tasks.wait()).await.is_err() {
-            tracing::info!("the cluster was not told in time that this SMB server stops");
+            tracing::info!("timed out telling the cluster that this SMB server stops; its registration will expire");
         }
     }
 }
@@ -207,7 +207,7 @@ async fn live(
         let (life, notices) = match begun {
             Ok(begun) => begun,
             Err(error) => {
-                tracing::warn!(%error, "no SMB client is served: the cluster does not take this server");
+                tracing::warn!(%error, "no SMB client is served: this server cannot register with the cluster; retrying");
                 tokio::time::sleep(RETRY).await;
                 continue;
             }
@@ -216,7 +216,7 @@ async fn live(
         let heeding = tasks.spawn(Arc::clone(&life).heed(notices));
         tokio::select! {
             ended = heeding => if let Err(error) = ended {
-                tracing::error!(%error, "notices are not heeded any more");
+                tracing::error!(%error, "the task that handles breaks and other notices failed; dropping all SMB connections");
             },
             () = stop.cancelled() => {}
         }

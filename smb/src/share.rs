@@ -43,7 +43,7 @@ impl Share {
         let changes = match volume.journal() {
             Ok(journal) => Changes::shared(journal),
             Err(error) => {
-                tracing::warn!(share = config.name, %error, "clients do not hear of changes that are made through other nodes");
+                tracing::warn!(share = config.name, %error, "cannot open the change journal; clients miss other nodes' changes");
                 Changes::default()
             }
         };
@@ -70,10 +70,10 @@ impl Share {
         match deleted.await {
             Ok(event) => self.changes.tell(&[event]),
             Err(files::Error::NotFound | files::Error::PathNotFound) => {}
-            Err(error) => tracing::warn!(%file, name, %error, "a file that was to be deleted is still there"),
+            Err(error) => tracing::warn!(%file, name, %error, "cannot delete a file that has lost its last open; the file remains"),
         }
         if let Err(error) = life.table.report_deleted(file).await {
-            tracing::debug!(name, %error, "a deletion is not confirmed");
+            tracing::debug!(name, %error, "cannot report a deletion to the cluster; another server may be asked to repeat it");
         }
     }
 }

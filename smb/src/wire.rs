@@ -51,16 +51,16 @@ pub enum WireError {
     #[error("{0} is cut off")]
     Truncated(&'static str),
     /// This structure does not begin with the number that it has to begin with: its StructureSize, or the protocol's mark.
-    #[error("{0} does not begin as it should")]
+    #[error("{0} has a wrong StructureSize or protocol marker")]
     Mark(&'static str),
     /// The offset or the length of this field leads outside of the message, or the field is not aligned as a list needs it.
-    #[error("{0} does not lie in the message")]
+    #[error("{0} is out of bounds or misaligned")]
     Range(&'static str),
     /// This field has a value without a meaning, and nothing can be read after it.
-    #[error("{0} has no such value")]
+    #[error("{0} has an invalid value")]
     Value(&'static str),
     /// This name is no UTF-16.
-    #[error("{0} is no UTF-16")]
+    #[error("{0} is not valid UTF-16")]
     Text(&'static str),
     /// This is longer than what is allowed here.
     #[error("{0} is too long")]

@@ -28,7 +28,7 @@ pub enum RestoreError {
     #[error("the value of a record can not be read; its key is {0:02x?}")]
     Unreadable(Vec<u8>),
     /// The same record twice.
-    #[error("a record is there twice; its key is {0:02x?}")]
+    #[error("duplicate record; its key is {0:02x?}")]
     Twice(Vec<u8>),
     /// A record belongs to one that is missing.
     #[error("records are missing: {0}")]
@@ -38,7 +38,7 @@ pub enum RestoreError {
     UnknownRules(u32),
     /// The records can be read, but this version of the program would have written them in other bytes: they say something that it does not
     /// know, or are damaged.
-    #[error("the records are not as this program writes them")]
+    #[error("the records are not in the encoding that this version writes")]
     Foreign,
     /// The records contradict each other.
     #[error(transparent)]

@@ -166,7 +166,7 @@ impl EntryRecord {
             (None, None) => Payload::Blank,
             (Some(bytes), None) => Payload::Normal(Batch(bytes)),
             (None, Some(membership)) => Payload::Membership(membership.try_into()?),
-            (Some(_), Some(_)) => return Err(CodecError::Inconsistent("an entry with two contents".to_owned())),
+            (Some(_), Some(_)) => return Err(CodecError::Inconsistent("an entry has two payloads".to_owned())),
         };
         Ok(LogEntry { log_id, payload })
     }

@@ -240,7 +240,7 @@ async fn watch_end(raft: Raft, fatal: FatalSignal, stop: CancellationToken) {
             () = stop.cancelled() => return,
             changed = metrics.changed() => if changed.is_err() {
                 if !stop.is_cancelled() {
-                    fatal.report("consensus has ended".to_owned());
+                    fatal.report("the Raft task has stopped unexpectedly".to_owned());
                 }
                 return;
             }

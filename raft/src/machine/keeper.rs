@@ -154,7 +154,7 @@ impl Keeper {
             Ok(()) => self.written = applied,
             Err(StoreError::Stopped) => return Err(Unavailable::Stopping),
             Err(error) => {
-                tracing::error!(%error, "the checkpoint could not be written; the next one contains everything");
+                tracing::error!(%error, "the checkpoint could not be written; the next one will hold the whole lease table");
                 self.written = None;
                 machine.with(Machine::changes_lost).await?;
             }
@@ -217,7 +217,7 @@ impl Keeper {
                     return machine.with(Machine::changes_lost).await;
                 }
                 Err(error) => {
-                    tracing::error!(%error, "the checkpoint is not what was written; it is set aside, and the next one contains everything");
+                    tracing::error!(%error, "the checkpoint failed verification; it is set aside and will be rewritten in full");
                     return self.abandon_checkpoint(machine, &error.to_string()).await;
                 }
             },

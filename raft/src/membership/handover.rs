@@ -47,7 +47,7 @@ impl Membership<'_> {
     async fn see_through(&self, to: NodeId, term: Term) -> Result<(), MembershipError> {
         let mut next = self.next(term, self.election_timeout * ELECTIONS_WAITED).await?;
         if next == Next::Nobody {
-            tracing::warn!(%to, "nobody has taken leadership over: this node stands for election again");
+            tracing::warn!(%to, "the leadership transfer timed out; this node stands for election again");
             self.end_leadership(to, term).await?;
         }
         while next == Next::Nobody {
@@ -57,7 +57,7 @@ impl Membership<'_> {
         match next {
             Next::Another => Ok(()),
             Next::Itself | Next::Nobody => {
-                Err(MembershipError::Refused(format!("{to} did not take leadership over; {} leads on", self.node)))
+                Err(MembershipError::Refused(format!("{to} did not take leadership over; {} still leads", self.node)))
             }
         }
     }
@@ -81,9 +81,9 @@ impl Membership<'_> {
                 return Ok(*furthest);
             }
             if begun.elapsed() >= ANSWERED_WITHIN.min(self.timeout) {
-                let who = wanted.map_or_else(|| "no other voter".to_owned(), |wanted| wanted.to_string());
+                let who = wanted.map_or_else(|| "all other voters".to_owned(), |wanted| wanted.to_string());
                 return Err(MembershipError::Refused(format!(
-                    "{who} could take over now: to lead, a node has to answer and to have caught up"
+                    "no candidate ({who}) could take over now: a new leader must be reachable and have caught up"
                 )));
             }
             tokio::time::sleep(POLL_INTERVAL).await;

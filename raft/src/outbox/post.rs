@@ -23,7 +23,7 @@ pub struct Refill {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum AttachError {
     /// A later life of the server, or a later attempt of the same life, is attached here.
-    #[error("the server is attached here by a later life or attempt")]
+    #[error("a newer incarnation or connection of the server is already attached to this node")]
     Superseded,
     /// This node has not yet applied what the server has seen elsewhere; another node may have.
     #[error("this node has applied up to {applied}, and the server has seen {seen}")]

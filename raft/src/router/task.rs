@@ -148,7 +148,7 @@ impl Task {
         }
         // A snapshot replaced the state, and nobody is told of their outcome any more unless they are watched anew.
         if self.waiters.route(&lost).is_err() {
-            tracing::debug!(requests = lost.len(), "no room to watch requests again");
+            tracing::debug!(requests = lost.len(), "cannot track pending requests after a snapshot: too many in flight");
         }
         fresh.extend(lost);
         fresh
@@ -248,7 +248,7 @@ impl Task {
                     self.outgoing.push_front(id);
                     break;
                 }
-                Err(error) => tracing::warn!(%error, request = %id, "a request that fits in no message stays without an answer"),
+                Err(error) => tracing::warn!(%error, request = %id, "request too large to forward; it gets no answer"),
             }
         }
         batch

@@ -45,8 +45,8 @@ impl Attachment {
     pub(crate) fn begin(server: u64, endpoints: &str, tls: Option<&str>, ttl: Option<Duration>) -> Result<Attachment, String> {
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(1).thread_name("tenure").on_thread_start(signals::take_none).enable_all();
-        let runtime = builder.build().map_err(|error| format!("no thread: {error}"))?;
-        let bell = Arc::new(Bell::new().map_err(|error| format!("no descriptor: {error}"))?);
+        let runtime = builder.build().map_err(|error| format!("cannot start the library's thread: {error}"))?;
+        let bell = Arc::new(Bell::new().map_err(|error| format!("cannot create the descriptor to poll: {error}"))?);
 
         let endpoints = endpoints.split(',').map(str::trim).filter(|endpoint| !endpoint.is_empty());
         let mut options = ServerOptions { asked_max: REQUESTS_MAX, ..ServerOptions::new(ServerId::new(server), endpoints) };

@@ -141,7 +141,7 @@ unsafe fn text<'a>(string: *const c_char) -> Result<Option<&'a str>, String> {
     }
     // SAFETY: as above.
     let string = unsafe { CStr::from_ptr(string) };
-    string.to_str().map(Some).map_err(|_| format!("{} is no UTF-8", string.to_string_lossy()))
+    string.to_str().map(Some).map_err(|_| format!("{} is not valid UTF-8", string.to_string_lossy()))
 }
 
 /// Writes as much of a text as there is room for, and a 0.

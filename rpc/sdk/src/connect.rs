@@ -133,7 +133,7 @@ async fn attach(who: &Who, address: &str) -> Result<Up, String> {
     };
     let greeting = inbound.next().await.transpose().map_err(|status| reason(&status))?;
     let Some(pb::AttachResponse { attached: Some(attached), .. }) = greeting else {
-        return Err("the node did not say that it attached the server".to_owned());
+        return Err("the node did not confirm the attach request".to_owned());
     };
     let attached = Attached { node: NodeId::new(attached.node), address: address.to_owned() };
     Ok(Up { outbound, inbound, attached })

@@ -54,7 +54,7 @@ pub(super) struct Trouble(Arc<Mutex<String>>);
 impl Trouble {
     /// Remembers it.
     pub(super) fn note(&self, problem: String) {
-        tracing::debug!(problem, "cannot attach");
+        tracing::debug!(problem, "cannot attach to a node");
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = problem;
     }
 

@@ -119,5 +119,5 @@ pub(super) fn clear(_: u64, outcome: &Outcome) -> Result<(), CallError> {
 
 /// An answer of the wrong kind: the node and this client disagree about the protocol.
 pub(super) fn unexpected(outcome: &Outcome) -> CallError {
-    CallError::Invalid(format!("the answer is of another kind: {outcome:?}"))
+    CallError::Invalid(format!("the answer does not match the kind of request: {outcome:?}"))
 }

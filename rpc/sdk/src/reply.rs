@@ -53,7 +53,7 @@ impl Drop for Grant {
             match self.returns.try_send(back) {
                 // If the life has ended, nothing is granted any more.
                 Ok(()) | Err(TrySendError::Closed(_)) => {}
-                Err(TrySendError::Full(_)) => tracing::warn!("what nobody took stays granted until its session ends"),
+                Err(TrySendError::Full(_)) => tracing::warn!("return queue full: an abandoned grant stays until its session ends"),
             }
         }
     }

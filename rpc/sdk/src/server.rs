@@ -91,7 +91,7 @@ impl Server {
                     Err(CallError::Invalid(why)) => return Err(ClientError::Options(why)),
                 }
             }
-            Err(ClientError::Unavailable(format!("{STARTS_MAX} lives ended before they had begun")))
+            Err(ClientError::Unavailable(format!("{STARTS_MAX} attempts to register the server expired or were stale")))
         }
         .boxed()
     }

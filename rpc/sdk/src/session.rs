@@ -185,7 +185,7 @@ impl Session {
                 () = has_room(self.outbound.as_ref(), self.table.has_unsent()) => self.flush(),
                 () = self.outlet.recovered() => {
                     self.outlet.resume();
-                    self.search("everything that is owed is fetched again", true);
+                    self.search("reattaching to fetch missed notices", true);
                 }
                 () = tokio::time::sleep_until(timer) => self.on_timer(Instant::now()),
             }
@@ -231,15 +231,11 @@ impl Session {
                 let refused = matches!(command, Wire::Open(_)) && self.table.owed() >= OPENS_PENDING_MAX;
                 let bytes = command.encoded_len();
                 if refused && let Asker::Caller { answer, .. } = asker {
-                    let problem = format!("{OPENS_PENDING_MAX} requests are without an answer already");
+                    let problem = format!("too many pending requests: the limit is {OPENS_PENDING_MAX}");
                     // The caller may have gone.
                     answer.send(Reply::from(Err(CallError::Unavailable(problem)))).ok();
                 } else if bytes > REQUEST_MAX {
-                    deliveries::refuse(
-                        sequence,
-                        asker,
-                        format!("command: it has {bytes} bytes, and at most {REQUEST_MAX} are taken"),
-                    );
+                    deliveries::refuse(sequence, asker, format!("command: it has {bytes} bytes, and the limit is {REQUEST_MAX}"));
                 } else {
                     if let Wire::Cancel(pb::Cancel { sequence: cancelled }) = &command {
                         self.table.note_cancel(*cancelled, Instant::now());
@@ -253,7 +249,7 @@ impl Session {
                     self.add(sequence, command, asker);
                 }
             }
-            Order::FetchOwed => self.search("everything that is owed is fetched again", true),
+            Order::FetchOwed => self.search("reattaching to fetch missed notices", true),
             Order::MoveTo { address, done } => {
                 if !self.options.endpoints.contains(&address) {
                     self.options.endpoints.push(address.clone());

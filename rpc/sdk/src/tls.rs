@@ -104,7 +104,7 @@ impl Tls {
                 Err(error) => {
                     let error = error.to_string();
                     if refused.as_ref() != Some(&error) {
-                        tracing::error!(error, "the certificates cannot be read again; those from before are still used");
+                        tracing::error!(error, "the certificates cannot be read again; the previous ones stay in use");
                         refused = Some(error);
                     }
                 }
@@ -113,9 +113,9 @@ impl Tls {
             if expires < SystemTime::now() + WARN_BEFORE && warned != Some(expires) {
                 let folder = self.folder.display();
                 match expires.duration_since(SystemTime::now()).map(|left| left.as_secs() / (24 * 60 * 60)) {
-                    Ok(days) => tracing::warn!(%folder, days, "a certificate ends soon: renew it"),
+                    Ok(days) => tracing::warn!(%folder, days, "a certificate ends soon: renew it before it expires"),
                     Err(_) => {
-                        tracing::error!(%folder, "the certificate has ended: nobody lets this node in until there is another");
+                        tracing::error!(%folder, "the certificate has ended (expired): new connections fail until it is renewed");
                     }
                 }
                 warned = Some(expires);

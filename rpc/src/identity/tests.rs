@@ -49,6 +49,6 @@ fn what_is_missing_or_makes_no_sense_is_named() {
         metadata.remove(key);
         assert_eq!(refusal(&metadata, OURS, 2), format!("{key} is missing"));
         metadata.insert(key, MetadataValue::from_static("-?-"));
-        assert_eq!(refusal(&metadata, OURS, 2), format!("{key} makes no sense"));
+        assert_eq!(refusal(&metadata, OURS, 2), format!("{key} is malformed"));
     }
 }

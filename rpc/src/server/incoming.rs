@@ -96,10 +96,10 @@ fn prepare(stream: &TcpStream) -> io::Result<()> {
 async fn introduce(tls: Option<Tls>, stream: TcpStream, address: SocketAddr) -> Option<(Connection, Caller)> {
     let Some(tls) = tls else { return Some((Box::new(stream), Caller { address: Some(address), roles: None })) };
     let refused = match tokio::time::timeout(HANDSHAKE_WITHIN, tls.accept(stream)).await {
-        Ok(Ok((_, roles))) if roles.is_empty() => "his certificate names nobody in this cluster".to_owned(),
+        Ok(Ok((_, roles))) if roles.is_empty() => "the peer's certificate names no role in this cluster".to_owned(),
         Ok(Ok((connection, roles))) => return Some((connection, Caller { address: Some(address), roles: Some(roles.into()) })),
         Ok(Err(error)) => error.to_string(),
-        Err(_) => "no proof in time".to_owned(),
+        Err(_) => "the TLS handshake timed out".to_owned(),
     };
     tracing::warn!(target: "audit", from = %address, reason = refused, "refused a connection");
     None

@@ -197,7 +197,7 @@ impl pb::admin_service_server::AdminService for Admin {
         let pb::DrainNodeRequest { node, resume } = request.into_inner();
         let own = self.options.node;
         if node != 0 && node != own.get() {
-            return Err(Status::failed_precondition(format!("this node is {own}: ask the node that is meant")));
+            return Err(Status::failed_precondition(format!("this node is {own}: send the request to the target node")));
         }
         access::may_drain(own)?;
         self.to_the_end(|this| async move { this.drain(resume).await }).await.map(Response::new)

@@ -180,7 +180,7 @@ impl Stream {
         let (level, known) = (self.progress.borrow().rule_level, command.rule_level());
         if known > level {
             // A node that does not know it could not read the log any more.
-            let problem = format!("is one of rule level {known}, and the cluster follows level {level}");
+            let problem = format!("needs rule level {known}, and the cluster follows level {level}");
             return Err(convert::BadField::new("command", problem));
         }
         Ok((convert::request(id, floor, notices_seen)?, command))

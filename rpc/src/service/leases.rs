@@ -65,7 +65,7 @@ impl Leases {
             return Ok(Patient::Parked(pb::Parked { sequence }));
         }
         let Ok(answered) = tokio::time::timeout(self.parked_wait, submission.answer()).await else {
-            return Err(Status::deadline_exceeded("the request is still parked: repeat the call under the same name to wait on"));
+            return Err(Status::deadline_exceeded("the request is still parked: repeat it with the same header to keep waiting"));
         };
         Ok(Patient::Answered(on_wire(&answered.map_err(|why| status::unavailable(&why))?)))
     }

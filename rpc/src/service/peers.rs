@@ -107,6 +107,6 @@ fn verb_from(number: i32) -> Result<Verb, Status> {
         Ok(pb::Verb::ReadIndex) => Ok(Verb::ReadIndex),
         Ok(pb::Verb::Describe) => Ok(Verb::Describe),
         Ok(pb::Verb::Unspecified) => Err(Status::invalid_argument("verb: must be specified")),
-        Err(_) => Err(Status::invalid_argument(format!("verb: has no value {number}"))),
+        Err(_) => Err(Status::invalid_argument(format!("verb: unknown value {number}"))),
     }
 }

@@ -116,7 +116,7 @@ impl Users {
             match self.read_settled(&path).await {
                 Ok(read) if read != *self.now() => {
                     let users = read.len();
-                    tracing::info!(path = %path.display(), users, "the file of users has changed, and holds from now on");
+                    tracing::info!(path = %path.display(), users, "the file of users has changed and was reloaded");
                     refused = None;
                     self.current.send_replace(Arc::new(read));
                     self.warn_if_empty(&path);
@@ -125,10 +125,7 @@ impl Users {
                 Err(error) => {
                     let error = error.to_string();
                     if refused.as_ref() != Some(&error) {
-                        tracing::error!(
-                            error,
-                            "the file of users cannot be used; the users from before it was changed still can log on"
-                        );
+                        tracing::error!(error, "the file of users cannot be used; the previously loaded users can still log on");
                         refused = Some(error);
                     }
                 }

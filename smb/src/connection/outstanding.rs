@@ -58,7 +58,7 @@ impl Connection {
         let waiting_bytes = waiting_bytes.saturating_add(request.bytes);
         if waiting >= limits.waiting_max || waiting_bytes > bytes_max {
             drop(outstanding);
-            self.refuse(Refusal::Waiting, "too many of its requests wait");
+            self.refuse(Refusal::Waiting, "the client has too many pending requests");
             return false;
         }
         request.waiting = true;

@@ -50,7 +50,7 @@ impl Connection {
             // The host took too long to open the file. When the client connects again it is told what it has then.
             tracing::info!(
                 client = self.peer,
-                "a client would be told of a lease or an oplock that it has lost already: its connection ends"
+                "dropping the connection: a lease or oplock changed before its CREATE response was sent"
             );
             self.end();
             return;

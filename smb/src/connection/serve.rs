@@ -41,10 +41,10 @@ pub(super) enum Ending {
     #[error("the client violates the protocol: {0}")]
     Protocol(String),
     /// Nobody has logged on for as long as that may be.
-    #[error("nobody has logged on in time")]
+    #[error("the client did not log on in time")]
     Alone,
     /// A frame has not arrived for as long as that may take.
-    #[error("a frame has not arrived in time")]
+    #[error("the client did not send the rest of a frame in time")]
     Half,
 }
 
@@ -78,7 +78,7 @@ pub(crate) async fn serve(stream: TcpStream, life: Arc<Life>, leaving: Cancellat
     // Answers are short, and waited for.
     stream.set_nodelay(true).ok();
     if let Err(error) = tcp::probe(&stream, life.config.limits.unreachable_max) {
-        tracing::warn!(%error, "clients whose machine is gone will keep what they have open");
+        tracing::warn!(%error, "cannot enable TCP keepalive; if this client becomes unreachable, its files stay open");
     }
     let peer = stream.peer_addr().map_or_else(|_| "unknown".to_owned(), |peer| peer.to_string());
     let local = stream.local_addr().map_or(life.config.listen.ip(), |local| local.ip().to_canonical());
@@ -145,7 +145,7 @@ async fn next_frame(connection: &Connection, read: &mut Incoming) -> Result<(Byt
     let transfer = usize::try_from(config.transfer_bytes_max).unwrap_or(usize::MAX);
     let length = message_length(prefix, transfer.saturating_add(MESSAGE_OVERHEAD)).map_err(Ending::protocol)?;
     if length > FIRST_MESSAGE_BYTES_MAX && !connection.life.has_session(connection.id) {
-        return Err(Ending::protocol("a long message of who has not logged on"));
+        return Err(Ending::protocol("an oversized message before logon"));
     }
     // The client can do nothing about how long this takes, but for reading what it is sent.
     let asked = Instant::now();
@@ -202,7 +202,7 @@ async fn write_frames(
         biased;
         () = connection.ended.cancelled() => {}
         () = send_frames(&mut queue, &sender, &connection) => {}
-        () = sender.until_stalled() => connection.refuse(Refusal::Stall, "it takes nothing of what is sent to it"),
+        () = sender.until_stalled() => connection.refuse(Refusal::Stall, "the client has stopped reading its responses"),
     }
     connection.end();
     if !leaving.is_cancelled() {

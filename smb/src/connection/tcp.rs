@@ -164,7 +164,7 @@ impl Sender {
     fn end_if_untaken_for(&self, limit: Duration) {
         let millis = u32::try_from(limit.as_millis()).unwrap_or(u32::MAX);
         if let Err(error) = sockopt::set_tcp_user_timeout(self.stream(), millis) {
-            tracing::debug!(%error, "a client that is gone will be waited for");
+            tracing::debug!(%error, "cannot set TCP_USER_TIMEOUT; an unreachable client may be detected late");
         }
     }
 }

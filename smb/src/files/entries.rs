@@ -44,7 +44,7 @@ impl Mount {
         if self.is_remote() {
             let note = place.map(|(folder, name)| note_of(folder, name)).unwrap_or_default();
             if let Err(errno) = fsetxattr(file, RENAMED_XATTR, &note, XattrFlags::empty()) {
-                tracing::debug!(%errno, "other nodes may find a file under its old name for as long as their mounts cache it");
+                tracing::debug!(%errno, "cannot note a rename on the file; other nodes may find it under its old, cached name");
             }
         }
     }

@@ -9,7 +9,7 @@ pub enum Error {
     #[error("no such file")]
     NotFound,
     /// A component before the last is not there or is no directory (STATUS_OBJECT_PATH_NOT_FOUND).
-    #[error("no such directory on the way")]
+    #[error("a directory in the path does not exist")]
     PathNotFound,
     /// The name is taken (STATUS_OBJECT_NAME_COLLISION).
     #[error("the name is taken")]
@@ -24,7 +24,7 @@ pub enum Error {
     #[error("the directory is not empty")]
     NotEmpty,
     /// The name is none that a file can have (STATUS_OBJECT_NAME_INVALID).
-    #[error("not a name for a file")]
+    #[error("invalid file name")]
     InvalidName,
     /// A path that begins with a separator, a position past what the host can address (STATUS_INVALID_PARAMETER).
     #[error("not a valid argument")]
@@ -66,7 +66,7 @@ pub enum Error {
     #[error("the file system can not do that")]
     Unsupported,
     /// Everything else; the host's error number is kept for the log (STATUS_UNEXPECTED_IO_ERROR).
-    #[error("error {0} of the host")]
+    #[error("the file system returned errno {0}")]
     Io(i32),
 }
 

@@ -133,7 +133,7 @@ impl KnownNames {
         if mark_of(directory).is_some_and(|mark| mark != self.mark)
             && let Err(errno) = fremovexattr(directory, MARK_XATTR)
         {
-            tracing::warn!(%errno, "another server may overlook a new name for some seconds, if a client writes it in another case");
+            tracing::warn!(%errno, "cannot invalidate name caches; other nodes may briefly miss a new name in another letter case");
         }
     }
 

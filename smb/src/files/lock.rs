@@ -84,11 +84,11 @@ pub(super) fn exclusive(file: &impl AsFd) -> Locked<'_> {
             Err(Errno::INTR) => {}
             Err(Errno::WOULDBLOCK) if Instant::now() < deadline => thread::sleep(RETRY_INTERVAL),
             Err(Errno::WOULDBLOCK) => {
-                tracing::warn!("another process has held a lock for long; names of a directory are changed without it");
+                tracing::warn!("timed out waiting for another process's flock on a directory; changing names without the lock");
                 return Locked { file, held: false };
             }
             Err(errno) => {
-                tracing::debug!(%errno, "the file system has no locks for directories");
+                tracing::debug!(%errno, "cannot flock a directory; changing names without the lock");
                 return Locked { file, held: false };
             }
         }
@@ -99,7 +99,7 @@ impl Drop for Locked<'_> {
     fn drop(&mut self) {
         if self.held && flock(self.file, FlockOperation::Unlock).is_err() {
             // The lock ends with the descriptor, which its owner drops next.
-            tracing::debug!("a lock on a directory was not given back before its descriptor");
+            tracing::debug!("cannot unlock a directory; the lock ends when its descriptor is closed");
         }
     }
 }

@@ -84,7 +84,7 @@ impl Volume {
     pub(super) fn after_unlink(&self, file: &File, id: FileId) {
         if let Err(error) = self.remove_belongings(file, id) {
             // The name is gone all the same, and nobody will ever ask for this id again: what is left takes space, no more.
-            tracing::warn!(%error, file = %id, "streams or attributes of a deleted file are left");
+            tracing::warn!(%error, file = %id, "cannot remove a deleted file's streams or attributes; they still use space");
         }
     }
 

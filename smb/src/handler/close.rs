@@ -114,7 +114,7 @@ async fn delete_file(life: &Arc<Life>, session: &Session, open: &Arc<Open>, earl
         // A directory in which something was made meanwhile stays, and who wanted it gone is not told (MS-FSA 2.1.5.5).
         Err(files::Error::NotFound | files::Error::NotEmpty) => {}
         Err(error) => {
-            tracing::warn!(file = %open.key, %error, "a file that was to be deleted is still there");
+            tracing::warn!(file = %open.key, %error, "cannot delete a file at its last close; the file remains");
             life.table.report_deleted(open.key.clone()).await.ok();
             return Err(of_file(error));
         }
@@ -137,7 +137,7 @@ async fn delete_one_name(life: &Arc<Life>, open: &Arc<Open>) -> bool {
             deleted
         }
         Err(error) => {
-            tracing::warn!(file = %open.key, %error, "one of the names of a file was to be deleted, and is still there");
+            tracing::warn!(file = %open.key, %error, "cannot delete a hard link on close; the link remains");
             false
         }
     }

@@ -88,7 +88,7 @@ async fn of_open(context: &mut Context, open: &Arc<Open>, request: &IoctlRequest
         codes::GET_REPARSE_POINT | codes::DELETE_REPARSE_POINT => return Err(NtStatus::NOT_A_REPARSE_POINT),
         codes::TEST_GET_NODE | codes::TEST_STOP_NODE | codes::TEST_START_NODE => testing::nodes(context, request).await?,
         code => {
-            tracing::debug!(code = format_args!("{code:#010x}"), "a control that does not exist here");
+            tracing::debug!(code = format_args!("{code:#010x}"), "unsupported IOCTL; answering STATUS_INVALID_DEVICE_REQUEST");
             return Err(NtStatus::INVALID_DEVICE_REQUEST);
         }
     };

@@ -59,7 +59,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     if let Some(session) = session_of(&connection, id)? {
         if matches!(&identity, Identity::User(name) if **name != *session.user) {
             // He would act under the keys of the first, and without any under those of nobody: whoever passes on what another says could.
-            tracing::warn!(client = connection.peer, session = %id, "a session was to be taken over by another user, and ends");
+            tracing::warn!(client = connection.peer, session = %id, "ending a session that reauthenticated as another user");
             end(&connection.life, id).await?;
             return Err(NtStatus::ACCESS_DENIED);
         }

@@ -17,7 +17,7 @@ pub struct Window {
 
 /// A message id that was not granted, or was used before: the connection is closed (MS-SMB2 3.3.5.2.3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the client used a message id that it does not have")]
+#[error("the client used a MessageId twice or outside its credit window")]
 pub struct OutOfWindow;
 
 impl Window {

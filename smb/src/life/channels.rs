@@ -78,7 +78,7 @@ impl Life {
     /// Tells on other connections what one has swallowed. Where there is no other the table tells, or has nobody to tell it to.
     pub(super) fn tell_again(&self, lost: ConnectionId) {
         for (subject, Sent { home, message, .. }) in self.unacknowledged.take(lost) {
-            tracing::debug!(connection = %lost, ?subject, "a break is told on another connection");
+            tracing::debug!(connection = %lost, ?subject, "connection lost; trying another channel for its pending break");
             self.tell(home, message, Some(subject));
         }
     }

@@ -95,7 +95,7 @@ impl Life {
         for Look { open, session, .. } in self.looks.take(meant) {
             let Some(open) = open.upgrade().filter(|open| !open.closed.is_cancelled()) else { continue };
             if let Err(error) = self.known(session, &open).await {
-                tracing::debug!(open = %open.id, %error, "the table does not hear of an open that looks at attributes");
+                tracing::debug!(open = %open.id, %error, "cannot register an attribute-only open in the lease table");
             }
         }
     }

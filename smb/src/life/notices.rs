@@ -194,7 +194,7 @@ impl Life {
             tokio::spawn(async move {
                 let told = life.table.undeliverable(connection, client, key, generation).await;
                 if let Err(error) = told {
-                    tracing::debug!(%connection, %error, "a break could not be sent, and the table does not know");
+                    tracing::debug!(%connection, %error, "cannot report an unsent lease break to the cluster; it may time out");
                 }
             });
         }
@@ -256,7 +256,7 @@ impl Life {
         let volume = deletion.file.volume;
         let slot = self.shares.iter().find(|slot| slot.config.volume == volume);
         if slot.is_none() {
-            tracing::warn!(name = %deletion.name, "a file of an unknown volume is to be deleted");
+            tracing::warn!(name = %deletion.name, "cannot delete a file for the cluster: no share of this node has its volume");
         }
         let decline = Command::DeclineDeletion { file: deletion.file.clone() };
         while self.allows() {

@@ -51,7 +51,7 @@ impl Life {
             }
             if let Err(error) = self.table.end_session(session.id).await {
                 // The SDK repeats it until the life ends, and then the table knows anyway.
-                tracing::debug!(session = %session.id, %error, "the end of a session is not confirmed");
+                tracing::debug!(session = %session.id, %error, "the cluster has not confirmed a logoff; the SDK retries");
             }
         }
     }

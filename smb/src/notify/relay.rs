@@ -64,7 +64,7 @@ impl Relay {
                     *listening = Some(follower);
                     tokio::spawn(listen(Arc::clone(&self.listening), Arc::downgrade(watches)));
                 }
-                Err(error) => tracing::warn!(%error, "a client does not hear of changes that are made through other nodes"),
+                Err(error) => tracing::warn!(%error, "cannot follow the change journal; clients miss other nodes' changes"),
             }
         }
         watch.hear_others();
@@ -84,7 +84,7 @@ async fn write(journal: Arc<Journal>, mut messages: mpsc::Receiver<Message>, los
         let records: Vec<Vec<u8>> = batch.drain(..).map(|message| message.encode()).collect();
         let journal = Arc::clone(&journal);
         if let Err(error) = blocking(move || journal.append(&records)).await {
-            tracing::debug!(%error, "other nodes are not told of a change");
+            tracing::debug!(%error, "cannot write the change journal; CHANGE_NOTIFY on other nodes misses these changes");
             lost.store(true, Ordering::Relaxed);
         }
         if count < BATCH_MAX {
@@ -123,7 +123,7 @@ async fn hear(mut follower: Follower, watches: &Watches) -> Follower {
             .for_each(|message| watches.heed(&message, Watch::hears_others)),
         // Whatever was written may have been missed.
         Err(error) => {
-            tracing::debug!(%error, "what other nodes tell can not be read");
+            tracing::debug!(%error, "cannot read the change journal; watching clients are told to list their directories again");
             watches.heed(&Message::Lost, Watch::hears_others);
         }
     }

@@ -48,7 +48,7 @@ struct MetaRecord {
 }
 
 pub(super) fn corrupt(what: impl Into<String>) -> StoreError {
-    StoreError::Corrupt { what: format!("the checkpoint is not as it was written: {}", what.into()) }
+    StoreError::Corrupt { what: format!("the checkpoint is damaged: {}", what.into()) }
 }
 
 fn sealed(key: &[u8], body: &[&[u8]]) -> Vec<u8> {
@@ -92,7 +92,7 @@ pub(super) fn read_meta(value: &[u8]) -> Result<CheckpointMeta, StoreError> {
     Ok(CheckpointMeta {
         applied: applied.map(LogId::try_from).transpose().map_err(unreadable)?,
         membership: membership.try_into().map_err(unreadable)?,
-        state_hash: u128::from_le_bytes(state_hash.try_into().map_err(|_| corrupt("its hash has another length"))?),
+        state_hash: u128::from_le_bytes(state_hash.try_into().map_err(|_| corrupt("its hash has the wrong length"))?),
     })
 }
 

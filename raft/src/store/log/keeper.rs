@@ -102,7 +102,7 @@ impl Keeper {
         match &self.thread {
             Some(thread) => {
                 if thread.jobs.send(Job::Remove(path)).is_err() {
-                    tracing::warn!(segment = number, "a purged segment stays until the next purge");
+                    tracing::warn!(segment = number, "cannot remove a purged segment of the log: the cleanup thread has stopped");
                 }
             }
             None => self.tools.remove(&path),
@@ -177,7 +177,7 @@ impl Tools {
         self.gauge.set_short_of_space(made.is_err());
         if let Err(error) = &made {
             let folder = self.dir.log_path();
-            tracing::warn!(%error, folder = %folder.display(), bytes = size, "cannot make the next segment of the log ahead of its use");
+            tracing::warn!(%error, folder = %folder.display(), bytes = size, "cannot preallocate the next log segment");
         }
         made
     }

@@ -241,7 +241,7 @@ impl Memory {
         if from < self.cached_from {
             let pieces = self.index.pieces(from, to.min(self.cached_from));
             if pieces.last().map(|piece| piece.end) != Some(to.min(self.cached_from)) {
-                return Err(io::Error::other(format!("the index does not know where entry {from} and those after it lie")));
+                return Err(io::Error::other(format!("the log index has no position for the entries from {from} on")));
             }
             for piece in pieces {
                 let file = self.files.get(&piece.segment).ok_or_else(|| io::Error::other("a segment of the index is not open"))?;
@@ -251,7 +251,7 @@ impl Memory {
         let mut budget = cached_bytes;
         for index in from.max(self.cached_from)..to {
             let position = usize::try_from(index - self.cached_from).map_err(io::Error::other)?;
-            let cached = self.cache.get(position).ok_or_else(|| io::Error::other("the cache has a hole"))?;
+            let cached = self.cache.get(position).ok_or_else(|| io::Error::other("an entry is missing from the log cache"))?;
             if !plan.cached.is_empty() && cached.weight > budget {
                 break;
             }

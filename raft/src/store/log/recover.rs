@@ -211,7 +211,7 @@ pub(in crate::store) fn create_empty(dir: &DataDir) -> Result<(), OpenError> {
         let file = dir.disk().open(&path).map_err(failed)?;
         let bytes = read_all(file.as_ref()).map_err(failed)?;
         if number_of(&name).is_some() && survivor(&bytes, RECORDS_AT).is_some() {
-            return Err(OpenError::damaged(&path, "there is a log, but the file that says whose it is is missing"));
+            return Err(OpenError::damaged(&path, "there is a log, but the node's identity file is missing"));
         }
         dir.disk().remove(&path).map_err(failed)?;
     }

@@ -75,7 +75,7 @@ impl Replay {
         let Proof { segment, offset, crc, .. } = self.proof;
         if (segment, offset) == (number, at as u64) {
             if crc != self.chain {
-                return Err(OpenError::damaged(path, format!("what lies before byte {at} is not what was proven to lie there")));
+                return Err(OpenError::damaged(path, format!("the checksum before byte {at} differs from that in the tail file")));
             }
             self.proof_met = true;
         }
@@ -85,7 +85,7 @@ impl Replay {
     fn apply(&mut self, segment: u64, at: usize, record: &Record<'_>) -> Result<(), String> {
         let first = at == RECORDS_AT;
         if first != (record.kind == Kind::Head) {
-            return Err("a segment begins with its head, and has no other".into());
+            return Err("a segment must have exactly one head record, at its start".into());
         }
         match record.kind {
             Kind::Blank | Kind::Batch | Kind::Membership => self.entry(segment, at as u64, record),
@@ -135,7 +135,7 @@ impl Replay {
             return Err(format!("it is the head of segment {}", head.segment));
         }
         if self.begun && view != self.memory.view {
-            return Err("the head does not say what the segments before come to".into());
+            return Err("the head record does not match the preceding segments".into());
         }
         if !self.begun {
             self.begun = true;

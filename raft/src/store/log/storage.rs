@@ -213,7 +213,7 @@ impl Drop for Inner {
 fn check_size(entry: &LogEntry) -> io::Result<()> {
     let length = payload_len(entry);
     if length > PAYLOAD_BYTES_MAX {
-        let what = format!("entry {} is {length} bytes long, and the log takes {PAYLOAD_BYTES_MAX}", entry.log_id.index);
+        let what = format!("entry {} is {length} bytes long, and the limit is {PAYLOAD_BYTES_MAX}", entry.log_id.index);
         return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
     }
     Ok(())

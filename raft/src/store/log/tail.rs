@@ -77,7 +77,7 @@ impl TailFile {
         let path = dir.log_path().join(NAME);
         let file = dir.disk().open(&path).map_err(|error| {
             if error.kind() == io::ErrorKind::NotFound {
-                OpenError::damaged(&path, "the proof of the log's tail is missing")
+                OpenError::damaged(&path, "the log's tail file is missing")
             } else {
                 OpenError::io(&path, error)
             }
@@ -86,10 +86,10 @@ impl TailFile {
         let second = usize::try_from(SECOND).expect("a small number");
         let slots = [Proof::from_bytes(&bytes), bytes.get(second..).and_then(Proof::from_bytes)];
         let newest = slots.into_iter().flatten().max_by_key(|proof| proof.sequence);
-        let proof = newest.ok_or_else(|| OpenError::damaged(&path, "no proof of the log's tail is readable"))?;
+        let proof = newest.ok_or_else(|| OpenError::damaged(&path, "the log's tail file has no readable record"))?;
         // There was room for both before there was a second one: the newest may have been in what is missing.
         if proof.sequence > 0 && bytes.len() < 2 * second {
-            return Err(OpenError::damaged(&path, "a part of the proof of the log's tail is missing"));
+            return Err(OpenError::damaged(&path, "the log's tail file is truncated"));
         }
         Ok((TailFile { file }, proof))
     }

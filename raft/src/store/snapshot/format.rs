@@ -44,9 +44,9 @@ pub(super) fn header(cluster: ClusterId, meta: &SnapshotMeta) -> Vec<u8> {
 
 /// Reads the message of the header.
 pub(super) fn read_header(message: &[u8]) -> Result<(ClusterId, SnapshotMeta), StoreError> {
-    let HeaderRecord { cluster, meta } = HeaderRecord::decode(message).map_err(|_| corrupt("its header is no message"))?;
+    let HeaderRecord { cluster, meta } = HeaderRecord::decode(message).map_err(|_| corrupt("its header is malformed"))?;
     let cluster = <[u8; 16]>::try_from(cluster).map_err(|_| corrupt("its header names no cluster"))?;
-    let meta = meta.ok_or_else(|| corrupt("its header says nothing"))?;
+    let meta = meta.ok_or_else(|| corrupt("its header has no metadata"))?;
     let meta = SnapshotMeta::try_from(meta).map_err(|error| corrupt(error.to_string()))?;
     Ok((ClusterId::from_bytes(cluster), meta))
 }
@@ -112,5 +112,5 @@ pub(super) fn number(bytes: &[u8]) -> u32 {
 }
 
 pub(super) fn corrupt(what: impl Into<String>) -> StoreError {
-    StoreError::Corrupt { what: format!("the snapshot is not as it was written: {}", what.into()) }
+    StoreError::Corrupt { what: format!("the snapshot is damaged (not as it was written): {}", what.into()) }
 }

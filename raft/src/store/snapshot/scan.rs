@@ -28,7 +28,7 @@ struct Cursor<'a> {
 impl Cursor<'_> {
     fn take(&mut self, length: usize) -> Result<Vec<u8>, StoreError> {
         if (length as u64) > self.size - self.at {
-            return Err(corrupt(format!("it ends at byte {}, in the middle of something", self.size)));
+            return Err(corrupt(format!("it is truncated at byte {}", self.size)));
         }
         let mut bytes = vec![0; length];
         self.file.read_at(&mut bytes, self.at)?;
@@ -62,7 +62,7 @@ pub(super) fn scan(
             return Ok(Summary { cluster, meta, trailer, size });
         }
         if length > CHUNK_BYTES_MAX {
-            return Err(corrupt("a chunk says that it is larger than any"));
+            return Err(corrupt("the length of a chunk exceeds the limit"));
         }
         let chunk = cursor.take(length)?;
         if crc32c::crc32c(&chunk) != crc {
@@ -76,14 +76,14 @@ pub(super) fn scan(
 fn scan_header(cursor: &mut Cursor<'_>) -> Result<(ClusterId, SnapshotMeta), StoreError> {
     let prefix = cursor.take(PREFIX)?;
     if !prefix.starts_with(MAGIC) {
-        return Err(corrupt("it does not begin like one"));
+        return Err(corrupt("it does not begin with the magic number of a snapshot"));
     }
     let (format, length) = (number(&prefix[8..]), number(&prefix[12..]) as usize);
     if format != FORMAT {
         return Err(corrupt(format!("it is in format {format}, and this version reads format {FORMAT}")));
     }
     if length > HEADER_BYTES_MAX {
-        return Err(corrupt("its header says that it is larger than any"));
+        return Err(corrupt("the length of its header exceeds the limit"));
     }
     let message = cursor.take(length)?;
     let expected = cursor.crc;
@@ -101,7 +101,7 @@ fn scan_trailer(cursor: &mut Cursor<'_>, crc: u32) -> Result<Trailer, StoreError
         return Err(corrupt("it does not match its checksum"));
     }
     if cursor.at != cursor.size {
-        return Err(corrupt("something follows its end"));
+        return Err(corrupt("it has extra bytes after its trailer"));
     }
     let body: &[u8; TRAILER_BODY] = body.first_chunk().expect("it was read whole");
     Ok(Trailer::from_bytes(body))

@@ -64,7 +64,7 @@ impl SnapshotStore {
             match SnapshotFile::verified(&self.disk, file, &path, Some(self.cluster), false) {
                 Ok(file) => return Ok(Some(file)),
                 Err(StoreError::Corrupt { what }) => {
-                    tracing::error!(path = %path.display(), what, "a damaged snapshot is passed over");
+                    tracing::error!(path = %path.display(), what, "skipping a damaged snapshot");
                 }
                 Err(error @ (StoreError::Foreign | StoreError::Io(_) | StoreError::Stopped | StoreError::NotWhole)) => {
                     return Err(error);

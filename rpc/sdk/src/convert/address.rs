@@ -11,7 +11,7 @@ use crate::proto::v1 as pb;
 
 /// An IP address from the wire.
 pub fn ip_address(field: &'static str, text: &str) -> Result<IpAddr, BadField> {
-    text.parse().map_err(|_| BadField::new(field, "is no IP address, as 10.0.0.50 is".to_owned()))
+    text.parse().map_err(|_| BadField::new(field, "must be an IP address such as 10.0.0.50".to_owned()))
 }
 
 /// At most [`ADDRESSES_MAX`] of them.

@@ -123,7 +123,7 @@ fn ttl(millis: u32) -> Result<Duration, BadField> {
 fn user(name: Option<&str>) -> Result<Option<Arc<str>>, BadField> {
     match name {
         None => Ok(None),
-        Some("") => Err(BadField::new("user", "must not be empty; leave it out for nobody in particular")),
+        Some("") => Err(BadField::new("user", "must not be empty; leave it out to name no user")),
         Some(name) if name.len() > USER_BYTES_MAX => {
             Err(BadField::new("user", format!("must be at most {USER_BYTES_MAX} bytes, got {}", name.len())))
         }

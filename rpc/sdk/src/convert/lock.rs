@@ -53,7 +53,7 @@ pub(crate) fn lock_from(lock: &pb::Lock) -> Result<Lock, BadField> {
     let pb::Lock { session, open, locks, wait, sequence, allocation } = lock;
     check_count("locks", locks.len())?;
     if *wait && locks.len() > 1 {
-        return Err(BadField::new("wait", "is for a single range"));
+        return Err(BadField::new("wait", "is allowed only with a single range"));
     }
     let locks = locks.iter().map(|pb::RangeLock { range, exclusive }| {
         let range = range.ok_or_else(|| BadField::missing("locks.range"))?;

@@ -48,7 +48,7 @@ pub(crate) fn open_from(open: &pb::Open) -> Result<Open, BadField> {
         return Err(BadField::new("name", "must not be empty, except for a directory"));
     }
     if *only_replay && !replay {
-        return Err(BadField::new("only_replay", "is for a replay"));
+        return Err(BadField::new("only_replay", "is allowed only in a replay"));
     }
     let (oplock, delegation) = one_of(lease.is_some(), *oplock, *delegation)?;
     Ok(Open {
@@ -77,9 +77,9 @@ pub(crate) fn open_from(open: &pb::Open) -> Result<Open, BadField> {
 
 /// What is asked for beside a lease or instead of one: at most one of the three.
 fn one_of(lease: bool, oplock: i32, delegation: i32) -> Result<(OplockLevel, Option<Delegation>), BadField> {
-    let level = oplock_level_from(oplock).ok_or_else(|| BadField::new("oplock", format!("has no value {oplock}")))?;
+    let level = oplock_level_from(oplock).ok_or_else(|| BadField::new("oplock", format!("unknown value {oplock}")))?;
     let known = pb::Delegation::try_from(delegation);
-    let asked = known.map_err(|_| BadField::new("delegation", format!("has no value {delegation}")))?;
+    let asked = known.map_err(|_| BadField::new("delegation", format!("unknown value {delegation}")))?;
     let asked = delegation_from(asked);
     if level != OplockLevel::None && lease {
         return Err(BadField::new("oplock", "must be absent: an open asks for a lease or for an oplock, not both"));
@@ -118,7 +118,7 @@ fn disposition_from(number: i32) -> Result<Disposition, BadField> {
         Ok(pb::Disposition::Overwrite) => Ok(Disposition::Overwrite),
         Ok(pb::Disposition::Supersede) => Ok(Disposition::Supersede),
         Ok(pb::Disposition::Unspecified) => Err(BadField::new("disposition", "must be specified")),
-        Err(_) => Err(BadField::new("disposition", format!("has no value {number}"))),
+        Err(_) => Err(BadField::new("disposition", format!("unknown value {number}"))),
     }
 }
 
@@ -240,10 +240,10 @@ pub fn open_to(open: Open) -> pb::Open {
 pub(crate) fn reconnect_from(reconnect: &pb::Reconnect) -> Result<Reconnect, BadField> {
     let pb::Reconnect { session, open, file, create_guid, persistent, lease } = reconnect;
     if open.is_none() && create_guid.is_none() {
-        return Err(BadField::new("open", "must be there, or create_guid: one of them says which open is meant"));
+        return Err(BadField::new("open", "is required unless create_guid identifies the open"));
     }
     if *persistent && create_guid.is_none() {
-        return Err(BadField::new("persistent", "is for a reconnect with a create_guid"));
+        return Err(BadField::new("persistent", "is allowed only in a reconnect with a create_guid"));
     }
     Ok(Reconnect {
         session: session_id(*session)?,

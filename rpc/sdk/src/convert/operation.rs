@@ -67,13 +67,13 @@ impl Parts {
             Ok(pb::Operation::SetAttributes) => Operation::SetAttributes,
             Ok(pb::Operation::Use) => Operation::Use { position: *position },
             Ok(pb::Operation::Unspecified) => return Err(BadField::new("operation", "must be specified")),
-            Err(_) => return Err(BadField::new("operation", format!("has no value {number}"))),
+            Err(_) => return Err(BadField::new("operation", format!("unknown value {number}"))),
         };
         if allocation.is_some() && !matches!(operation, Operation::Resize { .. }) {
             return Err(BadField::new("allocation", "must be absent, except for a change of the size"));
         }
         if position.is_some() && !matches!(operation, Operation::Use { .. }) {
-            return Err(BadField::new("position", "must be absent, except for a mere use"));
+            return Err(BadField::new("position", "must be absent, except for OPERATION_USE"));
         }
         let renames = matches!(operation, Operation::Rename { .. });
         if renames && path.is_empty() {

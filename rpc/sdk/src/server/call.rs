@@ -60,5 +60,5 @@ impl Server {
 }
 
 fn wire(command: &Command) -> Result<Wire, CallError> {
-    command_to(command).ok_or_else(|| CallError::Invalid("command: it is not one of a server".to_owned()))
+    command_to(command).ok_or_else(|| CallError::Invalid("command: a server may not send it".to_owned()))
 }

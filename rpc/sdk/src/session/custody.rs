@@ -54,7 +54,7 @@ impl Session {
                     self.table.release(sequence.get(), self.give_up_use(command));
                 }
             }
-            CustodyAction::FetchOwed => self.search("a file has to be deleted", true),
+            CustodyAction::FetchOwed => self.search("reattaching to fetch a pending deletion", true),
             CustodyAction::Drop(connection, session, client) => {
                 tracing::warn!(%client, %session, "dropping a client: the log has not recorded an open that was answered early");
                 // The table would not tell this notice again.

@@ -23,7 +23,7 @@ impl Session {
             let index = delivery.index;
             self.seen_index = self.seen_index.max(index);
             let Some(told) = told(self.options.server, self.incarnation, delivery) else {
-                tracing::warn!(server = %self.options.server, index, "a delivery makes no sense to this client");
+                tracing::warn!(server = %self.options.server, index, "ignoring a delivery that the SDK cannot decode");
                 continue;
             };
             match told {
@@ -71,7 +71,7 @@ impl Session {
             | pb::FailureReason::Unavailable
             | pb::FailureReason::OutcomeUnknown
             | pb::FailureReason::Busy => {
-                tracing::debug!(sequence, message, "a request has no answer yet");
+                tracing::debug!(sequence, message, "the node could not complete a request; the SDK will retry");
                 self.table.mark_failed(sequence, now);
             }
         }

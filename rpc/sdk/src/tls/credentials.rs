@@ -72,7 +72,7 @@ impl Credentials {
 
         let named = chain.first().map(|own| named(own)).unwrap_or_default();
         let Some(cluster) = named.first().map(|(cluster, _)| cluster.clone()) else {
-            let why = "it names nobody of a cluster: it needs a URI like spiffe://nas-east/node/n1 (tenure cert issue makes one)";
+            let why = "it names no cluster role: it needs a URI like spiffe://nas-east/node/n1 (tenure cert issue makes one)";
             return Err(wrong(&own, &why));
         };
         if named.iter().any(|(other, _)| *other != cluster) {
@@ -143,14 +143,14 @@ fn disbelieved(verifier: &dyn ClientCertVerifier, chain: &[CertificateDer<'_>]) 
     let error = verifier.verify_client_cert(own, between, UnixTime::now()).err()?;
     let rustls::Error::InvalidCertificate(why) = &error else { return Some(error.to_string()) };
     Some(if matches!(why, Expired | ExpiredContext { .. }) {
-        "it has ended: issue another (tenure cert issue)".to_owned()
+        "it has expired: issue another (tenure cert issue)".to_owned()
     } else if matches!(why, NotValidYet | NotValidYetContext { .. }) {
-        "it does not hold yet: is the clock of this machine right?".to_owned()
+        "it is not valid yet: is the clock of this machine right?".to_owned()
     } else if matches!(why, UnknownIssuer | BadSignature) {
         // Two authorities that were made for one cluster have the same name.
-        "no authority in ca.crt has signed it: both have to come from the same".to_owned()
+        "no authority in ca.crt has signed it: tls.crt and ca.crt must come from the same CA".to_owned()
     } else if matches!(why, UnsupportedSignatureAlgorithmContext { .. } | UnsupportedSignatureAlgorithmForPublicKeyContext { .. }) {
-        format!("its authority signs with a key of a kind that is not taken. Taken are {KINDS}")
+        format!("its authority signs with an unsupported key type. Supported types are {KINDS}")
     } else {
         error.to_string()
     })
@@ -177,7 +177,7 @@ fn named(certificate: &CertificateDer<'_>) -> Vec<(String, Role)> {
 /// [`TlsError`]
 pub fn trust_domain(path: &Path) -> Result<String, TlsError> {
     let names_none =
-        || TlsError::Wrong { path: path.to_owned(), why: "it is no authority that tenure cert init has made".to_owned() };
+        || TlsError::Wrong { path: path.to_owned(), why: "it is not an authority made by tenure cert init".to_owned() };
     let authorities = certificates(path, &contents(path)?)?;
     let (_, authority) = X509Certificate::from_der(&authorities[0]).map_err(|_| names_none())?;
     let names = authority.subject_alternative_name().ok().flatten().ok_or_else(names_none)?;

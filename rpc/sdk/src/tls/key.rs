@@ -19,7 +19,7 @@ pub(super) fn secret(path: &Path, text: &[u8], provider: &CryptoProvider) -> Res
         return Ok(key);
     }
     Err(wrong(format!(
-        "the key is of a kind that is not taken. Taken are {KINDS}: issue the certificate anew with such a key (tenure cert issue makes one, \
+        "the key type is not supported. Supported types are {KINDS}: issue the certificate anew with such a key (tenure cert issue makes one, \
          and so does openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256)"
     )))
 }

@@ -57,7 +57,7 @@ impl FromStr for Role {
     /// Reads what [`Display`](fmt::Display) writes.
     fn from_str(text: &str) -> Result<Role, String> {
         let role = Role::of(&format!("spiffe://any/{text}")).map(|(_, role)| role);
-        role.ok_or_else(|| format!("'{text}' is nobody: write node/n1, server/srv1, admin or viewer"))
+        role.ok_or_else(|| format!("'{text}' is not a role: write node/n1, server/srv1, admin or viewer"))
     }
 }
 

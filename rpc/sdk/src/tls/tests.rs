@@ -146,14 +146,14 @@ fn what_cannot_be_used_is_refused_by_name() {
     let refusal = |folder: &Path| Tls::load(folder).expect_err("it cannot be used").to_string();
     assert!(refusal(folder.path()).contains("ca.crt"), "there is none");
     issue(folder.path(), &authority, &["https://example.org".to_owned()], 4000);
-    assert!(refusal(folder.path()).contains("it names nobody of a cluster"));
+    assert!(refusal(folder.path()).contains("it names no cluster role"));
     issue(folder.path(), &authority, &[node(1).id("one"), node(1).id("two")], 4000);
     assert!(refusal(folder.path()).contains("several clusters"));
     issue(folder.path(), &authority, &[node(1).id("one")], 4000);
     std::fs::write(folder.path().join("tls.key"), KeyPair::generate().expect("a key").serialize_pem()).expect("written");
     assert!(refusal(folder.path()).ends_with("tls.key: it is the key of another certificate than the one in tls.crt"));
     for (key, says) in [
-        (P521, "Taken are RSA of 2048 to 4096 bits, ECDSA on the curve P-256 or P-384, and Ed25519"),
+        (P521, "Supported types are RSA of 2048 to 4096 bits, ECDSA on the curve P-256 or P-384, and Ed25519"),
         (&P521.replace("PRIVATE", "ENCRYPTED PRIVATE"), "the key is encrypted"),
         ("-----BEGIN CERTIFICATE-----", "but a certificate, which belongs into tls.crt"),
     ] {
@@ -179,7 +179,7 @@ fn a_certificate_that_no_member_would_accept_is_explained() {
     let (ours, theirs, folder) = (authority(), authority(), tempfile::tempdir().expect("a folder"));
     let why = || Tls::load(folder.path()).expect("it can be read").disbelieved().expect("nobody believes it");
     issue(folder.path(), &ours, &[node(1).id("nas-east")], 2020);
-    assert!(why().starts_with("it has ended"), "{}", why());
+    assert!(why().starts_with("it has expired"), "{}", why());
     issue(folder.path(), &ours, &[node(1).id("nas-east")], 4000);
     std::fs::write(folder.path().join("ca.crt"), &theirs.1).expect("written");
     assert!(why().starts_with("no authority in ca.crt has signed it"), "{}", why());

@@ -28,7 +28,7 @@ pub(super) fn ask(options: &ServeOptions, request: pb::BreakNodeRequest) -> Resu
     let pb::BreakNodeRequest { node, fault, for_ms, only_ask } = request;
     let own = options.node;
     if node != own.get() {
-        return Err(Status::failed_precondition(format!("this node is {own}: ask the node that is meant")));
+        return Err(Status::failed_precondition(format!("this node is {own}: send the request to the target node")));
     }
     let (breakage, what) = match pb::NodeFault::try_from(fault) {
         Ok(pb::NodeFault::Kill) => (Breakage::Kill, format!("kill {own}")),
@@ -39,7 +39,7 @@ pub(super) fn ask(options: &ServeOptions, request: pb::BreakNodeRequest) -> Resu
         Ok(pb::NodeFault::Pause) => {
             return Err(BadField::new("for_ms", format!("must be from 1 to {PAUSE_MILLIS_MAX}, got {for_ms}")).into());
         }
-        Ok(pb::NodeFault::Unspecified) | Err(_) => return Err(BadField::new("fault", format!("{fault} is no fault")).into()),
+        Ok(pb::NodeFault::Unspecified) | Err(_) => return Err(BadField::new("fault", format!("unknown value {fault}")).into()),
     };
     let begun = begin(options, breakage, only_ask);
     if !only_ask {
@@ -59,10 +59,10 @@ fn begin(options: &ServeOptions, breakage: Breakage, only_ask: bool) -> Result<(
         ));
     };
     if matches!(breakage, Breakage::Pause(_)) && std::process::id() == 1 {
-        return Err(Status::failed_precondition("this node is the first process of its container, which nobody in there can stop"));
+        return Err(Status::failed_precondition("this node is the first process of its container, so it cannot pause itself"));
     }
     if only_ask {
         return Ok(());
     }
-    breaker.try_send(breakage).map_err(|_| Status::failed_precondition("this node is being broken already"))
+    breaker.try_send(breakage).map_err(|_| Status::failed_precondition("a fault is already being injected into this node"))
 }

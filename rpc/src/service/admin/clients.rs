@@ -40,7 +40,7 @@ fn after_from(token: &str) -> Result<Option<ClientGuid>, BadField> {
 }
 
 fn odd_token() -> BadField {
-    BadField::new("page_token", "is not one that a page ended with")
+    BadField::new("page_token", "is not a token from a previous page")
 }
 
 /// A client, for the wire.

@@ -35,8 +35,7 @@ pub(super) fn note_connections(options: &ServeOptions, request: &pb::ReportConne
     access::speaks_for_node(node)?;
     let ends = |connection: &pb::TcpConnection| connection.local.parse().ok().zip(connection.peer.parse().ok());
     let connections = request.connections.iter().map(ends).collect::<Option<_>>();
-    let connections =
-        connections.ok_or_else(|| BadField::new("connections", "has an end that is not as 10.0.0.50:445".to_owned()))?;
+    let connections = connections.ok_or_else(|| BadField::new("connections", "each end must be like 10.0.0.50:445".to_owned()))?;
     if let Some(pool) = &options.pool {
         pool.note_connections(node, connections);
     }

@@ -59,7 +59,7 @@ async fn can_tell(coordinator: &Coordinator, age: Duration, consistency: Consist
         return Ok(());
     }
     Err(Status::failed_precondition(
-        "since when a lease is held is noted from the second level of the lease rules on, and this cluster follows the first: it goes on to the second \
+        "lease ages are recorded only from the second level of the lease rules on, and this cluster follows the first: it goes on to the second \
          within seconds when all members are up and know it (tenure upgrade check)",
     ))
 }
@@ -163,7 +163,7 @@ fn after_from(token: &str) -> Result<After, BadField> {
     let pair = token.is_ascii().then(|| token.split_at_checked(32)).flatten();
     pair.filter(|(_, key)| key.len() == 32)
         .and_then(|(client, key)| Some(Some((client.parse().ok()?, key.parse().ok()?))))
-        .ok_or_else(|| BadField::new("page_token", "is not one that a page ended with"))
+        .ok_or_else(|| BadField::new("page_token", "is not a token from a previous page"))
 }
 
 /// A lease, for the wire.

@@ -72,7 +72,7 @@ fn after_from(token: &str) -> Result<After, BadField> {
         return Ok(None);
     }
     let pair = token.split_once('.').and_then(|(number, part)| Some((number.parse().ok()?, part.parse().ok()?)));
-    pair.map(Some).ok_or_else(|| BadField::new("page_token", "is not one that a page ended with"))
+    pair.map(Some).ok_or_else(|| BadField::new("page_token", "is not a token from a previous page"))
 }
 
 /// A lock, for the wire.

@@ -41,7 +41,7 @@ pub(super) async fn break_lease(
 ) -> Result<pb::BreakLeaseResponse, Status> {
     let pb::BreakLeaseRequest { client, key, state, reason } = request;
     let (client, key) = (convert::client_guid(client)?, convert::lease_key("key", key)?);
-    let into = Caching::from_bits(*state).ok_or_else(|| BadField::new("state", format!("{state} is no state of a lease")))?;
+    let into = Caching::from_bits(*state).ok_or_else(|| BadField::new("state", format!("{state} is not a lease state")))?;
     let asked = Asked::new(events, reason)?;
     let look = move |state: &lease::State| state.lease(client, key).map(|info| list::entry(state, &info));
     let before = read(coordinator, Consistency::Linearizable, look).await?;

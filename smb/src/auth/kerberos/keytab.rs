@@ -18,7 +18,7 @@ pub(crate) struct KeytabEntry {
 
 /// The AES keys of a keytab. There is at least one.
 pub(crate) fn read_keytab(bytes: &[u8]) -> Result<Vec<KeytabEntry>, &'static str> {
-    let mut rest = bytes.strip_prefix(&MAGIC).ok_or("it is no keytab; copy it as a binary file, and try it with klist -k")?;
+    let mut rest = bytes.strip_prefix(&MAGIC).ok_or("it is not a keytab; copy it as a binary file, and try it with klist -k")?;
     let mut entries = Vec::new();
     while let Some(length) = rest.try_get_i32().ok().filter(|length| *length != 0) {
         let record = rest.split_off(..length.unsigned_abs() as usize);

@@ -105,7 +105,7 @@ impl Table {
         let own = if sid.is_empty() { Ok(Sid::of_name(&ntlm::upper(name))) } else { sid.parse() };
         let (Ok(own), Ok(groups)) = (own, sids) else {
             return Err(
-                "behind the hash are his own SID, which may be missing, and those of his groups, as in alice:<hash>::S-1-5-32-544",
+                "after the hash come the user's SID, which is optional, and the group SIDs, as in alice:<hash>::S-1-5-32-544",
             );
         };
         let token = Token::of_user(own, &groups);

@@ -110,7 +110,7 @@ fn make(share: &Share, token: &Token, wanted: &Wanted) -> Result<Found, NtStatus
             if let Some(guid) = wanted.persistent().filter(|_| path.stream_name().is_none())
                 && let Err(error) = handle.set_extra(Extra::Maker, &guid.to_bytes())
             {
-                tracing::debug!(%path, %error, "if this node is lost now, the client is told that its new file was there before");
+                tracing::debug!(%path, %error, "cannot store the CreateGuid; a replay after failover may say the file existed");
             }
             let rights = of_stream.map_or_else(|| rights::of_new(share, token, wanted, &handle), Ok)?;
             Ok(Found::Ready(Target::new(handle, true, base), rights))

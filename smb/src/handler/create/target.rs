@@ -41,7 +41,7 @@ impl Target {
         for handle in made.into_iter().chain(self.base) {
             let path = handle.path();
             if let Err(error) = take_back(context, place, handle).await {
-                tracing::debug!(%path, %error, "what was made for an open that came to nothing stays");
+                tracing::debug!(%path, %error, "cannot remove the file that a failed CREATE made; the file remains");
             }
         }
     }

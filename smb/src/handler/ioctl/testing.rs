@@ -28,7 +28,7 @@ pub(super) async fn nodes(context: &Context, request: &IoctlRequest<'_>) -> Resu
     }
     let &[node] = request.input else { return Err(NtStatus::INVALID_PARAMETER) };
     let failed = |error| {
-        tracing::warn!(%error, "who runs the tests does nothing about a node");
+        tracing::warn!(%error, "the request to the test runner to stop or start a node failed");
         NtStatus::UNSUCCESSFUL
     };
     let runner = UnixStream::connect(runner).await.map_err(failed)?;

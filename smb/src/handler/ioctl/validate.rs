@@ -16,7 +16,7 @@ pub(super) fn answer(context: &Context, request: &IoctlRequest<'_>) -> Result<Ve
     let sent = ValidateNegotiateRequest::decode(request.input).ok().filter(|_| negotiated.dialect != Dialect::SMB_3_1_1);
     let fits = usize::try_from(request.max_output).is_ok_and(|max| max >= ValidateNegotiateResponse::LENGTH);
     if !fits || !sent.is_some_and(|sent| is_same(negotiated, &sent)) {
-        tracing::warn!(connection = %connection.id, "what was negotiated is not what the client has sent: the connection is dropped");
+        tracing::warn!(connection = %connection.id, "VALIDATE_NEGOTIATE_INFO failed; dropping the connection");
         connection.end();
         return Err(NtStatus::ACCESS_DENIED);
     }
