@@ -38,12 +38,12 @@ mkdir /run/m
 tar chf /run/tree.tar -C /usr/lib --exclude=__pycache__ --exclude='*.so*' --exclude='*.a' $(cd /usr/lib; ls -d python3.* | head -1)
 clock() { local begun=$EPOCHREALTIME; "${@:2}" && echo "took $1 ${share#*/} $begun $EPOCHREALTIME"; }
 for round in $(seq ROUNDS); do for share in 1/early 9/smbd 1/plain; do
-    mount -t cifs //10.0.0.$share /run/m -o guest,vers=3.1.1 && mkdir /run/m/work || break
-    clock unpack tar xf /run/tree.tar -C /run/m/work
-    for file in {1..500}; do printf %1000s >/run/m/work/s$file; done
-    clock renames perl -e 'chdir "/run/m/work"; rename("s$_", "t$_") && rename("t$_", "s$_") || die $! for 1..300, 1..300'
-    clock remove sh -c "rm -rf /run/m/work/*"
-    rmdir /run/m/work
+    mount -t cifs //10.0.0.$share /run/m -o guest,vers=3.1.1 && mkdir /run/m/tree || break
+    clock unpack tar xf /run/tree.tar -C /run/m/tree
+    for file in {1..500}; do printf %1000s >/run/m/tree/s$file; done
+    clock renames perl -e 'chdir "/run/m/tree"; rename("s$_", "t$_") && rename("t$_", "s$_") || die $! for 1..300, 1..300'
+    clock remove sh -c "rm -rf /run/m/tree/*"
+    rmdir /run/m/tree
     umount /run/m
 done; done
 echo ended

@@ -13,6 +13,8 @@ use crate::time::LogTime;
 
 /// The access and share mode with which a rename enters a folder (MS-FSA 2.1.5.15.12).
 const ENTERS: (Access, Share) = (Access(Access::WRITE_DATA), Share(Share::READ | Share::WRITE));
+/// FILE_READ_EA (MS-SMB2 2.2.13.1.1), which is part of GENERIC_READ.
+const READ_EA: u32 = 0x8;
 /// So many of the newest opens in a folder tell whether other servers use it. Older ones are safe, since no open file is answered early.
 const OPENS_LOOKED_AT: usize = 256;
 
@@ -80,7 +82,9 @@ impl File {
 }
 
 fn only_lists(access: Access, share: Share, delete_on_close: bool) -> bool {
-    Access(access.0 & !(Access::READ_DATA | Access::EXECUTE)).is_stat() && share.0 & ENTERS.1.0 == ENTERS.1.0 && !delete_on_close
+    Access(access.0 & !(Access::READ_DATA | READ_EA | Access::EXECUTE)).is_stat()
+        && share.0 & ENTERS.1.0 == ENTERS.1.0
+        && !delete_on_close
 }
 
 impl Needs {

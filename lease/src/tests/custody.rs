@@ -6,9 +6,9 @@ use super::snapshot::records;
 use super::world::{World, file, leased, open};
 use crate::limits::{CUSTODY, OPENS_PER_CUSTODY};
 use crate::{
-    ByteRange, CUSTODY_SINCE, Caching, Command, Custodian, CustodyChange, CustodyCommand, EarlyOpen, Effect, Folder, FolderStatus,
-    ForeignAccess, Group, NfsClient, NfsLock, NfsOwner, NfsOwnerId, Open, OpenId, Operation, Outcome, RangeLock, Rejection,
-    Sequence, SessionId, Settings, ShareId, ShareSettings, State,
+    Access, ByteRange, CUSTODY_SINCE, Caching, Command, Custodian, CustodyChange, CustodyCommand, EarlyOpen, Effect, Folder,
+    FolderStatus, ForeignAccess, Group, NfsClient, NfsLock, NfsOwner, NfsOwnerId, Open, OpenId, Operation, Outcome, RangeLock,
+    Rejection, Sequence, SessionId, Settings, ShareId, ShareSettings, State,
 };
 
 fn folder() -> Folder {
@@ -102,6 +102,17 @@ fn the_settings_of_a_share_hold_for_early_answers() {
     assert_eq!(grant(ShareSettings::default()), Some(Caching::RWH));
     assert_eq!(grant(ShareSettings { force_level2_oplock: true, ..ShareSettings::default() }), Some(Caching::RH));
     assert_eq!(grant(ShareSettings { continuously_available: true, ..ShareSettings::default() }), None);
+}
+
+#[test]
+fn a_second_listing_of_a_folder_is_early_and_its_deletion_is_not() {
+    let (mut world, own, _) = lent();
+    let generic_read = inside(Open { directory: true, access: Access(0x0012_0089), ..open(own) });
+    for id in 1..=2 {
+        assert!(world.state.early_grant(&generic_read).is_some());
+        assert!(world.outcome(1, record(id, generic_read.clone())).is_ok());
+    }
+    assert_eq!(world.state.early_grant(&Open { access: Access(Access::DELETE), ..generic_read }), None);
 }
 
 #[test]
