@@ -16,6 +16,7 @@ use cluster_tests::bench::figures::{Bench, Plan};
 use cluster_tests::bench::files;
 use cluster_tests::bench::losses;
 use cluster_tests::bench::machine::{self, Machine};
+use cluster_tests::bench::page;
 use cluster_tests::bench::report::{Figure, Report};
 use cluster_tests::bench::tls;
 use cluster_tests::cluster::Options;
@@ -61,6 +62,9 @@ struct Arguments {
     /// Write the figures as JSON here too.
     #[arg(long)]
     json: Option<PathBuf>,
+    /// Write the figures that have a bar into this page, as docs/performance.md.
+    #[arg(long, conflicts_with = "smoke")]
+    page: Option<PathBuf>,
 }
 
 /// The figures.
@@ -177,6 +181,10 @@ async fn measure(arguments: &Arguments) -> Result<Report> {
 }
 
 async fn run(arguments: &Arguments) -> Result<ExitCode> {
+    let read = |path: &PathBuf| std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()));
+    if let Some(path) = &arguments.page {
+        page::parts(&read(path)?)?;
+    }
     let mut report = tokio::select! {
         report = measure(arguments) => report?,
         // Dropping the clusters ends their processes.
@@ -191,6 +199,9 @@ async fn run(arguments: &Arguments) -> Result<ExitCode> {
     }
     if let Some(path) = &arguments.json {
         std::fs::write(path, serde_json::to_string_pretty(&report)?).with_context(|| format!("cannot write {}", path.display()))?;
+    }
+    if let Some(path) = &arguments.page {
+        std::fs::write(path, page::updated(&read(path)?, &report)?).with_context(|| format!("cannot write {}", path.display()))?;
     }
     let missed = report.missed();
     if missed.is_empty() {

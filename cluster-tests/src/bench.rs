@@ -8,6 +8,7 @@ pub mod files;
 pub mod load;
 pub mod losses;
 pub mod machine;
+pub mod page;
 pub mod report;
 pub mod tenure_side;
 pub mod tls;

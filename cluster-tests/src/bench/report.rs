@@ -71,6 +71,18 @@ impl Figure {
         }
     }
 
+    /// Its name, both values, their ratio, the bar and the verdict.
+    pub(super) fn cells(&self) -> [String; 6] {
+        [
+            self.name.clone(),
+            format!("{} {}", number(self.tenure), self.unit),
+            self.peer.map(|value| format!("{} {}", number(value), self.unit)).unwrap_or_default(),
+            self.ratio().map(|ratio| format!("{ratio:.2}")).unwrap_or_default(),
+            self.bar.map(|bar| bar.to_string()).unwrap_or_default(),
+            self.passed().map(|passed| if passed { "reached" } else { "missed" }).unwrap_or_default().to_owned(),
+        ]
+    }
+
     /// How many times the peer's value it is.
     pub fn ratio(&self) -> Option<f64> {
         Some(self.tenure / self.peer?)
@@ -88,15 +100,7 @@ impl Report {
         let mut table = Table::new();
         table.load_style(presets::ASCII_MARKDOWN).set_header(["figure", "Tenure", "peer", "ratio", "bar", ""]);
         for figure in &self.figures {
-            let verdict = figure.passed().map(|passed| if passed { "reached" } else { "missed" });
-            table.add_row([
-                figure.name.clone(),
-                format!("{} {}", number(figure.tenure), figure.unit),
-                figure.peer.map(|value| format!("{} {}", number(value), figure.unit)).unwrap_or_default(),
-                figure.ratio().map(|ratio| format!("{ratio:.2}")).unwrap_or_default(),
-                figure.bar.map(|bar| bar.to_string()).unwrap_or_default(),
-                verdict.unwrap_or_default().to_owned(),
-            ]);
+            table.add_row(figure.cells());
         }
         table.to_string()
     }
@@ -121,9 +125,14 @@ impl Report {
                 Cell::new(&figure.detail),
             ]);
         }
+        format!("{table}\n{}", self.setting())
+    }
+
+    /// The machine and the peer's version.
+    pub(super) fn setting(&self) -> String {
         let machine = &self.machine;
         format!(
-            "{table}\n{} processors ({}), load average {:.1} before and {:.1} after; 4 KiB write and fdatasync {:.3} ms, loopback round trip {:.3} ms; etcd {}",
+            "{} processors ({}), load average {:.1} before and {:.1} after; 4 KiB write and fdatasync {:.3} ms, loopback round trip {:.3} ms; etcd {}",
             machine.processors,
             machine.model,
             machine.load_before,
