@@ -22,7 +22,8 @@ use crate::config::{Config, NamedShare, Served, Smb};
 use crate::exit::Failure;
 
 /// How long a node may take to stop in order, before it is killed.
-const STOP_WITHIN: Duration = Duration::from_secs(5);
+/// Without a quorum its SMB server alone waits up to 6 s: for its addresses, its connections and the end of its life.
+const STOP_WITHIN: Duration = Duration::from_secs(15);
 /// How long a node may go on that can write nothing: until it has to write.
 const GIVE_UP_WITHIN: Duration = Duration::from_secs(20);
 /// How often it is looked whether a node has ended.
