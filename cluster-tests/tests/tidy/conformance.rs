@@ -46,7 +46,7 @@ impl Rule<'_> {
         self.note.starts_with("not yet: ")
     }
 
-    /// Whether the note makes up for a missing script.
+    /// True if the note explains why the rule needs no script.
     fn is_explained(&self) -> bool {
         paths(self.note).next().is_some() || self.is_gap() || self.note.starts_with("differs: ")
     }

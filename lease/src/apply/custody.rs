@@ -13,7 +13,7 @@ use crate::oplock::OplockLevel;
 use crate::outcome::{Outcome, Rejection};
 use crate::state::{Answer, Custody, Deleting, File, HoldId, Needs, State};
 
-/// The log decides the open of a folder that is open so often already.
+/// A server opens a folder early only while it has fewer opens than this, because the check reads each of them.
 const LISTINGS_MAX: usize = 64;
 
 impl Open {
@@ -90,7 +90,7 @@ impl Step<'_> {
         Ok(Outcome::Noted)
     }
 
-    /// Records an early open, unless the custody is over or the table's invariants would break. The server then drops the client.
+    /// Records an early open. The table refuses if the custody is over or an invariant would break, and the server then drops the client.
     fn record(&mut self, request: RequestId, EarlyOpen { id, folder, open, written, deleting }: &EarlyOpen) -> Answer {
         let client = self.session_of(request, open.session)?.client;
         self.state.check_open(open)?;

@@ -69,10 +69,7 @@ impl State {
                 (survival, self.durable_timeout(open, timeout))
             }
         };
-        let create_guid = match open.durable {
-            Some(DurableRequest::V2 { create_guid, .. }) => Some(create_guid),
-            Some(DurableRequest::V1) | None => None,
-        };
+        let create_guid = open.create_guid();
         if survival.is_none() && create_guid.is_none() && open.app.is_none() {
             return None;
         }

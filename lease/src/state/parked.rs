@@ -1,6 +1,6 @@
 //! Requests that wait.
 
-use crate::command::{DurableRequest, ForeignAccess, NfsLock, Open, Operation};
+use crate::command::{ForeignAccess, NfsLock, Open, Operation};
 use crate::id::{ClientGuid, CreateGuid, NfsClient, OpenId, RequestId, SessionId};
 use crate::range::Lock;
 use crate::state::hold::HoldId;
@@ -54,8 +54,8 @@ impl Parked {
     /// What its client calls the open that it asks for.
     pub(crate) fn create_guid(&self) -> Option<CreateGuid> {
         match &self.waiting {
-            Waiting::Open(Open { durable: Some(DurableRequest::V2 { create_guid, .. }), .. }) => Some(*create_guid),
-            Waiting::Open(_) | Waiting::Operation { .. } | Waiting::Lock(_) | Waiting::Access(_) | Waiting::NfsLock(_) => None,
+            Waiting::Open(open) => open.create_guid(),
+            Waiting::Operation { .. } | Waiting::Lock(_) | Waiting::Access(_) | Waiting::NfsLock(_) => None,
         }
     }
 

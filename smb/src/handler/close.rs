@@ -96,7 +96,7 @@ async fn delete_file(life: &Arc<Life>, session: &Session, open: &Arc<Open>, earl
     });
     match deleted.await {
         Ok(false) if early_until.is_some() => {
-            // If the table has recorded the close, it has the file deleted. The client cannot be told which.
+            // The table orders the deletion only if it has recorded the close. The server does not know that, so the CLOSE fails.
             life.confirm(session.id, open.id).await.ok();
             life.table.fetch_owed();
             return Err(NtStatus::FILE_NOT_AVAILABLE);

@@ -1,4 +1,4 @@
-//! What is done through an open, as the lease table has to be asked about it (MS-FSA 2.1.4.12, docs/rules.md).
+//! The SMB server asks the lease table about operations through an open (MS-FSA 2.1.4.12, docs/rules.md).
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -20,7 +20,7 @@ pub(crate) const EARLY_ANSWER_HOLDS: Duration = Duration::from_secs(1);
 impl Config {
     /// None if no share has early answers.
     pub(super) fn custodian(&self) -> Option<Custodian> {
-        // Samba's tests are to meet folders that move all the time.
+        // Under Samba's tests the server never pauses, so that folders keep moving between the nodes.
         let pause = if self.test_runner.is_some() { Duration::ZERO } else { CONTENDED_PAUSE };
         self.shares.iter().any(|share| share.early_answers).then(|| Custodian::new(pause))
     }
@@ -65,7 +65,7 @@ impl Life {
         }
     }
 
-    /// Gets what a rename through an early open needs to be early too: the new folder, and the word that nobody uses the replaced file.
+    /// Borrows the target folder and checks that the replaced file is unused, so that the server can answer a rename early.
     pub(crate) async fn prepare_rename(&self, open: OpenId, folder: Folder, replaces: Option<FileId>) {
         if self.table.with_custodian(|custodian, _| custodian.is_unsent(open)) != Some(true) {
             return;

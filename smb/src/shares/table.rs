@@ -41,7 +41,7 @@ struct Held {
     life: Arc<Life>,
     session: SessionId,
     open: OpenId,
-    /// Until when the lock holds without a word of the table, if it was granted early.
+    /// For a lock that was granted early: the time after which the server has to confirm it with the table.
     early_until: Option<Instant>,
     runtime: Handle,
 }
