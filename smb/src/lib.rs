@@ -17,6 +17,7 @@ mod limits;
 mod notify;
 mod ntstatus;
 mod open;
+mod own_node;
 mod places;
 pub mod pool;
 mod security;

@@ -46,7 +46,7 @@ type Reported = BTreeMap<NodeId, Vec<(SocketAddr, SocketAddr)>>;
 pub struct Pool {
     pub(crate) addresses: Vec<PoolAddress>,
     pub(crate) server: ServerId,
-    ready: watch::Receiver<Ready>,
+    pub(crate) ready: watch::Receiver<Ready>,
     drained: watch::Sender<bool>,
     /// The table may lend addresses to this server.
     offering: watch::Sender<bool>,

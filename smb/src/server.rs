@@ -19,6 +19,7 @@ use crate::dcerpc::{self, MAPPER_PORT, Witness};
 use crate::files;
 use crate::life::{Life, users};
 use crate::limits::{Refusal, Refusals};
+use crate::own_node::OwnNode;
 use crate::pool::{self, Pool};
 use crate::share::Share;
 use crate::shares::Shares;
@@ -90,6 +91,7 @@ impl SmbServer {
     }
 
     /// Starts the front end of a node. It serves each of the shares only while the other nodes, which it asks through `others`, have the same folder.
+    /// The first endpoint in `options` has to be that of the node itself.
     pub async fn start_on_node(
         config: Config,
         options: ServerOptions,
@@ -155,7 +157,9 @@ impl SmbServer {
         let (alive, life) = watch::channel(None);
         let (places, refusals, closing, connections) = Default::default();
         let served = (Arc::clone(&config), shares, Arc::clone(&refusals));
-        tasks.spawn(live(served, options, alive, stop.clone(), tasks.clone()));
+        let own = options.endpoints.first().filter(|_| config.near.is_some());
+        let own = own.map(|endpoint| OwnNode { endpoint: endpoint.clone(), ready: pool.ready.clone() });
+        tasks.spawn(live(served, (options, own), alive, stop.clone(), tasks.clone()));
         tasks.spawn(users::follow(config.users.clone(), life.clone(), stop.clone()));
         let acceptor = Acceptor { address, config, places, refusals, pool, life, closing, connections };
         tasks.spawn(acceptor.closing.clone().run_until_cancelled_owned(acceptor.clone().run(listener)));
@@ -194,7 +198,7 @@ impl SmbServer {
 /// Begins one life after the other.
 async fn live(
     (config, shares, refusals): (Arc<Config>, Arc<Shares>, Arc<Refusals>),
-    options: ServerOptions,
+    (options, mut own): (ServerOptions, Option<OwnNode>),
     alive: watch::Sender<Option<Arc<Life>>>,
     stop: CancellationToken,
     tasks: TaskTracker,
@@ -218,6 +222,8 @@ async fn live(
             ended = heeding => if let Err(error) = ended {
                 tracing::error!(%error, "the task that handles breaks and other notices failed; dropping all SMB connections");
             },
+            // This never matches, so it only runs beside the other two.
+            Some(()) = async { own.as_mut()?.keep_attached(&life.table).await } => {}
             () = stop.cancelled() => {}
         }
         alive.send_replace(None);
