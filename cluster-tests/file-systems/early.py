@@ -2,21 +2,24 @@
 
 import contextlib
 import itertools
+import json
 import signal
+import socket
 import struct
 import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
+import mounts
 from client import ALL, CREATE, DENIED, FOLDER, OK, OPEN, SHARING_VIOLATION, Client, status
-from host import equal, until
+from host import PATIENCE, equal, until
 from nodes import Nodes
 from smbprotocol.create_contexts import SMB2CreateContextRequest
 from smbprotocol.exceptions import SMBException
 from smbprotocol.open import Open
 
 SHARE = "early_answers = true"
-BATCH, DELETE_PENDING = 0x9, 0xC0000056
+BATCH, DIRECTORY_LEASING, DELETE_PENDING = 0x9, 0x20, 0xC0000056
 ROUNDS = 3
 
 
@@ -135,3 +138,60 @@ def kill_under_load(nodes: Nodes, node: int) -> str:
 def check_a_kill_loses_only_the_last_handles(nodes: Nodes) -> None:
     for number in range(ROUNDS):
         print(f"        {kill_under_load(nodes, number % 3)}")
+
+
+def check_the_smb_server_returns_to_its_node_after_a_drain(nodes: Nodes) -> None:
+    client = nodes.client(0)
+    name = new_folder(nodes, 0, client)
+
+    def looks_need_no_log() -> bool:
+        before = nodes.metric(0, "applied_index")
+        for _ in range(10):
+            client.facts(f"{name}/first")
+        return nodes.metric(0, "applied_index") - before < 10
+
+    with client.open(f"{name}/first", shared=0) as file:
+        nodes.ask("node", "drain", "n1")
+        until("the server has left", lambda: nodes.metric(0, "smb_servers_attached") == 0)
+        file.write(b"2")
+        assert not looks_need_no_log()
+        nodes.ask("node", "resume", "n1")
+        until("each node has its own server", lambda: all(nodes.metric(node, "smb_servers_attached") == 1 for node in range(3)))
+        until("looks need no log", looks_need_no_log)
+        equal(file.read(), b"2")
+        equal(status(nodes.client(1).get, f"{name}/first"), SHARING_VIOLATION)
+
+
+def check_a_folder_of_a_node_that_hangs_is_taken_back(nodes: Nodes) -> None:
+    node = next(node for node in range(3) if f"n{node + 1}" != json.loads(nodes.ask("status", "-o", "json"))["leader"])
+    client, other = nodes.client(node), nodes.client((node + 1) % 3)
+    name = new_folder(nodes, node, client)
+    nodes.running[node].send_signal(signal.SIGSTOP)
+    try:
+        stopped = time.monotonic()
+        other.put(f"{name}/second", b"2", CREATE)
+        waited = time.monotonic() - stopped
+    finally:
+        nodes.running[node].send_signal(signal.SIGCONT)
+    print(f"        an open in its folder after {waited:.2f} s")
+    # The node may answer early for 0.4 s after its last contact. Its registration would last 4 s at least.
+    assert 0.4 < waited < 4, waited
+    equal(nodes.client(node).get(f"{name}/second"), b"2")
+
+
+def announces_directory_leases(host: str) -> bool:
+    """Sends a NEGOTIATE for SMB 3.0 (MS-SMB2 2.2.3), because smbprotocol never offers directory leases."""
+    request = struct.pack("<4sH58xHHH2xI16s8xH", b"\xfeSMB", 64, 36, 1, 1, DIRECTORY_LEASING, uuid.uuid4().bytes, 0x300)
+    with socket.create_connection((host, 445), PATIENCE) as connection, connection.makefile("rb") as answer:
+        connection.sendall(struct.pack(">I", len(request)) + request)
+        result, capabilities = struct.unpack("<12xI76xI", answer.read(96))
+    equal(result, OK)
+    return bool(capabilities & DIRECTORY_LEASING)
+
+
+def check_directory_leases_are_announced_only_if_a_share_grants_them(nodes: Nodes) -> None:
+    assert not announces_directory_leases(nodes.hosts[0])
+    plain = mounts.local()[0]
+    with Nodes(mounts.local()[:1], f'{SHARE}\n[[share]]\nid = 2\nname = "plain"\npath = "{plain}"') as mixed:
+        mixed.client(0)
+        assert announces_directory_leases(mixed.hosts[0])

@@ -21,7 +21,8 @@ parser.add_argument("what", nargs="+", choices=GROUPS, help="groups of checks")
 parser.add_argument("--programs", type=Path, default=Path("target/debug"), help="the folder that cargo has built into")
 parser.add_argument("--only", default="", help="only checks with this in their name")
 parser.add_argument("--rounds", type=int, default=1, help="how often each fault is timed; from 20 on the pool has to reach its bars")
+parser.add_argument("--page", type=Path, help="write the figures of `speed` into this page, such as docs/performance.md")
 arguments = parser.parse_args()
-writer.ROUNDS = arguments.rounds
+writer.ROUNDS, speed.PAGE = arguments.rounds, arguments.page
 checks = ((f"{what}: {name}", check) for what in arguments.what for name, check in checks_in(GROUPS[what]))
 sys.exit(main(checks, arguments.only, arguments.programs))

@@ -1,27 +1,19 @@
 """Linux' own client on small files: nodes with and without early answers, and Samba's smbd, by turns."""
 
+import re
 import statistics
 from collections import defaultdict
+from pathlib import Path
 
 import writer
 from guest import guest
 from host import folder, start, until
-from machines import Cluster, machine, on
+from machines import NODES, Cluster, machine, on
 
 TIMES_SMBD_MAX = 1.5
-SHARES = """
-[[share]]
-id = 2
-name = "early"
-path = "{early}"
-anonymous = true
-early_answers = true
-[[share]]
-id = 3
-name = "plain"
-path = "{plain}"
-anonymous = true
-"""
+WORK = {"unpack": "unpack an archive", "renames": "1,200 renames", "remove": "`rm -rf`"}
+# The page of the manual whose rows are updated.
+PAGE: Path | None = None
 SMBD = """
 [global]
 {folders}
@@ -37,7 +29,7 @@ CLIENT = """
 mkdir /run/m
 tar chf /run/tree.tar -C /usr/lib --exclude=__pycache__ --exclude='*.so*' --exclude='*.a' $(cd /usr/lib; ls -d python3.* | head -1)
 clock() { local begun=$EPOCHREALTIME; "${@:2}" && echo "took $1 ${share#*/} $begun $EPOCHREALTIME"; }
-for round in $(seq ROUNDS); do for share in 1/early 9/smbd 1/plain; do
+for round in $(seq ROUNDS); do for share in 1/share 9/smbd; do
     mount -t cifs //10.0.0.$share /run/m -o guest,vers=3.1.1 && mkdir /run/m/tree || break
     clock unpack tar xf /run/tree.tar -C /run/m/tree
     for file in {1..500}; do printf %1000s >/run/m/tree/s$file; done
@@ -51,9 +43,11 @@ sleep infinity
 """
 
 
-def check_small_files_from_linux() -> None:
-    rounds = min(writer.ROUNDS, 7)
-    with Cluster(smb="", more=SHARES.format(early=folder("early"), plain=folder("plain"))) as cluster, machine(9):
+def measure(share_keys: str, rounds: int) -> dict[str, tuple[float, float]]:
+    """The median seconds of each kind of work, on the nodes and on smbd."""
+    with Cluster(smb="") as cluster, machine(9):
+        for node in NODES:
+            cluster.edit(node, "continuously_available = true", f"anonymous = true\n{share_keys}")
         keys = ("lock directory", "state directory", "cache directory", "private dir", "pid directory", "ncalrpc dir")
         samba = folder("samba")
         (samba / "smb.conf").write_text(SMBD.format(folders="\n".join(f"{key} = {samba}/{key.split()[0]}" for key in keys), share=folder("smbd")))
@@ -65,13 +59,31 @@ def check_small_files_from_linux() -> None:
             until("the client has ended", lambda: "ended" in (own / "output").read_text(), seconds=300 * rounds)
     times: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
     took = [line.split()[1:] for line in (own / "output").read_text().splitlines() if line.startswith("took")]
-    assert len(took) == 9 * rounds, (own / "output").read_text()
+    assert len(took) == 2 * len(WORK) * rounds, (own / "output").read_text()
     for work, share, begun, ended in took:
         times[work][share].append(float(ended) - float(begun))
-    missed = []
-    for work, of_shares in times.items():
-        early, plain, smbd = (statistics.median(of_shares[share]) for share in ("early", "plain", "smbd"))
-        print(f"        {work}: smbd {smbd:.2f} s; {early / smbd:.2f} times that with early answers, {plain / smbd:.2f} without")
-        if early > smbd * TIMES_SMBD_MAX:
+    return {WORK[work]: (statistics.median(of["share"]), statistics.median(of["smbd"])) for work, of in times.items()}
+
+
+def compare(label: str, share_keys: str, bar: float | None) -> None:
+    rounds, missed = min(writer.ROUNDS, 7), []
+    for work, (ours, smbd) in measure(share_keys, rounds).items():
+        if bar and ours > bar * smbd:
             missed.append(work)
+        verdict = f"≤ {bar} × peer | {'missed' if work in missed else 'reached'}" if bar else " | "
+        name = f"| {label}: {work} |"
+        row = f"{name} {ours:.2f} s | {smbd:.2f} s | {ours / smbd:.2f} | {verdict} |"
+        print(f"        {row}")
+        if PAGE:
+            text, found = re.subn(f"(?m)^{re.escape(name)}.*", row, PAGE.read_text())
+            assert found, f"{PAGE} needs a row that begins with '{name}'"
+            PAGE.write_text(text)
     assert rounds < 5 or not missed, missed
+
+
+def check_small_files_with_early_answers() -> None:
+    compare("Linux, early answers", "early_answers = true", TIMES_SMBD_MAX)
+
+
+def check_small_files_through_the_log() -> None:
+    compare("Linux", "", None)

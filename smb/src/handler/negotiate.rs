@@ -44,7 +44,11 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     let connection = Arc::clone(&context.connection);
     let is_nameless = dialect == Dialect::SMB_2_0_2 && request.client_guid == ClientGuid::default();
     let client = if is_nameless { nameless() } else { request.client_guid };
-    let capabilities = capabilities(dialect, request.capabilities, cipher);
+    let mut capabilities = capabilities(dialect, request.capabilities, cipher);
+    if connection.life.config.shares.iter().all(|share| share.early_answers) {
+        // No share would grant a directory lease, and Linux would ask for one in vain before each read of a folder.
+        capabilities = capabilities.difference(Capabilities::DIRECTORY_LEASING);
+    }
     let body = response(&connection, dialect, capabilities, contexts);
     let negotiated = Negotiated {
         dialect,
