@@ -3,8 +3,9 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// A host that takes less than this on average answers from memory. To wake another thread for such an answer would take as long.
-const SHORT: Duration = Duration::from_micros(200);
+/// A thread of the runtime waits for a host that takes less than this on average. The time includes waiting for a processor: with a lower limit, a
+/// busy node would hand all its work to other threads, and so become busier.
+const SHORT: Duration = Duration::from_millis(1);
 /// So many answers make up the average.
 const ANSWERS: u64 = 64;
 
