@@ -115,7 +115,7 @@ impl fmt::Display for Caching {
 
 /// A word that names no caching state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("'{0}' is no caching state: use -, R, RH, RW or RWH")]
+#[error("'{0}' is not a caching state: use -, R, RH, RW or RWH")]
 pub struct UnknownCaching(String);
 
 impl FromStr for Caching {

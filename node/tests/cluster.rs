@@ -80,7 +80,7 @@ fn a_node_is_added_promoted_and_removed() {
     refused(&["member", "add", "n4", &common::free_address()], "no node answers at");
     refused(&["member", "add", "n5", &address], &format!("n5 cannot be added: the node at {address} is n4"));
     refused(&["member", "add", "n2", &nodes.addresses[&2]], "n2 cannot be added: it is a member already");
-    refused(&["member", "promote", "n4"], "n4 is no member; add it first");
+    refused(&["member", "promote", "n4"], "n4 is not a member; add it first");
     assert_eq!(nodes.ask(&["member", "add", "n4", &address])["change"], "added");
     let role = |nodes: &Nodes, node: &str| {
         let status = nodes.ask(&["status"]);

@@ -136,5 +136,5 @@ fn rules_are_raised_when_every_member_takes_part() {
     nodes.start_joining(4);
     let old = nodes.operate(&["member", "add", "n4", &address]);
     assert_eq!(old.status.code(), Some(1), "{}", out(&old));
-    assert!(err(&old).contains("takes part in lease rules up to level 1"), "{}", err(&old));
+    assert!(err(&old).contains("supports lease rules up to level 1"), "{}", err(&old));
 }

@@ -132,7 +132,7 @@ fn a_certificate_is_renewed_without_a_restart() {
     assert_eq!(certificate(&nodes).as_deref(), Some("expires in 364 days"));
     issue(&authority, "tls2", &["node/n2"], "5");
     until("the new certificate", || certificate(&nodes).filter(|found| found == "expires in 4 days"));
-    until("a warning", || nodes.log(2).contains("a certificate ends soon").then_some(()));
+    until("a warning", || nodes.log(2).contains("a certificate expires soon").then_some(()));
     // What is cut off is put right again by the next that can be read.
     std::fs::write(nodes.folder.path().join("tls2/tls.crt"), "nothing").expect("it is written");
     until("a complaint", || nodes.log(2).contains("the certificates cannot be read again").then_some(()));

@@ -86,7 +86,7 @@ impl Membership<'_> {
     pub(crate) async fn promote(&self, node: NodeId) -> Result<(), MembershipError> {
         let metrics = self.leader_metrics()?;
         if !members(&metrics).contains_key(&node) {
-            return Err(MembershipError::Refused(format!("{node} is no member; add it first")));
+            return Err(MembershipError::Refused(format!("{node} is not a member; add it first")));
         }
         if voters(&metrics).contains(&node) {
             return Ok(());
@@ -98,7 +98,7 @@ impl Membership<'_> {
     pub(crate) async fn remove(&self, node: NodeId) -> Result<(), MembershipError> {
         let metrics = self.leader_metrics()?;
         if !members(&metrics).contains_key(&node) {
-            return Err(MembershipError::Refused(format!("{node} is no member")));
+            return Err(MembershipError::Refused(format!("{node} is not a member")));
         }
         let voters = voters(&metrics);
         if voters.len() == 1 && voters.contains(&node) {

@@ -90,7 +90,7 @@ impl Rules {
         let needed = self.progress.borrow().rule_level.max(offered_now);
         match answer {
             Ok((_, level)) if level < needed => Err(MembershipError::Refused(format!(
-                "{node} takes part in lease rules up to level {level}, and this cluster follows level {needed}: run a newer version there"
+                "{node} supports lease rules up to level {level}, and this cluster follows level {needed}: run a newer version there"
             ))),
             Ok(_) | Err(_) => Ok(offered),
         }

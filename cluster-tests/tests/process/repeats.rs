@@ -58,7 +58,7 @@ impl Book {
 }
 
 fn state(bits: u32) -> Result<Caching> {
-    Caching::from_bits(bits).with_context(|| format!("{bits} is no caching state"))
+    Caching::from_bits(bits).with_context(|| format!("{bits} is not a caching state"))
 }
 
 /// Opens, holds for a moment, closes; until told to stop.

@@ -113,7 +113,7 @@ impl Tls {
             if expires < SystemTime::now() + WARN_BEFORE && warned != Some(expires) {
                 let folder = self.folder.display();
                 match expires.duration_since(SystemTime::now()).map(|left| left.as_secs() / (24 * 60 * 60)) {
-                    Ok(days) => tracing::warn!(%folder, days, "a certificate ends soon: renew it before it expires"),
+                    Ok(days) => tracing::warn!(%folder, days, "a certificate expires soon: renew it"),
                     Err(_) => {
                         tracing::error!(%folder, "the certificate has ended (expired): new connections fail until it is renewed");
                     }

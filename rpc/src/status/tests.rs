@@ -103,7 +103,7 @@ fn the_tables_are_as_documented() {
     let changes = [
         MembershipError::NotLeader { leader: Some(leader()) },
         MembershipError::AlreadyFormed,
-        MembershipError::Refused("n4 is no member".to_owned()),
+        MembershipError::Refused("n4 is not a member".to_owned()),
         MembershipError::InProgress,
         MembershipError::Unknown,
         MembershipError::Stopping,
