@@ -130,6 +130,15 @@ pub(crate) async fn shortly<T: Send + 'static>(
     blocking(move || volume.time(work)).await
 }
 
+/// Runs the work as [`shortly`] does if it is known to be `short`, and otherwise as [`blocking`] does.
+pub(crate) async fn shortly_if<T: Send + 'static>(
+    short: bool,
+    volume: &Volume,
+    work: impl FnOnce() -> files::Result<T> + Send + 'static,
+) -> files::Result<T> {
+    if short { shortly(volume, work).await } else { blocking(work).await }
+}
+
 /// Does something with files, which may take as long as a disk does.
 pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> files::Result<T> + Send + 'static) -> files::Result<T> {
     if AT_ONCE.try_with(Cell::get).unwrap_or_default() {

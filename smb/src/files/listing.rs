@@ -108,6 +108,11 @@ impl Listing {
         }
     }
 
+    /// True if no entry is left to list.
+    pub fn has_ended(&self) -> bool {
+        self.complete && self.next == Position::Name(self.batch.len())
+    }
+
     /// How many names it holds.
     pub fn held(&self) -> usize {
         self.batch.len()

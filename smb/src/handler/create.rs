@@ -27,7 +27,7 @@ use crate::limits::Refusal;
 use crate::notify::Event;
 use crate::ntstatus::{of_call, of_file};
 use crate::open::Open;
-use crate::share::{blocking, shortly};
+use crate::share::shortly_if;
 use crate::wire::NtStatus;
 use crate::wire::create::{AccessMask, CreateAction, CreateDisposition, CreateOptions, CreateRequest};
 
@@ -251,12 +251,7 @@ async fn prepare(
     };
     if !overwrite {
         let handle = Arc::clone(&open.handle);
-        let prepared = if allocation.is_some() {
-            blocking(move || prepare(&handle)).await
-        } else {
-            shortly(&open.share.volume, move || prepare(&handle)).await
-        };
-        return prepared.map_err(of_file);
+        return shortly_if(allocation.is_none(), &open.share.volume, move || prepare(&handle)).await.map_err(of_file);
     }
     let emptied = Operation::Resize { allocation: Some(allocation.unwrap_or_default()) };
     // Who caches writes is asked before anybody else is let in. His CREATE can still be repeated: nothing was done through his open. An oplock of level

@@ -10,7 +10,7 @@ use crate::connection::Context;
 use crate::files::Kind;
 use crate::ntstatus::{of_call, of_file};
 use crate::open::Open;
-use crate::share::blocking;
+use crate::share::shortly;
 use crate::wire::NtStatus;
 use crate::wire::create::AccessMask;
 use crate::wire::lock::{LockElement, LockFlags, LockRequest};
@@ -108,7 +108,7 @@ async fn lock(
 ) -> Result<(), NtStatus> {
     let session = context.session()?.id;
     let handle = Arc::clone(&open.handle);
-    let stat = blocking(move || handle.stat()).await.map_err(of_file)?;
+    let stat = shortly(&open.share.volume, move || handle.stat()).await.map_err(of_file)?;
     // A host that has not given the data its place yet, or needs none for it, says less than there is.
     let allocation = stat.allocated.max(stat.size);
     let lock = Lock { session, open: open.id, locks, wait, sequence, allocation };

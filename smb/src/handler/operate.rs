@@ -11,7 +11,7 @@ use crate::connection::Context;
 use crate::files::{self, Handle};
 use crate::ntstatus::{of_call, of_file};
 use crate::open::Open;
-use crate::share::{blocking, shortly};
+use crate::share::shortly_if;
 use crate::wire::NtStatus;
 
 /// How long after the table was asked a file may be changed on the strength of its answer. A process that was stopped in between does not know it;
@@ -103,8 +103,7 @@ async fn attempt<T: Send + 'static>(
         };
         // To cut a large file off or to find one that was moved can take seconds.
         let short = matches!(operation, Operation::Write { .. }) && !context.takes_long();
-        let attempt = if short { shortly(&volume, attempt).await } else { blocking(attempt).await };
-        match attempt {
+        match shortly_if(short, &volume, attempt).await {
             Ok(Attempt::TooLate(again)) => change = again,
             Ok(Attempt::Made(made)) => return Ok(Ok(made)),
             Ok(Attempt::Fenced) => return Ok(Err(NtStatus::FILE_NOT_AVAILABLE)),

@@ -7,7 +7,7 @@ use crate::connection::Context;
 use crate::files::{Entry, Kind, Listing, Pattern, short_name};
 use crate::ntstatus::of_file;
 use crate::open::Open;
-use crate::share::blocking;
+use crate::share::shortly_if;
 use crate::wire::buffer::BufferResponse;
 use crate::wire::create::{AccessMask, FileAttributes};
 use crate::wire::info::directory::{self, DirectoryClass, DirectoryEntry};
@@ -33,9 +33,21 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     if budget < class.fixed_length() {
         return Err(NtStatus::INFO_LENGTH_MISMATCH);
     }
-    let listed = blocking(move || Ok(list(&open, &request, class, budget))).await.map_err(of_file)??;
+    let (volume, short) = (open.share.volume.clone(), is_short(&open, &request));
+    let listed = shortly_if(short, &volume, move || Ok(list(&open, &request, class, budget))).await.map_err(of_file)??;
     BufferResponse { data: &listed }.encode(out);
     Ok(NtStatus::SUCCESS)
+}
+
+/// True if the request looks up one name, or only learns that the listing has ended. Any other may read a large directory.
+fn is_short(open: &Open, request: &QueryDirectoryRequest) -> bool {
+    // Another request holds the lock for as long as it reads the directory.
+    let Ok(kept) = open.listing.try_lock() else { return false };
+    let again = request.flags.intersects(QueryDirectoryFlags::REOPEN | QueryDirectoryFlags::RESTART_SCANS);
+    match kept.as_ref().filter(|_| !again) {
+        Some((listing, _)) => listing.has_ended(),
+        None => !request.pattern.is_empty() && Pattern::parse(&request.pattern).is_ok_and(|pattern| !pattern.has_wildcards()),
+    }
 }
 
 /// What comes next in the directory, as much as there is room for.

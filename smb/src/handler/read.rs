@@ -9,7 +9,7 @@ use crate::connection::Context;
 use crate::files::Kind;
 use crate::ntstatus::of_file;
 use crate::open::Open;
-use crate::share::{blocking, shortly};
+use crate::share::shortly_if;
 use crate::wire::NtStatus;
 use crate::wire::create::AccessMask;
 use crate::wire::read::{RESPONSE_LENGTH, ReadRequest, ReadResponse};
@@ -64,7 +64,7 @@ async fn read(context: &mut Context, open: &Arc<Open>, request: &ReadRequest, ou
         }
         Ok((response, read))
     };
-    let read = if length > transfer::SHORT_MAX { blocking(read).await } else { shortly(&volume, read).await };
+    let read = shortly_if(length <= transfer::SHORT_MAX, &volume, read).await;
     let (response, read) = read.map_err(of_file)?;
     *out = response;
     let count = read.map_err(of_file)?;

@@ -32,7 +32,12 @@ impl Window {
         if message_id < self.low || end > self.high || self.used.range(message_id..end).next().is_some() {
             return Err(OutOfWindow);
         }
-        self.used.extend(message_id..end);
+        // Clients mostly send in order, and one large request is charged over a hundred ids.
+        if message_id == self.low {
+            self.low = end;
+        } else {
+            self.used.extend(message_id..end);
+        }
         while self.used.remove(&self.low) {
             self.low += 1;
         }

@@ -56,6 +56,23 @@ fn the_root_is_its_own_parent_and_hides_what_is_hidden() {
 }
 
 #[test]
+fn a_listing_has_ended_once_its_last_entry_is_delivered() {
+    let share = Share::new();
+    create(&share.a, "f");
+    let root = open(&share.a, "").expect("opened");
+    for (pattern, entries) in [("*", 3), ("f", 1)] {
+        let mut listing = all(pattern);
+        for _ in 0..entries {
+            assert!(!listing.has_ended(), "{pattern}");
+            listing.next_entry(&root).expect("listed").expect("an entry");
+        }
+        assert!(listing.has_ended(), "{pattern}");
+        listing.unread();
+        assert!(!listing.has_ended(), "{pattern}: the last entry found no room");
+    }
+}
+
+#[test]
 fn an_entry_without_room_comes_again() {
     let share = Share::new();
     for name in ["a", "b"] {

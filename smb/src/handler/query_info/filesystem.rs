@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Information;
 use crate::files::{SmbPath, Space, Stat};
 use crate::ntstatus::of_file;
-use crate::share::{Share, blocking};
+use crate::share::{Share, shortly};
 use crate::wire::info::FileSystemClass;
 use crate::wire::info::filesystem::{
     Attribute, Device, DeviceCharacteristics, FileSystemAttributes, FullSize, ObjectId, SectorSize, Size, Volume,
@@ -27,7 +27,8 @@ const ATTRIBUTE_AT_LEAST: usize = 16;
 /// Answers one class of information.
 pub(super) async fn query(share: Arc<Share>, class: u8) -> Result<Information, NtStatus> {
     let class = FileSystemClass::from_code(class).ok_or(NtStatus::INVALID_INFO_CLASS)?;
-    let known = blocking(move || {
+    let volume = share.volume.clone();
+    let known = shortly(&volume, move || {
         let space = share.volume.space()?;
         let root = share.volume.open_existing(&SmbPath::default())?.stat()?;
         Ok((share, space, root))

@@ -9,7 +9,7 @@ use crate::files::{Attributes, Kind};
 use crate::handler::operate;
 use crate::ntstatus::of_file;
 use crate::open::Open;
-use crate::share::blocking;
+use crate::share::shortly_if;
 use crate::wire::NtStatus;
 use crate::wire::info::set::DispositionFlags;
 
@@ -42,7 +42,8 @@ pub(super) async fn set(context: &mut Context, open: &Arc<Open>, delete: bool, e
 /// Whether the host would let it go.
 async fn deletable(open: &Arc<Open>, even_read_only: bool) -> Result<(), NtStatus> {
     let handle = Arc::clone(&open.handle);
-    let known = blocking(move || {
+    // A directory has to be read, and may be large.
+    let known = shortly_if(handle.kind() == Kind::File, &open.share.volume, move || {
         let stat = handle.stat()?;
         let empty = handle.kind() == Kind::File || handle.is_empty()?;
         Ok((stat.attributes.contains(Attributes::READONLY), empty, handle.path().is_root() && handle.stream_name().is_none()))

@@ -13,7 +13,7 @@ use crate::notify::Event;
 use crate::ntstatus::of_file;
 use crate::open::Open;
 use crate::security::{self, Token};
-use crate::share::blocking;
+use crate::share::shortly_if;
 use crate::wire::NtStatus;
 use crate::wire::create::AccessMask;
 use crate::wire::info::set::Rename;
@@ -92,7 +92,9 @@ pub(super) async fn find(context: &Context, open: &Arc<Open>, asked: &Rename) ->
     context.connection.life.follow_rename(open).await;
     let token = context.session()?.token();
     let (open, replace) = (Arc::clone(open), asked.replace_if_exists);
-    let known = blocking(move || {
+    // A directory is searched for paths that would become too long.
+    let (volume, short) = (open.share.volume.clone(), open.handle.kind() == Kind::File);
+    let known = shortly_if(short, &volume, move || {
         let looked = open.share.volume.lookup(&path)?;
         may_put(&token, &open, (&path, &looked), replace)?;
         open.handle.check_move(&path)?;

@@ -11,7 +11,7 @@ use crate::notify::Event;
 use crate::ntstatus::of_file;
 use crate::open::Open;
 use crate::security::{Descriptor, Token};
-use crate::share::blocking;
+use crate::share::shortly;
 use crate::wire::NtStatus;
 use crate::wire::change_notify::CompletionFilter;
 use crate::wire::create::AccessMask;
@@ -53,6 +53,6 @@ async fn owner_that_stays(open: &Open, token: &Token, set: &Descriptor) -> Resul
         return Ok(None);
     }
     let handle = Arc::clone(&open.handle);
-    let kept = blocking(move || handle.extra(Extra::SecurityDescriptor)).await.map_err(of_file)?;
+    let kept = shortly(&open.share.volume, move || handle.extra(Extra::SecurityDescriptor)).await.map_err(of_file)?;
     if Descriptor::kept(&kept).is_owned_by(owner) { Ok(Some(owner.to_vec())) } else { Err(NtStatus::INVALID_OWNER) }
 }
