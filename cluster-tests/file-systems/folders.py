@@ -4,10 +4,11 @@ import http.client
 import os
 import shutil
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from client import ALL, CREATE, DENIED, NOT_EMPTY, OPEN, SHARING_VIOLATION, TOO_LONG, Client, status
-from host import equal, folder, run, until
+from host import PATIENCE, equal, folder, run, until
 from mounts import view
 from nodes import Nodes
 
@@ -146,6 +147,25 @@ def check_flush_syncs_the_names_too() -> None:
             file.open.flush()
         synced = point.with_suffix(".log").read_text().splitlines()
         equal(sorted(synced[-3:]), [f"fsync {path}{name}" for name in ("", "/d", "/d/f")])
+
+
+def check_a_close_that_waits_for_the_mount_does_not_stop_the_node() -> None:
+    point = view(folder("share"))
+    # The node's runtime has a thread for each processor.
+    count = len(os.sched_getaffinity(0)) + 1
+    with Nodes([point]) as nodes, ThreadPoolExecutor(count) as pool:
+        files = [nodes.client(0).open(str(number), CREATE) for number in range(count)]
+        run("pkill", "-STOP", "-f", point)
+        try:
+            closes = [pool.submit(file.open.close) for file in files]
+            until("the table has closed all files", lambda: nodes.metric(0, "opens") == 0)
+            applied = nodes.metric(0, "applied_index")
+            until("the SMB server renews its registration", lambda: nodes.metric(0, "applied_index") > applied)
+            assert not any(close.done() for close in closes)
+        finally:
+            run("pkill", "-CONT", "-f", point)
+        for close in closes:
+            close.result(PATIENCE)
 
 
 def check_long_paths() -> None:

@@ -3,7 +3,7 @@
  *     habits FOLDER MOUNT-POINT [no-xattrs | no-sync | own-inodes]
  *
  * The kernel caches contents, attributes, names and missing names for a minute. There is no RENAME_NOREPLACE and no time of birth. flock succeeds without
- * reaching other views. Calls that change names are slow. Each fsync prints the path that it is for. */
+ * reaching other views. Calls that change names are slow, and close waits for this program. Each fsync prints the path that it is for. */
 
 #define _GNU_SOURCE
 #define FUSE_USE_VERSION 34
@@ -123,6 +123,7 @@ static void on_rename(fuse_req_t call, fuse_ino_t from, const char *old, fuse_in
 
 static void on_unlink(fuse_req_t call, fuse_ino_t folder, const char *name) { dawdle(), done(call, unlinkat(folder, name, 0)); }
 static void on_rmdir(fuse_req_t call, fuse_ino_t folder, const char *name) { dawdle(), done(call, unlinkat(folder, name, AT_REMOVEDIR)); }
+static void on_flush(fuse_req_t call, fuse_ino_t node, info *file) { done(call, 0); }
 static void on_release(fuse_req_t call, fuse_ino_t node, info *file) { done(call, close(file->fh)); }
 
 static void on_open(fuse_req_t call, fuse_ino_t node, info *file)
@@ -200,7 +201,7 @@ int main(int count, char **arguments)
     struct fuse_lowlevel_ops calls = {
         .init = on_init, .lookup = on_lookup, .forget = on_forget, .getattr = on_getattr, .setattr = on_setattr, .statfs = on_statfs,
         .create = on_create, .mkdir = on_mkdir, .link = on_link, .rename = on_rename, .unlink = on_unlink, .rmdir = on_rmdir,
-        .open = on_open, .read = on_read, .write = on_write, .fsync = on_fsync, .release = on_release,
+        .open = on_open, .read = on_read, .write = on_write, .fsync = on_fsync, .flush = on_flush, .release = on_release,
         .opendir = on_open, .readdir = on_readdir, .fsyncdir = on_fsync, .releasedir = on_release,
     };
     if (!no_xattrs) calls.getxattr = on_getxattr, calls.setxattr = on_setxattr, calls.removexattr = on_removexattr;

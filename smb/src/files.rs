@@ -33,6 +33,7 @@ mod graveyard;
 mod handle;
 mod hidden;
 mod history;
+mod host_file;
 mod identity;
 mod ids;
 mod journal;

@@ -13,6 +13,7 @@ use rustix::io::Errno;
 
 use super::attributes::Attributes;
 use super::error::{Error, Result};
+use super::host_file::HostFile;
 use super::identity;
 use super::lock::Guarded;
 use super::name::Name;
@@ -27,7 +28,7 @@ use super::volume::Volume;
 #[derive(Debug)]
 pub struct Handle {
     pub(super) volume: Volume,
-    pub(super) file: File,
+    pub(super) file: HostFile,
     pub(super) kind: Kind,
     /// Whether the host let the file be opened for writing.
     pub(super) writable: bool,
@@ -49,7 +50,7 @@ pub struct Handle {
 /// The named stream that a handle is of.
 #[derive(Debug)]
 pub(super) struct OpenStream {
-    pub(super) file: File,
+    pub(super) file: HostFile,
     /// Which stream it is, whatever it is called.
     pub(super) id: FileId,
     pub(super) name: Mutex<Name>,
@@ -79,7 +80,7 @@ impl Handle {
     /// For a file that was just opened or made.
     pub(super) fn new(volume: Volume, (fd, writable): (OwnedFd, bool), kind: Kind, place: Place) -> Result<Handle> {
         let id = volume.id_of(&fd, &identity::facts(&fd)?)?;
-        let (file, place, keeps_written) = (File::from(fd), Mutex::new(place), AtomicBool::new(false));
+        let (file, place, keeps_written) = (HostFile::new(fd, &volume), Mutex::new(place), AtomicBool::new(false));
         let (above, new_name) = (Vec::new(), AtomicBool::new(false));
         Ok(Handle { volume, file, kind, writable, id, stream: None, place, above, keeps_written, new_name, through_symlink: false })
     }

@@ -14,6 +14,7 @@ use super::error::{Error, Result};
 use super::flush;
 use super::handle::{Handle, OpenStream};
 use super::hidden;
+use super::host_file::HostFile;
 use super::identity;
 use super::lock::Guarded;
 use super::mount::{self, Cache, Mount};
@@ -122,7 +123,7 @@ impl Handle {
     fn with_stream(mut self, (fd, writable): (OwnedFd, bool), name: Name) -> Result<Handle> {
         let id = self.volume.id_of(&fd, &identity::facts(&fd)?)?;
         self.writable = writable;
-        self.stream = Some(OpenStream { file: File::from(fd), id, name: Mutex::new(name) });
+        self.stream = Some(OpenStream { file: HostFile::new(fd, &self.volume), id, name: Mutex::new(name) });
         Ok(self)
     }
 
