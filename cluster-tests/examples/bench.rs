@@ -62,7 +62,7 @@ struct Arguments {
     /// Write the figures as JSON here too.
     #[arg(long)]
     json: Option<PathBuf>,
-    /// Write the figures that have a bar into this page, as docs/performance.md.
+    /// Update the table in this page, such as docs/performance.md, and add missing figures that have a bar.
     #[arg(long, conflicts_with = "smoke")]
     page: Option<PathBuf>,
 }

@@ -1,4 +1,4 @@
-//! Writes the figures that have a bar into a page of the manual.
+//! Writes figures into a page of the manual: those that have a bar, and those that have a row already.
 
 use anyhow::{Context as _, Result};
 
@@ -26,11 +26,11 @@ pub fn updated(page: &str, report: &Report) -> Result<String> {
 
 fn rows(old: &str, figures: &[Figure]) -> Vec<String> {
     let mut rows: Vec<String> = old.lines().filter(|line| line.starts_with('|')).skip(2).map(str::to_owned).collect();
-    for figure in figures.iter().filter(|figure| figure.bar.is_some()) {
+    for figure in figures {
         let (name, new) = (format!("| {} |", figure.name), format!("| {} |", figure.cells().join(" | ")));
         match rows.iter_mut().find(|row| row.starts_with(&name)) {
             Some(row) => *row = new,
-            None => rows.push(new),
+            None => rows.extend(figure.bar.map(|_| new)),
         }
     }
     rows
@@ -51,8 +51,9 @@ mod tests {
             bar: Some(Bar::AtMost(100.0)),
             detail: String::new(),
         };
-        let rows = rows(&format!("{HEAD}\n| a b | 1 |\n| a | 1 |\n"), &[figure]);
-        assert_eq!(rows, ["| a b | 1 |", "| a | 200 ms |  |  | ≤ 100 | missed |"]);
+        let [listed, unlisted] = ["c", "d"].map(|name| Figure { name: name.to_owned(), bar: None, ..figure.clone() });
+        let rows = rows(&format!("{HEAD}\n| a b | 1 |\n| a | 1 |\n| c | 1 |\n"), &[figure, listed, unlisted]);
+        assert_eq!(rows, ["| a b | 1 |", "| a | 200 ms |  |  | ≤ 100 | missed |", "| c | 200 ms |  |  |  |  |"]);
         assert!(parts(include_str!("../../../docs/performance.md")).is_ok());
         assert!(parts("no figures").is_err());
     }
