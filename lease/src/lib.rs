@@ -2,6 +2,7 @@
 
 mod address;
 mod caching;
+pub mod case;
 mod command;
 mod custody;
 mod effect;

@@ -45,7 +45,7 @@ pub struct ParkedInfo {
 /// True if people could mean this file by the name: they write it in any case, with either slash, and sometimes with one at the front.
 fn is_called(file: &str, name: &str) -> bool {
     fn folded(name: &str) -> impl Iterator<Item = char> {
-        name.chars().map(|letter| if letter == '/' { '\\' } else { letter }).flat_map(char::to_lowercase)
+        name.chars().map(|letter| if letter == '/' { '\\' } else { letter }).map(crate::case::upper)
     }
     folded(file).eq(folded(name.trim_start_matches(['\\', '/'])))
 }
