@@ -9,10 +9,11 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType,
 };
-use rpc::tls::{Role, is_trust_domain, trust_domain};
+use rpc::tls::{Role, Tls, is_trust_domain, trust_domain};
 use time::{Duration, OffsetDateTime};
 
 use crate::cli::{Cert, CertInit, CertIssue};
+use crate::config::CLUSTER_BYTES_MAX;
 use crate::exit::Failure;
 use crate::output::line;
 
@@ -33,6 +34,12 @@ pub(crate) fn run(verb: &Cert) -> Result<(), Failure> {
 
 fn init(asked: &CertInit) -> Result<(), Failure> {
     let CertInit { cluster, out } = asked;
+    if cluster.len() > CLUSTER_BYTES_MAX {
+        return Err(Failure::Usage(format!(
+            "--cluster has {} bytes, and a node accepts at most {CLUSTER_BYTES_MAX}",
+            cluster.len()
+        )));
+    }
     if !is_trust_domain(cluster) {
         return Err(Failure::Usage(format!(
             "--cluster '{cluster}' may have only lower case letters, digits, '.', '-' and '_', because it is used in certificates"
@@ -79,17 +86,33 @@ fn issue(asked: &CertIssue) -> Result<(), Failure> {
     let key = KeyPair::generate().map_err(|error| failed(&error))?;
     let own = params.signed_by(&key, &issuer).map_err(|error| failed(&error))?;
     folder(&asked.out)?;
-    for (name, text, mode) in
-        [("ca.crt", certificate, 0o644), ("tls.key", key.serialize_pem(), 0o600), ("tls.crt", own.pem(), 0o644)]
-    {
-        write(&asked.out.join(name), &text, mode)?;
-    }
+    let files = [("ca.crt", certificate, 0o644), ("tls.key", key.serialize_pem(), 0o600), ("tls.crt", own.pem(), 0o644)];
+    check_usable(asked, &files)?;
+    write_all(&asked.out, &files)?;
     line(&format!(
         "{} holds a certificate for {} of '{cluster}', valid for {} days",
         asked.out.display(),
         names.join(" and "),
         asked.days
     ))
+}
+
+/// Loads the files as a node would, before they replace any that work.
+fn check_usable(asked: &CertIssue, files: &[(&str, String, u32)]) -> Result<(), Failure> {
+    let trial = tempfile::tempdir_in(&asked.out);
+    let trial = trial.map_err(|error| Failure::Refused(format!("cannot write in {}: {error}", asked.out.display())))?;
+    write_all(trial.path(), files)?;
+    let fault = Tls::load(trial.path()).map_or_else(|error| Some(error.to_string()), |tls| tls.disbelieved());
+    fault.map_or(Ok(()), |why| {
+        Err(Failure::Refused(format!(
+            "no node would accept the certificate, so nothing was written: {why}. Check that ca.key and ca.crt in {} belong together",
+            asked.authority.display()
+        )))
+    })
+}
+
+fn write_all(folder: &Path, files: &[(&str, String, u32)]) -> Result<(), Failure> {
+    files.iter().try_for_each(|(name, text, mode)| write(&folder.join(name), text, *mode))
 }
 
 /// What authorities and others have in common.
@@ -113,7 +136,9 @@ fn failed(error: &rcgen::Error) -> Failure {
 }
 
 fn read(path: &Path) -> Result<String, Failure> {
-    std::fs::read_to_string(path).map_err(|error| Failure::Usage(format!("cannot read {}: {error}", path.display())))
+    std::fs::read(path)
+        .and_then(rpc::text::decode)
+        .map_err(|error| Failure::Usage(format!("cannot read {}: {error}", path.display())))
 }
 
 fn folder(path: &Path) -> Result<(), Failure> {

@@ -24,6 +24,7 @@ use std::time::Duration;
 use lease::{Settings, ShareId};
 use raft::types::NodeId;
 
+pub(crate) use self::check::CLUSTER_BYTES_MAX;
 pub(crate) use error::ConfigError;
 pub(crate) use file::{File, Id, LogFormat};
 pub(crate) use overrides::{Overrides, suspicious_variables};

@@ -1,12 +1,12 @@
 //! `tenure user`: the file of who may log on to SMB with a password.
 
 use std::fs::{File, Metadata, Permissions};
-use std::io::{BufRead, IsTerminal, Write};
+use std::io::{BufRead, IsTerminal, Read, Write};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use smb::auth::{Changed, Users, check_user_name, nt_hash, with_password, without_user};
+use smb::auth::{Changed, USERS_FILE_BYTES_MAX, Users, check_user_name, nt_hash, with_password, without_user};
 
 use crate::cli::{User, UserFile, UserOne};
 use crate::config::Config;
@@ -49,8 +49,13 @@ impl Report for Outcome {
     }
 }
 
+/// The name without a byte order mark, which a script passes on from the first line of a list of names.
+fn name_of(asked: &UserOne) -> &str {
+    asked.name.trim_start_matches('\u{feff}')
+}
+
 fn add(asked: &UserOne) -> Result<(), Failure> {
-    let UserOne { name, file } = asked;
+    let (name, file) = (name_of(asked), &asked.file);
     check_user_name(name).map_err(|why| Failure::Usage(format!("the name '{name}' {why}")))?;
     let users = UsersFile::of(file)?;
     let hash = nt_hash(&password(name)?);
@@ -59,11 +64,11 @@ fn add(asked: &UserOne) -> Result<(), Failure> {
     let Changed { text, before } = with_password(&old, name, &hash);
     users.replace(&old, &text)?;
     let done = if before.is_some() { "changed" } else { "added" };
-    output::print(&Outcome { user: before.unwrap_or_else(|| name.clone()), done, file: users.path }, file.output)
+    output::print(&Outcome { user: before.unwrap_or_else(|| name.to_owned()), done, file: users.path }, file.output)
 }
 
 fn remove(asked: &UserOne) -> Result<(), Failure> {
-    let UserOne { name, file } = asked;
+    let (name, file) = (name_of(asked), &asked.file);
     let users = UsersFile::of(file)?;
     let _lock = users.lock()?;
     let old = users.text()?;
@@ -113,14 +118,23 @@ fn password(name: &str) -> Result<String, Failure> {
         }
         first
     } else {
-        let mut line = String::new();
-        input.lock().read_line(&mut line).map_err(failed)?;
-        line.trim_end_matches(['\r', '\n']).to_owned()
+        first_line(input.lock()).map_err(failed)?
     };
     if password.is_empty() {
         return Err(Failure::Usage("the password is empty, which would let anyone log on: nothing was changed".to_owned()));
     }
     Ok(password)
+}
+
+/// The first line of a text in any encoding that [`rpc::text::decode`] reads.
+fn first_line(mut input: impl BufRead) -> std::io::Result<String> {
+    let mut bytes = Vec::new();
+    input.read_until(b'\n', &mut bytes)?;
+    if matches!(bytes[..], [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..]) {
+        // In UTF-16 that byte may be half of any character.
+        input.take(USERS_FILE_BYTES_MAX).read_to_end(&mut bytes)?;
+    }
+    Ok(rpc::text::decode(bytes)?.lines().next().unwrap_or_default().to_owned())
 }
 
 /// The file of users, which may not be there yet.
@@ -172,6 +186,12 @@ impl UsersFile {
 
     /// Puts another text in the place of the file at once: a node that reads it meanwhile finds the old one or the new one.
     fn replace(&self, old: &str, text: &str) -> Result<(), Failure> {
+        if text.len() as u64 > USERS_FILE_BYTES_MAX {
+            let mib = USERS_FILE_BYTES_MAX >> 20;
+            return Err(
+                self.failed("change", format!("it would be larger than the {mib} MiB that a node reads. Nothing was changed"))
+            );
+        }
         // A node would refuse a file with a wrong line. The error names the line by its number in the file as it is now.
         if let Err(error) = Users::parse(text) {
             let error = Users::parse(old).err().unwrap_or(error);

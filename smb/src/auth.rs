@@ -27,6 +27,7 @@ pub use ntlm::{NTLM_MESSAGE_BYTES_MAX, nt_hash};
 pub(crate) use protection::Protection;
 pub use spnego::initial_token;
 pub(crate) use spnego::initial_token_in;
+pub(crate) use users::sid_of_user;
 pub use users::{
     Account, Changed, USER_NAME_CHARS_MAX, USERS_FILE_BYTES_MAX, Users, UsersError, check_user_name, with_password, without_user,
 };

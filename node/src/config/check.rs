@@ -32,7 +32,7 @@ pub(super) const SERVERS_ATTACHED: NonZeroUsize = NonZeroUsize::new(1024).expect
 const SEGMENT_MIN: u64 = 4 << 20;
 const SEGMENT_MAX: u64 = 1 << 30;
 /// The name of a cluster is printed in tables and logs.
-const CLUSTER_BYTES_MAX: usize = 64;
+pub(crate) const CLUSTER_BYTES_MAX: usize = 64;
 /// More voters make every answer slower and none safer.
 const MEMBERS_MAX: usize = 9;
 

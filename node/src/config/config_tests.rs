@@ -135,6 +135,7 @@ fn shares_that_make_no_sense_are_refused() {
         (&format!("id = 1\nname = \"{long}\""), "share.name of share.id 1 must be 1 to 256 bytes of printable text".to_owned()),
         ("id = 1\nname = \"a\"\n[[share]]\nid = 1\nname = \"b\"", "share.id (1) is used by both 'a' and 'b'".to_owned()),
         ("id = 1\nname = \"a\"\n[[share]]\nid = 2\nname = \"a\"", "share.name ('a') is used by both share.id 1 and 2".to_owned()),
+        ("id = 1\nname = \"ü\"\n[[share]]\nid = 2\nname = \"Ü\"", "share.name ('Ü') is used by both share.id 1 and 2".to_owned()),
         ("id = 1\nname = \"a\"\n[[share]]\nid = 2\nname = \"A\"", "share.name ('A') is used by both share.id 1 and 2".to_owned()),
         (
             "id = 1\nname = \"a\"\nbreak_timeout = \"900ms\"",

@@ -197,7 +197,7 @@ pub(super) fn shares(written: Vec<Share>) -> Result<BTreeMap<ShareId, NamedShare
         if let Some(why) = smb::ShareConfig::unreachable_as(name).filter(|_| share.served.is_some()) {
             return refuse(format!("share.name ('{name}') is not a name that a client can connect to: {why}"));
         }
-        if let Some((other, _)) = shares.iter().find(|(_, known)| known.name.eq_ignore_ascii_case(name)) {
+        if let Some((other, _)) = shares.iter().find(|(_, known)| lease::case::same(&known.name, name)) {
             return refuse(format!("share.name ('{name}') is used by both share.id {} and {}", other.get(), id.get()));
         }
         if let Some(served) = &share.served

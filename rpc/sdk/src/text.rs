@@ -3,7 +3,7 @@
 use std::io;
 
 /// The text of a file: UTF-8 with or without a byte order mark, or UTF-16 with one, which is what the shell of Windows writes. Lines end with a
-/// newline, however they ended there.
+/// newline, however they ended there. A mark at the start of a later line is dropped too: it remains where files were joined.
 ///
 /// # Errors
 /// `InvalidData` if the bytes are no such text.
@@ -11,10 +11,11 @@ pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
     let text = match bytes.as_slice() {
         [0xFF, 0xFE, units @ ..] => from_utf16(units, u16::from_le_bytes),
         [0xFE, 0xFF, units @ ..] => from_utf16(units, u16::from_be_bytes),
-        [0xEF, 0xBB, 0xBF, rest @ ..] => String::from_utf8(rest.to_vec()).ok(),
         _ => String::from_utf8(bytes).ok(),
     };
     let text = text.map(|text| if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text });
+    let unmarked = |text: &str| text.split_inclusive('\n').map(|line| line.trim_start_matches('\u{feff}')).collect();
+    let text = text.map(|text| if text.contains('\u{feff}') { unmarked(&text) } else { text });
     text.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8 text: save it as UTF-8"))
 }
 
@@ -42,6 +43,7 @@ mod tests {
             assert_eq!(decode(bytes.clone()).expect("text"), "nö", "{bytes:?}");
         }
         assert_eq!(decode(b"a\r\n\r\nb\rc\n".to_vec()).expect("text"), "a\n\nb\nc\n");
+        assert_eq!(decode("\u{feff}\u{feff}a\r\n\u{feff}b".into()).expect("text"), "a\nb");
         for bytes in [&[0xFF][..], &[0xFF, 0xFE, 0x00], b"n\xF6"] {
             assert!(decode(bytes.to_vec()).is_err(), "{bytes:?}");
         }

@@ -104,7 +104,7 @@ pub(crate) fn accept(token: &[u8], keytab: &[KeytabEntry], replays: &Replays, no
     let encrypted = field(field(request, 4)?, 2)?.bytes();
     let authenticator = ticket_key.decrypt(AUTHENTICATOR, encrypted).ok_or(Malformed)?;
     let authenticator = message(&authenticator, 2)?;
-    if authenticator.principal(1).is_none_or(|named| !named.eq_ignore_ascii_case(&client)) || field(ticket, 0)?.has_flag(INVALID) {
+    if authenticator.principal(1).is_none_or(|named| !lease::case::same(&named, &client)) || field(ticket, 0)?.has_flag(INVALID) {
         return Err(Malformed);
     }
     let time = |of, number| field(of, number)?.time().ok_or(Malformed);

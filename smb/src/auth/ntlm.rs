@@ -8,7 +8,8 @@ mod stream;
 
 pub(crate) use exchange::{Authenticated, Challenged, user_of};
 pub use keys::nt_hash;
-pub(crate) use keys::{MIC_BYTES, Side, upper};
+pub(crate) use keys::{MIC_BYTES, Side, unicode_upper};
+pub(crate) use lease::case::fold as upper;
 pub use message::NTLM_MESSAGE_BYTES_MAX;
 pub(crate) use message::SIGNATURE;
 pub(crate) use stream::Stream;

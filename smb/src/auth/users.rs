@@ -14,13 +14,14 @@ use tokio::sync::{Notify, watch};
 use tokio::time::MissedTickBehavior;
 
 use super::{Identity, ntlm};
-use crate::security::Token;
+use crate::security::{Sid, Token};
 pub use edit::{Changed, check_user_name, with_password, without_user};
 pub use table::Account;
-use table::Table;
+pub(crate) use table::sid_of_user;
+use table::{Table, User};
 
-/// The largest file of users, in bytes: some ten thousand of them.
-pub const USERS_FILE_BYTES_MAX: u64 = 1024 * 1024;
+/// The largest file of users, in bytes: enough for 100,000 users with a SID and ten groups each.
+pub const USERS_FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// The longest name of a user, in characters, as Windows has it.
 pub const USER_NAME_CHARS_MAX: usize = 256;
 
@@ -87,7 +88,7 @@ impl Users {
     /// # Errors
     /// [`UsersError`]; on Unix a file that others than its owner and group may touch is refused.
     pub fn load(path: &Path) -> Result<Self, UsersError> {
-        let current = Arc::new(watch::Sender::new(Arc::new(read(path)?)));
+        let current = Arc::new(watch::Sender::new(read(path, &Arc::default())?));
         Ok(Self { path: Some(path.into()), current, asked: Arc::default() })
     }
 
@@ -114,11 +115,13 @@ impl Users {
                 () = self.asked.notified() => refused = None,
             }
             match self.read_settled(&path).await {
-                Ok(read) if read != *self.now() => {
+                Ok(read) if read != self.now() => {
                     let users = read.len();
                     tracing::info!(path = %path.display(), users, "the file of users has changed and was reloaded");
                     refused = None;
-                    self.current.send_replace(Arc::new(read));
+                    let previous = self.current.send_replace(read);
+                    // Freeing a large table would hold up the clients of this thread.
+                    tokio::task::spawn_blocking(move || drop(previous));
                     self.warn_if_empty(&path);
                 }
                 Ok(_) => refused = None,
@@ -153,6 +156,16 @@ impl Users {
         self.now().accounts()
     }
 
+    /// The user of this name, in any case.
+    pub(crate) fn account_named(&self, name: &str) -> Option<Account> {
+        self.now().find(name).map(User::account)
+    }
+
+    /// The user with this SID.
+    pub(crate) fn account_of(&self, sid: &Sid) -> Option<Account> {
+        self.now().find_sid(sid).map(User::account)
+    }
+
     /// A user's name as the file has it, and the NT hash.
     pub(super) fn find(&self, name: &str) -> Option<(String, [u8; 16])> {
         self.now().find(name).map(|user| (user.name.clone(), user.hash))
@@ -179,11 +192,11 @@ impl Users {
     }
 
     /// Reads the file, and once more a moment later for as long as it goes on changing.
-    async fn read_settled(&self, path: &Path) -> Result<Table, UsersError> {
-        let mut last = read(path);
-        while last.as_ref().map_or(true, |read| *read != *self.now()) {
+    async fn read_settled(&self, path: &Path) -> Result<Arc<Table>, UsersError> {
+        let mut last = read_aside(path, self.now()).await;
+        while last.as_ref().map_or(true, |read| *read != self.now()) {
             tokio::time::sleep(SETTLED_AFTER).await;
-            let next = read(path);
+            let next = read_aside(path, last.as_ref().map_or_else(|_| self.now(), Arc::clone)).await;
             let settled = match (&last, &next) {
                 (Ok(last), Ok(next)) => last == next,
                 (Err(last), Err(next)) => last.to_string() == next.to_string(),
@@ -212,8 +225,15 @@ impl fmt::Debug for Users {
     }
 }
 
-/// Reads a file.
-fn read(path: &Path) -> Result<Table, UsersError> {
+/// Reads a file on a thread that serves no client.
+async fn read_aside(path: &Path, known: Arc<Table>) -> Result<Arc<Table>, UsersError> {
+    let own = path.to_owned();
+    let read = tokio::task::spawn_blocking(move || read(&own, &known)).await;
+    read.map_err(|error| UsersError::Io { path: path.to_owned(), source: error.into() })?
+}
+
+/// Reads a file. Returns `known` if the file still has the text of that table.
+fn read(path: &Path, known: &Arc<Table>) -> Result<Arc<Table>, UsersError> {
     let io = |source| UsersError::Io { path: path.to_owned(), source };
     let file = File::open(path).map_err(io)?;
     if file.metadata().map_err(io)?.is_dir() {
@@ -225,7 +245,11 @@ fn read(path: &Path) -> Result<Table, UsersError> {
     if u64::try_from(bytes.len()).is_ok_and(|bytes| bytes > USERS_FILE_BYTES_MAX) {
         return Err(UsersError::TooLarge { path: path.to_owned() });
     }
-    Table::parse(&rpc::text::decode(bytes).map_err(io)?).map_err(|error| match error {
+    let text = rpc::text::decode(bytes).map_err(io)?;
+    if known.is_of(&text) {
+        return Ok(Arc::clone(known));
+    }
+    Table::parse(&text).map(Arc::new).map_err(|error| match error {
         UsersError::Line { line, what, .. } => UsersError::Line { path: Some(path.to_owned()), line, what },
         error @ (UsersError::Io { .. } | UsersError::Open { .. } | UsersError::TooLarge { .. }) => error,
     })

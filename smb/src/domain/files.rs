@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::DomainConfig;
 use crate::auth::kerberos::{KeytabEntry, read_keytab};
-use crate::auth::upper;
+use crate::auth::{sid_of_user, upper};
 use crate::security::Sid;
 
 /// The largest of either file, in bytes: some ten thousand lines of the map.
@@ -43,7 +43,7 @@ fn sid_map(text: &str) -> Result<BTreeMap<Sid, Vec<Sid>>, String> {
     let pair = |line: &str| {
         let (old, new) = line.trim_matches(is_separator).rsplit_once(is_separator)?;
         let old = upper(old.trim_matches(is_separator));
-        Some((if old.starts_with("S-1-") { old.parse().ok()? } else { Sid::of_name(&old) }, upper(new).parse().ok()?))
+        Some((if old.starts_with("S-1-") { old.parse().ok()? } else { sid_of_user(&old) }, upper(new).parse().ok()?))
     };
     let mut map = BTreeMap::<Sid, Vec<Sid>>::new();
     for (number, line) in (1..).zip(text.lines()) {

@@ -126,8 +126,11 @@ pub(crate) async fn look_up(config: &Config, queries: &[Query], anonymous: bool)
     let named = |sid: &str, domain: &str, name: &str, kind| {
         Some(Named { sid: sid.parse().ok()?, domain: domain.to_owned(), name: name.to_owned(), kind })
     };
-    let users = if anonymous { Vec::new() } else { config.users.accounts() };
-    let users = users.iter().filter_map(|user| named(&user.sid, config.names.netbios(), &user.name, SidType::User));
+    let users = queries.iter().filter(|_| !anonymous).filter_map(|query| match query {
+        Query::Sid(sid) => config.users.account_of(sid),
+        Query::Name { name, .. } => config.users.account_named(name),
+    });
+    let users = users.filter_map(|user| named(&user.sid, config.names.netbios(), &user.name, SidType::User));
     let kind = |domain, name| match (domain, name) {
         (_, "") => SidType::Domain,
         ("BUILTIN", _) => SidType::Alias,

@@ -76,8 +76,9 @@ impl Challenged {
         let known = users.find(&user);
         // An unknown user costs as much time as a known one.
         let hash = known.as_ref().map_or_else(|| nt_hash(""), |(_, hash)| *hash);
-        let key = keys::ntowf_v2(&hash, &user, client.domain);
-        let proved = keys::proves(&key, self.server_challenge, response.blob, &response.proof);
+        let fits = |key: &[u8; 16]| keys::proves(key, self.server_challenge, response.blob, &response.proof);
+        let key = keys::ntowf_v2_of_client(&hash, &user, client.domain, fits);
+        let proved = fits(&key);
         let identity = match known {
             Some((name, _)) if proved => Identity::User(name),
             None if proved && upper(&user) == GUEST => Identity::Anonymous,

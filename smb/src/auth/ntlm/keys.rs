@@ -1,6 +1,7 @@
 //! What NTLM computes (MS-NLMP 3.3.2, 3.4).
 
 use hmac::{Hmac, KeyInit, Mac};
+use lease::case::fold as upper;
 use md4::Md4;
 use md5::{Digest, Md5};
 use rc4::{Rc4, StreamCipher};
@@ -17,8 +18,8 @@ pub fn nt_hash(password: &str) -> [u8; 16] {
     Md4::digest(utf16(password)).into()
 }
 
-/// The text in capitals, one character for one, as Windows maps it.
-pub(crate) fn upper(text: &str) -> String {
+/// The text in Unicode's capitals, one character for one. It joins more letters than [`upper`], so no names are compared by it.
+pub(crate) fn unicode_upper(text: &str) -> String {
     let one = |char: char| {
         let mut mapped = char.to_uppercase();
         match (mapped.next(), mapped.next()) {
@@ -32,6 +33,12 @@ pub(crate) fn upper(text: &str) -> String {
 /// NTOWFv2 (MS-NLMP 3.3.2). `domain` is UTF-16 as the client spelt it.
 pub(crate) fn ntowf_v2(nt_hash: &[u8; 16], user: &str, domain: &[u8]) -> [u8; 16] {
     hmac_md5(nt_hash, &[&utf16(&upper(user)), domain])
+}
+
+/// NTOWFv2 as the client has computed it. Clients differ in the capitals of some letters, such as the Romanian ș, so Unicode's are tried too.
+pub(super) fn ntowf_v2_of_client(nt_hash: &[u8; 16], user: &str, domain: &[u8], fits: impl Fn(&[u8; 16]) -> bool) -> [u8; 16] {
+    let by_unicode = hmac_md5(nt_hash, &[&utf16(&unicode_upper(user)), domain]);
+    if fits(&by_unicode) { by_unicode } else { ntowf_v2(nt_hash, user, domain) }
 }
 
 /// Whether `proof` is NTProofStr for this challenge, in a time that does not depend on how wrong it is.

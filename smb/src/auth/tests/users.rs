@@ -193,3 +193,32 @@ fn a_file_that_is_too_large_or_missing_or_no_text_is_refused() {
     assert!(matches!(write(&vec![b'#'; largest + 1]), Err(UsersError::TooLarge { .. })));
     assert!(matches!(write(&[0xFF]), Err(UsersError::Io { .. })));
 }
+
+fn sid_in(text: &str, name: &str) -> String {
+    Users::parse(text).unwrap().account_named(name).unwrap().sid
+}
+
+#[test]
+fn users_keep_the_sids_that_earlier_versions_derived() {
+    for (name, sid) in [
+        ("\u{b5}ller", "S-1-5-21-2520169444-1170130988-3892946371-3229357452"),
+        ("ayd\u{131}n", "S-1-5-21-3427448051-2294286457-1676353562-2151579219"),
+        ("\u{219}tefan", "S-1-5-21-2305147452-3280180384-3596989444-3307151688"),
+    ] {
+        assert_eq!(sid_in(&format!("{name}:{HASH}"), name), sid, "{name}");
+    }
+}
+
+#[test]
+fn users_whose_names_only_unicode_joins_never_share_a_sid() {
+    let (first, second) = ("ayd\u{131}n", "aydin");
+    let alone = format!("{first}:{HASH}\n");
+    assert!(Users::parse(&alone).unwrap().find(second).is_none());
+    let added = with_password(&alone, second, &[1; 16]).text;
+    let smbpasswd = format!("{alone}{second}:1000:X:{HASH}:[U ]:LCT-0:");
+    for text in [added, format!("{alone}{second}:{HASH}::S-1-5-32-544 # by hand"), smbpasswd] {
+        assert_eq!(sid_in(&text, first), sid_in(&alone, first));
+        assert_ne!(sid_in(&text, second), sid_in(&text, first));
+        assert_eq!(sid_in(&without_user(&text, first).text, second), sid_in(&text, second), "{text}");
+    }
+}

@@ -1,6 +1,8 @@
 //! Changing a file of users: a line is replaced, added or taken out, and all others stay as they are.
 
-use super::table::content;
+use lease::case;
+
+use super::table::{content, second_sid};
 use super::{USER_NAME_CHARS_MAX, ntlm};
 
 /// Characters that Windows allows in no name of a user, besides control characters. `:` would also end the name in the file.
@@ -26,7 +28,7 @@ pub fn check_user_name(name: &str) -> Result<(), &'static str> {
     if name.chars().count() > USER_NAME_CHARS_MAX {
         return Err("is longer than the 256 characters that SMB has for it");
     }
-    if name.chars().any(char::is_control) {
+    if name.chars().any(|char| char.is_control() || char == '\u{feff}') {
         return Err("has characters that cannot be seen");
     }
     if name.contains(NOT_IN_NAMES) {
@@ -52,12 +54,14 @@ pub fn with_password(text: &str, name: &str, nt_hash: &[u8; 16]) -> Changed {
     let mut before = None;
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
     for line in &mut lines {
-        let Some(there) = name_in(line).filter(|there| ntlm::upper(there) == ntlm::upper(name)) else { continue };
+        let Some(there) = name_in(line).filter(|there| case::same(there, name)) else { continue };
         before = Some(there.to_owned());
         *line = with_hash(line, &hash);
     }
     if before.is_none() {
-        lines.push(format!("{name}:{hash}"));
+        let line = format!("{name}:{hash}");
+        let has_twin = lines.iter().any(|other| is_twin(other, name));
+        lines.push(if has_twin { with_second_sid(&line) } else { line });
     }
     Changed { text: joined(&lines), before }
 }
@@ -65,10 +69,15 @@ pub fn with_password(text: &str, name: &str, nt_hash: &[u8; 16]) -> Changed {
 /// Takes a user out.
 pub fn without_user(text: &str, name: &str) -> Changed {
     let mut before = None;
-    let mut lines = Vec::new();
+    let (mut lines, mut frees_sid) = (Vec::new(), false);
     for line in text.lines() {
-        match name_in(line).filter(|there| ntlm::upper(there) == ntlm::upper(name)) {
-            Some(there) => before = Some(there.to_owned()),
+        match name_in(line).filter(|there| case::same(there, name)) {
+            Some(there) => {
+                before = Some(there.to_owned());
+                frees_sid = has_derived_sid(line);
+            }
+            // This user would otherwise get the SID of the removed one.
+            None if frees_sid && is_twin(line, name) => lines.push(with_second_sid(line)),
             None => lines.push(line.to_owned()),
         }
     }
@@ -77,6 +86,31 @@ pub fn without_user(text: &str, name: &str) -> Changed {
 
 fn joined(lines: &[String]) -> String {
     lines.iter().flat_map(|line| [line.as_str(), "\n"]).collect()
+}
+
+/// True if the line's user derives the SID from a name that gives the same one as `name`.
+fn is_twin(line: &str, name: &str) -> bool {
+    let collides = |there: &str| !(there.is_ascii() && name.is_ascii()) && ntlm::unicode_upper(there) == ntlm::unicode_upper(name);
+    name_in(line).is_some_and(collides) && has_derived_sid(line)
+}
+
+/// True if the line names no SID. A line of smbpasswd never does.
+fn has_derived_sid(line: &str) -> bool {
+    let fields: Vec<&str> = content(line).split(':').map(str::trim).collect();
+    !matches!(fields[..], [_, _, sid] | [_, _, sid, _] if !sid.is_empty())
+}
+
+/// The line with its user's [second SID](second_sid) written out, so that the SID no longer depends on other lines.
+fn with_second_sid(line: &str) -> String {
+    let line = line.trim();
+    let (content, comment) = line.split_at(content(line).len());
+    match content.split(':').collect::<Vec<_>>()[..] {
+        [name, hash, _, groups] => format!("{name}:{hash}:{}:{groups}{comment}", second_sid(name.trim())),
+        // The account cannot log on, so it has no SID.
+        [_, _, _, hash, flags, ..] if flags.contains(['D', 'N']) || hash.starts_with("XXXX") => line.to_owned(),
+        [name, hash] | [name, hash, _] | [name, _, _, hash, _, ..] => format!("{name}:{hash}:{}{comment}", second_sid(name.trim())),
+        _ => line.to_owned(),
+    }
 }
 
 /// Whose line it is.

@@ -1,6 +1,9 @@
 //! The lines of a file of users.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+use lease::case;
+use xxhash_rust::xxh3::xxh3_128;
 
 use super::{USER_NAME_CHARS_MAX, UsersError, ntlm};
 use crate::security::{Sid, Token};
@@ -13,14 +16,17 @@ macro_rules! or_as_in {
 }
 
 /// The users of one version of the file.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Default)]
 pub(super) struct Table {
     /// By the name in capitals.
     by_name: BTreeMap<String, User>,
+    /// The keys of `by_name`.
+    by_sid: BTreeMap<Sid, String>,
+    /// A hash of the file's text. A node looks at the file every few seconds, and parses it only if this has changed.
+    digest: u128,
 }
 
 /// One that can log on.
-#[derive(Clone, PartialEq, Eq)]
 pub(super) struct User {
     /// As it is written.
     pub(super) name: String,
@@ -52,13 +58,42 @@ pub(super) fn content(line: &str) -> &str {
     line[..comment.map_or(line.len(), |(place, _)| name.len() + place)].trim_end()
 }
 
+/// The SID of a user whose line names none. Stored access lists have it, so it keeps the capitals with which it was first derived.
+pub(crate) fn sid_of_user(name: &str) -> Sid {
+    Sid::of_name(&ntlm::unicode_upper(name))
+}
+
+/// The SID of a user for whom [`sid_of_user`] gives that of an earlier line, as with names that differ in a micro sign and a Greek mu.
+pub(super) fn second_sid(name: &str) -> Sid {
+    Sid::of_name(&format!("second:{}", case::fold(name)))
+}
+
+impl User {
+    pub(super) fn account(&self) -> Account {
+        let groups = self.groups.iter().map(ToString::to_string).collect();
+        Account { name: self.name.clone(), sid: self.token.user().to_string(), groups }
+    }
+}
+
+impl PartialEq for Table {
+    fn eq(&self, other: &Table) -> bool {
+        self.digest == other.digest
+    }
+}
+
 impl Table {
     pub(super) fn parse(text: &str) -> Result<Table, UsersError> {
-        let mut table = Table::default();
+        let mut table = Table { digest: xxh3_128(text.as_bytes()), ..Table::default() };
+        let mut derived = BTreeSet::new();
         for (index, line) in text.lines().enumerate() {
-            table.add_line(content(line)).map_err(|what| UsersError::Line { path: None, line: index + 1, what })?;
+            table.add_line(content(line), &mut derived).map_err(|what| UsersError::Line { path: None, line: index + 1, what })?;
         }
         Ok(table)
+    }
+
+    /// True if the table was parsed from this text.
+    pub(super) fn is_of(&self, text: &str) -> bool {
+        self.digest == xxh3_128(text.as_bytes())
     }
 
     pub(super) fn len(&self) -> usize {
@@ -66,19 +101,19 @@ impl Table {
     }
 
     pub(super) fn find(&self, name: &str) -> Option<&User> {
-        self.by_name.get(&ntlm::upper(name))
+        self.by_name.get(&case::fold(name))
+    }
+
+    pub(super) fn find_sid(&self, sid: &Sid) -> Option<&User> {
+        self.by_name.get(self.by_sid.get(sid)?)
     }
 
     pub(super) fn accounts(&self) -> Vec<Account> {
-        let account = |user: &User| Account {
-            name: user.name.clone(),
-            sid: user.token.user().to_string(),
-            groups: user.groups.iter().map(ToString::to_string).collect(),
-        };
-        self.by_name.values().map(account).collect()
+        self.by_name.values().map(User::account).collect()
     }
 
-    fn add_line(&mut self, line: &str) -> Result<(), &'static str> {
+    /// `derived` has the SIDs that earlier lines have got from their names.
+    fn add_line(&mut self, line: &str, derived: &mut BTreeSet<Sid>) -> Result<(), &'static str> {
         if line.is_empty() {
             return Ok(());
         }
@@ -102,14 +137,20 @@ impl Table {
         let hash = from_hex(hash).ok_or(or_as_in!("the NT hash is not 32 hexadecimal digits"))?;
         let sids: Result<Vec<Sid>, _> =
             groups.split(',').map(str::trim).filter(|group| !group.is_empty()).map(str::parse).collect();
-        let own = if sid.is_empty() { Ok(Sid::of_name(&ntlm::upper(name))) } else { sid.parse() };
+        let own = if sid.is_empty() {
+            let own = sid_of_user(name);
+            Ok(if derived.insert(own.clone()) { own } else { second_sid(name) })
+        } else {
+            sid.parse()
+        };
         let (Ok(own), Ok(groups)) = (own, sids) else {
             return Err(
                 "after the hash come the user's SID, which is optional, and the group SIDs, as in alice:<hash>::S-1-5-32-544",
             );
         };
+        self.by_sid.insert(own.clone(), case::fold(name));
         let token = Token::of_user(own, &groups);
-        match self.by_name.insert(ntlm::upper(name), User { name: name.to_owned(), hash, token, groups }) {
+        match self.by_name.insert(case::fold(name), User { name: name.to_owned(), hash, token, groups }) {
             Some(_) => Err("the user is there twice: delete one of the two lines"),
             None => Ok(()),
         }
