@@ -17,6 +17,7 @@
 //!
 //! Linux only: `statx`, `renameat2` and `/proc/self/fd` are its own.
 
+mod archive;
 mod attributes;
 mod cluster;
 mod copy;
@@ -72,6 +73,7 @@ pub use error::{Error, Result};
 pub use extra::{EXTRA_BYTES_MAX, Extra};
 pub use handle::{Handle, Times};
 pub use history::History;
+pub(crate) use identity::id_for_clients;
 pub use identity::index_number;
 pub use journal::{Follower, Journal, RECORD_BYTES_MAX};
 pub use listing::{Entry, LISTING_NAMES_MAX, Listing};

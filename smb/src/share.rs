@@ -57,7 +57,12 @@ impl Share {
             return;
         }
         let (volume, path, wanted) = (self.volume.clone(), name.to_owned(), file.clone());
+        let read_only = self.config.read_only;
         let deleted = blocking(move || {
+            if read_only {
+                // The open that asked for the deletion is older than this setting.
+                return Err(files::Error::WriteProtected);
+            }
             // Whoever has the name now is not meant.
             let handle = volume.open_known(&SmbPath::parse(&path)?, &wanted)?;
             if handle.has_other_names()? {

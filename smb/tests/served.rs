@@ -2,6 +2,8 @@
 
 #[path = "served/access.rs"]
 mod access;
+#[path = "served/archive.rs"]
+mod archive;
 #[path = "served/asked.rs"]
 mod asked;
 #[path = "served/breaks.rs"]
@@ -17,6 +19,8 @@ mod logon;
 #[expect(dead_code, reason = "shared with the tests of hostile clients, which use the rest")]
 #[path = "hostile/peer.rs"]
 mod peer;
+#[path = "served/shares.rs"]
+mod shares;
 #[path = "hostile/stage.rs"]
 mod stage;
 #[path = "served/told.rs"]

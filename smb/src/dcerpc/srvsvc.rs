@@ -65,7 +65,7 @@ async fn list(life: &Life, token: &Arc<Token>, operation: u16, arguments: &mut R
 
 async fn one(life: &Life, token: &Arc<Token>, arguments: &mut Reader<'_>) -> Option<Writer> {
     let (name, level) = (arguments.text()?, arguments.u32()?);
-    let slot = life.shares.iter().find(|slot| slot.config.name.eq_ignore_ascii_case(&name));
+    let slot = life.shares.iter().find(|slot| lease::case::same(&slot.config.name, &name));
     let fields = match slot {
         Some(slot) if is_shown(slot, token, Instant::now() + ACCESS_CHECKS_WITHIN).await => share(&slot.config.name, level, token),
         None if name.eq_ignore_ascii_case(PIPES) => share(PIPES, level, token),
@@ -76,7 +76,7 @@ async fn one(life: &Life, token: &Arc<Token>, arguments: &mut Reader<'_>) -> Opt
 
 /// Says whether a path that [`share`] has made up is shared, and as which type.
 fn check(life: &Life, path: &str) -> Writer {
-    let is_share = |name: &str| life.shares.iter().any(|slot| slot.config.name.eq_ignore_ascii_case(name));
+    let is_share = |name: &str| life.shares.iter().any(|slot| lease::case::same(&slot.config.name, name));
     let shared = path.is_empty() || path.strip_prefix("C:\\").is_some_and(is_share);
     Writer::default().u32(if path.is_empty() { PIPES_TYPE } else { 0 }).u32(if shared {
         win32::SUCCESS

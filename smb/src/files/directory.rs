@@ -112,14 +112,18 @@ impl Directory {
         if !short::is_made(short) {
             return Ok(None);
         }
-        let mut only = None;
+        let (mut current, mut former) = (Vec::new(), Vec::new());
         for name in self.names()? {
             let name = name?;
-            if short.same(short::short_name(name.as_str()).as_deref().unwrap_or(name.as_str())) && only.replace(name).is_some() {
-                return Ok(None);
+            let text = name.as_str();
+            if short.same(short::short_name(text).as_deref().unwrap_or(text)) {
+                current.push(name);
+            } else if !text.is_ascii() && short::former_short_name(text).is_some_and(|former| short.same(&former)) {
+                former.push(name);
             }
         }
-        Ok(only)
+        let mut found = if current.is_empty() { former } else { current };
+        Ok(found.pop().filter(|_| found.is_empty()))
     }
 
     /// The directory of this name, and the name as the host has it. [`Error::PathNotFound`] if there is none, or if it is no directory.

@@ -5,6 +5,7 @@ use std::os::fd::AsFd;
 use lease::FileId;
 use rustix::fs::{AtFlags, FileType, Statx, StatxFlags, StatxTimestamp, XattrFlags, fgetxattr, fsetxattr, statx};
 use rustix::io::Errno;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::error::{Error, Result};
 use super::name::Name;
@@ -20,10 +21,19 @@ pub(super) fn id_of(inode: u64, stamp: i64) -> FileId {
     FileId::from_u128((u128::from(inode.swap_bytes()) << 64) | u128::from(stamp.cast_unsigned().swap_bytes()))
 }
 
-/// The 64-bit number of a file that FileInternalInformation and the directory classes carry (MS-FSCC 2.1.9): the first half of its id.
+/// The 64-bit number of a file that FileInternalInformation and the directory classes carry (MS-FSCC 2.1.9).
+///
+/// Clients find cached files by it, and the host gives a deleted file's inode number to the next file. So it is a hash of the whole id.
+/// It is never 0 or all ones, which mean that a file has no number or no unique one.
 pub fn index_number(id: FileId) -> u64 {
-    let bytes = id.to_bytes();
-    bytes.first_chunk::<8>().map_or(0, |low| u64::from_le_bytes(*low))
+    xxh3_64(&id.to_bytes()).clamp(1, u64::MAX - 1)
+}
+
+/// The 128-bit id that clients see (MS-FSCC 2.1.10). It begins with the [`index_number`], so that all information classes agree.
+pub(crate) fn id_for_clients(id: FileId) -> [u8; 16] {
+    let mut bytes = id.to_bytes();
+    bytes[..8].copy_from_slice(&index_number(id).to_le_bytes());
+    bytes
 }
 
 /// Nanoseconds since 1970; far dates wrap, which matters to nobody who only compares.
@@ -72,12 +82,15 @@ fn id_by_birth(facts: &Statx) -> Option<FileId> {
 }
 
 /// The ids that an older version may have used for a file: on a mount with times of birth, and on one without. Nothing is written.
-pub(super) fn computed_ids(file: impl AsFd, facts: &Statx) -> impl Iterator<Item = FileId> {
-    let by_stamp = move || {
-        let mut stamp = [0; 8];
-        (fgetxattr(&file, STAMP_XATTR, &mut stamp[..]) == Ok(8)).then(|| id_of(facts.stx_ino, i64::from_le_bytes(stamp)))
+pub(super) fn computed_ids(file: impl AsFd, facts: &Statx) -> Result<impl Iterator<Item = FileId>> {
+    let mut stamp = [0; 8];
+    let by_stamp = match fgetxattr(&file, STAMP_XATTR, &mut stamp[..]) {
+        Ok(8) => Some(id_of(facts.stx_ino, i64::from_le_bytes(stamp))),
+        // No version has written a stamp, or could have read it.
+        Ok(_) | Err(Errno::NODATA | Errno::RANGE | Errno::BADF | Errno::ACCESS | Errno::OPNOTSUPP) => None,
+        Err(errno) => return Err(errno.into()),
     };
-    id_by_birth(facts).into_iter().chain(std::iter::once_with(by_stamp).flatten())
+    Ok(id_by_birth(facts).into_iter().chain(by_stamp))
 }
 
 fn stored_stamp(file: impl AsFd, facts: &Statx) -> Result<i64> {

@@ -51,7 +51,7 @@ impl Stored {
         [&self.id.to_bytes()[..], &self.inode.to_le_bytes(), &self.generation.to_le_bytes()].concat()
     }
 
-    /// With an id that no other file has, and that every node derives alike. Its first half is no inode number: clients tell files apart by that half,
+    /// With an id that no other file has, and that every node derives alike. Its first half is no inode number: older nodes show that half to clients,
     /// and a restored file may have had this inode.
     fn with_derived_id(self) -> Stored {
         Stored { id: FileId::from_u128(xxh3_128(&self.bytes())), ..self }
@@ -99,7 +99,7 @@ impl Volume {
             let stored = Stored { id, inode, generation: generations.current() };
             if with_streams.is_some() || inode_is_unique { stored } else { stored.with_derived_id() }
         };
-        let computed = with_streams.or_else(|| identity::computed_ids(file, facts).next());
+        let computed = with_streams.or(identity::computed_ids(file, facts)?.next());
         let id = match computed {
             Some(id) => Ok(id),
             None if self.is_upgraded() => Ok(identity::id_of(facts.stx_ino, rand::random())),
@@ -120,7 +120,7 @@ impl Volume {
 
     /// The id under which an older version has stored streams of this file, if it has.
     pub(super) fn computed_id_with_streams(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<Option<FileId>> {
-        for id in identity::computed_ids(file, facts).filter(|_| self.is_on_top_device(facts)) {
+        for id in identity::computed_ids(file, facts)?.filter(|_| self.is_on_top_device(facts)) {
             if self.stream_directory(id)?.is_some() {
                 return Ok(Some(id));
             }
@@ -175,8 +175,13 @@ impl Volume {
     /// Removes the claim of a restored file that was deleted.
     pub(super) fn forget_claim(&self, id: FileId) {
         if let Some(generations) = self.generations().filter(|generations| !generations.earlier().is_empty()) {
-            // A file that was made after the restore has none.
-            unlinkat(self.hidden(), format!("{}/{id}", claims_of(generations.current())), AtFlags::empty()).ok();
+            match unlinkat(self.hidden(), format!("{}/{id}", claims_of(generations.current())), AtFlags::empty()) {
+                // A file that was made after the restore has none.
+                Ok(()) | Err(Errno::NOENT) => {}
+                Err(errno) => {
+                    tracing::warn!(%errno, file = %id, "cannot remove a deleted file's claim on its id; it still uses space");
+                }
+            }
         }
     }
 

@@ -16,12 +16,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use lease::FileId;
+use lease::case::upper;
 use rustix::fs::{AtFlags, StatxFlags, XattrFlags, fgetxattr, fremovexattr, fsetxattr, statx};
+use rustix::io::Errno;
 
 use super::directory::Directory;
 use super::error::Result;
 use super::lock::Exclusive;
-use super::name::{Name, upper};
+use super::name::Name;
 
 /// Where the server that remembers a folder's names says so.
 const MARK_XATTR: &str = "user.tenure.names";
@@ -97,7 +99,7 @@ impl KnownNames {
     pub(super) fn read(&self, directory: &Directory) -> Option<Reading> {
         self.folder(directory.id)?;
         // Each new mark changes the folder's change time, which clients see.
-        if mark_of(directory) != Some(self.mark) {
+        if mark_of(directory) != Ok(Some(self.mark)) {
             fsetxattr(directory, MARK_XATTR, &self.mark, XattrFlags::empty()).ok()?;
         }
         let folder = Arc::new(Mutex::new(Folder::new(change_time(directory))));
@@ -130,8 +132,10 @@ impl KnownNames {
         if let Some(folder) = self.folder(directory.id) {
             lock(&folder).names.insert(hash(name.as_str()));
         }
-        if mark_of(directory).is_some_and(|mark| mark != self.mark)
+        // A mark that cannot be read may be another server's.
+        if !mark_of(directory).is_ok_and(|mark| mark.is_none_or(|mark| mark == self.mark))
             && let Err(errno) = fremovexattr(directory, MARK_XATTR)
+            && errno != Errno::NODATA
         {
             tracing::warn!(%errno, "cannot invalidate name caches; other nodes may briefly miss a new name in another letter case");
         }
@@ -143,7 +147,7 @@ impl KnownNames {
 
     /// Whether nobody else can have added a name since the last change that is known of.
     fn still_holds(&self, folder: &Folder, directory: &Directory) -> bool {
-        mark_of(directory) == Some(self.mark)
+        mark_of(directory) == Ok(Some(self.mark))
             && (folder.changing > 0 || (folder.changed.is_some() && folder.changed == change_time(directory)))
     }
 
@@ -224,12 +228,17 @@ impl Drop for Changing<'_> {
 }
 
 /// The mark of the server that remembers a folder's names, if one does.
-fn mark_of(directory: &Directory) -> Option<[u8; 8]> {
+fn mark_of(directory: &Directory) -> rustix::io::Result<Option<[u8; 8]>> {
     let mut mark = [0; 8];
-    fgetxattr(directory, MARK_XATTR, &mut mark[..]).is_ok().then_some(mark)
+    match fgetxattr(directory, MARK_XATTR, &mut mark[..]) {
+        Ok(_) => Ok(Some(mark)),
+        // A server that may not read a mark cannot rely on its own either.
+        Err(Errno::NODATA | Errno::OPNOTSUPP | Errno::ACCESS) => Ok(None),
+        Err(errno) => Err(errno),
+    }
 }
 
-/// When a folder was last changed, as its file server has it now.
+/// When a folder was last changed, as its file server has it now. After an error it is none, and the caller reads the folder.
 fn change_time(directory: impl AsFd) -> Option<(i64, u32)> {
     let facts = statx(directory, "", AtFlags::EMPTY_PATH | AtFlags::STATX_FORCE_SYNC, StatxFlags::CTIME).ok()?;
     Some((facts.stx_ctime.tv_sec, facts.stx_ctime.tv_nsec))

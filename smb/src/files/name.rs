@@ -5,6 +5,8 @@ use std::fmt;
 use std::os::unix::ffi::OsStrExt;
 use std::sync::Arc;
 
+use lease::case;
+
 use super::error::{Error, Result};
 use super::short;
 
@@ -78,7 +80,7 @@ impl Name {
 
     /// Whether the two name the same entry of a directory.
     pub fn same(&self, other: &str) -> bool {
-        self.text.chars().map(upper).eq(other.chars().map(upper))
+        case::same(&self.text, other)
     }
 
     /// The same for an entry as the host has it, which need not be text. No letter outside ASCII is the same as one inside.
@@ -103,23 +105,5 @@ impl fmt::Display for Name {
 
 /// A text in upper case, as names are compared and sorted.
 pub fn fold(text: &str) -> String {
-    text.chars().map(upper).collect()
-}
-
-/// The upper case of a character where that is one character: the comparison is by single characters, as that of NTFS is
-/// (MS-FSA 2.1.1.1, the up-case table of a volume).
-///
-/// Characters beyond the basic plane have no case there. A letter outside ASCII is never the same as one inside: `ı` and `ſ` would be.
-pub(super) fn upper(c: char) -> char {
-    if c.is_ascii() {
-        return c.to_ascii_uppercase();
-    }
-    if c > '\u{ffff}' {
-        return c;
-    }
-    let mut mapped = c.to_uppercase();
-    match (mapped.next(), mapped.next()) {
-        (Some(single), None) if !single.is_ascii() => single,
-        _ => c,
-    }
+    case::fold(text)
 }

@@ -1,7 +1,9 @@
 //! Wildcards of QUERY_DIRECTORY.
 
+use lease::case::upper;
+
 use super::error::{Error, Result};
-use super::name::{NAME_BYTES_MAX, upper};
+use super::name::NAME_BYTES_MAX;
 
 /// Characters that a pattern has at most. A longer one could match no name that has none of `*` and `<`.
 pub const PATTERN_CHARS_MAX: usize = NAME_BYTES_MAX;

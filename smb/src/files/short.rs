@@ -22,6 +22,19 @@ pub fn short_name(name: &str) -> Option<String> {
     Some(made_of(&upper, upper.as_bytes()))
 }
 
+/// The short name that earlier versions showed for a file. They used Unicode's capitals, and programs may have stored that name.
+pub(super) fn former_short_name(name: &str) -> Option<String> {
+    let capital = |letter: char| {
+        let mut mapped = letter.to_uppercase();
+        match (mapped.next(), mapped.next()) {
+            (Some(single), None) if letter <= '\u{ffff}' && single.is_ascii() == letter.is_ascii() => single,
+            _ => letter,
+        }
+    };
+    let upper: String = name.chars().map(capital).collect();
+    (!is_short(name)).then(|| made_of(&upper, upper.as_bytes()))
+}
+
 /// The only name under which clients see an entry whose real name they cannot say.
 pub(super) fn of_illegal(name: &[u8]) -> String {
     made_of(&fold(&String::from_utf8_lossy(name)), name)

@@ -44,7 +44,7 @@ impl Handle {
         if let Some(directory) = self.volume.stream_directory(self.id)? {
             for name in directory::names(&directory, Name::stream)? {
                 let name = name?;
-                let Ok((_, facts)) = self.volume.look_at_stream(&directory, &name) else { continue };
+                let Some((_, facts)) = if_usable(self.volume.look_at_stream(&directory, &name))? else { continue };
                 all.push(StreamInfo::new(Some(name), &Stat::new(Kind::File, &facts, None)));
             }
         }
@@ -110,7 +110,7 @@ impl Handle {
         if directory::find_stream(self.volume.mount(), &directory, name)?.is_some() {
             return Err(Error::Exists);
         }
-        if directory::names(&directory, Name::stream)?.count() >= STREAMS_PER_FILE_MAX {
+        if directory::names(&directory, Name::stream)?.try_fold(0, |count, name| name.map(|_| count + 1))? >= STREAMS_PER_FILE_MAX {
             return Err(Error::DiskFull);
         }
         self.volume.mount().forget_name(&directory, name)?;
@@ -143,14 +143,17 @@ impl OpenStream {
     fn entry(&self, mount: &Mount, directory: &OwnedFd) -> Result<Name> {
         // An inode number is not given to another file as long as this one is open.
         let inode = identity::facts(&self.file)?.stx_ino;
-        let is_it = |name: &Name| mount.entry(directory, None, name).is_ok_and(|facts| facts.stx_ino == inode);
+        let is_it = |name: &Name| match mount.entry(directory, None, name) {
+            Err(Error::NotFound) => Ok(false),
+            facts => facts.map(|facts| facts.stx_ino == inode),
+        };
         let last = self.name.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        if is_it(&last) {
+        if is_it(&last)? {
             return Ok(last);
         }
         for name in directory::names(directory, Name::stream)? {
             let name = name?;
-            if is_it(&name) {
+            if is_it(&name)? {
                 return Ok(name);
             }
         }
@@ -271,13 +274,19 @@ impl Volume {
         remove: impl FnOnce() -> std::result::Result<(), Errno>,
     ) -> Result<()> {
         let stream = directory::open_entry(directory, name, FileType::RegularFile, false);
+        let stream = if_usable(stream.and_then(|(stream, _)| Ok((identity::facts(&stream)?, stream))))?;
         remove()?;
-        if let Ok((stream, _)) = stream
-            && let Ok(facts) = identity::facts(&stream)
-        {
-            let born = Stat::new(Kind::File, &facts, None).created;
-            self.graveyard().bury(stream, born);
+        if let Some((facts, stream)) = stream {
+            self.graveyard().bury(stream, Stat::new(Kind::File, &facts, None).created);
         }
         Ok(())
+    }
+}
+
+/// None if a stream is gone meanwhile, or if its entry is no file. Any other error stays one.
+fn if_usable<T>(opened: Result<T>) -> Result<Option<T>> {
+    match opened {
+        Err(Error::NotFound | Error::AccessDenied) => Ok(None),
+        opened => opened.map(Some),
     }
 }

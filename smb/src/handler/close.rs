@@ -72,6 +72,10 @@ pub(super) async fn close(life: &Arc<Life>, session: &Session, open: &Arc<Open>)
         }
         return Ok(());
     }
+    if open.share.config.read_only {
+        // The open that asked for the deletion is older than this setting, so the file stays.
+        return life.table.report_deleted(open.key.clone()).await.map_err(|error| of_call(&error));
+    }
     delete_file(life, session, open, early_until).await
 }
 
@@ -127,7 +131,7 @@ async fn delete_one_name(life: &Arc<Life>, open: &Arc<Open>) -> bool {
     let (fence, handle) = (Arc::clone(life), Arc::clone(&open.handle));
     let deleted = blocking(move || {
         let one = handle.has_other_names()? && fence.allows();
-        if one { handle.unlink().map(|()| true) } else { Ok(false) }
+        if one { handle.unlink().inspect(|()| handle.note_names_changed()).map(|()| true) } else { Ok(false) }
     });
     match deleted.await {
         Ok(deleted) => {

@@ -218,6 +218,10 @@ async fn prepare(
     let (attributes, allocation, extended) = (wanted.attributes, wanted.allocation, wanted.extended.clone());
     let persistent = wanted.persistent().is_some();
     let prepare = move |handle: &Handle| -> FileResult<Option<Stat>> {
+        if (made || overwrite) && handle.stream_name().is_some() {
+            // The response shows the attributes of the stream's file (MS-FSA 2.1.5.1.2).
+            handle.set_archive().or_else(|error| if error == FileError::NotFound { Ok(()) } else { Err(error) })?;
+        }
         let stat = match handle.stat() {
             Ok(Stat { links: 0, .. }) | Err(FileError::NotFound) => return Ok(None),
             stat => stat?,

@@ -8,7 +8,7 @@ use rpc::client::CallError;
 
 use super::wait::{answer_to, answer_to_last};
 use crate::connection::Context;
-use crate::files::{self, Handle};
+use crate::files::{self, Handle, Kind};
 use crate::ntstatus::{of_call, of_file};
 use crate::open::Open;
 use crate::share::shortly_if;
@@ -87,6 +87,10 @@ async fn attempt<T: Send + 'static>(
     mut asked: Instant,
     mut change: impl FnOnce(&Handle) -> files::Result<T> + Send + 'static,
 ) -> Result<Result<T, NtStatus>, NtStatus> {
+    if open.share.config.read_only {
+        return Err(NtStatus::ACCESS_DENIED);
+    }
+    let archive = Archive::after(operation, open.handle.file_kind());
     let mut holds = ANSWER_HOLDS;
     loop {
         let (life, handle) = (Arc::clone(&context.connection.life), Arc::clone(&open.handle));
@@ -96,7 +100,7 @@ async fn attempt<T: Send + 'static>(
             if asked.elapsed() > holds {
                 Ok(Attempt::TooLate(change))
             } else if life.allows() {
-                change(&handle).map(Attempt::Made)
+                archive.set(&handle, change(&handle)).map(Attempt::Made)
             } else {
                 Ok(Attempt::Fenced)
             }
@@ -112,6 +116,42 @@ async fn attempt<T: Send + 'static>(
         // Twice as long, so that a node that is slow all the time comes to an end too; the fence holds whatever this is.
         holds *= 2;
         asked = clear(context, open, operation).await?;
+    }
+}
+
+/// The effect of an operation on its file's archive attribute.
+#[derive(Clone, Copy)]
+enum Archive {
+    Unchanged,
+    /// MS-FSA 2.1.5.4. A write that fails may have changed a part of the data.
+    Written,
+    /// MS-FSA 2.1.5.15.1, 2.1.5.15.5, 2.1.5.17.
+    Changed,
+    /// MS-FSA 2.1.5.15.7, 2.1.5.15.12.
+    Named,
+}
+
+impl Archive {
+    fn after(operation: &Operation, kind: Kind) -> Archive {
+        match (operation, kind) {
+            (Operation::Write { .. }, _) => Archive::Written,
+            (Operation::Resize { .. }, _) | (Operation::SetSecurity, Kind::File) => Archive::Changed,
+            (Operation::Rename { .. } | Operation::Link { .. }, Kind::File) => Archive::Named,
+            _ => Archive::Unchanged,
+        }
+    }
+
+    /// Sets the attribute after a change with this result. The error of the change comes first.
+    fn set<T>(self, handle: &Handle, changed: files::Result<T>) -> files::Result<T> {
+        let set = match (self, &changed) {
+            (Archive::Written, _) | (Archive::Changed, Ok(_)) => handle.set_archive(),
+            (Archive::Named, Ok(_)) => {
+                handle.note_names_changed();
+                Ok(())
+            }
+            (Archive::Unchanged, _) | (_, Err(_)) => Ok(()),
+        };
+        changed.and_then(|changed| set.map(|()| changed))
     }
 }
 

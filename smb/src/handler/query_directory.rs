@@ -118,7 +118,7 @@ fn of_entry(entry: Entry) -> DirectoryEntry {
         attributes: FileAttributes::from_bits_retain(stat.attributes.bits()),
         ea_size: stat.ea_bytes,
         reparse_tag: 0,
-        file_id: id.to_bytes(),
+        file_id: crate::files::id_for_clients(id),
         short_name: short_name(&name).unwrap_or_default(),
         name,
     }

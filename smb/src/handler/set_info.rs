@@ -125,7 +125,10 @@ fn needs(open: &Open, access: AccessMask) -> Result<(), NtStatus> {
 /// Sets extended attributes (MS-FSA 2.1.5.15.6).
 async fn set_extended(context: &mut Context, open: &Arc<Open>, data: &[u8]) -> Result<(), NtStatus> {
     let attributes = extended::parse(data)?;
-    let changed = operate::change(context, open, &Operation::SetAttributes, |handle| extended::set(handle, attributes));
+    let changed = operate::change(context, open, &Operation::SetAttributes, |handle| {
+        extended::set(handle, attributes)?;
+        handle.set_archive()
+    });
     changed.await?;
     open.share.changes.tell(&[Event::modified(&open.handle, CompletionFilter::EA)]);
     Ok(())

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use lease::case;
+
 use super::{Answer, close, malformed};
 use crate::config::PIPES;
 use crate::connection::Context;
@@ -31,7 +33,7 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
     let (target, body) = if name.eq_ignore_ascii_case(PIPES) {
         (Target::Pipes(Pipes::default()), response(ShareType::Pipe, ShareCapabilities::empty(), PIPES_ALLOW))
     } else {
-        let slot = shares.iter().find(|slot| slot.config.name.eq_ignore_ascii_case(name)).ok_or(NtStatus::BAD_NETWORK_NAME)?;
+        let slot = shares.iter().find(|slot| case::same(&slot.config.name, name)).ok_or(NtStatus::BAD_NETWORK_NAME)?;
         if session.token().is_anonymous() && !slot.config.anonymous {
             return Err(NtStatus::ACCESS_DENIED);
         }

@@ -45,6 +45,11 @@ pub(crate) struct Stage {
 impl Stage {
     /// Starts a node, and a front end that serves an empty folder to whoever comes.
     pub(crate) async fn set(limits: Limits) -> Stage {
+        Stage::with_shares(limits, |_| ()).await
+    }
+
+    /// As [`set`](Stage::set), with a change to the list of shares.
+    pub(crate) async fn with_shares(limits: Limits, change: impl FnOnce(&mut Vec<ShareConfig>)) -> Stage {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("a bound listener").to_string();
         let node = NodeId::new(1);
@@ -83,7 +88,9 @@ impl Stage {
         let shared = (users.clone(), file);
         let near = Some(NearTable::new(coordinator.clone()));
         let address_any = SocketAddr::from(([127, 0, 0, 1], 0));
-        let config = smb::Config { shares: vec![share, always], limits, test_runner, users, near, ..smb::Config::new(address_any) };
+        let mut all = vec![share, always];
+        change(&mut all);
+        let config = smb::Config { shares: all, limits, test_runner, users, near, ..smb::Config::new(address_any) };
         let server = SmbServer::start(config, ServerOptions::new(ServerId::new(1), [address])).await.expect("the front end starts");
         let mut stage = Stage { server, coordinator, shutdown, serving, folder, users: shared, tasks: 0 };
         let begun = Instant::now();

@@ -35,7 +35,7 @@ impl Peer {
     }
 
     /// Logs on as the user, in the session that there is.
-    async fn log_on_as_user(&mut self) -> NtStatus {
+    pub(crate) async fn log_on_as_user(&mut self) -> NtStatus {
         self.log_on_as(USER, PASSWORD).await.0
     }
 

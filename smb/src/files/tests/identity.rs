@@ -16,7 +16,7 @@ use crate::files::{Name, index_number};
 fn an_id_is_the_inode_number_and_the_birth() {
     let id = id_of(0x0102_0304_0506_0708, 0x1112_1314_1516_1718);
     assert_eq!(id.to_string(), "08070605040302011817161514131211");
-    assert_eq!(index_number(id), 0x0102_0304_0506_0708);
+    assert_ne!(index_number(id_of(1, 1)), index_number(id_of(1, 2)));
     assert_ne!(id_of(1, -1), id_of(1, 1));
 }
 
@@ -32,23 +32,20 @@ fn all_see_the_same_id_whatever_happens_to_the_file() {
     for name in ["g", "h"] {
         assert_eq!(open(&share.b, name).expect("opened").id(), id);
     }
-    assert_eq!(
-        index_number(id),
-        std::os::unix::fs::MetadataExt::ino(&std::fs::metadata(share.host().join("g")).expect("metadata"))
-    );
 }
 
 #[test]
 fn an_id_never_comes_again_however_fast_files_come_and_go() {
     let share = Share::new();
     let mut ids = BTreeSet::new();
-    let mut inodes = BTreeSet::new();
+    let (mut numbers, mut inodes) = (BTreeSet::new(), BTreeSet::new());
     for round in 0..400 {
         // By turns, so that neither volume alone keeps the numbers apart.
         let volume = if round % 2 == 0 { &share.a } else { &share.b };
         let file = if round % 3 == 0 { mkdir(volume, "f") } else { create(volume, "f") };
         assert!(ids.insert(file.id()), "round {round}");
-        inodes.insert(index_number(file.id()));
+        assert!(numbers.insert(index_number(file.id())), "round {round}");
+        inodes.insert(facts(&file.file).expect("facts").stx_ino);
         file.unlink().expect("deleted");
     }
     // Else the test would show nothing.

@@ -1,6 +1,5 @@
 //! Names and paths as clients write them.
 
-use crate::files::name::upper;
 use crate::files::{Error, Name, SmbPath, StreamPart, fold};
 
 fn parse(text: &str) -> Result<Vec<String>, Error> {
@@ -109,8 +108,4 @@ fn case_is_folded_one_character_at_a_time() {
     assert_eq!(fold("\u{10428}"), "\u{10428}");
     assert!(Name::file("Foo").expect("a name").same("fOO"));
     assert!(!Name::file("Foo").expect("a name").same("fO"));
-    // What folds together goes on to do so when it is folded again.
-    for c in '\0'..=char::MAX {
-        assert_eq!(upper(upper(c)), upper(c), "{c:?}");
-    }
 }

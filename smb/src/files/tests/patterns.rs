@@ -58,3 +58,9 @@ fn what_is_no_pattern() {
         assert!(Pattern::parse(text).expect("a pattern").has_wildcards(), "{text:?}");
     }
 }
+
+#[test]
+fn a_pattern_joins_the_letters_that_names_join() {
+    let pattern = Pattern::parse("*\u{3bc}é*").expect("a pattern");
+    assert!(pattern.matches("5\u{39c}É.csv") && !pattern.matches("5\u{b5}é.csv"));
+}

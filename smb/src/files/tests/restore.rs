@@ -40,7 +40,11 @@ fn ids_and_streams_stay_through_restores() {
         assert_eq!(tags(volume, "f"), b"red");
     }
     let new = create(&again.a, "new");
-    assert_ne!(index_number(new.id()), facts(&new.file).expect("facts").stx_ino, "a restored file may have had that inode");
+    assert_ne!(
+        new.id().to_bytes()[..8],
+        facts(&new.file).expect("facts").stx_ino.to_le_bytes(),
+        "a restored file may have had that inode"
+    );
 }
 
 #[test]

@@ -33,3 +33,14 @@ fn a_file_is_found_by_its_short_name_and_only_if_no_other_has_the_name() {
     let root = open(&share.a, "").expect("the root");
     assert_eq!(list(&root, &directory), ["a directory of some length"]);
 }
+
+#[test]
+fn a_short_name_that_an_earlier_version_showed_is_still_found() {
+    let share = Share::new();
+    let micro = create(&share.a, "5\u{b5}.csv");
+    assert_eq!(found(&share.b, "5CSA80~1.CSV").expect("found").id, micro.id());
+    let mu = create(&share.a, "5\u{3bc}.csv");
+    for (name, file) in [("5\u{b5}.csv", micro), ("5\u{3bc}.csv", mu)] {
+        assert_eq!(found(&share.b, &short_name(name).expect("a short name")).expect("found").id, file.id());
+    }
+}

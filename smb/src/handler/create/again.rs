@@ -22,8 +22,8 @@ pub(super) struct Place<'a> {
     pub(super) share: &'a Arc<Share>,
 }
 
-/// Goes on serving an open that the table has given to the session: opens its file, unless the session has it open. What it may be used for
-/// is what was granted when it was opened. What else the client could do with the file is told too.
+/// Goes on serving an open that the table has given to the session: opens its file, unless the session has it open. It keeps the rights
+/// that it was granted, as far as its share still allows them. What else the client could do with the file is told too.
 pub(super) async fn serve_again(
     context: &Context,
     place: Place<'_>,
@@ -47,8 +47,12 @@ pub(super) async fn serve_again(
     });
     match opened.await {
         Ok((handle, known)) => {
-            let access = AccessMask::from_bits_retain(before.access.0);
-            let options = CreateOptions::from_bits_retain(before.options);
+            let mut access = AccessMask::from_bits_retain(before.access.0);
+            let mut options = CreateOptions::from_bits_retain(before.options);
+            if place.share.config.read_only {
+                access &= place.share.config.allows() | AccessMask::ACCESS_SYSTEM_SECURITY;
+                options.remove(CreateOptions::DELETE_ON_CLOSE);
+            }
             let mut open = Open::new(id, (place.tree.id, place.share), handle, access, options);
             open.lease = lease.map(|lease| lease.key);
             open.channel.begin(context.header.channel_sequence());

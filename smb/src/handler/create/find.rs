@@ -36,7 +36,7 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted) -> Result<Found, NtSt
         Err(error) => return Err(of_file(error)),
     };
     if let Some(handle) = existing {
-        if wanted.replay && is_made_by(&handle, wanted).map_err(of_file)? {
+        if wanted.replay && !share.config.read_only && is_made_by(&handle, wanted).map_err(of_file)? {
             // Its node was lost before the table knew of it.
             let rights = rights::of_new(share, token, wanted, &handle)?;
             return Ok(Found::Ready(Target::new(handle, true, None), rights));

@@ -65,8 +65,8 @@ pub(super) async fn reconnect(context: &Context, place: Place<'_>, again: Reconn
             let volume = place.share.volume.clone();
             match blocking(move || volume.open_existing(&path)).await {
                 Ok(handle) => Some(Handle::key(&handle)),
-                Err(Error::Io(error)) => return Err(of_file(Error::Io(error))),
-                Err(_) => None,
+                Err(Error::NotFound | Error::PathNotFound | Error::NotDirectory | Error::InvalidName | Error::AccessDenied) => None,
+                Err(error) => return Err(of_file(error)),
             }
         }
     };

@@ -82,7 +82,7 @@ fn of_class(
         FileClass::NetworkOpen => network_open(stat).encode(out),
         FileClass::AttributeTag => AttributeTag { attributes: attributes(stat), reparse_tag: 0 }.encode(out),
         FileClass::Compression => Compression { compressed_size: stat.size, ..Compression::default() }.encode(out),
-        FileClass::Id => Id { volume: open.key.volume.get(), file: open.key.file.to_bytes() }.encode(out),
+        FileClass::Id => Id { volume: open.key.volume.get(), file: crate::files::id_for_clients(open.key.file) }.encode(out),
         FileClass::All => {
             all(open, stat).encode(out);
             at_least = Some(ALL_AT_LEAST.min(out.len()));

@@ -32,6 +32,7 @@ pub(super) async fn rename(context: &mut Context, open: &Arc<Open>, asked: &Rena
     let renamed = operate::change(context, open, &Operation::SetAttributes, move |handle| {
         let old = handle.path();
         handle.rename_stream(&name, replace)?;
+        handle.note_names_changed();
         Ok((old, handle.path()))
     });
     let (old, new) = renamed.await?;
