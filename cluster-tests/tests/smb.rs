@@ -2,6 +2,8 @@
 
 #[path = "smb/failover.rs"]
 mod failover;
+#[path = "smb/identity.rs"]
+mod identity;
 #[path = "smb/paused.rs"]
 mod paused;
 #[path = "smb/stale.rs"]

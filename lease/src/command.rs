@@ -74,7 +74,7 @@ pub enum Command {
         into: Caching,
     },
     /// An operator throws a client out: its opens are closed, those included that would survive the loss of their connection, and its servers
-    /// are told to drop its connections (MS-SMB2 3.3.4.12).
+    /// are told to drop its connections (MS-SMB2 3.3.4.12). From rule level 7 on, the NFS locks that it holds or waits for end too ([`NfsClient::guid`]).
     Evict {
         /// The client.
         client: ClientGuid,

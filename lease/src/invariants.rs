@@ -1,12 +1,14 @@
 //! What must hold after every entry. Each rule is a function with its clause.
 
 mod derived;
+mod free;
 
 use std::fmt;
 
 use derived::{digest_matches_records, indexes_match_records};
+pub(crate) use free::older_rules_find_a_violation;
+use free::{free_use_is_in_nobodys_way, free_use_is_nobody_elses};
 
-use crate::free::FreeUse;
 use crate::id::{FileKey, ServerId, SessionId};
 use crate::range::{Lock, LockOwner};
 use crate::snapshot::each;
@@ -124,30 +126,6 @@ fn one_writer_per_file(key: &FileKey, file: &File) -> Result<(), Violation> {
     if writers > 0 && caching > 1 { violated("one_writer_per_file", key) } else { Ok(()) }
 }
 
-/// A server writes without asking only where nobody else caches anything, and uses nothing so that is locked: as far as counts tell.
-fn free_use_is_in_nobodys_way(key: &FileKey, file: &File) -> Result<(), Violation> {
-    let (reads, writes) = file.tally().free_reads_and_writes();
-    let (_, caching) = file.tally().writers_and_all();
-    let locked = file.locks().is_some_and(|locks| !locks.is_empty());
-    let wrong = writes > 0 && caching > 1 || reads + writes > 0 && locked;
-    if wrong { violated("free_use_is_in_nobodys_way", key) } else { Ok(()) }
-}
-
-/// The same looked at open by open: whoever else caches writes keeps a server from reading without asking, and whoever else caches anything from
-/// writing.
-fn free_use_is_nobody_elses(key: &FileKey, file: &File) -> Result<(), Violation> {
-    let wrong = |open: &&OpenRecord| match open.free {
-        None => false,
-        Some(_) if open.session.is_none() => true,
-        Some(FreeUse::Read) => file.others_write(file.own_of(open)),
-        Some(FreeUse::Write) => file.others_cache(file.own_of(open)),
-    };
-    match file.opens().iter().find(wrong) {
-        Some(open) => violated("free_use_is_nobody_elses", format_args!("{key}, {}", open.id)),
-        None => Ok(()),
-    }
-}
-
 /// A directory lease is none, R or RH (MS-SMB2 3.3.1.4).
 fn no_write_caching_on_directories(key: &FileKey, file: &File) -> Result<(), Violation> {
     let (writers, _) = file.tally().writers_and_all();
@@ -181,7 +159,7 @@ fn deletions_are_owed_by_the_living(state: &State) -> Result<(), Violation> {
 
 /// Every parked request waits for a break that runs, and so has a deadline (MS-FSA 2.1.4.12), or for a lock (MS-FSA 2.1.5.8).
 fn parked_waits_for_something(state: &State, key: &FileKey, file: &File) -> Result<(), Violation> {
-    match file.parked().iter().find(|parked| !state.blocks(file, parked)) {
+    match file.parked().iter().find(|parked| !state.blocks(file, parked) && !state.nfs_lock_awaits_return(file, parked)) {
         Some(parked) => violated("parked_waits_for_something", format_args!("{key}, {}", parked.request)),
         None => Ok(()),
     }

@@ -15,12 +15,14 @@ mod hold;
 mod index;
 mod list;
 mod locks;
+mod members;
 mod opens;
 mod others;
 mod owned;
 mod parked;
 mod period;
 mod query;
+mod seed;
 mod server;
 mod shards;
 mod share;
@@ -30,6 +32,7 @@ mod touched;
 mod who;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use crate::custody::Folder;
@@ -78,7 +81,14 @@ pub use who::{FileInfo, ParkedInfo};
 /// | 4 | paths have up to [`PATH_BYTES_MAX`](crate::limits::PATH_BYTES_MAX) |
 /// | 5 | addresses are lent to servers ([`Loan`](crate::Loan)); a dead server is not waited for; a server can decline a deletion |
 /// | 6 | folders are lent to servers ([`Custodian`](crate::Custodian)) |
-pub const RULE_LEVEL: u32 = 6;
+/// | 7 | a new table gets a [seed](State::seed); `Evict` frees NFS locks; two faults of free use beside NFS are mended; the server of a removed node is [not listed](State::listed_servers) |
+pub const RULE_LEVEL: u32 = 7;
+/// From this rule level on a table gets a [seed](State::seed) when its first server starts.
+pub const SEED_SINCE: u32 = 7;
+/// From this rule level on [`Command::Evict`](crate::Command::Evict) also frees the client's NFS locks.
+pub const NFS_EVICTION_SINCE: u32 = 7;
+/// From this rule level on free use beside NFS locks and delegations raises no false violation.
+pub(crate) const FREE_USE_BESIDE_NFS_SINCE: u32 = 7;
 /// From this rule level on servers hand work over to each other.
 pub const FAILOVER_SINCE: u32 = 5;
 /// From this rule level on paths can be longer than stream names.
@@ -100,6 +110,8 @@ pub(crate) struct Meta {
     pub(crate) breaks: u64,
     /// Invariants found violated so far.
     pub(crate) violations: u64,
+    /// See [`State::seed`].
+    pub(crate) seed: Option<NonZeroU64>,
 }
 
 /// Groups of shards of the large tables: a million files make fifteen a shard.
@@ -136,8 +148,16 @@ impl Default for State {
 impl State {
     /// An empty table with default settings.
     pub fn new() -> State {
-        let meta =
-            Meta { now: LogTime::ZERO, rule_level: RULE_LEVEL_FIRST, sessions: 0, opens: 0, tickets: 0, breaks: 0, violations: 0 };
+        let meta = Meta {
+            now: LogTime::ZERO,
+            rule_level: RULE_LEVEL_FIRST,
+            sessions: 0,
+            opens: 0,
+            tickets: 0,
+            breaks: 0,
+            violations: 0,
+            seed: None,
+        };
         State {
             meta,
             settings: Arc::default(),

@@ -5,7 +5,7 @@ mod common;
 use std::process::{Command, Stdio};
 
 use common::{Nodes, err, out, until};
-use lease::Caching;
+use lease::{ByteRange, Caching, FileId, FileKey, NfsClient, NfsLock, NfsOwner, NfsOwnerId, RangeLock, VolumeId};
 use rpc::client::Notice;
 
 const CLIENT: &str = "000000000000000000000000000000c1";
@@ -83,6 +83,51 @@ fn a_lease_is_broken_and_a_client_thrown_out() {
         assert!(line.contains("audit") && words.iter().all(|word| line.contains(word)), "{line}");
     }
     runtime.block_on(server.stop());
+}
+
+const NFS_CLIENT: &str = "000000000000000000000000000000f1";
+
+fn nfs_lock(client: u128) -> NfsLock {
+    let file = FileKey { volume: VolumeId::new(1), file: FileId::from_u128(7), stream: None };
+    let owner = NfsOwner { client: NfsClient::from_u128(client), owner: NfsOwnerId::from_u128(1) };
+    let lock = RangeLock { range: ByteRange::new(0, 10), exclusive: true };
+    NfsLock { file, name: "mail.db".into(), owner, lock, wait: true, reclaim: false, allocation: 0 }
+}
+
+#[test]
+fn the_lock_of_a_dead_nfs_client_is_found_and_freed() {
+    let nodes = Nodes::formed(1);
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    let (server, _notices) = runtime.block_on(nodes.holder(None));
+    runtime.block_on(server.nfs_lock(&nfs_lock(0xf1))).expect("locked");
+    let waiter = runtime.spawn(async move { server.nfs_lock(&nfs_lock(0xf2)).await });
+    until("a lock that waits", || (nodes.ask(&["lock", "list"])["locks"][1]["waiting"] == true).then_some(()));
+
+    let listed = &nodes.ask(&["client", "list"])["clients"][1];
+    assert_eq!((&listed["client"], &listed["locks"]), (&NFS_CLIENT.into(), &1.into()));
+    let who = out(&nodes.operate(&["file", "who", "mail.db"]));
+    assert!(who.lines().any(|line| line.contains("held") && line.contains(NFS_CLIENT)), "{who}");
+
+    // The cluster refuses until it has raised its rule level.
+    let evict = || Some(nodes.operate(&["client", "evict", NFS_CLIENT, "--yes"])).filter(|output| output.status.success());
+    assert_eq!(
+        out(&until("the eviction", evict)),
+        format!("client {NFS_CLIENT} has lost 1 lock, 0 opens, 0 leases and 0 sessions\n")
+    );
+    until("the waiter's answer", || waiter.is_finished().then_some(()));
+    runtime.block_on(waiter).expect("no panic").expect("locked");
+    assert!(!out(&nodes.operate(&["client", "list"])).contains(NFS_CLIENT));
+}
+
+#[test]
+fn an_eviction_that_older_rules_cannot_carry_out_is_refused() {
+    let mut nodes = Nodes::configured_with(1, |_, _| "rule_level = 6\n".to_owned());
+    nodes.form();
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    let (server, _notices) = runtime.block_on(nodes.holder(None));
+    runtime.block_on(server.nfs_lock(&nfs_lock(0xf1))).expect("locked");
+    let refused = nodes.operate(&["client", "evict", NFS_CLIENT, "--yes"]);
+    assert!(!refused.status.success() && err(&refused).contains("needs rule level 7"), "{}", err(&refused));
 }
 
 /// Without a cluster the code says that nobody could be reached, and nothing is asked.

@@ -61,7 +61,8 @@ impl Rules {
         }
     }
 
-    async fn raise(&self, operator: &Operator<'_>) {
+    /// Raises the rules if this node leads and every member takes part in newer ones.
+    pub(crate) async fn raise(&self, operator: &Operator<'_>) {
         let followed = self.progress.borrow().rule_level;
         let Some(term) = self.leadership.borrow().mine.filter(|_| followed < self.level) else { return };
         let mut offered = self.offered.lock().await;

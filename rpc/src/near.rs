@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU64;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::StreamExt;
 use futures::future::BoxFuture;
-use lease::{FileKey, Incarnation, Loan, ServerId};
+use lease::{FileKey, Incarnation, Loan, SEED_SINCE, ServerId};
 use raft::Coordinator;
 use raft::coordinator::Consistency;
 use raft::types::NodeId;
@@ -18,6 +20,11 @@ use tokio_util::sync::CancellationToken;
 use crate::proto::v1 as pb;
 use crate::server::ServeOptions;
 use crate::service::Leases;
+
+/// How long the first SMB servers of a cluster wait for a higher rule level. A leader without an SMB server raises it within 5 s.
+const FIRST_RAISE_WITHIN: Duration = Duration::from_secs(7);
+/// How often they look meanwhile.
+const FIRST_RAISE_EVERY: Duration = Duration::from_millis(20);
 
 /// Has an SMB server of this process talk to its node, which others reach at `address`, without a connection. It reaches other nodes by `others`, or over
 /// plain TCP. The node lets go of it at `shutdown`.
@@ -87,6 +94,50 @@ impl NearTable {
     /// The newest level of the rules that this node takes part in.
     pub fn rule_level_max(&self) -> u32 {
         self.0.config().rule_level.min(lease::RULE_LEVEL)
+    }
+
+    /// Waits until a new cluster has left rule level 1, so that the table gets a [seed](lease::State::seed) when its first server starts.
+    ///
+    /// Gives up after a few seconds with a leader, because a member may hold the level back. The cluster then works without a seed.
+    pub async fn await_first_raise(&self) {
+        if self.rule_level_max() < SEED_SINCE {
+            return;
+        }
+        let mut waited = Duration::ZERO;
+        let is_new = |state: &lease::State| state.rule_level() == 1 && !state.has_known_a_server();
+        while waited < FIRST_RAISE_WITHIN {
+            let (begun, is_led) = (tokio::time::Instant::now(), self.0.leader().borrow().is_some());
+            let still_new = self.ask(async move |node| {
+                node.read(Consistency::Stale, is_new).await.ok().filter(|new| *new)?;
+                node.raise_rules().await;
+                node.read(Consistency::Stale, is_new).await.ok()
+            });
+            if still_new.await != Some(true) {
+                return;
+            }
+            tokio::time::sleep(FIRST_RAISE_EVERY).await;
+            if is_led {
+                waited += begun.elapsed();
+            }
+        }
+    }
+
+    /// The table's [seed](lease::State::seed). Waits until this node has applied the start of a server, because the seed is final from then on.
+    ///
+    /// # Errors
+    ///
+    /// [`Unavailable`](raft::Unavailable) if the node stops.
+    pub async fn seed(&self) -> Result<Option<NonZeroU64>, raft::Unavailable> {
+        let mut progress = self.0.progress();
+        loop {
+            progress.mark_unchanged();
+            let read = |state: &lease::State| (state.has_known_a_server(), state.seed());
+            let read = self.ask(async move |node| node.read(Consistency::Stale, read).await.ok());
+            if let (true, seed) = read.await.ok_or(raft::Unavailable::Stopping)? {
+                return Ok(seed);
+            }
+            progress.changed().await.map_err(|_| raft::Unavailable::Stopping)?;
+        }
     }
 
     /// The names and addresses of the other members. None while this node is no member of a cluster.

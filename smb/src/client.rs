@@ -18,7 +18,7 @@ use crate::wire::frame::{MESSAGE_LENGTH_MAX, PREFIX_LENGTH, message_length, pref
 use crate::wire::header::UNSOLICITED;
 use crate::wire::lease_context::{LeaseContext, LeaseContextV2, LeaseFlags};
 use crate::wire::lock::{LockElement, LockFlags, LockRequest};
-use crate::wire::negotiate::{Capabilities, Dialect, NegotiateRequest, SecurityMode};
+use crate::wire::negotiate::{Capabilities, Dialect, NegotiateRequest, NegotiateResponse, SecurityMode};
 use crate::wire::oplock_break::{BreakNotification, LeaseAck, LeaseBreak};
 use crate::wire::read::{ReadFlags, ReadRequest, ReadResponse};
 use crate::wire::session_setup::{SessionSetupFlags, SessionSetupRequest};
@@ -75,6 +75,7 @@ pub struct Client {
     message_id: u64,
     session_id: u64,
     tree_id: u32,
+    server_guid: [u8; 16],
     breaks: VecDeque<LeaseBreak>,
 }
 
@@ -83,11 +84,17 @@ impl Client {
     pub async fn greet(address: SocketAddr, guid: ClientGuid) -> Result<Client, ClientError> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
-        let mut client = Client { stream, message_id: 0, session_id: 0, tree_id: 0, breaks: VecDeque::new() };
+        let mut client = Client { stream, message_id: 0, session_id: 0, tree_id: 0, server_guid: [0; 16], breaks: VecDeque::new() };
         let (security_mode, capabilities, dialects) = (SIGNING, CAPABILITIES, vec![Dialect::SMB_3_0_2]);
         let negotiate = NegotiateRequest { security_mode, capabilities, client_guid: guid, dialects, contexts: Vec::new() };
-        client.ask(Command::Negotiate, |message| negotiate.encode(message)).await?;
+        let response = client.ask(Command::Negotiate, |message| negotiate.encode(message)).await?;
+        client.server_guid = NegotiateResponse::decode(&response)?.server_guid;
         Ok(client)
+    }
+
+    /// The ServerGuid that the server has sent.
+    pub fn server_guid(&self) -> [u8; 16] {
+        self.server_guid
     }
 
     /// Connects, logs on as nobody, and connects to a share. `previous` is the session that this one takes the place of, as of a client that has

@@ -21,7 +21,7 @@ const NOT_IN_NAMES: &[char] = &['"', '\\', '/', '[', ']', ':', '|', '<', '>', '+
 pub struct Config {
     /// Where clients connect.
     pub listen: SocketAddr,
-    /// ServerGuid of NEGOTIATE (MS-SMB2 3.3.1.5).
+    /// ServerGuid of NEGOTIATE (MS-SMB2 3.3.1.5). If it is left at its default and `near` is set, the server sends its cluster's own GUID.
     pub guid: [u8; 16],
     /// The names that NTLM challenges give: the same on every node, so that a client takes them for one server.
     pub names: ServerNames,
@@ -52,7 +52,7 @@ impl Config {
     pub fn new(listen: SocketAddr) -> Config {
         Config {
             listen,
-            guid: *b"tenure smb front",
+            guid: crate::identity::DEFAULT_GUID,
             names: ServerNames::new("tenure"),
             users: Users::default(),
             domain: None,

@@ -11,6 +11,7 @@ mod dcerpc;
 pub mod domain;
 pub mod files;
 mod handler;
+mod identity;
 pub mod inbound;
 mod life;
 mod limits;

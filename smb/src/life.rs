@@ -26,6 +26,7 @@ use crate::buffers::Buffers;
 use crate::config::Config;
 use crate::connection::{Connection, SendQueues};
 use crate::files::SmbPath;
+use crate::identity::Identity;
 use crate::limits::Refusals;
 use crate::open::Open;
 use crate::session::{Channel, Session};
@@ -42,6 +43,7 @@ pub(crate) struct Life {
     /// The lease table.
     pub(crate) table: Server,
     pub(crate) config: Arc<Config>,
+    pub(crate) identity: Identity,
     pub(crate) refusals: Arc<Refusals>,
     pub(crate) shares: Arc<Shares>,
     connections: Mutex<BTreeMap<ConnectionId, Arc<Connection>>>,
@@ -78,7 +80,12 @@ impl Life {
         if let Some(custodian) = config.custodian() {
             table.set_custodian(custodian);
         }
+        let seed = match &config.near {
+            Some(near) => near.seed().await.map_err(|why| ClientError::Unavailable(why.to_string()))?,
+            None => None,
+        };
         let life = Life {
+            identity: Identity::new(config.guid, seed),
             attachment: table.attachment(),
             looks: looks::Looks::default(),
             table,

@@ -12,7 +12,6 @@ use tokio_util::sync::CancellationToken;
 use crate::files::{Handle, Listing};
 use crate::notify::Watch;
 use crate::share::Share;
-use crate::wire::FileId;
 use crate::wire::create::{AccessMask, CreateOptions};
 pub(crate) use sequence::{ChannelSequence, Outstanding};
 
@@ -170,14 +169,4 @@ impl Open {
     pub(crate) fn set_deleting(&self, deleting: bool) {
         self.deleting.store(deleting, Ordering::Relaxed);
     }
-}
-
-/// How an open is called on the wire. Both halves are the table's id: it is the same through whichever node.
-pub(crate) fn file_id(open: OpenId) -> FileId {
-    FileId { persistent: open.get(), volatile: open.get() }
-}
-
-/// The open that is called so, if anything is.
-pub(crate) fn open_id(file_id: FileId) -> Option<OpenId> {
-    (file_id.persistent == file_id.volatile).then_some(OpenId::new(file_id.persistent))
 }

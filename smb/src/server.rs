@@ -203,6 +203,9 @@ async fn live(
     stop: CancellationToken,
     tasks: TaskTracker,
 ) {
+    if let Some(near) = &config.near {
+        stop.run_until_cancelled(near.await_first_raise()).await;
+    }
     while !stop.is_cancelled() {
         let begun: Result<(Arc<Life>, Notices), ClientError> = tokio::select! {
             begun = Life::begin(&config, &shares, &refusals, options.clone()) => begun,

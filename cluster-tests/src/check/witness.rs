@@ -55,6 +55,13 @@ impl Witness {
         self.requests.entry(id).or_default().sent_after.get_or_insert(told);
     }
 
+    /// The entry with this index changes the membership. Nodes that apply it later change nothing.
+    pub fn set_member(&mut self, index: u64, node: lease::NodeId, is_member: bool) {
+        if index > self.index {
+            self.state.set_member(node, is_member);
+        }
+    }
+
     /// The next entry of the log. Returns what it causes.
     ///
     /// # Errors

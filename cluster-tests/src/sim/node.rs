@@ -47,6 +47,12 @@ struct Watch {
 }
 
 impl Observer for Watch {
+    fn member_set(&self, index: u64, node: NodeId, is_member: bool) {
+        if !self.disk.is_dead() {
+            self.world.tell(|judge| judge.witness.set_member(index, node, is_member));
+        }
+    }
+
     fn applied(&self, entry: Applied<'_>, state: &State) {
         if !self.disk.is_dead() {
             self.world.trace(self.node, || format!("applied {} of term {}: {}", entry.index, entry.term, state.hash()));

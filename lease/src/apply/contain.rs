@@ -3,7 +3,7 @@
 use super::Step;
 use crate::effect::Effect;
 use crate::id::FileKey;
-use crate::invariants::{Violation, check_file, check_hold};
+use crate::invariants::{Violation, check_file, check_hold, older_rules_find_a_violation};
 use crate::state::{File, HoldId, Reason, State};
 
 /// Whether a violation ends the program: wherever it is tested.
@@ -17,8 +17,10 @@ impl State {
     pub(super) fn contain_violations(&mut self, mut effects: Vec<Effect>) -> Vec<Effect> {
         let changed = self.take_changed();
         for (file, holds) in changed.by_file() {
-            let Err(violation) = self.check_changed(file, holds) else { continue };
-            assert!(!panics(), "{violation}");
+            if !older_rules_find_a_violation(self, file) {
+                let Err(violation) = self.check_changed(file, holds) else { continue };
+                assert!(!panics(), "{violation}");
+            }
             effects.extend(give_up_caching(self, file));
         }
         self.forget_changed(changed);

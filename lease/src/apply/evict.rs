@@ -3,8 +3,8 @@
 use super::Step;
 use crate::caching::Caching;
 use crate::effect::Effect;
-use crate::id::{ClientGuid, FileKey, LeaseKey, OpenId, RequestId, SessionId};
-use crate::state::{Client, HoldId, Keyed, Reason, Session, State};
+use crate::id::{ClientGuid, FileKey, LeaseKey, NfsClient, OpenId, RequestId, SessionId};
+use crate::state::{Client, HoldId, Keyed, NFS_EVICTION_SINCE, Reason, Session, State};
 
 impl Step<'_> {
     /// Takes from a lease what it has beyond a state, as a conflict would. Nobody waits for it.
@@ -16,9 +16,12 @@ impl Step<'_> {
         self.resume();
     }
 
-    /// Ends what a client has: nothing of it waits any more, its opens are closed, and its servers are told to drop its connections. The
+    /// Ends what a client has: nothing of it waits any more, its opens are closed, its NFS locks are free, and its servers are told to drop its connections. The
     /// sessions are known until they have (MS-SMB2 3.3.4.12).
     pub(super) fn evict(&mut self, client: ClientGuid) {
+        if self.state.rule_level() >= NFS_EVICTION_SINCE {
+            self.release_nfs_client(NfsClient::from_bytes(client.to_bytes()));
+        }
         let sessions = self.state.sessions_of_client(client);
         for session in &sessions {
             let parked: Vec<RequestId> = self.state.index().parked_of(*session).collect();

@@ -13,7 +13,9 @@ use crate::id::{ClientGuid, LeaseKey, OpenId, RequestId};
 use crate::limits::OPENS_PER_FILE_MAX;
 use crate::oplock::OplockLevel;
 use crate::outcome::{Limit, Outcome, Rejection};
-use crate::state::{Answer, Deleting, File, Handle, HoldId, Keyed, Needs, OpenRecord, Session, State, Under, Waiting};
+use crate::state::{
+    Answer, Deleting, FREE_USE_BESIDE_NFS_SINCE, File, Handle, HoldId, Keyed, Needs, OpenRecord, Session, State, Under, Waiting,
+};
 
 /// The key of the directory lease that what is done through this open does not break: only a lease context has one (LS-130).
 pub(super) fn parent_key(open: &Open) -> Option<LeaseKey> {
@@ -123,7 +125,9 @@ impl Step<'_> {
         let will_cache = will_cache(self.state, open, client, asked);
         // After the breaks somebody else has the file open still, and nobody caches writes.
         let will_cache = if waits { will_cache.0.without_writes() } else { will_cache.1 };
-        let own = self.state.file(&open.file).map(|record| record.own(Some(client), own)).unwrap_or_default();
+        // A write under the client's delegation breaks the client's lease, so the free use of that open has to end too.
+        let spared = Some(client).filter(|_| self.state.rule_level() < FREE_USE_BESIDE_NFS_SINCE);
+        let own = self.state.file(&open.file).map(|record| record.own(spared, own)).unwrap_or_default();
         let asking = self.state.session(open.session).map(Session::server);
         if !self.end_free_use(&open.file, own, asking, Wanted::Caching(will_cache)) {
             return Ok(true);

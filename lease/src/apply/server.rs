@@ -26,6 +26,8 @@ impl Step<'_> {
         if !is_ttl(ttl) {
             return Some(Err(Rejection::InvalidParameter));
         }
+        self.state.choose_seed(id);
+        let node_removed = self.state.server(id.server).is_some_and(|server| server.node_removed);
         let mut notices = NoticeNumber::new(0);
         let mut returning = BTreeMap::new();
         let mut addresses = Addresses::default();
@@ -50,6 +52,7 @@ impl Step<'_> {
                 floor,
                 notices,
                 uses_freely: false,
+                node_removed,
                 addresses,
                 returning: BTreeMap::new(),
                 answers: Answers::default(),

@@ -136,7 +136,7 @@ fn millis(duration: std::time::Duration) -> u64 {
 }
 
 fn server(part: &Server) -> wire::Server {
-    let Server { incarnation, ttl, until, floor, notices, uses_freely, addresses, returning: _, answers: _ } = part;
+    let Server { incarnation, ttl, until, floor, notices, uses_freely, node_removed, addresses, returning: _, answers: _ } = part;
     wire::Server {
         version: wire::VERSION,
         incarnation: incarnation.get(),
@@ -145,6 +145,7 @@ fn server(part: &Server) -> wire::Server {
         floor: floor.get(),
         notices: notices.get(),
         uses_freely: *uses_freely,
+        node_removed: *node_removed,
         addresses: addresses::to_wire(addresses),
     }
 }

@@ -53,6 +53,9 @@ pub(super) struct Meta {
     pub(super) timeouts_until_barred: u32,
     #[prost(uint64, tag = "15")]
     pub(super) barred_for: u64,
+    /// Zero for none.
+    #[prost(fixed64, tag = "16")]
+    pub(super) seed: u64,
 }
 
 /// What is set for a share. A time that is not set is as for all shares.
@@ -110,6 +113,8 @@ pub(super) struct Server {
     pub(super) uses_freely: bool,
     #[prost(message, optional, tag = "8")]
     pub(super) addresses: Option<Addresses>,
+    #[prost(bool, tag = "9")]
+    pub(super) node_removed: bool,
 }
 
 /// Free use of a file that a server has yet to give up.

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use crate::id::FileKey;
 use crate::state::index::directory;
 use crate::state::table::{Keyed, Spread};
-use crate::state::{File, OpenRecord, Parked, State, Waiting};
+use crate::state::{FREE_USE_BESIDE_NFS_SINCE, File, OpenRecord, Parked, State, Waiting};
 
 impl State {
     /// The opens of what lies below a directory, at any depth, by directories and oldest first; nothing if there are more than
@@ -48,7 +48,16 @@ impl State {
             }
             Waiting::Operation { .. } | Waiting::Access(_) => true,
         };
-        file.blocks(parked) || parked.behind.is_some_and(behind) || !returned() || self.awaits_folder(file, parked)
+        file.blocks(parked)
+            || parked.behind.is_some_and(behind)
+            || !returned()
+            || self.awaits_folder(file, parked)
+            || self.rule_level() >= FREE_USE_BESIDE_NFS_SINCE && self.nfs_lock_awaits_return(file, parked)
+    }
+
+    /// True if this is an NFS lock, and a server has yet to confirm the end of its free use. Unlike other requests, it waits for its own server too.
+    pub(crate) fn nfs_lock_awaits_return(&self, file: &File, parked: &Parked) -> bool {
+        matches!(parked.waiting, Waiting::NfsLock(_)) && self.awaits_return_since(file.key(), None, parked.after)
     }
 }
 

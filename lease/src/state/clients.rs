@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::id::ClientGuid;
+use crate::id::{ClientGuid, NfsClient};
 use crate::state::{Client, Keyed, Lapses, Owned, State};
 use crate::time::LogTime;
 
@@ -21,7 +21,7 @@ pub struct ClientInfo {
     pub opens: usize,
     /// Its leases, those without caching included.
     pub leases: usize,
-    /// Byte-range locks that it holds.
+    /// Byte-range locks that it holds, those of NFS included.
     pub locks: usize,
     /// Requests of it that wait.
     pub parked: usize,
@@ -35,7 +35,8 @@ impl State {
     /// A client, if anything is known of it.
     pub fn client_info(&self, client: ClientGuid) -> Option<ClientInfo> {
         let (known, owned) = (self.client(client), self.index().owners.of(client));
-        if known.is_none() && owned == Owned::default() {
+        let nfs_locks = self.index().nfs_locks.get(&NfsClient::from_bytes(client.to_bytes())).map_or(0, BTreeSet::len);
+        if known.is_none() && owned == Owned::default() && nfs_locks == 0 {
             return None;
         }
         let connections = known.map(Client::connections).unwrap_or_default();
@@ -53,7 +54,7 @@ impl State {
             evicted,
             opens,
             leases,
-            locks,
+            locks: locks + nfs_locks,
             parked,
             timeouts: lapses.map_or(0, |lapses| lapses.count),
             barred_until: lapses.filter(|_| self.is_barred(client)).map(|Lapses { until, .. }| until),
@@ -62,7 +63,7 @@ impl State {
 
     /// The clients of which anything is known, from this one on, by their ids.
     pub fn clients_from(&self, first: ClientGuid) -> impl Iterator<Item = ClientInfo> + '_ {
-        let known = self.clients().map(|client| *client.key());
+        let known = self.clients().map(|client| *client.key()).chain(self.index().nfs_locks.keys().map(|client| client.guid()));
         let all: BTreeSet<ClientGuid> = known.chain(self.index().owners.clients()).filter(|client| *client >= first).collect();
         all.into_iter().filter_map(|client| self.client_info(client))
     }

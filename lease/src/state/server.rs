@@ -25,6 +25,8 @@ pub(crate) struct Server {
     pub(crate) notices: NoticeNumber,
     /// It knows what free use is.
     pub(crate) uses_freely: bool,
+    /// The node with its number was removed from the cluster.
+    pub(crate) node_removed: bool,
     /// Free use that has ended, by the numbers under which this is confirmed. An earlier life of the server may have had it.
     pub(crate) returning: BTreeMap<NoticeNumber, Returning>,
     pub(crate) addresses: Addresses,

@@ -52,7 +52,13 @@ pub(super) fn leased(session: SessionId, lease: u128, state: Caching) -> Open {
 impl World {
     /// Two servers that live for ten minutes.
     pub(super) fn new() -> World {
+        World::under(1)
+    }
+
+    /// Two servers that start when the table follows the rules of this level.
+    pub(super) fn under(level: u32) -> World {
         let mut world = World { state: State::new(), now: LogTime::ZERO, sequences: BTreeMap::new() };
+        world.apply(None, Command::RaiseRules { level });
         world.ask(1, Command::StartServer { ttl: TTL });
         world.ask(2, Command::StartServer { ttl: TTL });
         world

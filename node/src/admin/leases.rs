@@ -106,9 +106,14 @@ impl LeaseReport {
 }
 
 pub(super) fn file_name(file: &pb::FileKey) -> String {
+    file_key(file).to_string()
+}
+
+/// The file of the wire.
+pub(super) fn file_key(file: &pb::FileKey) -> FileKey {
     let id: [u8; 16] = file.file.as_slice().try_into().unwrap_or_default();
     let stream = file.stream.as_deref().map(Into::into);
-    FileKey { volume: VolumeId::new(file.volume), file: FileId::from_bytes(id), stream }.to_string()
+    FileKey { volume: VolumeId::new(file.volume), file: FileId::from_bytes(id), stream }
 }
 
 /// See `tenure lease list`.

@@ -1,14 +1,17 @@
 //! `tenure lock list`.
 
-use lease::{OpenId, SessionId};
+use lease::{ClientGuid, OpenId, SessionId};
 use rpc::client::{Admin, LockFilter};
 use rpc::proto::v1 as pb;
 use serde::Serialize;
 
-use super::leases::{PAGE, file_name, id16};
+use super::leases::{PAGE, file_key, file_name, id16};
 use crate::cli::LockList;
 use crate::exit::Failure;
 use crate::output::{Report, count, table};
+
+/// `tenure file who` shows at most so many locks of a file, as it does opens.
+const LOCKS_OF_FILE_MAX: usize = 1000;
 
 /// One byte-range lock.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -84,35 +87,60 @@ impl LockReport {
 /// See `tenure lock list`.
 pub(super) async fn list(cluster: &Admin, asked: &LockList) -> Result<LocksReport, Failure> {
     let filter = LockFilter { client: asked.client, file: asked.file.clone(), waiting: asked.waiting, stale: asked.stale };
+    matching(cluster, &filter, asked.limit).await
+}
+
+/// True if a client holds or waits for any lock.
+pub(super) async fn any_of(cluster: &Admin, client: ClientGuid) -> Result<bool, Failure> {
+    let filter = LockFilter { client: Some(client), ..LockFilter::default() };
+    Ok(!matching(cluster, &filter, 1).await?.locks.is_empty())
+}
+
+async fn matching(cluster: &Admin, filter: &LockFilter, limit: usize) -> Result<LocksReport, Failure> {
     let mut report = LocksReport { locks: Vec::new(), more: false, applied_index: 0 };
     let mut token = String::new();
     loop {
-        let page = cluster.locks(&filter, PAGE, &token).await.map_err(Failure::unanswered)?;
+        let page = cluster.locks(filter, PAGE, &token).await.map_err(Failure::unanswered)?;
         report.applied_index = page.applied_index;
         report.locks.extend(page.locks.iter().map(LockReport::new));
         token = page.next_page_token;
-        if token.is_empty() || report.locks.len() > asked.limit {
-            report.more = !token.is_empty() || report.locks.len() > asked.limit;
-            report.locks.truncate(asked.limit);
+        if token.is_empty() || report.locks.len() > limit {
+            report.more = !token.is_empty() || report.locks.len() > limit;
+            report.locks.truncate(limit);
             return Ok(report);
         }
     }
 }
 
+/// The first locks on a stream of a file, for `tenure file who`.
+pub(super) async fn on_file(cluster: &Admin, file: &pb::FileKey, stale: bool) -> Result<Vec<LockReport>, Failure> {
+    let filter = LockFilter { file: Some(file_key(file)), stale, ..LockFilter::default() };
+    let mut locks = matching(cluster, &filter, LOCKS_OF_FILE_MAX).await?.locks;
+    // A filter without a stream lets the locks of all streams through.
+    let name = file_name(file);
+    locks.retain(|lock| lock.file == name);
+    Ok(locks)
+}
+
+/// Locks as a table.
+pub(super) fn table_of(locks: &[LockReport]) -> String {
+    let rows = locks.iter().map(|lock| {
+        vec![
+            lock.name.clone(),
+            lock.range_for_people(),
+            lock.kind.to_owned(),
+            if lock.waiting { "waiting" } else { "held" }.to_owned(),
+            lock.owner_for_people(),
+            lock.session.clone().unwrap_or_else(|| "-".to_owned()),
+            lock.client.clone(),
+        ]
+    });
+    table(&["FILE", "BYTES", "KIND", "STATE", "OWNER", "SESSION", "CLIENT"], rows)
+}
+
 impl Report for LocksReport {
     fn for_people(&self) -> String {
-        let rows = self.locks.iter().map(|lock| {
-            vec![
-                lock.name.clone(),
-                lock.range_for_people(),
-                lock.kind.to_owned(),
-                if lock.waiting { "waiting" } else { "held" }.to_owned(),
-                lock.owner_for_people(),
-                lock.session.clone().unwrap_or_else(|| "-".to_owned()),
-                lock.client.clone(),
-            ]
-        });
-        let shown = table(&["FILE", "BYTES", "KIND", "STATE", "OWNER", "SESSION", "CLIENT"], rows);
+        let shown = table_of(&self.locks);
         let number = count(u64::try_from(self.locks.len()).unwrap_or(u64::MAX), "lock");
         match (self.locks.is_empty(), self.more) {
             (true, _) => "No locks".to_owned(),

@@ -10,6 +10,7 @@ use rpc::proto::v1 as pb;
 use serde::Serialize;
 
 use super::leases::{LeaseReport, file_name, id16};
+use super::locks::{self, LockReport};
 use crate::cli::FileWho;
 use crate::exit::Failure;
 use crate::output::{Report, count, table};
@@ -44,6 +45,8 @@ pub(crate) struct FileReport {
     pub(crate) leases: Vec<LeaseReport>,
     /// What waits, first in first out.
     pub(crate) parked: Vec<ParkedReport>,
+    /// Its byte-range locks, or the first of them. A lock of NFS needs no open.
+    pub(crate) locks: Vec<LockReport>,
 }
 
 /// An open.
@@ -159,6 +162,7 @@ impl FileReport {
             opens_count: entry.opens_count,
             leases: entry.leases.iter().map(|lease| LeaseReport::new(lease, now)).collect(),
             parked: entry.parked.iter().map(ParkedReport::new).collect(),
+            locks: Vec::new(),
         }
     }
 
@@ -183,6 +187,11 @@ pub(super) async fn who(cluster: &Admin, asked: &FileWho) -> Result<WhoReport, F
     let mut files: Vec<FileReport> = answer.files.iter().map(|entry| FileReport::new(entry, answer.log_time_ms)).collect();
     let users = files.iter().flat_map(|file| &file.opens).filter_map(|open| open.user.clone());
     let names = names_of(cluster, users.filter(|user| user.starts_with("S-1-5-21-")).collect()).await;
+    for (file, entry) in files.iter_mut().zip(&answer.files) {
+        if let Some(key) = entry.file.as_ref().filter(|_| !entry.directory) {
+            file.locks = locks::on_file(cluster, key, asked.stale).await?;
+        }
+    }
     for open in files.iter_mut().flat_map(|file| &mut file.opens) {
         open.user_name = open.user.as_ref().and_then(|sid| names.get(sid)).cloned();
     }
@@ -238,6 +247,9 @@ impl Report for FileReport {
         });
         let mut text = format!("{} ({kind}{})\n", self.name, self.file);
         text += &table(&["OPEN", "USER", "CACHES", "ACCESS", "SHARES", "SESSION", "FREE USE", "CLIENT"], opens);
+        if !self.locks.is_empty() {
+            text = format!("{text}\n\n{}", locks::table_of(&self.locks));
+        }
         if !self.parked.is_empty() {
             let parked = self.parked.iter().map(|parked| {
                 let client = parked.client.clone().unwrap_or_else(|| "-".to_owned());

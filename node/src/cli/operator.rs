@@ -30,7 +30,7 @@ pub(crate) enum Client {
     /// List clients and what they hold
     #[command(alias = "ls")]
     List(ClientList),
-    /// Evict a client: close its opens, and tell its SMB servers to drop its connections
+    /// Evict a client: close its opens, free its locks, and tell its SMB servers to drop its connections
     Evict(ClientEvict),
 }
 

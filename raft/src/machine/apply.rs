@@ -46,6 +46,13 @@ impl Machine {
                 Some(batch)
             }
             EntryPayload::Membership(membership) => {
+                for (node, _) in self.membership.membership().nodes().chain(membership.nodes()) {
+                    let is_member = membership.get_node(node).is_some();
+                    self.state.set_member(*node, is_member);
+                    if let Some(observer) = &self.observer {
+                        observer.member_set(id.index, *node, is_member);
+                    }
+                }
                 self.membership = StoredMembership::new(Some(id), membership);
                 None
             }

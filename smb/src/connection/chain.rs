@@ -249,13 +249,18 @@ impl Context {
         Ok(open)
     }
 
+    /// The numbers by which clients know this cluster.
+    pub(crate) fn identity(&self) -> crate::identity::Identity {
+        self.connection.life.identity
+    }
+
     /// The id of the open or the pipe that a request means.
     pub(crate) fn open_id(&mut self, asked: crate::wire::FileId) -> Result<OpenId, NtStatus> {
         // A request that is related to a failed CREATE fails with the same status.
         if let Some(failed) = self.related.failed {
             return Err(failed);
         }
-        let id = self.related.open.or(crate::open::open_id(asked)).ok_or(NtStatus::FILE_CLOSED)?;
+        let id = self.related.open.or(self.identity().open_id(asked)).ok_or(NtStatus::FILE_CLOSED)?;
         self.relate(Ok(id));
         Ok(id)
     }

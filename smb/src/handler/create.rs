@@ -55,7 +55,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let created = create(context, message).await;
     context.relate(created.as_ref().map(|(created, _)| created.open).map_err(|status| *status));
     let (created, contexts) = created?;
-    respond::response(&created, contexts).encode(out);
+    respond::response(&created, contexts, context.identity()).encode(out);
     Ok(NtStatus::SUCCESS)
 }
 

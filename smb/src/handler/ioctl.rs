@@ -14,7 +14,7 @@ use super::{Answer, malformed, transfer};
 use crate::connection::Context;
 use crate::files::Kind;
 use crate::ntstatus::of_call;
-use crate::open::{Open, file_id};
+use crate::open::Open;
 use crate::wire::ioctl::{IS_FSCTL, IoctlRequest, IoctlResponse, ResiliencyRequest, codes};
 use crate::wire::negotiate::Dialect;
 use crate::wire::{FileId, NtStatus};
@@ -50,7 +50,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         codes::PIPE_WAIT => return Err(NtStatus::OBJECT_NAME_NOT_FOUND),
         _ => {
             let open = context.open(request.file_id)?;
-            (of_open(context, &open, &request).await?, file_id(open.id))
+            (of_open(context, &open, &request).await?, context.identity().file_id(open.id))
         }
     };
     if output.bytes.len() as u64 > u64::from(request.max_output) {
@@ -79,8 +79,8 @@ async fn of_open(context: &mut Context, open: &Arc<Open>, request: &IoctlRequest
         codes::SRV_COPYCHUNK | codes::SRV_COPYCHUNK_WRITE => return copy::copy(context, open, request).await,
         codes::QUERY_ALLOCATED_RANGES => return ranges::allocated(context, open, request).await,
         codes::LMR_REQUEST_RESILIENCY => make_resilient(context, open, request.input).await?,
-        codes::CREATE_OR_GET_OBJECT_ID | codes::GET_OBJECT_ID => object_id(open, request.max_output)?,
-        codes::SRV_REQUEST_RESUME_KEY => copy::resume_key(open, request.max_output)?,
+        codes::CREATE_OR_GET_OBJECT_ID | codes::GET_OBJECT_ID => object_id(context, open, request.max_output)?,
+        codes::SRV_REQUEST_RESUME_KEY => copy::resume_key(context, open, request.max_output)?,
         codes::SET_ZERO_DATA => ranges::zero(context, open, request.input).await?,
         codes::SET_SPARSE => ranges::set_sparse(context, open, request.input).await?,
         codes::GET_COMPRESSION => UNCOMPRESSED.to_le_bytes().to_vec(),
@@ -113,11 +113,11 @@ async fn make_resilient(context: &Context, open: &Open, input: &[u8]) -> Result<
 
 /// FSCTL_CREATE_OR_GET_OBJECT_ID, FSCTL_GET_OBJECT_ID: a file's id is its object id, and was so from its birth (MS-FSA 2.1.5.10.1,
 /// 2.1.5.10.13).
-fn object_id(open: &Open, max_output: u32) -> Result<Vec<u8>, NtStatus> {
+fn object_id(context: &Context, open: &Open, max_output: u32) -> Result<Vec<u8>, NtStatus> {
     if max_output < OBJECT_ID_BYTES {
         return Err(NtStatus::INVALID_PARAMETER);
     }
-    let (file, volume) = (open.key.file.to_bytes(), u128::from(open.key.volume.get()).to_le_bytes());
+    let (file, volume) = (open.key.file.to_bytes(), u128::from(context.identity().serial_number(open.key.volume)).to_le_bytes());
     // ObjectId, BirthVolumeId, BirthObjectId, DomainId.
     Ok([file, volume, file, [0; 16]].concat())
 }

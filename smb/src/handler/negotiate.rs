@@ -177,7 +177,7 @@ fn response(
     NegotiateResponse {
         security_mode: security_mode(config),
         dialect,
-        server_guid: config.guid,
+        server_guid: connection.life.identity.guid,
         capabilities,
         max_transact_size: transfer,
         max_read_size: transfer,

@@ -5,7 +5,6 @@ use tokio::sync::OwnedMutexGuard;
 use super::{Answer, ioctl, malformed, transfer};
 use crate::connection::Context;
 use crate::dcerpc::{Pipe, Pipes};
-use crate::open::file_id;
 use crate::wire::buffer::BufferResponse;
 use crate::wire::close::{CloseRequest, CloseResponse};
 use crate::wire::create::{CreateAction, CreateRequest, CreateResponse, FileAttributes, ResponseContexts};
@@ -104,7 +103,7 @@ fn create(context: &mut Context, pipes: &Pipes, message: &[u8]) -> Result<Create
         allocation_size: ALLOCATION_BYTES,
         end_of_file: 0,
         attributes: FileAttributes::NORMAL,
-        file_id: file_id(opened?),
+        file_id: context.identity().file_id(opened?),
         contexts: ResponseContexts::default(),
     })
 }

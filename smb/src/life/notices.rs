@@ -13,7 +13,7 @@ use super::Life;
 use super::channels::Subject;
 use super::opening::Lease;
 use crate::connection::Unanswered;
-use crate::open::{Open, Told, file_id};
+use crate::open::{Open, Told};
 use crate::shares::Slot;
 use crate::wire::header::Header;
 use crate::wire::oplock_break::{self as wire, LeaseBreakFlags};
@@ -230,7 +230,7 @@ impl Life {
         }
         let mut message = Vec::new();
         Header::unsolicited_break().encode(&mut message);
-        wire::OplockBreak { level: notice.into.to_byte(), file_id: file_id(notice.open) }.encode(&mut message);
+        wire::OplockBreak { level: notice.into.to_byte(), file_id: self.identity.file_id(notice.open) }.encode(&mut message);
         let acknowledged = notice.ack_by.is_some().then_some(Subject::Oplock(notice.open));
         if !self.tell(notice.to.connection, message, acknowledged) {
             // An oplock is told of nowhere else: the connection is lost, and its opens go or wait for their client.

@@ -1,5 +1,6 @@
 //! What there is once, and what is set for shares, to and from records.
 
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 use super::millis;
@@ -10,7 +11,7 @@ use crate::time::LogTime;
 
 /// The shares have records of their own.
 pub(super) fn meta(part: &Meta, settings: &Settings) -> wire::Meta {
-    let Meta { now, rule_level, sessions, opens, tickets, breaks, violations } = *part;
+    let Meta { now, rule_level, sessions, opens, tickets, breaks, violations, seed } = *part;
     let Settings {
         break_timeout,
         persistent_lease_break_timeout,
@@ -37,6 +38,7 @@ pub(super) fn meta(part: &Meta, settings: &Settings) -> wire::Meta {
         durable_timeout: millis(*durable_timeout),
         timeouts_until_barred: *timeouts_until_barred,
         barred_for: millis(*barred_for),
+        seed: seed.map_or(0, NonZeroU64::get),
     }
 }
 
@@ -58,6 +60,7 @@ pub(in crate::snapshot) fn meta_from(message: &wire::Meta) -> (Meta, Settings) {
         durable_timeout,
         timeouts_until_barred,
         barred_for,
+        seed,
     } = *message;
     let settings = Settings {
         break_timeout: Duration::from_millis(break_timeout),
@@ -69,7 +72,8 @@ pub(in crate::snapshot) fn meta_from(message: &wire::Meta) -> (Meta, Settings) {
         barred_for: Duration::from_millis(barred_for),
         shares: std::collections::BTreeMap::new(),
     };
-    (Meta { now: LogTime::from_millis(now), rule_level, sessions, opens, tickets, breaks, violations }, settings)
+    let seed = NonZeroU64::new(seed);
+    (Meta { now: LogTime::from_millis(now), rule_level, sessions, opens, tickets, breaks, violations, seed }, settings)
 }
 
 pub(super) fn share(part: &ShareSettings) -> wire::Share {

@@ -55,7 +55,7 @@ pub(super) fn period(value: &[u8]) -> Option<LogTime> {
 }
 
 pub(super) fn server(value: &[u8]) -> Option<Server> {
-    let wire::Server { version: _, incarnation, ttl, until, floor, notices, uses_freely, addresses } =
+    let wire::Server { version: _, incarnation, ttl, until, floor, notices, uses_freely, node_removed, addresses } =
         versioned(value, |server: &wire::Server| server.version)?;
     Some(Server {
         incarnation: Incarnation::new(incarnation),
@@ -64,6 +64,7 @@ pub(super) fn server(value: &[u8]) -> Option<Server> {
         floor: Sequence::new(floor),
         notices: NoticeNumber::new(notices),
         uses_freely,
+        node_removed,
         addresses: addresses::from_wire(addresses.unwrap_or_default())?,
         returning: BTreeMap::new(),
         answers: Answers::default(),

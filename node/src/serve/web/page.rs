@@ -32,7 +32,7 @@ impl Shown {
     fn of(state: &State) -> Shown {
         let mut breaks: Vec<LeaseInfo> = state.breaking_from(None).take(ROWS_MAX).collect();
         breaks.sort_by_key(|lease| lease.breaking.and_then(|breaking| breaking.ack_by));
-        Shown { now: state.now(), servers: state.servers().collect(), breaks }
+        Shown { now: state.now(), servers: state.listed_servers().collect(), breaks }
     }
 }
 

@@ -7,7 +7,7 @@ use tonic::Status;
 use super::audit::Asked;
 use super::operator::{entered, read};
 use crate::convert::{self, BadField};
-use crate::events::Events;
+use crate::events::{EventKind, Events};
 use crate::proto::v1 as pb;
 use crate::server::{ServeOptions, access};
 use crate::status as table;
@@ -58,8 +58,9 @@ pub(super) async fn note_death(coordinator: &Coordinator, events: &Events, reque
     let answered = coordinator.submit(request, Command::ServerDied { removed }).await.map_err(|why| table::unavailable(&why))?;
     // A rejection says that the life had ended before.
     if answered.answer.is_ok() {
-        Asked::new(events, "")?
-            .done(&format!("end the life of {server}, since the process of {node} has died"), Some(answered.index));
+        let text = format!("the process of {node} has died, as its watcher reports: {server} has ended");
+        tracing::warn!(index = answered.index, "{text}");
+        events.tell(EventKind::Server, text);
     }
     Ok(())
 }

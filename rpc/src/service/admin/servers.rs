@@ -9,9 +9,9 @@ use crate::proto::v1 as pb;
 use crate::service::leases::applied_index;
 use crate::status as table;
 
-/// All of them: there are never many.
+/// Lists them without pages, because there are never many.
 pub(super) async fn list(coordinator: &Coordinator, request: pb::ListServersRequest) -> Result<pb::ListServersResponse, Status> {
-    let look = |state: &State| (state.servers().map(|info| entry(&info)).collect(), state.now().as_millis());
+    let look = |state: &State| (state.listed_servers().map(|info| entry(&info)).collect(), state.now().as_millis());
     let read = coordinator.read(consistency(request.stale), look);
     let (servers, log_time_ms) = read.await.map_err(|why| table::unavailable(&why))?;
     Ok(pb::ListServersResponse { servers, applied_index: applied_index(coordinator), log_time_ms })

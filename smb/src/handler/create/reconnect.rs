@@ -43,7 +43,7 @@ impl Reconnecting {
         };
         let leases = context.connection.negotiated().is_some_and(|negotiated| negotiated.dialect >= Dialect::SMB_2_1);
         Ok(Some(Reconnecting {
-            open: Some(OpenId::new(file_id.persistent)).filter(|open| open.get() != 0),
+            open: context.identity().reconnected_id(file_id),
             create_guid,
             persistent,
             lease: contexts.lease.filter(|_| leases).map(|lease| lease.request()),

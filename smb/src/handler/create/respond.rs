@@ -1,10 +1,10 @@
 //! The response to a CREATE (MS-SMB2 2.2.14).
 
-use lease::OPLOCK_LEVEL_LEASE;
+use lease::{OPLOCK_LEVEL_LEASE, VolumeId};
 
 use super::Created;
 use crate::files::index_number;
-use crate::open::file_id;
+use crate::identity::Identity;
 use crate::share::Share;
 use crate::wire::create::contexts::DurableFlags;
 use crate::wire::create::response::{DurableResponseV2, MaximalAccess, OnDiskId};
@@ -16,19 +16,19 @@ use crate::wire::{FileTime, NtStatus};
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Asked {
     maximal_access: bool,
-    on_disk_id: Option<u64>,
+    on_disk_id: Option<VolumeId>,
 }
 
 impl Asked {
     pub(super) fn of(request: &CreateRequest<'_>, share: &Share) -> Asked {
         Asked {
             maximal_access: request.contexts.maximal_access.is_some(),
-            on_disk_id: request.contexts.on_disk_id.then_some(share.config.volume.get()),
+            on_disk_id: request.contexts.on_disk_id.then_some(share.config.volume),
         }
     }
 }
 
-pub(super) fn response(created: &Created, asked: Asked) -> CreateResponse {
+pub(super) fn response(created: &Created, asked: Asked, identity: Identity) -> CreateResponse {
     let Created { open, action, lease, oplock, durable, file, stat, maximal } = created;
     let contexts = ResponseContexts {
         lease: lease.as_ref().map(LeaseContext::response),
@@ -38,7 +38,7 @@ pub(super) fn response(created: &Created, asked: Asked) -> CreateResponse {
             flags: if durable.persistent { DurableFlags::PERSISTENT } else { DurableFlags::empty() },
         }),
         maximal_access: asked.maximal_access.then_some(MaximalAccess { status: NtStatus::SUCCESS, access: *maximal }),
-        on_disk_id: asked.on_disk_id.map(|volume| OnDiskId { file: index_number(*file), volume }),
+        on_disk_id: asked.on_disk_id.map(|volume| OnDiskId { file: index_number(*file), volume: identity.serial_number(volume) }),
     };
     CreateResponse {
         oplock_level: if lease.is_some() { OPLOCK_LEVEL_LEASE } else { oplock.to_byte() },
@@ -51,7 +51,7 @@ pub(super) fn response(created: &Created, asked: Asked) -> CreateResponse {
         allocation_size: stat.allocated,
         end_of_file: stat.size,
         attributes: FileAttributes::from_bits_retain(stat.attributes.bits()),
-        file_id: file_id(*open),
+        file_id: identity.file_id(*open),
         contexts,
     }
 }

@@ -12,7 +12,7 @@ use crate::handler::write::{FILE_BYTES_MAX, check_room, is_through};
 use crate::handler::{malformed, operate};
 use crate::notify::Event;
 use crate::ntstatus::of_file;
-use crate::open::{Open, file_id, open_id};
+use crate::open::Open;
 use crate::wire::NtStatus;
 use crate::wire::create::AccessMask;
 use crate::wire::ioctl::{Chunk, CopyRequest, CopyResponse, IoctlRequest, ResumeKey, ResumeKeyResponse, codes};
@@ -26,12 +26,12 @@ const CHUNK_BYTES_MAX: u32 = 1 << 20;
 const COPY_BYTES_MAX: u32 = 16 << 20;
 
 /// What the open is called as the source of a copy: as everywhere else. A key is good for the session that has the open, and for nobody else.
-pub(super) fn resume_key(open: &Open, max_output: u32) -> Result<Vec<u8>, NtStatus> {
+pub(super) fn resume_key(context: &Context, open: &Open, max_output: u32) -> Result<Vec<u8>, NtStatus> {
     if max_output < ResumeKeyResponse::LENGTH {
         return Err(NtStatus::INVALID_PARAMETER);
     }
     let mut output = Vec::new();
-    ResumeKeyResponse { key: ResumeKey { file_id: file_id(open.id), rest: 0 } }.encode(&mut output);
+    ResumeKeyResponse { key: ResumeKey { file_id: context.identity().file_id(open.id), rest: 0 } }.encode(&mut output);
     Ok(output)
 }
 
@@ -41,7 +41,8 @@ pub(super) async fn copy(context: &mut Context, target: &Arc<Open>, request: &Io
         return Err(NtStatus::INVALID_PARAMETER);
     }
     let CopyRequest { source, chunks } = CopyRequest::decode(request.input).map_err(malformed)?;
-    let source = open_id(source.file_id).filter(|_| source.rest == 0).and_then(|id| context.session().ok()?.open(id));
+    let source =
+        context.identity().open_id(source.file_id).filter(|_| source.rest == 0).and_then(|id| context.session().ok()?.open(id));
     let source = source.ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)?;
     allowed(&source, target, request.code)?;
     let (mut copied, mut status) = (CopyResponse::default(), NtStatus::SUCCESS);

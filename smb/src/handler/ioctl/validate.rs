@@ -22,7 +22,7 @@ pub(super) fn answer(context: &Context, request: &IoctlRequest<'_>) -> Result<Ve
     }
     let response = ValidateNegotiateResponse {
         capabilities: Capabilities::from_bits_retain(negotiated.capabilities),
-        server_guid: connection.life.config.guid,
+        server_guid: connection.life.identity.guid,
         security_mode: negotiate::security_mode(&connection.life.config),
         dialect: negotiated.dialect,
     };

@@ -32,7 +32,7 @@ struct Lists {
 }
 
 /// Answers one class of information.
-pub(super) async fn query(open: &Arc<Open>, class: u8, newest: bool, budget: usize) -> Result<Information, NtStatus> {
+pub(super) async fn query(open: &Arc<Open>, class: u8, serial: u64, newest: bool, budget: usize) -> Result<Information, NtStatus> {
     let class = FileClass::from_code(class).ok_or(NtStatus::INVALID_INFO_CLASS)?;
     allowed(open, class)?;
     let open = Arc::clone(open);
@@ -44,7 +44,7 @@ pub(super) async fn query(open: &Arc<Open>, class: u8, newest: bool, budget: usi
         Ok((open, stat, Lists { streams, attributes }))
     });
     let (open, stat, lists) = known.await.map_err(of_file)?;
-    of_class(&open, class, &stat, &lists, newest, budget)
+    of_class(&open, class, &stat, &lists, serial, newest, budget)
 }
 
 /// What the open has to be allowed for it (MS-SMB2 3.3.5.20.1).
@@ -64,6 +64,7 @@ fn of_class(
     class: FileClass,
     stat: &Stat,
     lists: &Lists,
+    serial: u64,
     newest: bool,
     budget: usize,
 ) -> Result<Information, NtStatus> {
@@ -82,7 +83,7 @@ fn of_class(
         FileClass::NetworkOpen => network_open(stat).encode(out),
         FileClass::AttributeTag => AttributeTag { attributes: attributes(stat), reparse_tag: 0 }.encode(out),
         FileClass::Compression => Compression { compressed_size: stat.size, ..Compression::default() }.encode(out),
-        FileClass::Id => Id { volume: open.key.volume.get(), file: crate::files::id_for_clients(open.key.file) }.encode(out),
+        FileClass::Id => Id { volume: serial, file: crate::files::id_for_clients(open.key.file) }.encode(out),
         FileClass::All => {
             all(open, stat).encode(out);
             at_least = Some(ALL_AT_LEAST.min(out.len()));

@@ -25,7 +25,7 @@ const VOLUME_AT_LEAST: usize = 24;
 const ATTRIBUTE_AT_LEAST: usize = 16;
 
 /// Answers one class of information.
-pub(super) async fn query(share: Arc<Share>, class: u8) -> Result<Information, NtStatus> {
+pub(super) async fn query(share: Arc<Share>, class: u8, serial: u64) -> Result<Information, NtStatus> {
     let class = FileSystemClass::from_code(class).ok_or(NtStatus::INVALID_INFO_CLASS)?;
     let volume = share.volume.clone();
     let known = shortly(&volume, move || {
@@ -34,16 +34,16 @@ pub(super) async fn query(share: Arc<Share>, class: u8) -> Result<Information, N
         Ok((share, space, root))
     });
     let (share, space, root) = known.await.map_err(of_file)?;
-    of_class(&share, class, space, &root)
+    of_class(&share, class, serial, space, &root)
 }
 
-fn of_class(share: &Share, class: FileSystemClass, space: Space, root: &Stat) -> Result<Information, NtStatus> {
+fn of_class(share: &Share, class: FileSystemClass, serial: u64, space: Space, root: &Stat) -> Result<Information, NtStatus> {
     let mut bytes = Vec::new();
     let out = &mut bytes;
     let mut at_least = None;
     match class {
         FileSystemClass::Volume => {
-            volume(share, root).encode(out);
+            volume(share, serial, root).encode(out);
             at_least = Some(VOLUME_AT_LEAST.min(out.len()));
         }
         FileSystemClass::Size => size(space).encode(out),
@@ -61,7 +61,7 @@ fn of_class(share: &Share, class: FileSystemClass, space: Space, root: &Stat) ->
         FileSystemClass::ObjectId => {
             let mut id = ObjectId::default();
             if let Some(place) = id.object_id.first_chunk_mut() {
-                *place = volume_number(share).to_le_bytes();
+                *place = serial.to_le_bytes();
             }
             id.encode(out);
         }
@@ -71,13 +71,8 @@ fn of_class(share: &Share, class: FileSystemClass, space: Space, root: &Stat) ->
     Ok(Information { at_least: at_least.unwrap_or(bytes.len()), bytes })
 }
 
-/// The volume's number in the lease table: the same through every node.
-fn volume_number(share: &Share) -> u64 {
-    share.config.volume.get()
-}
-
-fn volume(share: &Share, root: &Stat) -> Volume {
-    let number = volume_number(share).to_le_bytes();
+fn volume(share: &Share, serial: u64, root: &Stat) -> Volume {
+    let number = serial.to_le_bytes();
     Volume {
         creation_time: FileTime::from_system(root.created),
         serial_number: number.first_chunk().map_or(0, |low| u32::from_le_bytes(*low)),
