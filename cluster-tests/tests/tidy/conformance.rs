@@ -1,4 +1,4 @@
-//! Every numbered rule has a test or a reason, and `docs/rule-index.md` says which.
+//! Every numbered rule has a test or a reason, and `lease/tests/rule-index.md` says which.
 //!
 //! That page is generated from the summaries in `lease/tests/rules.txt` and from the `# Rules:` lines of the golden scripts.
 //! `UPDATE_GOLDENFILES=1` rewrites it.
@@ -20,13 +20,13 @@ const NOT_YET: usize = 0;
 
 const SUMMARIES: &str = "lease/tests/rules.txt";
 const SCRIPTS: &str = "lease/testscripts/";
-const INDEX: &str = "docs/rule-index.md";
+const INDEX: &str = "lease/tests/rule-index.md";
 
 const INTRODUCTION: &str = "\
 # Rule index
 
 Code and tests cite the rules of the lease table by number. This page lists the scripts in `lease/testscripts` that test each rule.
-[Rules](rules.md) explains the behaviour, and [Conformance](conformance.md#deliberate-differences) the disputed choices.
+[Rules](../../docs/rules.md) explains the behaviour, and [Conformance](../../docs/conformance.md#deliberate-differences) the disputed choices.
 Missing numbers concern share setup or the SMB server alone (framing, credits, dialects). \"differs\" marks a deliberate departure from a rule.
 
 This page is generated. Edit `lease/tests/rules.txt` or a script's `# Rules:` line, then run
