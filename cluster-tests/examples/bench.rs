@@ -19,7 +19,7 @@ use cluster_tests::bench::machine::{self, Machine};
 use cluster_tests::bench::page;
 use cluster_tests::bench::report::{Figure, Report};
 use cluster_tests::bench::tls;
-use cluster_tests::cluster::Options;
+use cluster_tests::cluster::{Options, ensure_release};
 use cluster_tests::etcd;
 
 /// The one of the node.
@@ -62,7 +62,7 @@ struct Arguments {
     /// Write the figures as JSON here too.
     #[arg(long)]
     json: Option<PathBuf>,
-    /// Update the table in this page, such as docs/performance.md, and add missing figures that have a bar.
+    /// Update the rows of this page, such as docs/performance.md. Needs the profile `release`.
     #[arg(long, conflicts_with = "smoke")]
     page: Option<PathBuf>,
 }
@@ -80,7 +80,7 @@ enum Name {
     Failover,
     /// Grants with TLS, beside the same without.
     Tls,
-    /// CREATE over SMB, with Debian's smbd beside it if that is installed.
+    /// CREATE over SMB, beside Samba with CTDB if `--ctdb` is given.
     Create,
     /// File operations over SMB beside Debian's smbd, with Samba's own client.
     Files,
@@ -183,6 +183,7 @@ async fn measure(arguments: &Arguments) -> Result<Report> {
 async fn run(arguments: &Arguments) -> Result<ExitCode> {
     let read = |path: &PathBuf| std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()));
     if let Some(path) = &arguments.page {
+        ensure_release().context("--page publishes figures of `cargo run --release` only")?;
         page::parts(&read(path)?)?;
     }
     let mut report = tokio::select! {

@@ -1,6 +1,7 @@
 """Checks three nodes and their clients on machines of one network. Needs root, and runs in namespaces of its own."""
 
 import argparse
+import os
 import sys
 from pathlib import Path
 
@@ -23,6 +24,8 @@ parser.add_argument("--only", default="", help="only checks with this in their n
 parser.add_argument("--rounds", type=int, default=1, help="how often each fault is timed; from 20 on the pool has to reach its bars")
 parser.add_argument("--page", type=Path, help="write the figures of `speed` into this page, such as docs/performance.md")
 arguments = parser.parse_args()
+if arguments.page and Path(os.environ.get("TENURE_BINARY", arguments.programs / "tenure")).resolve().parent.name != "release":
+    parser.error("--page publishes figures of the profile `release` only: give --programs target/release")
 writer.ROUNDS, speed.PAGE = arguments.rounds, arguments.page
 checks = ((f"{what}: {name}", check) for what in arguments.what for name, check in checks_in(GROUPS[what]))
 sys.exit(main(checks, arguments.only, arguments.programs))

@@ -70,9 +70,10 @@ def compare(label: str, share_keys: str, bar: float | None) -> None:
     for work, (ours, smbd) in measure(share_keys, rounds).items():
         if bar and ours > bar * smbd:
             missed.append(work)
-        verdict = f"≤ {bar} × peer | {'missed' if work in missed else 'reached'}" if bar else " | "
         name = f"| {label}: {work} |"
-        row = f"{name} {ours:.2f} s | {smbd:.2f} s | {ours / smbd:.2f} | {verdict} |"
+        # The page has smbd's time once, in the rows without early answers.
+        peer = "" if share_keys else f" {smbd:.2f} s |"
+        row = f"{name} {ours:.2f} s |{peer} {ours / smbd:.2f} |"
         print(f"        {row}")
         if PAGE:
             text, found = re.subn(f"(?m)^{re.escape(name)}.*", row, PAGE.read_text())

@@ -20,7 +20,7 @@ use tenure::local::free_addresses;
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
 
-pub use binary::{sim, tenure};
+pub use binary::{ensure_release, sim, tenure};
 pub use config::{Options, Smb};
 
 use crate::process::Process;

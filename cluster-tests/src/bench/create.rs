@@ -1,5 +1,5 @@
-//! CREATE with an RWH lease, as a client of SMB sees it: through the leader's node, through a follower's, from Samba's smbd, which tells nobody
-//! else what it grants, and from three of them with CTDB. The same client, and folders of the same file system.
+//! CREATE with an RWH lease, as a client of SMB sees it: through the leader's node, through a follower's, and from three Samba servers with CTDB.
+//! A lone smbd is no peer here, because it tells no other machine what it grants.
 
 use std::path::Path;
 use std::time::Instant;
@@ -17,7 +17,6 @@ use super::load::{median, microseconds, milliseconds, record};
 use super::report::{Bar, Figure};
 use crate::cluster::{Cluster, Options, Smb};
 use crate::conformance::ctdb::Ctdb;
-use crate::conformance::samba::Samba;
 use crate::conformance::users;
 use crate::ports;
 use crate::served::PATIENCE;
@@ -77,55 +76,42 @@ impl Side {
     }
 }
 
-/// Measures both nodes by turns with smbd, if it is installed, and with Samba + CTDB, if a folder with a Debian that has both is named.
+/// Measures both nodes by turns with Samba + CTDB, if a folder with a Debian that has both is named.
 pub async fn measure(plan: &Plan, ctdb: Option<&Path>) -> Result<Vec<Figure>> {
     let folder = TempDir::with_prefix("tenure-create-")?;
-    let [ours, theirs, own] = ["ours", "theirs", "samba"].map(|name| folder.path().join(name));
-    for path in [&ours, &theirs, &own] {
-        std::fs::create_dir(path)?;
-    }
+    let ours = folder.path().join("ours");
+    std::fs::create_dir(&ours)?;
     std::fs::set_permissions(folder.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
     let addresses = ports::same_port(3)?;
     let shares = vec![(SHARE.to_owned(), ours, String::new())];
     let smb = Some(Smb { addresses: addresses.clone(), users: users(folder.path())?, shares, runner: None });
     let cluster = Cluster::start(Options { smb, ..plan.options.clone() }).await?;
-    let samba = if Samba::is_installed() { Some(Samba::plain(&own, (SHARE, &theirs))?) } else { None };
     let ctdb = if let Some(chroot) = ctdb { Some(Ctdb::start(chroot, SHARE).await?) } else { None };
     let leader = cluster.leader().await?;
     let mut nodes = [Side::of(addresses[leader], 1).await?, Side::of(addresses[(leader + 1) % 3], 2).await?];
-    let mut peers = Vec::new();
-    let running = [samba.as_ref().map(|samba| samba.address), ctdb.as_ref().map(Ctdb::address)];
-    for (address, name) in running.into_iter().zip(["smbd alone", "Samba + CTDB"]) {
-        if let Some(address) = address {
-            peers.push((name, Side::of(address, 3).await?));
-        }
-    }
+    let mut peer = if let Some(ctdb) = &ctdb { Some(Side::of(ctdb.address(), 3).await?) } else { None };
     for _ in 0..plan.rounds {
-        for side in nodes.iter_mut().chain(peers.iter_mut().map(|(_, side)| side)) {
+        for side in nodes.iter_mut().chain(&mut peer) {
             side.round(plan.singles).await?;
         }
     }
     cluster.done();
-    Ok(figures(&nodes, &peers))
+    Ok(figures(&nodes, peer.as_ref()))
 }
 
-/// Each node beside each peer; alone if there is none.
-fn figures(nodes: &[Side; 2], peers: &[(&str, Side)]) -> Vec<Figure> {
+/// Each node beside the peer, if that was measured.
+fn figures(nodes: &[Side; 2], peer: Option<&Side>) -> Vec<Figure> {
     let mut figures = Vec::new();
     for (place, node) in ["leader", "follower"].into_iter().zip(nodes) {
-        let beside: Vec<_> = if peers.is_empty() { vec![None] } else { peers.iter().map(Some).collect() };
-        for peer in beside {
-            let bar = if peer.is_some_and(|(name, _)| name.contains("CTDB")) { 1.0 } else { 2.0 };
-            let figure = |what: &str, value: fn(&Side) -> f64, bar| Figure {
-                name: format!("{what} of CREATE with RWH, through the {place}; {}", peer.map_or("no peer", |(name, _)| name)),
-                tenure: value(node),
-                peer: peer.map(|(_, side)| value(side)),
-                unit: "ms",
-                bar,
-                detail: "one in flight, files that are there".to_owned(),
-            };
-            figures.extend([figure("p50", Side::p50, Some(Bar::AtMostTimesPeer(bar))), figure("p99", Side::p99, None)]);
-        }
+        let figure = |what: &str, value: fn(&Side) -> f64, bar| Figure {
+            name: format!("{what} of CREATE with RWH, through the {place}"),
+            tenure: value(node),
+            peer: peer.map(value),
+            unit: "ms",
+            bar,
+            detail: "one in flight, files that are there; the peer is Samba with CTDB".to_owned(),
+        };
+        figures.extend([figure("p50", Side::p50, Some(Bar::AtMostTimesPeer(1.0))), figure("p99", Side::p99, None)]);
     }
     figures
 }

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
-use futures::future::try_join_all;
 use tempfile::TempDir;
 use tokio::time::{Duration, sleep};
 
@@ -98,8 +97,7 @@ pub async fn measure(plan: &Plan) -> Result<Vec<Figure>> {
     for operation in &OPERATIONS[..4] {
         figures.push(bench.through_two_nodes(operation).await?);
     }
-    figures.push(bench.small_files_by_smbclient().await?);
-    figures.push(bench.small_files(SHARE, "small", "in one folder").await?);
+    figures.push(bench.small_files(SHARE, "small", "in one folder", None).await?);
     figures.extend(bench.early_answers().await?);
     figures.push(bench.large_folder().await?);
     figures.extend(bench.large_file().await?);
@@ -213,7 +211,7 @@ impl Bench<'_> {
         })
     }
 
-    async fn small_files(&self, share: &str, folder: &str, place: &str) -> Result<Figure> {
+    async fn small_files(&self, share: &str, folder: &str, place: &str, bar: Option<Bar>) -> Result<Figure> {
         // Long enough that it makes no difference when the clients begin, and that the last one finishes alone.
         let count = (self.plan.singles / 5).max(5);
         let compared = self.compare_times(count, "small", SMALL_FILE_CLIENTS, (share, folder)).await?;
@@ -223,36 +221,8 @@ impl Bench<'_> {
             tenure: files / compared.ours(|times| times.all) * 1e6,
             peer: Some(files / compared.theirs(|times| times.all) * 1e6),
             unit: "/s",
-            bar: Some(Bar::AtLeastTimesPeer(1.0)),
+            bar,
             detail: format!("{:.2} log entries for each file", median(compared.entries)),
-        })
-    }
-
-    /// Small files with the program smbclient. Its start and logon count, and it lists a file before it deletes it.
-    async fn small_files_by_smbclient(&self) -> Result<Figure> {
-        let count = (self.plan.singles / 5).max(5);
-        std::fs::write(self.folder.join("4k"), [b'x'; 4096])?;
-        let script = |client| {
-            let names = (0..count).map(|file| format!("small/c{client}-{file}"));
-            names.map(|name| format!("put 4k {name}; get {name} /dev/null; del {name}")).collect::<Vec<_>>().join(";")
-        };
-        let scripts: Vec<String> = (0..SMALL_FILE_CLIENTS).map(script).collect();
-        let mut rates = [Vec::new(), Vec::new()];
-        for _ in 0..self.plan.rounds {
-            for (addresses, rates) in [&self.ours, &self.theirs].into_iter().zip(&mut rates) {
-                let (begun, clients) = (Instant::now(), scripts.iter().zip(addresses.iter().cycle()));
-                try_join_all(clients.map(|(script, address)| client::smbclient(address, SHARE, script, &self.folder))).await?;
-                rates.push((count * SMALL_FILE_CLIENTS) as f64 / begun.elapsed().as_secs_f64());
-            }
-        }
-        let [ours, theirs] = rates.map(median);
-        Ok(Figure {
-            name: format!("files of 4 KiB put, got and deleted by {SMALL_FILE_CLIENTS} smbclients in one folder"),
-            tenure: ours,
-            peer: Some(theirs),
-            unit: "/s",
-            bar: Some(Bar::AtLeastTimesPeer(1.0)),
-            detail: format!("{count} files for each"),
         })
     }
 

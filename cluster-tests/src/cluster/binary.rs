@@ -30,6 +30,24 @@ pub fn sim() -> Result<&'static Path> {
     found.as_deref().map_err(|error| anyhow!("no program to run seeds with: {error}"))
 }
 
+/// Fails unless this program and the binary under test are of the profile `release`.
+pub fn ensure_release() -> Result<()> {
+    let own = find(|folder| Ok(folder.to_owned())).map_err(|error| anyhow!(error))?;
+    let named = env::var_os(VARIABLE).map(fs::canonicalize).transpose().with_context(|| format!("{VARIABLE} names no file"))?;
+    for folder in [Some(own.as_path()), named.as_deref().and_then(Path::parent)].into_iter().flatten() {
+        ensure!(profile(folder) == "release", "the programs in {} are not of the profile `release`", folder.display());
+    }
+    Ok(())
+}
+
+/// The Cargo profile that builds into a folder.
+fn profile(folder: &Path) -> &str {
+    match folder.file_name().and_then(OsStr::to_str) {
+        Some("debug") | None => "dev",
+        Some(name) => name,
+    }
+}
+
 /// Looks for a program in the folder of this profile.
 fn find(look: impl FnOnce(&Path) -> Result<PathBuf>) -> Result<PathBuf, String> {
     let own = env::current_exe().map_err(|error| error.to_string())?;
@@ -58,9 +76,7 @@ fn build(folder: &Path, arguments: &[&str]) -> Result<()> {
         command.args(["--features", "opentelemetry"]);
     }
     command.arg("--target-dir").arg(folder.parent().context("a profile's folder lies in the target folder")?).current_dir(top());
-    if folder.file_name() == Some(OsStr::new("release")) {
-        command.arg("--release");
-    }
+    command.arg("--profile").arg(profile(folder));
     let status = command.status().context("cannot run cargo")?;
     ensure!(status.success(), "cargo build {}: {status}", arguments.join(" "));
     Ok(())
@@ -79,4 +95,20 @@ fn newest_source() -> Option<SystemTime> {
     }
     let inputs = CRATES.iter().flat_map(|name| ["src", "proto", "build.rs", "Cargo.toml"].map(|part| top().join(name).join(part)));
     inputs.filter_map(|path| newest(&path)).max()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_binary_is_built_with_the_profile_of_its_folder() {
+        let profiles = ["target/debug", "target/release", "target/profiling"].map(|folder| profile(Path::new(folder)));
+        assert_eq!(profiles, ["dev", "release", "profiling"]);
+    }
+
+    #[test]
+    fn an_unoptimised_program_is_not_taken_for_a_release() {
+        assert!(!cfg!(debug_assertions) || ensure_release().is_err());
+    }
 }

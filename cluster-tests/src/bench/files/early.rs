@@ -23,7 +23,8 @@ impl Bench<'_> {
             .push(self.beside_plain("takeover", "first open in a folder that another node has", 3.0, |times| times.median).await?);
         let turns = self.beside_plain("turns", "put, get and delete through two nodes in turn", 1.1, |times| times.all).await?;
         figures.push(Figure { tenure: turns.tenure / count, peer: turns.peer.map(|all| all / count), ..turns });
-        figures.push(self.small_files(EARLY, "own#", "in a folder each, with early answers").await?);
+        figures
+            .push(self.small_files(EARLY, "own#", "in a folder each, with early answers", Some(Bar::AtLeastTimesPeer(1.0))).await?);
         Ok(figures)
     }
 
