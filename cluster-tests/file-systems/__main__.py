@@ -10,6 +10,7 @@ import coherence
 import early
 import folders
 import mounts
+import rolling
 import trouble
 from host import folder, until
 from nodes import Nodes
@@ -21,13 +22,16 @@ NO_RESERVED_ROOM = "smb2.durable-open.alloc-size  the file system does not repor
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="file-systems", description=__doc__)
-    parser.add_argument("what", nargs="+", choices=["folders", "early", *FILE_SYSTEMS], help="file systems, or the checks of a share's folder or of early answers")
+    parser.add_argument("what", nargs="+", choices=["folders", "early", "rolling", *FILE_SYSTEMS], help="file systems, or the checks of a share's folder, of early answers or of a rolling upgrade")
     parser.add_argument("--programs", type=Path, default=Path("target/debug"), help="the folder that cargo has built into")
     parser.add_argument("--only", default="", help="only checks with this in their name")
     parser.add_argument("--kills", type=int, metavar="SECONDS", help="also kill nodes under load for so long")
     parser.add_argument("--torture", action="store_true", help="also run smbtorture's lease, oplock, lock and durable suites")
     parser.add_argument("--upgrade-from", metavar="PROGRAM", help="also upgrade from this older build of tenure")
-    return parser.parse_args()
+    arguments = parser.parse_args()
+    if "rolling" in arguments.what and not arguments.upgrade_from:
+        parser.error("rolling needs an older build, as in --upgrade-from old/tenure")
+    return arguments
 
 
 def shows_reserved_room(point: Path) -> bool:
@@ -77,7 +81,7 @@ def early_checks() -> Checks:
 
 
 def all_checks(arguments: argparse.Namespace) -> Checks:
-    groups = {"folders": iter(checks_in(folders)), "early": early_checks()}
+    groups = {"folders": iter(checks_in(folders)), "early": early_checks(), "rolling": rolling.checks(arguments.upgrade_from)}
     for what in arguments.what:
         for name, check in groups.get(what) or checks_on(FILE_SYSTEMS[what](), arguments):
             yield f"{what}: {name}", check

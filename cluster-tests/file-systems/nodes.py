@@ -6,7 +6,7 @@ import os
 import subprocess
 from http.client import HTTPConnection
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 from client import Client
 from host import PATIENCE, folder, start, until
@@ -32,7 +32,7 @@ class Nodes:
             )
             self.start(node, program)
 
-    def __enter__(self) -> "Nodes":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -53,6 +53,12 @@ class Nodes:
         assert process.poll() is None, f"a node has ended by itself: {self.log(node)[-2000:]}"
         process.kill()
         process.wait(PATIENCE)
+
+    def stop(self, node: int) -> None:
+        """Stops a node in order, as systemd does."""
+        process = self.running.pop(node)
+        process.terminate()
+        assert process.wait(PATIENCE) == 0, f"a node has not stopped in order: {self.log(node)[-2000:]}"
 
     def tenure(self, *command: str | Path) -> subprocess.CompletedProcess[str]:
         return subprocess.run([self.program, *command], capture_output=True, text=True, timeout=PATIENCE, check=False)

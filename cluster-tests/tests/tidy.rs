@@ -6,6 +6,8 @@ mod book;
 mod conformance;
 #[path = "tidy/edges.rs"]
 mod edges;
+#[path = "tidy/lint.rs"]
+mod lint;
 #[path = "tidy/programs.rs"]
 mod programs;
 #[path = "tidy/same.rs"]

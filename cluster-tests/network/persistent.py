@@ -1,0 +1,1 @@
+../file-systems/persistent.py
