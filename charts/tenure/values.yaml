@@ -64,7 +64,7 @@ service:
   type: ClusterIP
   annotations: {}
 
-# The nodes' own SMB servers, behind a service on port 445 (docs/failover-kubernetes.md). The shares are in `config`.
+# The nodes' own SMB servers, behind a service on port 445 (docs/failover.md). The shares are in `config`.
 smb:
   enabled: false
   # A secret with the file of users under the key `users`. Without it no user can log on with a password.

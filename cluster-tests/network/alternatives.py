@@ -1,4 +1,4 @@
-"""The ways to find a node without a pool, each with the configuration of its page in the manual."""
+"""The ways to find a node without a pool, each with the configuration that the manual shows."""
 
 import re
 import threading
@@ -14,8 +14,8 @@ from writer import Writer
 TIMEOUT = 5
 
 
-def example(name: str, language: str) -> Path:
-    (text,) = re.findall(f"```{language}\n(.*?)```", (ROOT / f"docs/failover-{name}.md").read_text(), re.S)
+def example(language: str) -> Path:
+    (text,) = re.findall(f"```{language}\n(.*?)```", (ROOT / "docs/failover.md").read_text(), re.DOTALL)
     file = folder(language) / "config"
     file.write_text(text)
     return file
@@ -37,7 +37,7 @@ def time_faults(cluster: Cluster, host: str, kill: str = "kill") -> None:
 
 def check_dns() -> None:
     with Cluster(smb="") as cluster, machine(53):
-        config = example("dns", "dnsmasq")
+        config = example("dnsmasq")
         start(config.with_name("log"), *on(53), "dnsmasq", "--no-daemon", "--no-resolv", "--local=/test/", f"--conf-file={config}")
         config.with_name("resolv.conf").write_text("nameserver 10.0.0.53\n")
         run("mount", "--bind", config.with_name("resolv.conf"), "/etc/resolv.conf")
@@ -49,7 +49,7 @@ def check_dns() -> None:
 def check_keepalived() -> None:
     with Cluster(smb="") as cluster:
         for node in NODES:
-            config = example("keepalived", "keepalived")
+            config = example("keepalived")
             start(config.with_name("log"), *on(node), "keepalived", "-nlP", "-f", config, "-p", config.with_name("pid"), "-r", config.with_name("vrrp"))
         cluster.settle()
         time_faults(cluster, V4)
@@ -57,7 +57,7 @@ def check_keepalived() -> None:
 
 def check_haproxy() -> None:
     with Cluster(smb="") as cluster, machine(50):
-        config = example("load-balancer", "haproxy")
+        config = example("haproxy")
         cluster.settle()
         start(config.with_name("log"), *on(50), "haproxy", "-db", "-n", "100", "-f", config)
         time_faults(cluster, V4)
