@@ -52,8 +52,6 @@ pub struct Pool {
     offering: watch::Sender<bool>,
     problems: watch::Sender<BTreeMap<IpAddr, String>>,
     holdings: watch::Sender<Holdings>,
-    /// Changes each time that the node has removed an address.
-    removals: watch::Sender<()>,
     reported: Mutex<Reported>,
 }
 
@@ -78,14 +76,13 @@ impl Holdings {
 impl Pool {
     /// The pool of an SMB server, whose node says through `ready` whether it follows the log.
     pub fn new(addresses: Vec<PoolAddress>, server: ServerId, ready: watch::Receiver<Ready>) -> Pool {
-        let (drained, offering, problems, holdings, removals, reported) = Default::default();
-        Pool { addresses, server, ready, drained, offering, problems, holdings, removals, reported }
+        let (drained, offering, problems, holdings, reported) = Default::default();
+        Pool { addresses, server, ready, drained, offering, problems, holdings, reported }
     }
 
     /// Removes the addresses that an earlier process has left, before a client can connect to one that is about to expire.
     pub(crate) fn remove_leftovers(&self) {
-        let present = if self.addresses.is_empty() { Vec::new() } else { netlink::list().unwrap_or_default() };
-        for address in self.addresses.iter().filter(|address| present.iter().any(|found| found.of_pool && found.ip == address.ip)) {
+        for address in &self.addresses {
             // A node that may not do this says so when it looks at its interfaces.
             remove(address).ok();
         }

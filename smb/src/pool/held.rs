@@ -32,8 +32,6 @@ pub(super) struct Held {
     pub(super) life: Arc<Life>,
     pub(super) address: PoolAddress,
     pub(super) link: Option<LinkAddr>,
-    /// See [`netlink::add`].
-    pub(super) routed: bool,
     pub(super) handover: Handover,
 }
 
@@ -85,7 +83,7 @@ impl Held {
 
     /// Adds the address, and renews it with each renewal of the life.
     async fn renew(&self) -> io::Result<()> {
-        let (mut fence, mut removals) = (self.life.table.fence(), self.pool.removals.subscribe());
+        let mut fence = self.life.table.fence();
         let (interface, mut expires) = (nix::net::if_::if_nametoindex(self.address.interface.as_str())?, Instant::now());
         loop {
             let Fence::Until(until) = *fence.borrow_and_update() else { return Ok(()) };
@@ -93,7 +91,7 @@ impl Held {
             let seconds = seconds_left();
             // A busy server renews its life many times a second.
             if seconds > 0 && Instant::now() + Duration::from_secs(seconds) > expires + BEFORE_FENCE / 2 {
-                block_in_place(|| netlink::add(&self.address, interface, u32::try_from(seconds).unwrap_or(1), self.routed))?;
+                block_in_place(|| netlink::add(&self.address, interface, u32::try_from(seconds).unwrap_or(1)))?;
                 expires = Instant::now() + Duration::from_secs(seconds);
                 if seconds_left() < seconds {
                     // The process was held up before the kernel had the address, so it would expire too late.
@@ -102,11 +100,7 @@ impl Held {
                     continue;
                 }
             }
-            tokio::select! {
-                _ = fence.changed() => {}
-                // With the first IPv4 address of a network the kernel removes the others too.
-                _ = removals.changed() => expires = Instant::now(),
-            }
+            fence.changed().await.ok();
         }
     }
 
@@ -143,7 +137,6 @@ impl Held {
                 tokio::time::sleep_until((until + BEFORE_FENCE).into()).await;
             }
         }
-        self.pool.removals.send_replace(());
         tracing::info!(address = %self.address, "the node has given up an address of the pool");
     }
 }

@@ -156,8 +156,8 @@ impl Holder<'_> {
     fn take(&mut self, address: &PoolAddress, network: &Network) {
         if !self.held.contains_key(&address.ip) && !self.failed.contains_key(&address.ip) {
             let (pool, life, handover) = (Arc::clone(self.pool), Arc::clone(&self.life), Handover::default());
-            let (link, routed) = (network.link(address), network.routes(address));
-            let held = Held { pool, life, address: address.clone(), link, routed, handover: handover.clone() };
+            let link = network.link(address);
+            let held = Held { pool, life, address: address.clone(), link, handover: handover.clone() };
             self.held.insert(address.ip, (handover, tokio::spawn(held.run(self.acceptor.clone()))));
         }
     }

@@ -54,10 +54,4 @@ impl Network {
     pub(super) fn link(&self, address: &PoolAddress) -> Option<LinkAddr> {
         self.interfaces.get(&address.interface)?.1
     }
-
-    /// True if the interface has an address of its own in the same network.
-    pub(super) fn routes(&self, address: &PoolAddress) -> bool {
-        let index = self.link(address).map(|link| link.ifindex());
-        self.addresses.iter().any(|own| !own.of_pool && Some(own.interface as usize) == index && address.is_near(own.ip))
-    }
 }
