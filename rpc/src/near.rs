@@ -54,6 +54,11 @@ pub trait NearShares: Debug + Send + Sync {
     /// The figures of custody in the present life of the SMB server. All are zero without early answers.
     fn custody(&self) -> lease::CustodyCounts;
 
+    /// Carries out `FindFile`. By default the server looks in no share.
+    fn find(&self, _request: pb::FindFileRequest) -> BoxFuture<'_, pb::FindFileResponse> {
+        Box::pin(std::future::ready(pb::FindFileResponse::default()))
+    }
+
     /// Carries out `ProbeShare`. The error is a sentence for operators.
     fn probe(&self, request: pb::ProbeShareRequest) -> BoxFuture<'_, Result<pb::ProbeShareResponse, String>>;
 }

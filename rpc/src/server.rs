@@ -29,9 +29,10 @@ use crate::limits::{HEADER_BYTES_MAX, MESSAGE_BYTES_MAX, PEER_MESSAGE_BYTES_MAX,
 use crate::near::{NearNames, NearPool, NearShares};
 use crate::proto::peer::peer_service_server::PeerServiceServer;
 use crate::proto::v1::admin_service_server::AdminServiceServer;
+use crate::proto::v1::file_service_server::FileServiceServer;
 use crate::proto::v1::lease_service_server::LeaseServiceServer;
 use crate::readiness::Readiness;
-use crate::service::{Admin, Breakage, Leases, Peers};
+use crate::service::{Admin, Breakage, Files, Leases, Peers};
 use crate::tls::Tls;
 use access::Access;
 pub use access::Listener;
@@ -220,6 +221,7 @@ fn router<'a>(
             .add_service(reflection)
             .add_service(leases)
             .add_service(admin)
+            .add_service(FileServiceServer::new(Files(options.shares.clone())).max_decoding_message_size(MESSAGE_BYTES_MAX))
             .add_service(peers))
     }
     .boxed()

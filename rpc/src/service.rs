@@ -2,11 +2,13 @@
 
 mod admin;
 mod attach;
+mod files;
 mod leases;
 mod peers;
 mod stopwatch;
 
 pub(crate) use admin::Admin;
 pub use admin::Breakage;
+pub(crate) use files::Files;
 pub(crate) use leases::Leases;
 pub(crate) use peers::{Peers, verb_to};

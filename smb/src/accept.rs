@@ -9,6 +9,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::budget::{self, Descriptors};
 use crate::config::Config;
 use crate::life::Life;
 use crate::limits::Refusals;
@@ -53,6 +54,7 @@ impl Acceptor {
                     continue;
                 }
             };
+            let Some(descriptors) = Descriptors::take(budget::OF_CONNECTION, &peer) else { continue };
             // Without a life the connection is dropped, and the client tries another node.
             if let Some(life) = self.life.borrow().clone() {
                 let (pool, closing) = (Arc::clone(&self.pool), self.closing.clone());
@@ -60,7 +62,7 @@ impl Acceptor {
                     if let Err(error) = pool.serve(stream, life, closing).await {
                         tracing::debug!(%peer, %error, "a connection could not be served");
                     }
-                    drop(place);
+                    drop((place, descriptors));
                 });
             }
         }

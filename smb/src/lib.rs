@@ -2,6 +2,7 @@
 
 mod accept;
 pub mod auth;
+mod budget;
 mod buffers;
 pub mod client;
 mod config;
@@ -10,6 +11,7 @@ pub mod crypto;
 mod dcerpc;
 pub mod domain;
 pub mod files;
+mod find;
 mod handler;
 mod identity;
 pub mod inbound;
@@ -28,6 +30,7 @@ mod share;
 mod shares;
 pub mod wire;
 
+pub use budget::descriptor_refusals;
 pub use config::{Config, ShareConfig};
 pub use limits::{Limits, Refusal, UNREACHABLE_MAX, UNREACHABLE_MIN};
 pub use server::{Figures, Served, SmbServer, StartError};

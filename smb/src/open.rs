@@ -9,6 +9,7 @@ use lease::{CreateGuid, FileKey, Generation, LeaseKey, OpenId};
 use tokio::sync::{OnceCell, OwnedSemaphorePermit};
 use tokio_util::sync::CancellationToken;
 
+use crate::budget::Descriptors;
 use crate::files::{Handle, Listing};
 use crate::notify::Watch;
 use crate::share::Share;
@@ -55,6 +56,8 @@ pub(crate) struct Open {
     pub(crate) channel: ChannelSequence,
     /// No request can name it any more.
     pub(crate) closed: CancellationToken,
+    /// One for the file, and one for a named stream.
+    _descriptors: Descriptors,
 }
 
 /// The options that FileModeInformation shows (MS-FSCC 2.4.31).
@@ -81,6 +84,7 @@ impl Open {
         let (kept, position) = (AtomicBool::new(false), AtomicU64::new(0));
         let mode = AtomicU32::new(options.bits() & MODE);
         Open {
+            _descriptors: Descriptors::in_use(1 + u64::from(key.stream.is_some())),
             id,
             tree,
             share,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rpc::client::{Admin, ClientError, Notices, ServerOptions};
 use rpc::{NearPool as _, NearTable, Ready};
@@ -26,6 +26,9 @@ use crate::shares::Shares;
 
 /// How long to wait before another life is tried, when the cluster did not take the last one.
 const RETRY: Duration = Duration::from_millis(500);
+
+/// Failures to register are logged once they have lasted this long, because the nodes of a cluster start one after the other.
+const QUIET_FOR: Duration = Duration::from_secs(15);
 
 /// How long the cluster may take to be told that the server stops.
 const STOP_LIMIT: Duration = Duration::from_secs(2);
@@ -206,6 +209,7 @@ async fn live(
     if let Some(near) = &config.near {
         stop.run_until_cancelled(near.await_first_raise()).await;
     }
+    let mut trying_since = Instant::now();
     while !stop.is_cancelled() {
         let begun: Result<(Arc<Life>, Notices), ClientError> = tokio::select! {
             begun = Life::begin(&config, &shares, &refusals, options.clone()) => begun,
@@ -214,7 +218,9 @@ async fn live(
         let (life, notices) = match begun {
             Ok(begun) => begun,
             Err(error) => {
-                tracing::warn!(%error, "no SMB client is served: this server cannot register with the cluster; retrying");
+                if trying_since.elapsed() >= QUIET_FOR {
+                    tracing::warn!(%error, "no SMB client is served: this server cannot register with the cluster; retrying");
+                }
                 tokio::time::sleep(RETRY).await;
                 continue;
             }
@@ -230,6 +236,7 @@ async fn live(
             () = stop.cancelled() => {}
         }
         alive.send_replace(None);
+        trying_since = Instant::now();
         if stop.is_cancelled() {
             life.stop().await;
         } else {

@@ -8,6 +8,7 @@ use lease::FileKey;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Semaphore;
 
+use crate::budget::{self, Descriptors};
 use crate::config::ShareConfig;
 use crate::files::{self, Abilities, Setting, SmbPath, Volume};
 use crate::life::Life;
@@ -25,6 +26,7 @@ pub(crate) struct Share {
     pub(crate) changes: Changes,
     /// Room for names of directories that clients are in the midst of listing. Who has none reads the directory again for each request.
     pub(crate) listed: Arc<Semaphore>,
+    _descriptors: Descriptors,
 }
 
 impl Share {
@@ -47,7 +49,13 @@ impl Share {
                 Changes::default()
             }
         };
-        Share { config, volume, changes, listed: Arc::new(Semaphore::new(LISTED_MAX)) }
+        Share {
+            config,
+            volume,
+            changes,
+            listed: Arc::new(Semaphore::new(LISTED_MAX)),
+            _descriptors: Descriptors::in_use(budget::OF_SHARE),
+        }
     }
 
     /// Deletes a file that was to be deleted and has lost its last open, unless its name means another by now; then says so.

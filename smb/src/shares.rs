@@ -137,6 +137,10 @@ impl NearShares for Shares {
         life.and_then(|life| life.table.with_custodian(|custodian, _| custodian.counts())).unwrap_or_default()
     }
 
+    fn find(&self, request: pb::FindFileRequest) -> BoxFuture<'_, pb::FindFileResponse> {
+        Box::pin(crate::find::find(self, request))
+    }
+
     fn all_work(&self) -> bool {
         self.iter().all(Slot::is_working)
     }

@@ -2,6 +2,7 @@
 
 mod call;
 mod change;
+mod find;
 mod look;
 
 use std::sync::Arc;

@@ -64,6 +64,7 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.peer.v1.PeerService" => matches!(role, Role::Node(_)),
         // A node enters in the log whatever it wants; that of its SMB front end needs no certificate of its own.
         "tenure.v1.LeaseService" => matches!(role, Role::Server(_) | Role::Node(_)),
+        "tenure.v1.FileService" => call == "FindFile" && matches!(role, Role::Admin | Role::Viewer),
         // Nodes ask each other who they are before there is a cluster.
         "tenure.v1.AdminService" if call == "Status" => true,
         "tenure.v1.AdminService" if looks(call) => matches!(role, Role::Admin | Role::Viewer),

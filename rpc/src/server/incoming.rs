@@ -1,6 +1,7 @@
 //! Connections, at most so many at a time.
 
 use std::io;
+use std::io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -98,6 +99,11 @@ async fn introduce(tls: Option<Tls>, stream: TcpStream, address: SocketAddr) -> 
     let refused = match tokio::time::timeout(HANDSHAKE_WITHIN, tls.accept(stream)).await {
         Ok(Ok((_, roles))) if roles.is_empty() => "the peer's certificate names no role in this cluster".to_owned(),
         Ok(Ok((connection, roles))) => return Some((connection, Caller { address: Some(address), roles: Some(roles.into()) })),
+        // The node has refused nothing. A peer that stops or gives up does this, and so does a check of the port.
+        Ok(Err(error)) if matches!(error.kind(), UnexpectedEof | ConnectionReset | ConnectionAborted | BrokenPipe) => {
+            tracing::debug!(from = %address, %error, "a caller has left during the TLS handshake");
+            return None;
+        }
         Ok(Err(error)) => error.to_string(),
         Err(_) => "the TLS handshake timed out".to_owned(),
     };

@@ -15,6 +15,7 @@ use super::association::{Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
 use super::ndr::Reader;
 use super::witness::Registered;
 use super::{Answer, Fault, Interface, Witness, mapper, pdu};
+use crate::budget::Descriptors;
 use crate::config::Config;
 use crate::places::Places;
 
@@ -33,11 +34,13 @@ pub(crate) async fn serve(listener: TcpListener, config: Arc<Config>, witness: A
             continue;
         };
         while connections.try_join_next().is_some() {}
-        if let Ok(place) = places.take(peer.ip(), &config.limits) {
+        if let Ok(place) = places.take(peer.ip(), &config.limits)
+            && let Some(descriptor) = Descriptors::take(1, &peer)
+        {
             let (config, witness) = (Arc::clone(&config), Arc::clone(&witness));
             connections.spawn(async move {
                 converse(stream, &config, &witness).await;
-                drop(place);
+                drop((place, descriptor));
             });
         }
     }

@@ -21,6 +21,7 @@ use self::again::{Place, serve_again};
 use self::reconnect::Reconnecting;
 use self::target::Target;
 use super::{Answer, close, extended, malformed, operate};
+use crate::budget::{self, Descriptors};
 use crate::connection::Context;
 use crate::files::{Attributes, Error as FileError, Extra, Handle, Kind, Result as FileResult, Stat};
 use crate::limits::Refusal;
@@ -69,6 +70,7 @@ async fn create(context: &mut Context, message: &[u8]) -> Result<(Created, respo
         context.connection.refuse(Refusal::OpensPerSession, "a session has too many opens");
         return Err(NtStatus::INSUFFICIENT_RESOURCES);
     }
+    let _descriptors = Descriptors::take(budget::OF_CREATE, &context.connection.peer).ok_or(NtStatus::INSUFFICIENT_RESOURCES)?;
     if let Some(again) = Reconnecting::of(context, &request)? {
         context.begin_opening(again.lease.map(|lease| lease.key))?;
         return Ok((reconnect::reconnect(context, place, again).await?, asked));

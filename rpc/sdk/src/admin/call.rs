@@ -87,7 +87,7 @@ impl Admin {
         }
     }
 
-    async fn connect(&self, address: &str, deadline: Instant) -> Result<Channel, String> {
+    pub(super) async fn connect(&self, address: &str, deadline: Instant) -> Result<Channel, String> {
         let broken = |error: tonic::transport::Error| reason(&Status::from_error(error.into()));
         let endpoint = endpoint(address).map_err(broken)?.connect_timeout(CONNECT_WITHIN);
         let connected = timeout_at(deadline.min(Instant::now() + CONNECT_WITHIN), dialer::connect(&endpoint, self.dialer.as_ref()));

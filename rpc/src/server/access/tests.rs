@@ -43,6 +43,7 @@ const TABLE: &str = "
     tenure.v1.AdminService/TransferLeadership              admin
     tenure.v1.AdminService/WatchEvents                     admin viewer
     tenure.v1.AdminService/WhoHasFile                      admin viewer
+    tenure.v1.FileService/FindFile                         admin viewer
     tenure.v1.LeaseService/*                               node server
 ";
 
