@@ -16,7 +16,8 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use lease::{Caching, ClientGuid, LeaseKey, ServerId};
 
 use crate::config::{Id, Period};
-use value::{caching, client, endpoint, file, key, server};
+pub(crate) use value::FileName;
+use value::{caching, client, endpoint, file_name, key, server};
 
 pub(crate) use cert::{Cert, CertInit, CertIssue};
 pub(crate) use chaos::{Chaos, Fault};
@@ -200,9 +201,9 @@ pub(crate) struct LeaseList {
     /// Only leases of this client (32 hexadecimal digits)
     #[arg(long, value_name = "GUID", value_parser = client)]
     pub(crate) client: Option<ClientGuid>,
-    /// Only leases on this file, as vol1/<32 hexadecimal digits>
-    #[arg(long, value_name = "FILE", value_parser = file)]
-    pub(crate) file: Option<lease::FileKey>,
+    /// Only leases on this file: a path as for `file who`, or vol1/<32 hexadecimal digits>
+    #[arg(long, value_name = "FILE", value_parser = file_name)]
+    pub(crate) file: Option<FileName>,
     /// Only leases whose client is reached through this SMB server, such as srv4
     #[arg(long, value_name = "ID", value_parser = server)]
     pub(crate) server: Option<ServerId>,
@@ -255,9 +256,9 @@ pub(crate) struct LockList {
     /// Only locks of this client (32 hexadecimal digits)
     #[arg(long, value_name = "GUID", value_parser = client)]
     pub(crate) client: Option<ClientGuid>,
-    /// Only locks on this file, as vol1/<32 hexadecimal digits>
-    #[arg(long, value_name = "FILE", value_parser = file)]
-    pub(crate) file: Option<lease::FileKey>,
+    /// Only locks on this file: a path as for `file who`, or vol1/<32 hexadecimal digits>
+    #[arg(long, value_name = "FILE", value_parser = file_name)]
+    pub(crate) file: Option<FileName>,
     /// Only lock requests that are waiting
     #[arg(long)]
     pub(crate) waiting: bool,
@@ -281,7 +282,7 @@ pub(crate) enum File {
 /// See [`File::Who`].
 #[derive(Debug, Args)]
 pub(crate) struct FileWho {
-    /// The path, as the SMB server named it, or the file as vol1/<32 hexadecimal digits>
+    /// A UNC path, an smb:// address, the path on a node or within the share, or vol1/<32 hexadecimal digits>
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
     /// Accept the answer of a single node, even if it is behind or cut off from the majority

@@ -8,6 +8,7 @@ mod config;
 mod consent;
 mod demo;
 mod exit;
+mod file_path;
 mod generate;
 mod html;
 mod interrupt;
@@ -28,6 +29,7 @@ use clap::{Arg, Command, CommandFactory, FromArgMatches};
 
 use crate::cli::{Cli, Verb};
 use crate::exit::Failure;
+use crate::telemetry::stderr;
 
 /// A table of a million leases is millions of small pieces of memory.
 #[global_allocator]
@@ -35,13 +37,24 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let cli = Cli::from_arg_matches(&heed(Cli::command()).get_matches()).unwrap_or_else(|error| error.exit());
-    match run(cli.verb) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => {
-            eprintln!("tenure: {failure}");
-            failure.code()
-        }
+    let ended = if matches!(cli.verb, Verb::Serve(_) | Verb::WatchParent { .. } | Verb::PauseParent { .. }) {
+        run_unattended(cli.verb)
+    } else {
+        run(cli.verb).inspect_err(|failure| eprintln!("tenure: {failure}"))
+    };
+    ended.map_or_else(|failure| failure.code(), |()| ExitCode::SUCCESS)
+}
+
+/// Runs a node or one of its child processes. They go on, and they end, even if nobody reads their standard error.
+fn run_unattended(verb: Verb) -> Result<(), Failure> {
+    if let Err(error) = stderr::start() {
+        eprintln!("tenure: cannot start threads: {error}");
+        return Err(Failure::Refused(error.to_string()));
     }
+    serve::end_on_panic();
+    let ended = run(verb).inspect_err(|failure| stderr::last_line(&format!("tenure: {failure}")));
+    stderr::flush();
+    ended
 }
 
 /// The command without the variables of the environment that are set to nothing: scripts that start containers leave one out like that.

@@ -1,5 +1,6 @@
 //! `tenure serve`: one node, from its configuration to its end.
 
+mod absence;
 mod broken;
 mod check;
 mod chronicle;
@@ -17,15 +18,23 @@ mod smb;
 mod watcher;
 mod web;
 
+use std::backtrace::{Backtrace, BacktraceStatus};
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
 use crate::cli::Serve;
 use crate::config::{Config, suspicious_variables};
 use crate::exit::Failure;
-use crate::{output, telemetry};
+use crate::output;
+use crate::telemetry::{self, stderr};
 
 pub(crate) use broken::pause_parent;
 pub(crate) use life::cluster_id;
 pub(crate) use lifeline::KEEP;
 pub(crate) use watcher::watch_parent;
+
+/// Below this limit of open files, a single session cannot have as many opens as the default limits allow.
+const OPEN_FILES_ADVISED: u64 = 32_768;
 
 /// Runs a node until it is told to stop or cannot go on.
 pub(crate) fn run(serve: Serve) -> Result<(), Failure> {
@@ -40,7 +49,7 @@ pub(crate) fn run(serve: Serve) -> Result<(), Failure> {
     let ended = runtime.block_on(async {
         // It ends before the runtime does, which it sends the last of its traces through.
         let _telemetry = telemetry::start(&config)?;
-        end_on_panic();
+        raise_limit_of_open_files();
         warn_of_variables();
         life::live(config, serve.lifeline, serve.peer_addresses).await
     });
@@ -51,14 +60,27 @@ pub(crate) fn run(serve: Serve) -> Result<(), Failure> {
 
 /// A panic on any thread ends the process: a node of which a part is gone must not go on. The one exception is the thread of the
 /// checkpoint, where sled panics on some damaged files; there it is caught, and the table is rebuilt from the snapshot and the log.
-fn end_on_panic() {
-    let report = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
-        report(panic);
-        if std::thread::current().name() != Some(raft::store::CHECKPOINT_THREAD) {
+pub(crate) fn end_on_panic() {
+    std::panic::set_hook(Box::new(|panic| {
+        let (thread, backtrace) = (std::thread::current(), Backtrace::capture());
+        let backtrace = if backtrace.status() == BacktraceStatus::Captured { format!("\n{backtrace}") } else { String::new() };
+        stderr::last_line(&format!("thread '{}' {panic}{backtrace}", thread.name().unwrap_or("<unnamed>")));
+        if thread.name() != Some(raft::store::CHECKPOINT_THREAD) {
+            stderr::flush();
             std::process::abort();
         }
     }));
+}
+
+/// Raises the soft limit to the hard one. The usual 1,024 exist for programs that call select(2). The watcher inherits the new limit.
+fn raise_limit_of_open_files() {
+    let hard = getrlimit(Resource::Nofile).maximum;
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: hard, maximum: hard }) {
+        tracing::warn!(%error, "the node cannot raise its limit of open files");
+    }
+    if let Some(limit) = getrlimit(Resource::Nofile).current.filter(|limit| *limit < OPEN_FILES_ADVISED) {
+        tracing::info!(limit, "the limit of open files is low for a file server; LimitNOFILE or ulimit -Hn raises it");
+    }
 }
 
 /// Says which variables of the environment look like misspelt ones of ours.

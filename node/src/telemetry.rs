@@ -1,7 +1,10 @@
 //! What a node tells of itself while it runs: log lines, to standard error, and traces, to a collector.
 
+pub(crate) mod stderr;
 #[cfg(feature = "opentelemetry")]
 mod traces;
+
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use tracing_subscriber::fmt::format::FmtSpan;
 use tracing_subscriber::prelude::*;
@@ -14,6 +17,21 @@ use crate::exit::Failure;
 /// names one of them overrides this.
 const QUIET: &str = "openraft=error,sled=warn,h2=warn,hyper=warn,tower=warn,tonic=warn,opentelemetry=error";
 
+/// No filter hides that lines are missing.
+const ALWAYS: &str = "tenure::telemetry::stderr=warn";
+
+static STOPPING: AtomicBool = AtomicBool::new(false);
+
+/// Says that the node stops in order.
+pub(crate) fn note_stop() {
+    STOPPING.store(true, Ordering::Relaxed);
+}
+
+/// True for the error that openraft logs for each message of a peer that arrives after it has stopped. The node logs a failed stop by itself.
+fn is_noise_of_stop(event: &tracing::Metadata<'_>) -> bool {
+    STOPPING.load(Ordering::Relaxed) && *event.level() == tracing::Level::ERROR && event.target().starts_with("openraft::raft")
+}
+
 /// Keeps the traces going. Dropped, it sends what it has.
 #[derive(Default)]
 pub(crate) struct Telemetry {
@@ -24,10 +42,10 @@ pub(crate) struct Telemetry {
 /// Starts logging and, if there is a collector, tracing. Within the runtime that the traces are sent from.
 pub(crate) fn start(config: &Config) -> Result<Telemetry, Failure> {
     let filter = &config.log_filter;
-    let filter = EnvFilter::builder().parse(format!("{QUIET},{filter}")).map_err(|error| {
+    let filter = EnvFilter::builder().parse(format!("{QUIET},{ALWAYS},{filter}")).map_err(|error| {
         Failure::Usage(format!("log.filter ({filter}) is not a valid filter: {error}; write as in \"info\" or \"warn,raft=debug\""))
     })?;
-    let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_span_events(FmtSpan::NONE);
+    let lines = tracing_subscriber::fmt::layer().with_writer(stderr::Lines { wanted: true }).with_span_events(FmtSpan::NONE);
     let lines = match config.log_format {
         LogFormat::Text => lines.with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr())).boxed(),
         LogFormat::Json => lines.json().flatten_event(true).boxed(),

@@ -77,7 +77,8 @@ fn a_node_is_added_promoted_and_removed() {
         assert_eq!(output.status.code(), Some(1), "{arguments:?}");
         assert!(err(&output).contains(why), "{arguments:?}: {}", err(&output));
     };
-    refused(&["member", "add", "n4", &common::free_address()], "no node answers at");
+    let nowhere = common::run(&["member", "add", "n4", &common::free_address(), "-e", &nodes.endpoints(), "--timeout", "3s"]);
+    assert!(nowhere.status.code() == Some(1) && err(&nowhere).contains("no node answers at"), "{}", err(&nowhere));
     refused(&["member", "add", "n5", &address], &format!("n5 cannot be added: the node at {address} is n4"));
     refused(&["member", "add", "n2", &nodes.addresses[&2]], "n2 cannot be added: it is a member already");
     refused(&["member", "promote", "n4"], "n4 is not a member; add it first");

@@ -96,6 +96,17 @@ fn everybody_may_do_what_his_certificate_says_and_no_more() {
     );
 }
 
+#[test]
+fn a_caller_that_leaves_during_the_handshake_is_not_logged_as_refused() {
+    let (mut nodes, _) = secured(|_| "log.filter = \"info,rpc::server::incoming=debug\"".to_owned());
+    nodes.form();
+    let caller = std::net::TcpStream::connect(&nodes.addresses[&1]).expect("connected");
+    let from = format!("from={} ", caller.local_addr().expect("an address"));
+    drop(caller);
+    let line = common::until("a line", || nodes.log(1).lines().find(|line| line.contains(&from)).map(str::to_owned));
+    assert!(line.contains("DEBUG"), "{line}");
+}
+
 /// Runs a command that has a limit of its own.
 fn operate_shortly(nodes: &Nodes, arguments: &[&str]) -> std::process::Output {
     let mut command = common::tenure();

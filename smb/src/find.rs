@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::future::join_all;
-use lease::FileKey;
+use lease::{FileKey, case};
 use rpc::proto::v1 as pb;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::files::{self, Error, SmbPath, fold};
+use crate::files::{self, Error, SmbPath};
 use crate::share::blocking;
 use crate::shares::{Shares, Slot};
 
@@ -23,7 +23,7 @@ pub(crate) async fn find(shares: &Shares, request: pb::FindFileRequest) -> pb::F
     let pb::FindFileRequest { share, path } = request;
     let mut places = if share.is_empty() && path.starts_with('/') { on_host(shares, Path::new(&path)).await } else { Vec::new() };
     if places.is_empty() {
-        let named = shares.iter().filter(|slot| share.is_empty() || fold(&slot.config.name) == fold(&share));
+        let named = shares.iter().filter(|slot| share.is_empty() || case::same(&slot.config.name, &share));
         places = named.map(|slot| (slot, path.clone())).collect();
     }
     let places = join_all(places.iter().map(|(slot, path)| place(slot, path))).await;

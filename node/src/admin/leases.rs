@@ -110,7 +110,7 @@ pub(super) fn file_name(file: &pb::FileKey) -> String {
 }
 
 /// The file of the wire.
-pub(super) fn file_key(file: &pb::FileKey) -> FileKey {
+pub(crate) fn file_key(file: &pb::FileKey) -> FileKey {
     let id: [u8; 16] = file.file.as_slice().try_into().unwrap_or_default();
     let stream = file.stream.as_deref().map(Into::into);
     FileKey { volume: VolumeId::new(file.volume), file: FileId::from_bytes(id), stream }
@@ -120,7 +120,7 @@ pub(super) fn file_key(file: &pb::FileKey) -> FileKey {
 pub(super) async fn list(cluster: &Admin, asked: &LeaseList) -> Result<LeasesReport, Failure> {
     let filter = LeaseFilter {
         client: asked.client,
-        file: asked.file.clone(),
+        file: super::find::one(cluster, asked.file.as_ref(), asked.stale).await?,
         server: asked.server,
         breaking: asked.breaking,
         older_than: asked.older_than.map(|age| age.0),

@@ -86,7 +86,8 @@ impl LockReport {
 
 /// See `tenure lock list`.
 pub(super) async fn list(cluster: &Admin, asked: &LockList) -> Result<LocksReport, Failure> {
-    let filter = LockFilter { client: asked.client, file: asked.file.clone(), waiting: asked.waiting, stale: asked.stale };
+    let file = super::find::one(cluster, asked.file.as_ref(), asked.stale).await?;
+    let filter = LockFilter { client: asked.client, file, waiting: asked.waiting, stale: asked.stale };
     matching(cluster, &filter, asked.limit).await
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use raft::types::NodeId;
 use rpc::client::Admin;
 use serde::Serialize;
+use tokio::time::{Instant, sleep};
 
 use crate::cli::{MemberAdd, Transfer};
 use crate::config::Id;
@@ -13,6 +14,8 @@ use crate::output::Report;
 
 /// How long the node that is to be added may take to say who it is.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+/// The pause before a node that is starting is asked again.
+const ASK_EVERY: Duration = Duration::from_millis(100);
 
 /// A change that was carried out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -34,7 +37,7 @@ impl Report for Done {
 /// See `tenure member add`.
 pub(super) async fn add(cluster: &Admin, asked: &MemberAdd) -> Result<Done, Failure> {
     let node = asked.node;
-    is_new(cluster, node.0, &asked.address).await?;
+    is_new(cluster, node.0, &asked.address, asked.remote.timeout.0).await?;
     cluster.add_member(node.0, &asked.address).await?;
     let message = format!("{node} was added as a learner; once it has caught up, make it a voter: tenure member promote {node}");
     Ok(Done { change: "added", node: node.to_string(), message })
@@ -54,30 +57,40 @@ pub(super) async fn remove(cluster: &Admin, node: Id) -> Result<Done, Failure> {
 }
 
 /// A node can be added only while it runs, is the one that is meant, and has an empty log. That its id was never used is for the
-/// operator to see to.
-async fn is_new(cluster: &Admin, node: NodeId, address: &str) -> Result<(), Failure> {
+/// operator to see to. A node that is starting gets `patience` to come so far.
+async fn is_new(cluster: &Admin, node: NodeId, address: &str, patience: Duration) -> Result<(), Failure> {
     let refused = |why: String| Err(Failure::Refused(format!("{node} cannot be added: {why}")));
     let here = cluster.status().await.map_err(Failure::unanswered)?;
-    let Ok(there) = cluster.clone().within(ANSWER_WITHIN).status_of(address).await else {
-        return refused(format!("no node answers at {address}; start it first, with join set to nodes of this cluster"));
-    };
-    let (found, same) = (NodeId::new(there.node), there.cluster == here.cluster);
-    if !same {
-        refused(format!("the node at {address} is configured for another cluster"))
-    } else if found != node {
-        refused(format!("the node at {address} is {found}"))
-    } else if here.members.iter().any(|member| member.node == node.get()) {
-        refused("it is a member already".to_owned())
-    } else if there.formed {
-        refused("its log is not empty; a former member must join with a new id and an empty data folder".to_owned())
-    } else if !there.ready {
-        refused(
-            "it is waiting to form a new cluster; remove the key 'members' from its configuration and set 'join' to nodes of this \
-             cluster"
-                .to_owned(),
-        )
-    } else {
-        Ok(())
+    let (asking, deadline) = (cluster.clone().within(ANSWER_WITHIN), Instant::now() + patience);
+    loop {
+        let not_yet = match asking.status_of(address).await {
+            Ok(there) if there.cluster != here.cluster => {
+                return refused(format!("the node at {address} is configured for another cluster"));
+            }
+            Ok(there) if there.node != node.get() => {
+                return refused(format!("the node at {address} is {}", NodeId::new(there.node)));
+            }
+            _ if here.members.iter().any(|member| member.node == node.get()) => {
+                return refused("it is a member already".to_owned());
+            }
+            Ok(there) if there.formed => {
+                return refused(
+                    "its log is not empty; a former member must join with a new id and an empty data folder".to_owned(),
+                );
+            }
+            Ok(there) if there.ready => return Ok(()),
+            // Its answer does not tell whether it waits to join or to form a cluster.
+            Ok(_) => format!(
+                "it has not reached this cluster within {patience:?}; its log says what it waits for. Its key 'join' must name nodes that it \
+                 can reach, as in join = [\"{}\"]",
+                here.members.first().map_or("10.0.0.1:7101", |member| &member.address)
+            ),
+            Err(error) => format!("no node answers at {address} ({error}); start it first, with join set to nodes of this cluster"),
+        };
+        if Instant::now() >= deadline {
+            return refused(not_yet);
+        }
+        sleep(ASK_EVERY).await;
     }
 }
 

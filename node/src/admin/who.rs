@@ -22,6 +22,8 @@ pub(crate) struct WhoReport {
     pub(crate) files: Vec<FileReport>,
     /// The position in the log that the answer is as new as, at least.
     pub(crate) applied_index: u64,
+    /// No open file has the path, and no node could check that it exists.
+    pub(crate) unchecked: bool,
 }
 
 /// One stream of a file.
@@ -179,11 +181,13 @@ impl FileReport {
 
 /// See `tenure file who`.
 pub(super) async fn who(cluster: &Admin, asked: &FileWho) -> Result<WhoReport, Failure> {
-    let answer = match asked.key() {
-        Some(key) => cluster.who_has(&key, asked.stale).await,
-        None => cluster.who_has_named(&asked.file, asked.stale).await,
+    let (answer, exists) = if let Some(key) = asked.key() {
+        (cluster.who_has(&key, asked.stale).await.map_err(Failure::unanswered)?, false)
+    } else {
+        let named = super::find::named(cluster, &asked.file, asked.stale).await?;
+        (named.open, !named.existing.is_empty())
     };
-    let answer = answer.map_err(Failure::unanswered)?;
+    let unchecked = !exists && asked.key().is_none() && answer.files.is_empty();
     let mut files: Vec<FileReport> = answer.files.iter().map(|entry| FileReport::new(entry, answer.log_time_ms)).collect();
     let users = files.iter().flat_map(|file| &file.opens).filter_map(|open| open.user.clone());
     let names = names_of(cluster, users.filter(|user| user.starts_with("S-1-5-21-")).collect()).await;
@@ -195,7 +199,7 @@ pub(super) async fn who(cluster: &Admin, asked: &FileWho) -> Result<WhoReport, F
     for open in files.iter_mut().flat_map(|file| &mut file.opens) {
         open.user_name = open.user.as_ref().and_then(|sid| names.get(sid)).cloned();
     }
-    Ok(WhoReport { files, applied_index: answer.applied_index })
+    Ok(WhoReport { files, applied_index: answer.applied_index, unchecked })
 }
 
 /// Asks all nodes, since only the one that has seen a user's ticket may know the name.
@@ -264,6 +268,9 @@ impl Report for FileReport {
 
 impl Report for WhoReport {
     fn for_people(&self) -> String {
+        if self.unchecked {
+            return "Nobody has a file with this path open. No node could check that the file exists".to_owned();
+        }
         if self.files.is_empty() {
             return "Nobody has the file open".to_owned();
         }

@@ -73,6 +73,21 @@ pub(super) fn file(text: &str) -> Result<FileKey, String> {
     }
 }
 
+/// A file as an operator names it.
+#[derive(Debug, Clone)]
+pub(crate) enum FileName {
+    Id(FileKey),
+    Path(String),
+}
+
+/// Reads an id. Anything else is a path.
+pub(super) fn file_name(text: &str) -> Result<FileName, String> {
+    file(text).map(FileName::Id).or_else(|_| match crate::file_path::parse(text) {
+        Ok(_) => Ok(FileName::Path(text.to_owned())),
+        Err(failure) => Err(failure.to_string()),
+    })
+}
+
 /// Reads a file as Tenure prints it: `vol1/<file id>`, and `:<stream>` behind it.
 pub(super) fn exact_file(text: &str) -> Result<FileKey, String> {
     let (volume, rest) =

@@ -11,6 +11,8 @@ use raft::{Applied, Consistency, Coordinator, MemberStatus, Observer, Times};
 use rpc::{Activity, Contention, EventKind, Events, Readiness, Ready};
 use tokio::time::{Instant, MissedTickBehavior};
 
+use super::absence::Absences;
+
 /// How much log time passes between two looks at which SMB servers live.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// Breaks that are timed at once: with more of them, a sample.
@@ -109,6 +111,7 @@ impl Chronicle {
         let mut sample = tokio::time::interval(SAMPLE_EVERY);
         sample.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut led_by, mut grants, mut members) = (None, (0, Duration::ZERO), BTreeMap::new());
+        let mut absences = Absences::default();
         leader.mark_changed();
         loop {
             tokio::select! {
@@ -136,6 +139,7 @@ impl Chronicle {
                     self.sample(&mut grants, activity.grants());
                     if let Ok(status) = coordinator.status().await {
                         self.compare_members(&mut members, &status.members);
+                        absences.note(&status);
                     }
                 }
             }

@@ -181,6 +181,7 @@ async fn hand_over(
 ) {
     tracing::info!("stopping: {why}");
     notify::stopping();
+    crate::telemetry::note_stop();
     // Its clients go first, while the cluster can still be told of it: what they have open waits for them, or is closed.
     if let Some((smb, watcher)) = smb {
         smb.stop().await;

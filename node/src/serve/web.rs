@@ -20,12 +20,15 @@ use lease::FileInfo;
 use raft::{Consistency, Coordinator};
 use rpc::client::Admin;
 use rpc::{Ready, ServeOptions};
+use rustix::process::{Resource, getrlimit};
 use serde::Deserialize;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
 use super::chronicle::Chronicle;
 use crate::admin::{ClusterReport, survey};
+use crate::exit::Failure;
+use crate::file_path;
 use seldom::Seldom;
 
 /// How often the other nodes are asked how they are, and how often all files are looked through for one, however many want to know.
@@ -54,7 +57,7 @@ pub(super) struct Web {
     /// What they have answered.
     surveyed: Seldom<(), Result<ClusterReport, String>>,
     /// Who has the file that somebody looked for.
-    found: Seldom<String, Vec<FileInfo>>,
+    found: Seldom<String, Result<Vec<FileInfo>, String>>,
 }
 
 impl Web {
@@ -67,17 +70,29 @@ impl Web {
         self.surveyed.get((), survey).await
     }
 
-    /// Files with this path, at most so many.
-    async fn find(&self, name: &str, most: usize) -> Vec<FileInfo> {
-        let wanted = name.to_owned();
-        let find = async {
-            let files = self.coordinator.look(Consistency::Stale, move |view| view.files_named(&wanted, most)).await?;
-            let infos = self
-                .coordinator
-                .read(Consistency::Stale, move |state| files.iter().filter_map(|file| state.file_info(file)).collect());
-            infos.await
-        };
-        self.found.get(name.to_owned(), async { find.await.unwrap_or_default() }).await
+    /// The open files with this path, at most so many. The error says why there is no such file.
+    async fn find(&self, name: &str, most: usize) -> Result<Vec<FileInfo>, String> {
+        self.found.get(name.to_owned(), async { self.look_up(name, most).await.map_err(|failure| failure.to_string()) }).await
+    }
+
+    async fn look_up(&self, name: &str, most: usize) -> Result<Vec<FileInfo>, Failure> {
+        let (asked, wanted) = (file_path::parse(name)?, name.to_owned());
+        let mut files =
+            self.coordinator.look(Consistency::Stale, move |view| view.files_named(&wanted, most)).await.unwrap_or_default();
+        if files.is_empty() || !file_path::is_relative(&asked) {
+            let found = match &self.options.shares {
+                Some(shares) => shares.find(asked.clone()).await,
+                None => rpc::proto::v1::FindFileResponse::default(),
+            };
+            match file_path::missing(&asked, &found) {
+                Some(failure) if files.is_empty() => return Err(failure),
+                None if found.has_shares => files = file_path::existing(&found).into_iter().take(most).collect(),
+                Some(_) | None => {}
+            }
+        }
+        let infos =
+            self.coordinator.read(Consistency::Stale, move |state| files.iter().filter_map(|file| state.file_info(file)).collect());
+        Ok(infos.await.unwrap_or_default())
     }
 }
 
@@ -93,7 +108,9 @@ pub(super) async fn serve(listener: TcpListener, web: Web) {
         .route("/metrics", get(measure))
         .fallback((StatusCode::NOT_FOUND, "Not found. The paths are /, /livez, /readyz and /metrics.\n"))
         .with_state(Arc::new(web));
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    // Browsers must not use up the descriptors that the node keeps for the cluster.
+    let affordable = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit / 32).ok());
+    let places = Arc::new(Semaphore::new(affordable.unwrap_or(CONNECTIONS_MAX).clamp(1, CONNECTIONS_MAX)));
     while let Ok(place) = Arc::clone(&places).acquire_owned().await {
         let Ok((stream, _)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_PAUSE).await;

@@ -51,6 +51,9 @@ fn node(registry: &mut Registry, web: &Web) {
     gauge(registry, "process_start_time_seconds", "Start time of the node, in Unix seconds", started.as_secs());
     counter(registry, "leader_changes", "Leader changes that this node has seen", chronicle.leaders());
     counter(registry, "refused_calls", "Calls refused for the caller's identity or the listener used", options.activity.refused());
+    counter(registry, "log_lines_dropped", "Log lines that standard error did not take", crate::telemetry::stderr::dropped());
+    let refusals = smb::descriptor_refusals();
+    counter(registry, "descriptor_refusals", "Opens and connections of clients refused at the limit of open files", refusals);
     counter(registry, "smb_servers_expired", "SMB servers that stopped responding and timed out", chronicle.expired());
     let attached = options.activity.attached().len() as u64;
     gauge(registry, "smb_servers_attached", "SMB servers attached to this node", attached);

@@ -64,7 +64,7 @@ pub(super) async fn page(web: &Web, file: Option<&str>) -> String {
     }
     grants(&mut page, &web.chronicle.samples());
     page.push_str("</div>\n");
-    search(&mut page, found.as_ref().map(|(name, found)| (*name, found.as_slice())));
+    search(&mut page, found.as_ref().map(|(name, found)| (*name, found.as_deref())));
     page.push_str("<div id=\"table\" data-live>\n");
     if let Ok(shown) = &shown {
         breaks(&mut page, shown);
@@ -188,7 +188,7 @@ fn millis(time: Duration) -> String {
 }
 
 /// Who has a file.
-fn search(page: &mut String, found: Option<(&str, &[FileInfo])>) {
+fn search(page: &mut String, found: Option<(&str, Result<&[FileInfo], &String>)>) {
     write!(
         page,
         "<form method=\"get\">\n<label for=\"file\">Who has the file</label>\n<input id=\"file\" name=\"file\" value=\"{}\" placeholder=\"its path\">\n\
@@ -196,7 +196,10 @@ fn search(page: &mut String, found: Option<(&str, &[FileInfo])>) {
         escaped(found.map_or("", |(name, _)| name))
     )
     .expect("writing to a string");
-    if let Some((name, found)) = found {
+    if let Some((_, Err(why))) = found {
+        writeln!(page, "<p>{}</p>", escaped(why)).expect("writing to a string");
+    }
+    if let Some((name, Ok(found))) = found {
         if found.is_empty() {
             writeln!(page, "<p>Nobody has {} open.</p>", escaped(name)).expect("writing to a string");
         }
