@@ -103,7 +103,7 @@ fn a_caller_that_leaves_during_the_handshake_is_not_logged_as_refused() {
     let caller = std::net::TcpStream::connect(&nodes.addresses[&1]).expect("connected");
     let from = format!("from={} ", caller.local_addr().expect("an address"));
     drop(caller);
-    let line = common::until("a line", || nodes.log(1).lines().find(|line| line.contains(&from)).map(str::to_owned));
+    let line = until("a line", || nodes.log(1).lines().find(|line| line.contains(&from)).map(str::to_owned));
     assert!(line.contains("DEBUG"), "{line}");
 }
 
