@@ -1,9 +1,12 @@
 /* A FUSE view of a local folder with the bad habits of cluster file systems. Several views of one folder stand for the mounts of several nodes.
  *
- *     habits FOLDER MOUNT-POINT [no-xattrs | no-sync | own-inodes]
+ *     habits FOLDER MOUNT-POINT [no-xattrs | no-sync | own-inodes | stale-once | -oFUSE-OPTION]
  *
  * The kernel caches contents, attributes, names and missing names for a minute. There is no RENAME_NOREPLACE and no time of birth. flock succeeds without
- * reaching other views. Calls that change names are slow, and close waits for this program. Each fsync prints the path that it is for. */
+ * reaching other views. Calls that change names are slow, and close waits for this program. Each fsync prints the path that it is for.
+ *
+ * The next close or fsync of a file fails with ENOSPC if the file has the attribute user.fail-close or user.fail-fsync. With stale-once, the first read of
+ * a probe's ledger returns zeroes. */
 
 #define _GNU_SOURCE
 #define FUSE_USE_VERSION 34
@@ -23,7 +26,7 @@ typedef struct fuse_file_info info;
 
 /* The kernel's number for a file is an O_PATH descriptor of it. The root is descriptor 1, as FUSE wants. */
 static struct { ino_t inode; uint64_t lookups; } nodes[NODES_MAX];
-static bool no_xattrs, no_sync;
+static bool no_xattrs, no_sync, stale_once;
 static ino_t inode_offset;
 static char buffer[1 << 20];
 
@@ -42,6 +45,14 @@ static bool failed(fuse_req_t call, long result)
 {
     if (result < 0) done(call, result);
     return result < 0;
+}
+
+/* Answers with ENOSPC if the file has this attribute, and removes it. */
+static bool fails_once(fuse_req_t call, int node, const char *attribute)
+{
+    if (removexattr(path(node), attribute) < 0) return false;
+    fuse_reply_err(call, ENOSPC);
+    return true;
 }
 
 static struct stat facts(int node)
@@ -123,7 +134,7 @@ static void on_rename(fuse_req_t call, fuse_ino_t from, const char *old, fuse_in
 
 static void on_unlink(fuse_req_t call, fuse_ino_t folder, const char *name) { dawdle(), done(call, unlinkat(folder, name, 0)); }
 static void on_rmdir(fuse_req_t call, fuse_ino_t folder, const char *name) { dawdle(), done(call, unlinkat(folder, name, AT_REMOVEDIR)); }
-static void on_flush(fuse_req_t call, fuse_ino_t node, info *file) { done(call, 0); }
+static void on_flush(fuse_req_t call, fuse_ino_t node, info *file) { if (!fails_once(call, node, "user.fail-close")) done(call, 0); }
 static void on_release(fuse_req_t call, fuse_ino_t node, info *file) { done(call, close(file->fh)); }
 
 static void on_open(fuse_req_t call, fuse_ino_t node, info *file)
@@ -134,7 +145,9 @@ static void on_open(fuse_req_t call, fuse_ino_t node, info *file)
 
 static void on_read(fuse_req_t call, fuse_ino_t node, size_t size, off_t at, info *file)
 {
+    bool stale = stale_once && strstr(realpath(path(node), buffer) ?: "", "/ledger");
     ssize_t count = pread(file->fh, buffer, size, at);
+    if (stale && count > 0) memset(buffer, 0, count), stale_once = false;
     if (!failed(call, count)) fuse_reply_buf(call, buffer, count);
 }
 
@@ -148,7 +161,7 @@ static void on_fsync(fuse_req_t call, fuse_ino_t node, int only_data, info *file
 {
     fprintf(stderr, "fsync %s\n", realpath(path(node), buffer) ?: "");
     if (no_sync) fuse_reply_err(call, EINVAL);
-    else done(call, fsync(file->fh));
+    else if (!fails_once(call, node, "user.fail-fsync")) done(call, fsync(file->fh));
 }
 
 static void on_readdir(fuse_req_t call, fuse_ino_t node, size_t size, off_t at, info *file)
@@ -190,11 +203,13 @@ static void on_init(void *unused, struct fuse_conn_info *connection) { connectio
 int main(int count, char **arguments)
 {
     if (count < 3 || dup2(open(arguments[1], O_PATH), FUSE_ROOT_ID) < 0) {
-        fprintf(stderr, "usage: habits FOLDER MOUNT-POINT [no-xattrs | no-sync | own-inodes]\n");
+        fprintf(stderr, "usage: habits FOLDER MOUNT-POINT [no-xattrs | no-sync | own-inodes | stale-once | -oFUSE-OPTION]\n");
         return 2;
     }
     no_xattrs = count > 3 && !strcmp(arguments[3], "no-xattrs");
     no_sync = count > 3 && !strcmp(arguments[3], "no-sync");
+    stale_once = count > 3 && !strcmp(arguments[3], "stale-once");
+    char *options[] = {arguments[0], count > 3 && arguments[3][0] == '-' ? arguments[3] : NULL, NULL};
     inode_offset = count > 3 && !strcmp(arguments[3], "own-inodes") ? (ino_t)1 << 40 : 0;
     setrlimit(RLIMIT_NOFILE, &(struct rlimit){NODES_MAX, NODES_MAX});
     srand(getpid());
@@ -205,6 +220,6 @@ int main(int count, char **arguments)
         .opendir = on_open, .readdir = on_readdir, .fsyncdir = on_fsync, .releasedir = on_release,
     };
     if (!no_xattrs) calls.getxattr = on_getxattr, calls.setxattr = on_setxattr, calls.removexattr = on_removexattr;
-    struct fuse_session *session = fuse_session_new(&(struct fuse_args)FUSE_ARGS_INIT(1, arguments), &calls, sizeof calls, NULL);
+    struct fuse_session *session = fuse_session_new(&(struct fuse_args)FUSE_ARGS_INIT(options[1] ? 2 : 1, options), &calls, sizeof calls, NULL);
     return !session || fuse_session_mount(session, arguments[2]) || fuse_session_loop(session);
 }

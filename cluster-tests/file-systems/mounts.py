@@ -10,6 +10,7 @@ from host import folder, run, start, until
 
 # GlusterFS and Ceph do not listen on loopback. This address exists only in the network namespace of the run.
 ADDRESS = "10.76.0.1"
+GLUSTER_VOLUME = ("gluster", "--mode=script", "volume")
 
 
 def local() -> list[Path]:
@@ -42,22 +43,30 @@ def add_address() -> None:
         run("ip", *command.split())
 
 
-def gluster() -> list[Path]:
-    """One volume that is distributed over two bricks."""
+@functools.cache
+def start_glusterd() -> None:
     add_address()
-    own = folder("gluster")
     for state in ("/var/lib/glusterd", "/var/log/glusterfs", "/run"):
         os.makedirs(state, exist_ok=True)
         run("mount", "--bind", folder("state"), state)
-    start(own / "log", "glusterd", "--no-daemon")
-    volume = ("gluster", "--mode=script", "volume")
-    until("glusterd answers", lambda: subprocess.run([*volume, "list"], capture_output=True, check=False).returncode == 0)
-    run(*volume, "create", "shared", f"{ADDRESS}:{own}/one", f"{ADDRESS}:{own}/two", "force")
-    run(*volume, "start", "shared")
-    points = [folder("mount") for _ in range(3)]
+    start(folder("gluster") / "log", "glusterd", "--no-daemon")
+    until("glusterd answers", lambda: subprocess.run([*GLUSTER_VOLUME, "list"], capture_output=True, check=False).returncode == 0)
+
+
+def gluster_volume(name: str, bricks: list[Path], mounts: int, *layout: str) -> list[Path]:
+    """Makes a volume, and mounts it so many times."""
+    start_glusterd()
+    run(*GLUSTER_VOLUME, "create", name, *layout, *(f"{ADDRESS}:{brick}" for brick in bricks), "force")
+    run(*GLUSTER_VOLUME, "start", name)
+    points = [folder("mount") for _ in range(mounts)]
     for point in points:
-        run("mount", "-t", "glusterfs", f"{ADDRESS}:/shared", point)
+        run("mount", "-t", "glusterfs", f"{ADDRESS}:/{name}", point)
     return points
+
+
+def gluster() -> list[Path]:
+    """One volume that is distributed over two bricks."""
+    return gluster_volume("shared", [folder("brick"), folder("brick")], 3)
 
 
 def ceph() -> list[Path]:

@@ -5,6 +5,7 @@ mod bundle;
 mod clients;
 mod contended;
 mod doctor;
+mod doctor_shares;
 mod domain;
 mod drain;
 mod find;

@@ -59,6 +59,18 @@ pub(crate) async fn probes<K: Ord + Copy + Send + 'static>(
     .await
 }
 
+/// Asks each of these nodes for the settings and the space of its shares, likewise.
+pub(crate) async fn shares<K: Ord + Copy + Send + 'static>(
+    cluster: &Admin,
+    addresses: &BTreeMap<K, String>,
+) -> BTreeMap<K, Result<pb::DescribeSharesResponse, AdminError>> {
+    all(addresses, |address| {
+        let cluster = cluster.clone();
+        async move { cluster.describe_shares(&address).await }
+    })
+    .await
+}
+
 async fn all<K, T, F>(addresses: &BTreeMap<K, String>, ask: impl Fn(String) -> F) -> BTreeMap<K, T>
 where
     K: Ord + Copy + Send + 'static,

@@ -20,7 +20,7 @@ pub mod status;
 pub use contention::{Contended, Contention};
 pub use events::{Event, EventKind, Events};
 pub use identity::PEER_PROTOCOL;
-pub use near::{NearNames, NearPool, NearShares, NearTable, near_dialer};
+pub use near::{ENDANGERS_DATA, NearNames, NearPool, NearShares, NearTable, near_dialer};
 pub use peers::{PeerOptions, PeerTransport};
 pub use readiness::{Readiness, Ready};
 pub use server::{Activity, Incoming, Listener, ServeError, ServeOptions, incoming, serve, serve_connections};

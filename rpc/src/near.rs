@@ -43,6 +43,9 @@ pub fn near_dialer(
     Dialer::beside(NearNode::new(address, attach), others)
 }
 
+/// The start of a problem of a share that is served although its mount has a defect. Tools show such a problem as BAD.
+pub const ENDANGERS_DATA: &str = "clients can read old data or lose writes: ";
+
 /// The shares of the SMB server in a node's process, as operators and other nodes ask about them.
 pub trait NearShares: Debug + Send + Sync {
     /// The state of each share. It comes from memory, so a file system that hangs does not hold it up.
@@ -61,6 +64,21 @@ pub trait NearShares: Debug + Send + Sync {
 
     /// Carries out `ProbeShare`. The error is a sentence for operators.
     fn probe(&self, request: pb::ProbeShareRequest) -> BoxFuture<'_, Result<pb::ProbeShareResponse, String>>;
+
+    /// Carries out `TakeProbeTurn`. By default the server takes no turn.
+    fn take_probe_turn(&self, _request: pb::TakeProbeTurnRequest) -> BoxFuture<'_, Result<pb::TakeProbeTurnResponse, String>> {
+        Box::pin(std::future::ready(Ok(pb::TakeProbeTurnResponse::default())))
+    }
+
+    /// Carries out `DescribeShares`. By default the server describes nothing.
+    fn describe(&self) -> BoxFuture<'_, pb::DescribeSharesResponse> {
+        Box::pin(std::future::ready(pb::DescribeSharesResponse::default()))
+    }
+
+    /// Carries out `CompareUsers`. By default the server reports no difference.
+    fn compare_users(&self, _request: pb::CompareUsersRequest) -> BoxFuture<'_, Result<pb::CompareUsersResponse, String>> {
+        Box::pin(std::future::ready(Ok(pb::CompareUsersResponse::default())))
+    }
 }
 
 /// The domain of the SMB server in a node's process.

@@ -31,8 +31,9 @@ use crate::proto::peer::peer_service_server::PeerServiceServer;
 use crate::proto::v1::admin_service_server::AdminServiceServer;
 use crate::proto::v1::file_service_server::FileServiceServer;
 use crate::proto::v1::lease_service_server::LeaseServiceServer;
+use crate::proto::v1::share_service_server::ShareServiceServer;
 use crate::readiness::Readiness;
-use crate::service::{Admin, Breakage, Files, Leases, Peers};
+use crate::service::{Admin, Breakage, Files, Leases, Peers, Shares};
 use crate::tls::Tls;
 use access::Access;
 pub use access::Listener;
@@ -219,6 +220,7 @@ fn router<'a>(
             .layer(Access { listener: options.listener, activity: options.activity.clone() })
             .add_service(health)
             .add_service(reflection)
+            .add_service(ShareServiceServer::new(Shares(options.shares.clone())).max_decoding_message_size(MESSAGE_BYTES_MAX))
             .add_service(leases)
             .add_service(admin)
             .add_service(FileServiceServer::new(Files(options.shares.clone())).max_decoding_message_size(MESSAGE_BYTES_MAX))

@@ -5,6 +5,7 @@ mod attach;
 mod files;
 mod leases;
 mod peers;
+mod shares;
 mod stopwatch;
 
 pub(crate) use admin::Admin;
@@ -12,3 +13,4 @@ pub use admin::Breakage;
 pub(crate) use files::Files;
 pub(crate) use leases::Leases;
 pub(crate) use peers::{Peers, verb_to};
+pub(crate) use shares::Shares;

@@ -3,12 +3,17 @@
 //! A node of a cluster serves a share only while its folder is the one that the other nodes have. `members` asks the other nodes what they serve,
 //! `supervisor` probes one folder with them, and `verdict` decides.
 
+mod answer;
+mod describe;
+mod folder;
+mod ids;
 mod members;
 mod supervisor;
 mod table;
+mod users;
 mod verdict;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
@@ -19,12 +24,13 @@ use rpc::{NearShares, NearTable};
 use tokio::sync::{Semaphore, watch};
 
 use crate::config::ShareConfig;
-use crate::files::{Changed, Probe};
 use crate::life::Life;
-use crate::share::{Share, blocking};
+use crate::share::Share;
 
 /// How long a client that connects waits for a node that is still comparing its folder.
 const COMPARISON_WAIT_MAX: Duration = Duration::from_secs(5);
+/// How long another node may take to compare its users. `tenure doctor` waits three seconds for the result.
+const USERS_WITHIN: Duration = Duration::from_secs(2);
 /// Probes of one share that a node answers at a time. On a file system that hangs each keeps a thread.
 const PROBES_MAX: usize = 8;
 
@@ -34,6 +40,8 @@ pub struct Shares {
     slots: Vec<Slot>,
     members: watch::Sender<members::Members>,
     life: OnceLock<watch::Receiver<Option<Arc<Life>>>>,
+    /// The name of this node, and its client of the other members.
+    cluster: OnceLock<(String, Admin)>,
 }
 
 /// One of them.
@@ -42,6 +50,9 @@ pub(crate) struct Slot {
     pub(crate) config: ShareConfig,
     state: watch::Sender<State>,
     probes: Arc<Semaphore>,
+    findings: Arc<Mutex<answer::Findings>>,
+    /// See [`Shares::with_settings`].
+    further_settings: Vec<(&'static str, String)>,
 }
 
 /// See [`pb::ShareStatus`].
@@ -57,6 +68,7 @@ struct State {
     established: bool,
     problems: Vec<String>,
     file_system: String,
+    space: Option<pb::ShareSpace>,
 }
 
 impl Shares {
@@ -68,8 +80,28 @@ impl Shares {
             config: config.clone(),
             state: watch::Sender::new(state.clone()),
             probes: Arc::new(Semaphore::new(PROBES_MAX)),
+            findings: Arc::default(),
+            further_settings: Vec::new(),
         };
-        Shares { slots: configs.iter().map(slot).collect(), members: watch::Sender::default(), life: OnceLock::new() }
+        Shares {
+            slots: configs.iter().map(slot).collect(),
+            members: watch::Sender::default(),
+            life: OnceLock::new(),
+            cluster: OnceLock::new(),
+        }
+    }
+
+    /// Adds keys and values of each share's configuration that the SMB server does not use, so that `tenure doctor` compares them too.
+    #[must_use]
+    pub fn with_settings(mut self, settings: impl Fn(ShareId) -> Vec<(&'static str, String)>) -> Shares {
+        for slot in &mut self.slots {
+            slot.further_settings = settings(slot.config.share);
+        }
+        self
+    }
+
+    fn slot(&self, id: u64) -> Result<&Slot, &'static str> {
+        self.iter().find(|slot| slot.config.share.get() == id).ok_or("the node has no such share")
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Slot> {
@@ -92,8 +124,10 @@ impl Shares {
     pub(crate) async fn supervise(&self, near: NearTable, others: Admin, life: watch::Receiver<Option<Arc<Life>>>) {
         let members = self.members.subscribe();
         self.life.get_or_init(|| life.clone());
+        self.cluster.get_or_init(|| (near.node().to_string(), others.clone().within(USERS_WITHIN)));
+        let own_ids = self.iter().map(|slot| slot.config.share.get()).collect();
         let table = Arc::new(table::Table::new(near.clone(), members.clone(), life));
-        let supervisors = self.iter().map(|slot| supervisor::run(slot, &table, &others, members.clone()));
+        let supervisors = self.iter().map(|slot| supervisor::run(slot, &own_ids, &table, &others, members.clone()));
         tokio::join!(members::follow(self, &near, &others), join_all(supervisors));
     }
 }
@@ -125,7 +159,8 @@ impl Slot {
 impl NearShares for Shares {
     fn statuses(&self) -> Vec<pb::ShareStatus> {
         let status = |slot: &Slot| {
-            let State { served, undecided: _, hangs, confirmed, established, problems, file_system } = slot.state.borrow().clone();
+            let State { served, undecided: _, hangs, confirmed, established, problems, file_system, space: _ } =
+                slot.state.borrow().clone();
             let (id, name) = (slot.config.share.get(), slot.config.name.clone());
             pb::ShareStatus { id, name, served: served.is_some(), hangs, confirmed, established, problems, file_system }
         };
@@ -146,22 +181,18 @@ impl NearShares for Shares {
     }
 
     fn probe(&self, request: pb::ProbeShareRequest) -> BoxFuture<'_, Result<pb::ProbeShareResponse, String>> {
-        Box::pin(async move {
-            let slot = self.iter().find(|slot| slot.config.share.get() == request.share).ok_or("the node has no such share")?;
-            let permit = Arc::clone(&slot.probes).try_acquire_owned().map_err(|_| "the node's file system does not answer")?;
-            let path = slot.config.path.clone();
-            let changed = blocking(move || {
-                let _permit = permit;
-                Probe::answer(&path, request.probe)
-            });
-            let Some(Changed { written, inode, lock_refused, remote }) = changed.await.map_err(|error| error.to_string())? else {
-                return Ok(pb::ProbeShareResponse::default());
-            };
-            if let Some(share) = slot.state.borrow().served.as_ref().filter(|_| request.remote) {
-                // Before the caller serves, so that both take the same kind of lock.
-                share.volume.mount().note_remote_peer();
-            }
-            Ok(pb::ProbeShareResponse { found: true, written, inode, lock_refused, remote })
-        })
+        Box::pin(async move { self.slot(request.share)?.answer_probe(request).await })
+    }
+
+    fn take_probe_turn(&self, request: pb::TakeProbeTurnRequest) -> BoxFuture<'_, Result<pb::TakeProbeTurnResponse, String>> {
+        Box::pin(async move { self.slot(request.share)?.take_turn(request).await })
+    }
+
+    fn describe(&self) -> BoxFuture<'_, pb::DescribeSharesResponse> {
+        Box::pin(self.description())
+    }
+
+    fn compare_users(&self, request: pb::CompareUsersRequest) -> BoxFuture<'_, Result<pb::CompareUsersResponse, String>> {
+        Box::pin(async move { Ok(self.user_buckets().await.ok_or("the node's SMB server has not started yet")?.answer(&request)) })
     }
 }

@@ -9,6 +9,7 @@ use rpc::proto::v1 as pb;
 use serde::Serialize;
 
 use super::addresses::AddressReport;
+use super::doctor_shares;
 use super::status::ClusterReport;
 use super::survey::report;
 use crate::exit::Failure;
@@ -61,14 +62,23 @@ pub(crate) struct Diagnosis {
 pub(super) async fn examine(cluster: &Admin) -> Result<Diagnosis, Failure> {
     let (first, addresses) = nodes::members(cluster).await.map_err(Failure::unanswered)?;
     let patient = cluster.clone().within(ANSWER_WITHIN);
-    let (statuses, probes) = tokio::join!(nodes::statuses(&patient, &addresses), nodes::probes(&patient, &addresses));
+    let (statuses, probes, described) = tokio::join!(
+        nodes::statuses(&patient, &addresses),
+        nodes::probes(&patient, &addresses),
+        nodes::shares(&patient, &addresses)
+    );
+    // A node of an older version does not describe its shares.
+    let described = described.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()?))).collect();
     let answers: BTreeMap<u64, pb::StatusResponse> =
         statuses.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()?))).collect();
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let mut findings = whole(&report(first, &answers));
+    findings.extend(doctor_shares::differences(&answers, &described));
     for (node, address) in &addresses {
         match answers.get(node) {
-            Some(answer) => findings.extend(one(answer, now)),
+            Some(answer) => {
+                findings.extend(one(answer, now).into_iter().chain(doctor_shares::of_node(answer, described.get(node))));
+            }
             None => findings.push(finding(Verdict::Bad, *node, "answers", format!("no answer from {address}"))),
         }
     }
@@ -98,7 +108,7 @@ impl Diagnosis {
     }
 }
 
-fn finding(verdict: Verdict, node: u64, check: &'static str, found: String) -> Finding {
+pub(super) fn finding(verdict: Verdict, node: u64, check: &'static str, found: String) -> Finding {
     Finding { verdict, subject: NodeId::new(node).to_string(), check, found }
 }
 
@@ -144,14 +154,8 @@ fn one(answer: &pb::StatusResponse, now: u64) -> Vec<Finding> {
         let found = format!("99 of 100 log syncs took less than {p99:.1?}");
         say(if p99 > SLOW { Verdict::Warning } else { Verdict::Ok }, "disk latency", found);
     }
-    if answer.data_size_bytes > 0 {
-        let percent = u128::from(answer.data_free_bytes) * 100 / u128::from(answer.data_size_bytes);
-        let verdict = match percent {
-            0..3 => Verdict::Bad,
-            3..15 => Verdict::Warning,
-            _ => Verdict::Ok,
-        };
-        say(verdict, "disk space", format!("{percent} % free"));
+    if let Some((verdict, percent)) = of_room(answer.data_free_bytes, answer.data_size_bytes) {
+        say(verdict, "disk space", format!("{percent} % free on the disk of the log"));
     }
     if let Some(expires) = answer.certificate_expires {
         let (verdict, found) = match expires.checked_sub(now).map(|left| left / DAY) {
@@ -161,16 +165,18 @@ fn one(answer: &pb::StatusResponse, now: u64) -> Vec<Finding> {
         };
         say(verdict, "certificate", found);
     }
-    for pb::ShareStatus { name, served, problems, file_system, .. } in &answer.shares {
-        if *served {
-            say(Verdict::Ok, "share", format!("'{name}' is served: {file_system}"));
-        }
-        let (verdict, how) = if *served { (Verdict::Warning, "") } else { (Verdict::Bad, " is not served") };
-        for problem in problems {
-            say(verdict, "share", format!("'{name}'{how}: {problem}"));
-        }
-    }
     findings
+}
+
+/// The verdict on free room, and the percentage. None if the size is not known.
+pub(super) fn of_room(free: u64, size: u64) -> Option<(Verdict, u128)> {
+    let percent = (u128::from(free) * 100).checked_div(size.into())?;
+    let verdict = match percent {
+        0..3 => Verdict::Bad,
+        3..15 => Verdict::Warning,
+        _ => Verdict::Ok,
+    };
+    Some((verdict, percent))
 }
 
 /// How a node reaches the others.

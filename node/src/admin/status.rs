@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rpc::Ready;
+use rpc::{ENDANGERS_DATA, Ready};
 use serde::Serialize;
 
 use crate::output::{Report, count, roughly, table};
@@ -129,11 +129,12 @@ pub(crate) fn survives(voters: usize, up: usize) -> Option<u64> {
 }
 
 impl ClusterReport {
-    /// True if a node leads, no member is down, each serves its shares, and each address of the pool has a node.
+    /// True if a node leads, no member is down, each serves its shares without a defect, and each address of the pool has a node.
     pub(crate) fn is_healthy(&self) -> bool {
         self.survives_failures.is_some()
             && self.members.iter().all(|member| member.up)
             && self.without_share().is_empty()
+            && self.with_defect().is_empty()
             && self.pool().unheld().is_empty()
     }
 
@@ -143,13 +144,27 @@ impl ClusterReport {
         self.members.iter().filter(lacks).map(|member| member.node.as_str()).collect()
     }
 
+    /// The members that serve a share from a mount with a defect.
+    fn with_defect(&self) -> Vec<&str> {
+        let has_it = |member: &&MemberReport| {
+            member.shares.iter().flat_map(|share| &share.problems).any(|problem| problem.starts_with(ENDANGERS_DATA))
+        };
+        self.members.iter().filter(has_it).map(|member| member.node.as_str()).collect()
+    }
+
     /// A line for each problem that a member has with a share.
     fn share_problems(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for MemberReport { node, shares, .. } in &self.members {
             for ShareReport { name, served, problems } in shares {
                 let how = if *served { "has a warning about" } else { "does not serve" };
-                lines.extend(problems.iter().map(|problem| format!("{node} {how} share '{name}': {problem}")));
+                for problem in problems {
+                    lines.push(if problem.starts_with(ENDANGERS_DATA) {
+                        format!("BAD: {node} serves share '{name}', but {problem}")
+                    } else {
+                        format!("{node} {how} share '{name}': {problem}")
+                    });
+                }
             }
         }
         lines
@@ -173,6 +188,9 @@ impl ClusterReport {
         } else if let (Some(leader), Some(survives)) = (&self.leader, self.survives_failures) {
             let health = match down.join(" and ") {
                 _ if self.is_healthy() => "Healthy".to_owned(),
+                none if none.is_empty() && !self.with_defect().is_empty() => {
+                    format!("Degraded, a share has a BAD mount on {}", self.with_defect().join(" and "))
+                }
                 none if none.is_empty() && self.without_share().is_empty() => {
                     format!("Degraded, no node has {}", self.pool().unheld().join(" and "))
                 }

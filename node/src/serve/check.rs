@@ -97,10 +97,11 @@ impl Findings {
             std::fs::remove_dir(path.join(".tenure")).ok();
         }
         for defect in &abilities.defects {
-            if history.tolerates_defects(&abilities) {
-                self.notes.push(format!("share '{name}' will be served with a warning: {defect}"));
+            let why = abilities.explain(*defect);
+            if history.tolerates(path, &abilities, *defect)? {
+                self.notes.push(format!("share '{name}' will be served with a warning: {why}"));
             } else {
-                self.faults.push(format!("share '{name}' will not be served: {defect}"));
+                self.faults.push(format!("share '{name}' will not be served: {why}"));
             }
         }
         if abilities.remote {

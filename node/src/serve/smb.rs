@@ -69,13 +69,30 @@ pub(super) fn read(config: &Config) -> Result<Option<smb::Config>, Failure> {
 
 /// Makes the front end's shares and pool, and lets the node's services show them.
 pub(super) fn served(front: Option<&smb::Config>, config: &Config, options: &mut ServeOptions) -> Option<Served> {
-    let (shares, wanted) = (Arc::new(Shares::new(&front?.shares)), config.smb.as_ref()?);
+    let (shares, wanted) =
+        (Arc::new(Shares::new(&front?.shares).with_settings(|id| lease_settings(config, id))), config.smb.as_ref()?);
     let pool = Arc::new(Pool::new(wanted.addresses.clone(), wanted.server, options.readiness.watch()));
     (options.shares, options.pool) = (Some(Arc::clone(&shares) as _), Some(Arc::clone(&pool) as _));
     options.names = front?.domain.clone().map(|domain| Arc::new(domain) as _);
     options.witness =
         wanted.witness.map(|own| rpc::proto::v1::WitnessStatus { address: own.ip().to_string(), server: wanted.server.get() });
     Some((shares, pool))
+}
+
+/// The keys of a share that only the lease table uses, with their values.
+fn lease_settings(config: &Config, id: lease::ShareId) -> Vec<(&'static str, String)> {
+    let Some(share) = config.shares.get(&id).map(|share| &share.settings) else { return Vec::new() };
+    let time = |time: Option<Duration>| time.map_or_else(|| "the default".to_owned(), |time| format!("{time:?}"));
+    vec![
+        ("force_level2_oplock", share.force_level2_oplock.to_string()),
+        ("restrict_exclusive_opens", share.restrict_exclusive_opens.to_string()),
+        ("force_shared_delete", share.force_shared_delete.to_string()),
+        ("stages_share_epoch", share.stages_share_epoch.to_string()),
+        ("break_timeout", time(share.break_timeout)),
+        ("persistent_lease_break_timeout", time(share.persistent_lease_break_timeout)),
+        ("persistent_oplock_break_timeout", time(share.persistent_oplock_break_timeout)),
+        ("durable_timeout", time(share.durable_timeout)),
+    ]
 }
 
 /// The longest and the shortest life of the server without a renewal.

@@ -4,6 +4,7 @@ mod call;
 mod change;
 mod find;
 mod look;
+mod shares;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;

@@ -67,6 +67,8 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.v1.FileService" => call == "FindFile" && matches!(role, Role::Admin | Role::Viewer),
         // Nodes ask each other who they are before there is a cluster.
         "tenure.v1.AdminService" if call == "Status" => true,
+        "tenure.v1.ShareService" if call == "DescribeShares" => matches!(role, Role::Admin | Role::Viewer),
+        "tenure.v1.ShareService" => matches!(call, "CompareUsers" | "TakeProbeTurn") && matches!(role, Role::Node(_)),
         "tenure.v1.AdminService" if looks(call) => matches!(role, Role::Admin | Role::Viewer),
         "tenure.v1.AdminService" if is_of_nodes(call) => matches!(role, Role::Node(_)),
         // Which nodes it may drain is looked at in the call.

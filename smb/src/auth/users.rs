@@ -1,5 +1,6 @@
 //! The file of local users.
 
+mod digest;
 mod edit;
 mod table;
 

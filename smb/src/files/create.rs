@@ -68,14 +68,17 @@ impl Volume {
             }
         };
         parent.added(name);
-        let handle = Handle::new(self.clone(), (fd, true), kind, Place { parent: parent.id, names })?;
-        if let Err(error) = handle.set_first_attributes(attributes).and_then(|()| handle.set_first_descriptor(&descriptor)) {
+        let made = Handle::new(self.clone(), (fd, true), kind, Place { parent: parent.id, names }).and_then(|handle| {
+            handle.set_first_attributes(attributes)?;
+            handle.set_first_descriptor(&descriptor)?;
+            Ok(Handle { above, new_name: true.into(), ..handle })
+        });
+        if made.is_err() {
             // Without what was asked for it was not made. It is empty, and nobody was told of it.
             let flags = if kind == Kind::Directory { AtFlags::REMOVEDIR } else { AtFlags::empty() };
             unlinkat(&parent, name.as_str(), flags)?;
-            return Err(error);
         }
-        Ok(Handle { above, new_name: true.into(), ..handle })
+        made
     }
 }
 

@@ -153,9 +153,10 @@ impl Directory {
     }
 
     /// Whether this is the name of a server's own directory, which no client can use here. At the top of the share it always is. In folders below, clients
-    /// may use the name, unless the folder is the top of another share.
+    /// may use the name, unless the folder is the top of another share. The file system's own snapshot and control folders are hidden too.
     pub(super) fn hides(&self, name: &Name) -> bool {
-        name.same(hidden::HIDDEN) && (self.top || hidden::is_kept_in(&self.fd))
+        (name.same(hidden::HIDDEN) && (self.top || hidden::is_kept_in(&self.fd)))
+            || self.volume.mount().is_control_folder(self, name)
     }
 
     /// The names in it as clients see them, without `.` and `..`.

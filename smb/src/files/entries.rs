@@ -40,13 +40,11 @@ impl Mount {
     }
 
     /// Notes on a file which name it is about to get. None if it is about to lose one of several.
-    pub(super) fn note_name(&self, file: impl AsFd, place: Option<(FileId, &Name)>) {
-        if self.is_remote() {
-            let note = place.map(|(folder, name)| note_of(folder, name)).unwrap_or_default();
-            if let Err(errno) = fsetxattr(file, RENAMED_XATTR, &note, XattrFlags::empty()) {
-                tracing::debug!(%errno, "cannot note a rename on the file; other nodes may find it under its old, cached name");
-            }
+    pub(super) fn note_name(&self, file: impl AsFd, place: Option<(FileId, &Name)>) -> Result<()> {
+        if !self.is_remote() {
+            return Ok(());
         }
+        store_hint(file, RENAMED_XATTR, &place.map(|(folder, name)| note_of(folder, name)).unwrap_or_default())
     }
 
     /// Has the mount forget a name that is gone, so that it can be given again. The caller holds the folder's lock, and has found the name free.
@@ -57,9 +55,13 @@ impl Mount {
         }
         // The daemon passes a rename to its server, and believes the error. Unlike an unlink, it can be undone if a program of the host has just made the name.
         let aside = hidden::unused_name();
-        if renameat(&directory, name.on_host(), &directory, &aside).is_ok() {
-            renameat(&directory, &aside, &directory, name.on_host())?;
-            return Err(Error::Exists);
+        match renameat(&directory, name.on_host(), &directory, &aside).map_err(Error::from) {
+            Ok(()) => {
+                renameat(&directory, &aside, &directory, name.on_host())?;
+                return Err(Error::Exists);
+            }
+            Err(error @ Error::Io(_)) => return Err(error),
+            Err(_) => {}
         }
         let (begun, (patience, pause)) = (Instant::now(), FORGOTTEN_WITHIN);
         while begun.elapsed() < patience {
@@ -70,6 +72,17 @@ impl Mount {
             std::thread::sleep(pause);
         }
         Err(Error::Busy)
+    }
+}
+
+/// Sets an extended attribute by which other nodes get past their caches. Clients can rename and delete without it, where the file cannot take it.
+pub(super) fn store_hint(file: impl AsFd, name: &str, value: &[u8]) -> Result<()> {
+    match fsetxattr(file, name, value, XattrFlags::empty()).map_err(Error::from) {
+        Err(error @ (Error::Unsupported | Error::AccessDenied | Error::DiskFull)) => {
+            tracing::debug!(%error, name, "cannot set an attribute; other nodes may show a cached name or time for a moment");
+            Ok(())
+        }
+        stored => stored,
     }
 }
 

@@ -6,8 +6,10 @@
 use std::os::fd::AsFd;
 use std::time::SystemTime;
 
-use rustix::fs::{Statx, XattrFlags, fgetxattr, fsetxattr};
+use rustix::fs::{Statx, fgetxattr};
 
+use super::entries::store_hint;
+use super::error::Result;
 use super::mount::{Cache, Mount};
 use super::record::{Record, filetime, time};
 use super::stat::{Kind, Stat, time_of};
@@ -18,18 +20,20 @@ const WRITTEN_XATTR: &str = "user.tenure.written";
 impl Mount {
     /// Notes that this node has added a name to a folder or removed one.
     pub(super) fn note_folder_changed(&self, folder: impl AsFd) {
-        if self.caches().data == Cache::Daemon {
-            self.note_folder_time(folder, SystemTime::now());
+        if self.caches().data == Cache::Daemon
+            && let Err(error) = self.note_folder_time(folder, SystemTime::now())
+        {
+            // The name is changed, so the client's request has succeeded.
+            tracing::warn!(%error, "cannot store the time of a folder's change; other nodes show it late");
         }
     }
 
     /// Notes the time of the last write that a folder has just been given.
-    pub(super) fn note_folder_time(&self, folder: impl AsFd, written: SystemTime) {
-        if self.is_remote() {
-            let times = [written, SystemTime::now()].map(|time| filetime(time).to_le_bytes());
-            // Without the attribute, clients see the time that the mount shows.
-            fsetxattr(folder, WRITTEN_XATTR, times.as_flattened(), XattrFlags::empty()).ok();
+    pub(super) fn note_folder_time(&self, folder: impl AsFd, written: SystemTime) -> Result<()> {
+        if !self.is_remote() {
+            return Ok(());
         }
+        store_hint(folder, WRITTEN_XATTR, [written, SystemTime::now()].map(|time| filetime(time).to_le_bytes()).as_flattened())
     }
 
     /// The attributes of an open file or folder. A folder has its stored time, unless the mount knows of a later change.

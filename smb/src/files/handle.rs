@@ -15,6 +15,7 @@ use super::attributes::Attributes;
 use super::error::{Error, Result};
 use super::host_file::HostFile;
 use super::identity;
+use super::late_errors::LateErrors;
 use super::lock::Guarded;
 use super::name::Name;
 use super::path::SmbPath;
@@ -45,6 +46,9 @@ pub struct Handle {
     pub(super) new_name: AtomicBool,
     /// See [`is_through_symlink`](Handle::is_through_symlink).
     pub(super) through_symlink: bool,
+    /// The data was changed through this handle.
+    pub(super) has_written: AtomicBool,
+    pub(super) late_errors: LateErrors,
 }
 
 /// The named stream that a handle is of.
@@ -82,7 +86,21 @@ impl Handle {
         let id = volume.id_of(&fd, &identity::facts(&fd)?)?;
         let (file, place, keeps_written) = (HostFile::new(fd, &volume), Mutex::new(place), AtomicBool::new(false));
         let (above, new_name) = (Vec::new(), AtomicBool::new(false));
-        Ok(Handle { volume, file, kind, writable, id, stream: None, place, above, keeps_written, new_name, through_symlink: false })
+        Ok(Handle {
+            volume,
+            file,
+            kind,
+            writable,
+            id,
+            stream: None,
+            place,
+            above,
+            keeps_written,
+            new_name,
+            through_symlink: false,
+            has_written: false.into(),
+            late_errors: LateErrors::default(),
+        })
     }
 
     /// Which file it is.
@@ -227,9 +245,9 @@ impl Handle {
                 Err(errno) => return Err(errno.into()),
             }
             let mount = self.volume.mount();
-            if mount.attribute_blocks > 0 && mount.refresh(data)?.stx_blocks.saturating_mul(STAT_BLOCK_BYTES) < bytes {
+            if mount.attribute_blocks() > 0 && mount.refresh(data)?.stx_blocks.saturating_mul(STAT_BLOCK_BYTES) < bytes {
                 // This file has no block for attributes, so one of its data is taken for that. The client has the room that it asked for either way.
-                fallocate(data, FallocateFlags::KEEP_SIZE, bytes, mount.attribute_blocks * STAT_BLOCK_BYTES).ok();
+                fallocate(data, FallocateFlags::KEEP_SIZE, bytes, mount.attribute_blocks() * STAT_BLOCK_BYTES).ok();
             }
         }
         // The client has changed something of the file, even where the host had nothing to do.
@@ -248,7 +266,7 @@ impl Handle {
         if let Some(written) = times.written {
             self.keep_written(true);
             if self.kind == Kind::Directory {
-                self.volume.mount().note_folder_time(&self.file, written);
+                self.volume.mount().note_folder_time(&self.file, written)?;
             }
         }
         if let Some(changed) = times.changed {
@@ -321,8 +339,12 @@ impl Handle {
         let before = if kept { Some(self.volume.mount().refresh(&self.file)?) } else { None };
         // NFS would write a whole cached page, with bytes that another node has changed since.
         let _turn = self.without_cached_pages()?;
-        let changed = change(self.data()?)?;
-        self.volume.mount().publish(self.data()?)?;
+        self.has_written.store(true, Ordering::Relaxed);
+        let changed = change(self.data()?);
+        // A change that fails may have been made in part.
+        let published = self.volume.mount().publish(self.data()?);
+        let changed = changed?;
+        published?;
         match before {
             Some(before) => set_written(&self.file, &before)?,
             None if self.stream.is_some() => {

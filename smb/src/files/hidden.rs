@@ -10,6 +10,7 @@ use rustix::io::Errno;
 
 use super::directory::open_directory;
 use super::error::Result;
+use super::mount;
 use super::record::Record;
 
 /// Its name. At the top of a share no client can say it, in whatever case.
@@ -39,7 +40,7 @@ pub(super) fn is_kept_in(folder: impl AsFd) -> bool {
         // A directory that the server cannot look at stays hidden.
         Err(errno) => return !matches!(errno, Errno::NOENT | Errno::NOTDIR | Errno::LOOP),
     };
-    let has = |name| open_directory(&hidden, name).is_ok();
+    let has = |name| !matches!(open_directory(&hidden, name), Err(Errno::NOENT | Errno::NOTDIR | Errno::LOOP));
     has(STREAMS) && Record::is_of_server(&hidden).unwrap_or_else(|| has(ATTRIBUTES))
 }
 
@@ -61,16 +62,16 @@ pub(super) fn replace(directory: impl AsFd, name: &str, bytes: &[u8], synced: bo
     let temporary = unused_name();
     let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let mut file = File::from(openat(&directory, &temporary, flags, Mode::RUSR | Mode::WUSR)?);
-    file.write_all(bytes)?;
-    if synced {
-        file.sync_all()?;
-    }
-    if let Err(errno) = renameat(&directory, &temporary, &directory, name) {
-        // What can not be put in place is not left lying about; that it could not be is what is reported.
-        unlinkat(&directory, &temporary, AtFlags::empty()).unwrap_or_default();
-        return Err(errno.into());
-    }
-    Ok(())
+    let write = || -> Result<()> {
+        file.write_all(bytes)?;
+        if synced {
+            file.sync_all()?;
+        }
+        mount::close(file)?;
+        Ok(renameat(&directory, &temporary, &directory, name)?)
+    };
+    // The caller gets the first error. A temporary file that stays only takes space.
+    write().inspect_err(|_| unlinkat(&directory, &temporary, AtFlags::empty()).unwrap_or_default())
 }
 
 /// A name that no other thread or process uses at the time, and that no file id looks like.

@@ -9,9 +9,10 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-use super::identity;
+use super::error::Error;
 use super::stat::STAT_BLOCK_BYTES;
 use super::volume::Volume;
+use super::{identity, mount};
 
 /// A local file system frees or submits this much in well under a millisecond.
 const QUICK_BYTES_MAX: u64 = 1 << 20;
@@ -27,6 +28,16 @@ pub(super) struct HostFile {
 impl HostFile {
     pub(super) fn new(fd: OwnedFd, volume: &Volume) -> HostFile {
         HostFile { file: Some(File::from(fd)), volume: volume.clone() }
+    }
+
+    /// No client waits for this close, so only the log can get its error. A CLOSE has asked for that error before.
+    fn close(&mut self) {
+        match self.file.take().map(mount::close) {
+            None | Some(Ok(()) | Err(Error::NotFound)) => {}
+            Some(Err(error)) => {
+                tracing::error!(volume = %self.volume.id(), %error, "closing a file has failed; data written to it may be lost");
+            }
+        }
     }
 
     fn closes_quickly(&self) -> bool {
@@ -54,7 +65,9 @@ impl Drop for HostFile {
     fn drop(&mut self) {
         let can_hand_over = Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
         if can_hand_over && !self.closes_quickly() {
-            tokio::task::block_in_place(|| self.file = None);
+            tokio::task::block_in_place(|| self.close());
+        } else {
+            self.close();
         }
     }
 }

@@ -110,7 +110,10 @@ impl Journal {
         };
         follower.look()?;
         for (file, offset) in follower.files.values_mut() {
-            *offset = self.mount.refresh(&*file).map_or(0, |facts| facts.stx_size);
+            *offset = match self.mount.refresh(&*file) {
+                Err(Error::NotFound) => 0,
+                facts => facts?.stx_size,
+            };
         }
         Ok(follower)
     }

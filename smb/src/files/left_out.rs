@@ -38,7 +38,7 @@ impl Handle {
             let name = name?;
             let facts = identity::facts_at(&folder, &name)?;
             let why = if folder.hides(&name) {
-                "it is the hidden folder of another share"
+                "it is the hidden folder of another share, or a control folder of the file system"
             } else if self.volume.look_at(&folder, self.id, &name, &facts) == Err(Error::AccessDenied) {
                 self.why_left_out(&facts)
             } else {

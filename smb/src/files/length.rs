@@ -50,7 +50,7 @@ impl Handle {
             return Ok(());
         }
         let mut longest = bytes;
-        tree::walk(&self.file, |_, _, more| {
+        tree::walk(self.volume.mount(), &self.file, |_, _, more| {
             longest = longest.max(bytes + more);
             if longest > bytes_max {
                 return Err(Error::TooLong);

@@ -148,6 +148,7 @@ impl Listing {
             Some(Ok(above)) => {
                 Ok(above.found.map(|found| Entry { name: name.to_owned(), id: found.id, stat: found.stat }).or(Some(own)))
             }
+            Some(Err(error @ (Error::Io(_) | Error::Exhausted))) => Err(error),
             // It was moved meanwhile. That there is a directory above matters to clients, not which.
             Some(Err(_)) | None => Ok(Some(own)),
         }

@@ -23,7 +23,7 @@ impl Volume {
             return Ok(());
         }
         if directory::names(self.streams(), Name::stream)?.next().is_some() {
-            tree::walk(self.root()?, |folder, name, _| match self.store_id_for_streams(folder, name) {
+            tree::walk(self.mount(), self.root()?, |folder, name, _| match self.store_id_for_streams(folder, name) {
                 Ok(()) | Err(Error::NotFound | Error::AccessDenied) => Ok(ControlFlow::Continue(())),
                 Err(error) => Err(error),
             })?;

@@ -5,13 +5,14 @@
 //! refreshes a file before it reads. [Probes](super::probe) show how much that takes. On a local file system it takes nothing.
 
 use std::fs::File;
-use std::os::fd::AsFd;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{PoisonError, RwLock};
+use std::os::fd::{AsFd, IntoRawFd};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{OnceLock, PoisonError, RwLock};
 
-use rustix::fs::{Advice, FallocateFlags, FileType, FsWord, RawDir, Statx, fadvise, fallocate, fstatfs};
+use rustix::fs::{Advice, FallocateFlags, FileType, FsWord, RawDir, Statx, fadvise, fallocate, fstatfs, fsync};
+use rustix::io::Errno;
 
-use super::error::Result;
+use super::error::{Error, Result};
 use super::stat::STAT_BLOCK_BYTES;
 use super::{directory, identity};
 
@@ -60,10 +61,12 @@ pub(crate) struct Mount {
     remote_below: AtomicBool,
     /// Another node reaches the folder through such a file system.
     remote_peer: AtomicBool,
-    /// [`punch_behind_end`] leaves a file's times alone.
-    punches: bool,
+    /// [`punch_behind_end`] leaves a file's times alone. Unset while the disk has had no room to try it.
+    punches: OnceLock<bool>,
     /// Blocks of 512 bytes that the host counts for the extended attributes of a file that a client has made.
-    pub(super) attribute_blocks: u64,
+    attribute_blocks: AtomicU64,
+    /// The name of the file system's snapshot folder, if it is not the usual one.
+    pub(super) snapshot_folder: Option<String>,
     /// Another node sees other inode numbers for the same files.
     inodes_differ: AtomicBool,
     caches: RwLock<Caches>,
@@ -71,16 +74,33 @@ pub(crate) struct Mount {
 
 impl Mount {
     pub(super) fn new(remote: bool, punches: bool) -> Mount {
+        let mount = Mount::untried(remote);
+        mount.note_tried(punches, 0);
+        mount
+    }
+
+    pub(super) fn untried(remote: bool) -> Mount {
         let caches = RwLock::new(if remote { Caches::WORST } else { Caches::default() });
         Mount {
             remote,
             remote_below: false.into(),
             remote_peer: false.into(),
-            punches,
-            attribute_blocks: 0,
+            punches: OnceLock::new(),
+            attribute_blocks: 0.into(),
+            snapshot_folder: None,
             inodes_differ: false.into(),
             caches,
         }
+    }
+
+    /// Takes the results of trying the file system.
+    pub(super) fn note_tried(&self, punches: bool, attribute_blocks: u64) {
+        self.punches.get_or_init(|| punches);
+        self.attribute_blocks.store(attribute_blocks, Ordering::Relaxed);
+    }
+
+    pub(super) fn attribute_blocks(&self) -> u64 {
+        self.attribute_blocks.load(Ordering::Relaxed)
     }
 
     /// True if files of the share are on a network or FUSE file system.
@@ -125,7 +145,7 @@ impl Mount {
 
     /// True if [`refresh`](Mount::refresh) needs a descriptor that is open for writing.
     pub(super) fn refreshes_by_writing(&self) -> bool {
-        self.punches && self.caches().data == Cache::Daemon
+        self.punches.get() != Some(&false) && self.caches().data == Cache::Daemon
     }
 
     /// The attributes of an open file or folder, with all changes that other nodes have published.
@@ -140,34 +160,59 @@ impl Mount {
         let mut facts = if cache == Cache::Coherent { identity::facts(file)? } else { identity::synced_facts(file)? };
         // For clients only data has an allocation size, and an empty file has none.
         let for_data = facts.stx_size.next_multiple_of(BLOCK_BYTES) / STAT_BLOCK_BYTES;
-        facts.stx_blocks -= facts.stx_blocks.saturating_sub(for_data).min(self.attribute_blocks);
+        facts.stx_blocks -= facts.stx_blocks.saturating_sub(for_data).min(self.attribute_blocks());
         Ok(facts)
     }
 
     /// Makes a call that changes nothing, but that the daemon has to pass to its server. The answer replaces what it has cached.
     fn refresh_daemon(&self, file: impl AsFd) -> Result<()> {
         let cached = identity::facts(&file)?;
-        if identity::file_type(&cached) == FileType::Directory {
-            // A folder that the node may not read keeps its cached times.
-            if let Ok(folder) = directory::open_directory(&file, ".") {
-                RawDir::new(folder, Vec::with_capacity(FIRST_ENTRIES_BYTES).spare_capacity_mut()).next();
+        let refreshed = if identity::file_type(&cached) == FileType::Directory {
+            read_first_entries(&file)
+        } else if self.remote_below.load(Ordering::Relaxed) {
+            Ok(())
+        } else {
+            // A sync is slower than a punch, but harmless everywhere, and a full volume takes it.
+            let sync = || Ok(fsync(&file)?);
+            match self.punches.get() {
+                Some(true) if cached.stx_size < BEHIND_ALL_DATA => match punch_behind_end(&file).map_err(Error::from) {
+                    Err(Error::DiskFull) => sync(),
+                    punched => punched,
+                },
+                Some(true) | None => sync(),
+                Some(false) => Ok(()),
             }
-        } else if self.punches && cached.stx_size < BEHIND_ALL_DATA && !self.remote_below.load(Ordering::Relaxed) {
-            // It fails for a file that the nodes may not write. No node has changed that file then.
-            punch_behind_end(file).ok();
+        };
+        match refreshed {
+            // No node has changed a file that the nodes may not write. A file that is gone shows in the next call.
+            Err(Error::AccessDenied | Error::WriteProtected | Error::NotFound) => Ok(()),
+            refreshed => refreshed,
         }
-        Ok(())
     }
 
     /// Returns once other mounts can see what was written to the file. It need not be on a disk yet.
+    ///
+    /// # Errors
+    /// Those of writes that the mount had accepted and could not carry out.
     pub(super) fn publish(&self, file: &File) -> Result<()> {
         if self.is_remote() {
             // Closing any descriptor makes the kernel hand over its dirty pages. A daemon that writes behind answers the stat only after those writes.
-            drop(file.try_clone()?);
+            close(file.try_clone()?)?;
             identity::facts(file)?;
         }
         Ok(())
     }
+}
+
+fn read_first_entries(folder: impl AsFd) -> Result<()> {
+    let mut buffer = Vec::with_capacity(FIRST_ENTRIES_BYTES);
+    RawDir::new(directory::open_directory(folder, ".")?, buffer.spare_capacity_mut()).next().transpose()?;
+    Ok(())
+}
+
+/// Closes a file that was written. Network file systems report failed writes here, and `drop` would discard that error.
+pub(super) fn close(file: impl IntoRawFd) -> Result<()> {
+    nix::unistd::close(file).map_err(|errno| Errno::from_raw_os_error(errno as i32).into())
 }
 
 /// True if a file is on a network or FUSE file system.
@@ -176,8 +221,8 @@ pub(super) fn is_remote(file: impl AsFd) -> Result<bool> {
 }
 
 /// Punches a hole where the file has no data.
-pub(super) fn punch_behind_end(file: impl AsFd) -> Result<()> {
-    Ok(fallocate(file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, BEHIND_ALL_DATA, 1)?)
+pub(super) fn punch_behind_end(file: impl AsFd) -> rustix::io::Result<()> {
+    fallocate(file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, BEHIND_ALL_DATA, 1)
 }
 
 /// Has the kernel forget the contents of a file. It keeps pages that are being read, so the caller keeps other threads from reading.

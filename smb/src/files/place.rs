@@ -39,10 +39,14 @@ impl Handle {
 
     /// False if the file has left this folder for another, or if it has several names and is to have `one_name`.
     pub fn stays_in(&self, folder: Option<FileId>, one_name: bool) -> bool {
-        let links = || identity::synced_facts(&self.file).map_or(0, |facts| facts.stx_nlink);
+        // An error of the file system proves nothing, so the answer is no.
+        let has_at_most = |links| match identity::synced_facts(&self.file) {
+            Ok(facts) => facts.stx_nlink <= links,
+            Err(error) => error == Error::NotFound,
+        };
         match self.locate() {
-            Ok((parent, _)) => Some(parent.id) == folder && !(one_name && self.kind == Kind::File && links() > 1),
-            Err(_) => self.place().names.is_empty() || links() == 0,
+            Ok((parent, _)) => Some(parent.id) == folder && (!one_name || self.kind != Kind::File || has_at_most(1)),
+            Err(_) => self.place().names.is_empty() || has_at_most(0),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Finds out by trying what a share's file system does, and whether another node has the same folder.
+//! Finds out what a node's mount caches, and whether another node has the same folder.
 //!
 //! A node prepares files in `.tenure` and reads them, so that its mount caches them. The other node changes them through its own mount. The first node
 //! then looks what it takes to see the changes.
@@ -7,12 +7,8 @@ use std::fs::File;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::time::{Duration, UNIX_EPOCH};
 
-use rustix::fs::{
-    AtFlags, FlockOperation, Mode, OFlags, RenameFlags, XattrFlags, fgetxattr, flock, fsetxattr, fsync, openat, renameat,
-    renameat_with, unlinkat,
-};
+use rustix::fs::{AtFlags, FlockOperation, Mode, OFlags, XattrFlags, fgetxattr, flock, fsetxattr, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
 use super::directory::open_directory;
@@ -20,6 +16,7 @@ use super::entries::{is_listed, look_up_again};
 use super::error::{Error, Result};
 use super::mount::{self, Cache, Caches, Mount};
 use super::name::Name;
+use super::probe_turns::{self, ProbeTurns, TURNS};
 use super::volume::open_root;
 use super::{hidden, identity};
 
@@ -28,14 +25,8 @@ const OVERWRITTEN: &str = "overwritten";
 /// It appends to this one.
 const APPENDED: &str = "appended";
 /// It gives the first of these the second name.
-const RENAMED: [&str; 2] = ["before", "after"];
-const PROBE_XATTR: &str = "user.tenure.probe";
-/// Sizes of extended attributes that are tried, in bytes.
-const XATTR_SIZES: [usize; 4] = [60_000, 3072, 1024, 256];
-/// One attribute of this size takes as much room as the id and the owner of a new file.
-const USUAL_XATTR_BYTES: usize = 108;
-/// Longer than a tick of the clock that files are stamped with.
-const TICK: Duration = Duration::from_millis(20);
+pub(super) const RENAMED: [&str; 2] = ["before", "after"];
+pub(super) const PROBE_XATTR: &str = "user.tenure.probe";
 
 /// Something that a file system lacks, and that the nodes cannot make up for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
@@ -70,82 +61,14 @@ pub enum Defect {
     InodesDiffer,
 }
 
-/// The properties of a file system that one node can try by itself.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Abilities {
-    /// It is a network or FUSE file system.
-    pub remote: bool,
-    /// The largest of the tried sizes that an extended attribute can have, in bytes.
-    pub attribute_bytes: usize,
-    /// It has `RENAME_NOREPLACE`.
-    pub renames_without_replacing: bool,
-    /// The defects that the node has found in it.
-    pub defects: Vec<Defect>,
-    punches: bool,
-    attribute_blocks: u64,
-}
-
-impl Abilities {
-    /// Tries the file system of a folder, with files in `.tenure` that are removed again.
-    ///
-    /// Nothing can be tried on a full disk, and no ability is assumed then. That is no defect, because clients have to be able to delete files.
-    pub fn of(path: &Path) -> Result<Abilities> {
-        match Abilities::tried(path) {
-            Err(Error::DiskFull) => Ok(Abilities { remote: mount::is_remote(open_root(path)?)?, ..Abilities::default() }),
-            tried => tried,
-        }
-    }
-
-    fn tried(path: &Path) -> Result<Abilities> {
-        let probe = Probe::prepare(path)?;
-        let (folder, file) = (&probe.scratch.folder, &probe.overwritten);
-        let remote = mount::is_remote(folder)?;
-        let fits = |bytes: &usize| fsetxattr(file, PROBE_XATTR, &vec![0; *bytes], XattrFlags::empty()).is_ok();
-        let attribute_bytes = XATTR_SIZES.into_iter().find(fits).unwrap_or_default();
-        let defects = [
-            (probe.attribute().is_none(), Defect::NoAttributes),
-            (!matches!(fsync(file), Ok(()) | Err(Errno::NOSPC | Errno::DQUOT)), Defect::NoSync),
-        ];
-        let empty = open(folder, RENAMED[0], OFlags::TRUNC)?;
-        fsetxattr(&empty, PROBE_XATTR, &[0; USUAL_XATTR_BYTES], XattrFlags::empty()).ok();
-        Ok(Abilities {
-            attribute_blocks: identity::synced_facts(empty)?.stx_blocks,
-            remote,
-            attribute_bytes,
-            renames_without_replacing: renameat_with(folder, RENAMED[0], folder, RENAMED[1], RenameFlags::NOREPLACE).is_ok(),
-            defects: present(defects),
-            punches: remote && punching_is_harmless(file).unwrap_or_default(),
-        })
-    }
-
-    pub(crate) fn mount(&self) -> Mount {
-        let mut mount = Mount::new(self.remote, self.punches);
-        mount.attribute_blocks = self.attribute_blocks;
-        mount
-    }
-}
-
-fn present<const N: usize>(defects: [(bool, Defect); N]) -> Vec<Defect> {
+pub(super) fn present<const N: usize>(defects: [(bool, Defect); N]) -> Vec<Defect> {
     defects.into_iter().filter_map(|(found, defect)| found.then_some(defect)).collect()
-}
-
-fn punching_is_harmless(file: &File) -> Result<bool> {
-    let look = || -> Result<_> {
-        fsync(file)?;
-        let facts = identity::synced_facts(file)?;
-        Ok((facts.stx_size, identity::nanoseconds(facts.stx_mtime), identity::nanoseconds(facts.stx_ctime)))
-    };
-    file.set_modified(UNIX_EPOCH + Duration::from_secs(1 << 30))?;
-    let before = look()?;
-    std::thread::sleep(TICK);
-    mount::punch_behind_end(file)?;
-    Ok(look()? == before)
 }
 
 /// Files that wait for another node to change them. They are removed when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Probe {
-    overwritten: File,
+    pub(super) overwritten: File,
     appended: File,
     // Dropped after the files: NFS cannot remove a folder in which a file is open.
     scratch: Scratch,
@@ -193,12 +116,26 @@ impl Probe {
             look_up_again(&self.scratch.folder, &Name::file(name)?);
         }
         self.shows_names(Cache::Coherent)?;
-        self.attribute();
+        self.attribute()?;
         for file in [&self.overwritten, &self.appended] {
             identity::facts(file)?;
-            number_at(file, 0);
+            number_at(file, 0)?;
         }
         Ok(())
+    }
+
+    pub(super) fn folder(&self) -> &OwnedFd {
+        &self.scratch.folder
+    }
+
+    /// Makes the files for the second part of the probe. The result has to be dropped before the probe.
+    pub(crate) fn begin_turns(&self) -> Result<ProbeTurns> {
+        ProbeTurns::create(self.scratch.folder.try_clone()?)
+    }
+
+    /// Opens those files on the other node.
+    pub(crate) fn join_turns(path: &Path, number: u64) -> Result<ProbeTurns> {
+        ProbeTurns::join(find_folder(path, number)?.ok_or(Error::NotFound)?)
     }
 
     /// The number by which the other node finds the files.
@@ -208,21 +145,16 @@ impl Probe {
 
     /// Changes the files that another node has prepared. None if this node's folder does not have them.
     pub(crate) fn answer(path: &Path, number: u64) -> Result<Option<Changed>> {
-        let enter = |parent: OwnedFd, name: &str| -> Result<OwnedFd> {
-            look_up_again(&parent, &Name::file(name)?);
-            Ok(open_directory(parent, name)?)
-        };
-        let found = open_root(path).and_then(|root| enter(enter(root, hidden::HIDDEN)?, &folder_name(number)));
-        let folder = match found {
-            Err(Error::NotFound | Error::NotDirectory) => return Ok(None),
-            found => found?,
-        };
+        let Some(folder) = find_folder(path, number)? else { return Ok(None) };
         let (written, remote) = (rand::random::<u64>(), mount::is_remote(&folder)?);
         let (overwritten, appended) = (open(&folder, OVERWRITTEN, OFlags::empty())?, open(&folder, APPENDED, OFlags::empty())?);
         let lock_refused = flock(&overwritten, FlockOperation::NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK);
         let inode = identity::facts(&overwritten)?.stx_ino;
-        // Each node finds out by itself whether there are extended attributes.
-        fsetxattr(&appended, PROBE_XATTR, &written.to_le_bytes(), XattrFlags::empty()).ok();
+        match fsetxattr(&appended, PROBE_XATTR, &written.to_le_bytes(), XattrFlags::empty()) {
+            // Each node finds out by itself whether there are extended attributes.
+            Ok(()) | Err(Errno::OPNOTSUPP) => {}
+            Err(errno) => return Err(errno.into()),
+        }
         renameat(&folder, RENAMED[0], &folder, RENAMED[1])?;
         for (file, offset) in [(&appended, 8), (&overwritten, 0)] {
             file.write_all_at(&written.to_le_bytes(), offset)?;
@@ -246,7 +178,7 @@ impl Probe {
         let defects = [
             (data.is_none(), Defect::StaleData),
             (names.is_none(), Defect::StaleNames),
-            (self.attribute().is_some_and(|value| value != changed.written), Defect::StaleAttributes),
+            (self.attribute()?.is_some_and(|value| value != changed.written), Defect::StaleAttributes),
             (inodes_differ, Defect::InodesDiffer),
         ];
         Ok((Caches { data: data.unwrap_or(Cache::Daemon), names: names.unwrap_or(Cache::Daemon) }, present(defects)))
@@ -257,9 +189,9 @@ impl Probe {
             mount.refresh_past(cache, file)?;
             mount::drop_pages(file)?;
         }
-        Ok(number_at(&self.overwritten, 0) == Some(written)
+        Ok(number_at(&self.overwritten, 0)? == Some(written)
             && identity::facts(&self.appended)?.stx_size == 16
-            && number_at(&self.appended, 8) == Some(written))
+            && number_at(&self.appended, 8)? == Some(written))
     }
 
     fn shows_names(&self, cache: Cache) -> Result<bool> {
@@ -268,23 +200,43 @@ impl Probe {
             if cache != Cache::Coherent {
                 look_up_again(folder, name);
             }
-            identity::facts_at(folder, name).is_ok()
+            match identity::facts_at(folder, name) {
+                Err(Error::NotFound) => Ok(false),
+                found => found.map(|_| true),
+            }
         };
-        let old_stays = if cache == Cache::Daemon { is_listed(folder, &old)? } else { is_found(&old) };
-        Ok(is_found(&new) && !old_stays && is_listed(folder, &new)?)
+        let old_stays = if cache == Cache::Daemon { is_listed(folder, &old)? } else { is_found(&old)? };
+        Ok(is_found(&new)? && !old_stays && is_listed(folder, &new)?)
     }
 
     /// Zero if it is not set, and none on a file system without extended attributes.
-    fn attribute(&self) -> Option<u64> {
+    pub(super) fn attribute(&self) -> Result<Option<u64>> {
         let mut value = [0; 8];
-        (fgetxattr(&self.appended, PROBE_XATTR, &mut value[..]) != Err(Errno::OPNOTSUPP)).then(|| u64::from_le_bytes(value))
+        match fgetxattr(&self.appended, PROBE_XATTR, &mut value[..]) {
+            Ok(_) | Err(Errno::NODATA) => Ok(Some(u64::from_le_bytes(value))),
+            Err(Errno::OPNOTSUPP) => Ok(None),
+            Err(errno) => Err(errno.into()),
+        }
+    }
+}
+
+/// The folder of another node's probe. None if this node's share does not have it.
+fn find_folder(path: &Path, number: u64) -> Result<Option<OwnedFd>> {
+    let enter = |parent: OwnedFd, name: &str| -> Result<OwnedFd> {
+        look_up_again(&parent, &Name::file(name)?);
+        Ok(open_directory(parent, name)?)
+    };
+    match open_root(path).and_then(|root| enter(enter(root, hidden::HIDDEN)?, &folder_name(number))) {
+        Err(Error::NotFound | Error::NotDirectory) => Ok(None),
+        found => found.map(Some),
     }
 }
 
 impl Drop for Scratch {
     fn drop(&mut self) {
         // Files that stay take a few bytes, and no node reads them again.
-        for name in [OVERWRITTEN, APPENDED].into_iter().chain(RENAMED) {
+        let names = [OVERWRITTEN, APPENDED, probe_turns::LEDGER].into_iter().chain(RENAMED).map(str::to_owned);
+        for name in names.chain((0..TURNS).map(probe_turns::name_in)) {
             unlinkat(&self.folder, name, AtFlags::empty()).ok();
         }
         unlinkat(&self.hidden, folder_name(self.number), AtFlags::REMOVEDIR).ok();
@@ -305,11 +257,16 @@ fn folder_name(number: u64) -> String {
     format!("probe-{number:016x}")
 }
 
-fn open(folder: &OwnedFd, name: &str, more: OFlags) -> Result<File> {
+pub(super) fn open(folder: &OwnedFd, name: &str, more: OFlags) -> Result<File> {
     Ok(openat(folder, name, OFlags::RDWR | OFlags::NOFOLLOW | OFlags::CLOEXEC | more, Mode::RUSR | Mode::WUSR)?.into())
 }
 
-fn number_at(file: &File, offset: u64) -> Option<u64> {
+/// None if the file ends before the number does.
+pub(super) fn number_at(file: &File, offset: u64) -> Result<Option<u64>> {
     let mut bytes = [0; 8];
-    file.read_exact_at(&mut bytes, offset).ok().map(|()| u64::from_le_bytes(bytes))
+    match file.read_exact_at(&mut bytes, offset) {
+        Ok(()) => Ok(Some(u64::from_le_bytes(bytes))),
+        Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => Ok(None),
+        Err(error) => Err(error.into()),
+    }
 }

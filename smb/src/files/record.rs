@@ -84,7 +84,9 @@ impl Record {
         match fgetxattr(directory, RECORD_XATTR, &mut bytes[..]) {
             Ok(length) => Some(bytes.get(..length).is_some_and(|bytes| bytes == Record::default().encode())),
             Err(Errno::OPNOTSUPP | Errno::NOSYS) => None,
-            Err(_) => Some(false),
+            Err(Errno::NODATA | Errno::RANGE) => Some(false),
+            // A directory that the server cannot look at stays hidden.
+            Err(_) => Some(true),
         }
     }
 

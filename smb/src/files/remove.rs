@@ -75,7 +75,7 @@ impl Volume {
     /// A name of an open file is about to be deleted. If the file has others, a mount that has cached this one would go on finding it there.
     pub(super) fn before_unlink(&self, file: &File) -> Result<()> {
         if self.mount().is_remote() && self.mount().refresh(file)?.stx_nlink > 1 {
-            self.mount().note_name(file, None);
+            self.mount().note_name(file, None)?;
         }
         Ok(())
     }

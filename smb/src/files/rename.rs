@@ -53,15 +53,19 @@ impl Handle {
         until_not_moved(|| {
             let target = self.target(path)?;
             let (source, old) = self.locate()?;
-            let (lock, _other) = lock_both(&source, &target.parent)?;
+            let lock = lock_both(&source, &target.parent)?;
             if !self.is_entry(&source, &old)? {
                 return Ok(None);
             }
             let occupant = self.occupant(&target, Some((&source, &old)), replace)?;
             let mount = self.volume.mount();
-            mount.note_name(&self.file, Some((target.parent.id, target.name)));
+            mount.note_name(&self.file, Some((target.parent.id, target.name)))?;
             let renamed = lock.confirm().and_then(|()| self.rename_locked(&source, &old, &target, occupant));
-            renamed.inspect_err(|_| mount.note_name(&self.file, None))?;
+            if let Err(error) = renamed {
+                // The client gets the first error. A wrong note only makes other nodes list the folder.
+                mount.note_name(&self.file, None).ok();
+                return Err(error);
+            }
             self.new_name.store(true, Ordering::Relaxed);
             target.parent.added(target.name);
             if source.id != target.parent.id {
@@ -102,20 +106,28 @@ impl Handle {
         until_not_moved(|| {
             let target = self.target(path)?;
             let (source, old) = self.locate()?;
-            let (lock, _other) = lock_both(&source, &target.parent)?;
+            let lock = lock_both(&source, &target.parent)?;
             if !self.is_entry(&source, &old)? {
                 return Ok(None);
             }
+            let occupant = self.occupant(&target, None, replace)?;
             lock.confirm()?;
-            self.link_locked(&source, &old, &target, replace)?;
+            self.link_locked(&source, &old, &target, occupant, replace)?;
             target.parent.added(target.name);
             Ok(Some(()))
         })
     }
 
-    fn link_locked(&self, source: &Directory, old: &Name, target: &Target<'_>, replace: Option<FileId>) -> Result<()> {
+    fn link_locked(
+        &self,
+        source: &Directory,
+        old: &Name,
+        target: &Target<'_>,
+        occupant: Occupant,
+        replace: Option<FileId>,
+    ) -> Result<()> {
         let none = AtFlags::empty();
-        match self.occupant(target, None, replace)? {
+        match occupant {
             Occupant::None => linkat(source, old.on_host(), &target.parent, target.name.on_host(), none).map_err(no_parent),
             Occupant::Itself(_) if replace == Some(self.id) => Ok(()),
             Occupant::Itself(_) | Occupant::OtherCase => Err(Error::Exists),
@@ -178,13 +190,24 @@ impl Target<'_> {
     }
 }
 
+/// The locks of the two folders of a rename or a link. The second is none if they are one folder.
+struct BothLocks<'a>(Changing<'a>, Option<Changing<'a>>);
+
+impl BothLocks<'_> {
+    /// Fails if the node may have lost either lock.
+    fn confirm(&self) -> Result<()> {
+        self.0.confirm()?;
+        self.1.as_ref().map_or(Ok(()), Changing::confirm)
+    }
+}
+
 /// Locks both directories, or the one, in an order that all keep to.
-fn lock_both<'a>(one: &'a Directory, other: &'a Directory) -> Result<(Changing<'a>, Option<Changing<'a>>)> {
+fn lock_both<'a>(one: &'a Directory, other: &'a Directory) -> Result<BothLocks<'a>> {
     Ok(match one.id.cmp(&other.id) {
-        std::cmp::Ordering::Less => (one.changing()?, Some(other.changing()?)),
+        std::cmp::Ordering::Less => BothLocks(one.changing()?, Some(other.changing()?)),
         // The two are one directory, open twice: the second lock would wait for the first.
-        std::cmp::Ordering::Equal => (one.changing()?, None),
-        std::cmp::Ordering::Greater => (other.changing()?, Some(one.changing()?)),
+        std::cmp::Ordering::Equal => BothLocks(one.changing()?, None),
+        std::cmp::Ordering::Greater => BothLocks(other.changing()?, Some(one.changing()?)),
     })
 }
 

@@ -26,8 +26,11 @@ impl Volume {
         if !self.follows_symlinks() || identity::file_type(facts) != FileType::Symlink {
             return Ok(None);
         }
-        let target = openat(parent, name.on_host(), OFlags::PATH | OFlags::CLOEXEC, Mode::empty()).ok();
-        let names = target.and_then(|target| self.names_on_host(target)).ok_or(Error::AccessDenied)?;
+        let names = match openat(parent, name.on_host(), OFlags::PATH | OFlags::CLOEXEC, Mode::empty()).map_err(Error::from) {
+            Ok(target) => self.names_on_host(target).ok_or(Error::AccessDenied)?,
+            Err(error @ (Error::Io(_) | Error::Exhausted)) => return Err(error),
+            Err(_) => return Err(Error::AccessDenied),
+        };
         match self.open_file(&SmbPath::of_names(names, None), false) {
             Ok(handle) => Ok(Some(Handle { through_symlink: true, ..handle })),
             Err(Error::NotFound | Error::PathNotFound) => Err(Error::AccessDenied),

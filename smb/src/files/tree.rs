@@ -9,10 +9,15 @@ use rustix::io::Errno;
 use super::directory::open_directory;
 use super::error::Result;
 use super::hidden;
+use super::mount::Mount;
 use super::name::Name;
 
 /// Shows each entry below `top`: its folder, its name, and the bytes that its path has more than that of `top`. Symbolic links are not followed.
-pub(super) fn walk(top: impl AsFd, mut visit: impl FnMut(BorrowedFd<'_>, &Name, usize) -> Result<ControlFlow<()>>) -> Result<()> {
+pub(super) fn walk(
+    mount: &Mount,
+    top: impl AsFd,
+    mut visit: impl FnMut(BorrowedFd<'_>, &Name, usize) -> Result<ControlFlow<()>>,
+) -> Result<()> {
     let mut open = vec![(Dir::read_from(top)?, 0)];
     while let Some((folder, above)) = open.last_mut() {
         let Some(entry) = folder.next().transpose()? else {
@@ -21,7 +26,7 @@ pub(super) fn walk(top: impl AsFd, mut visit: impl FnMut(BorrowedFd<'_>, &Name, 
         };
         let Some(name) = Name::of_host(entry.file_name(), Name::file) else { continue };
         let (folder, bytes) = (folder.fd()?, *above + 1 + name.as_str().len());
-        if name.as_str() == hidden::HIDDEN && hidden::is_kept_in(folder) {
+        if (name.as_str() == hidden::HIDDEN && hidden::is_kept_in(folder)) || mount.is_control_folder(folder, &name) {
             continue;
         }
         if visit(folder, &name, bytes)?.is_break() {

@@ -190,7 +190,11 @@ impl Volume {
             match here.enter(name) {
                 Err(Error::PathNotFound) if links > 0 => {
                     links -= 1;
-                    let target = here.find(name)?.and_then(|(name, facts)| self.follow(&here, &name, &facts).ok()?);
+                    let (link, facts) = here.find(name)?.ok_or(Error::PathNotFound)?;
+                    let target = match self.follow(&here, &link, &facts) {
+                        Err(Error::AccessDenied) => None,
+                        target => target?,
+                    };
                     (here, actual) = self.walk(&target.ok_or(Error::PathNotFound)?.place().names, false, show)?;
                 }
                 entered => {

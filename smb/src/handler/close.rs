@@ -42,7 +42,21 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
 }
 
 /// Closes what no request can name any more, and deletes its file if it was the last open of one that is to be deleted.
+///
+/// The open ends even if the file system reports that a write has failed. The client then gets that error.
 pub(super) async fn close(life: &Arc<Life>, session: &Session, open: &Arc<Open>) -> Result<(), NtStatus> {
+    let ended = end(life, session, open).await;
+    if open.handle.may_fail_at_close() && !open.deletes() {
+        let handle = Arc::clone(&open.handle);
+        blocking(move || handle.check_close()).await.map_err(|error| {
+            tracing::error!(file = %open.key, %error, "the file system reports at the close of a file that a write has failed");
+            of_file(error)
+        })?;
+    }
+    ended
+}
+
+async fn end(life: &Arc<Life>, session: &Session, open: &Arc<Open>) -> Result<(), NtStatus> {
     life.forget_breaks(session.client, open);
     let Some(id) = life.end_look(open) else { return Ok(()) };
     if open.deletes() {
@@ -50,9 +64,10 @@ pub(super) async fn close(life: &Arc<Life>, session: &Session, open: &Arc<Open>)
         // Whoever looks at the file keeps it until he has closed it.
         life.tell_looks_at(&open.key).await;
     }
+    let mut unlinked = Ok(false);
     if open.deletes_one_name() {
-        let deleted = delete_one_name(life, open).await;
-        let told: &[Operation] = match (deleted, open.linked) {
+        unlinked = delete_one_name(life, open).await;
+        let told: &[Operation] = match (unlinked == Ok(true), open.linked) {
             // The file stays, and its directory has changed.
             (true, _) => &[Operation::Dispose { delete: false }, Operation::SetAttributes],
             // It has no other name any more: who deleted that took back what was said here.
@@ -70,7 +85,7 @@ pub(super) async fn close(life: &Arc<Life>, session: &Session, open: &Arc<Open>)
             // It goes with the opens that others have.
             open.share.changes.tell_deletion(open.key.file);
         }
-        return Ok(());
+        return unlinked.map(drop);
     }
     if open.share.config.read_only {
         // The open that asked for the deletion is older than this setting, so the file stays.
@@ -127,7 +142,7 @@ async fn delete_file(life: &Arc<Life>, session: &Session, open: &Arc<Open>, earl
 }
 
 /// Deletes the name by which the file was opened, if it has others (MS-FSA 2.1.5.5). Whether it did.
-async fn delete_one_name(life: &Arc<Life>, open: &Arc<Open>) -> bool {
+async fn delete_one_name(life: &Arc<Life>, open: &Arc<Open>) -> Result<bool, NtStatus> {
     let (fence, handle) = (Arc::clone(life), Arc::clone(&open.handle));
     let deleted = blocking(move || {
         let one = handle.has_other_names()? && fence.allows();
@@ -138,11 +153,12 @@ async fn delete_one_name(life: &Arc<Life>, open: &Arc<Open>) -> bool {
             if deleted {
                 open.share.changes.tell(&[Event::removed(&open.handle)]);
             }
-            deleted
+            Ok(deleted)
         }
+        Err(files::Error::NotFound) => Ok(false),
         Err(error) => {
             tracing::warn!(file = %open.key, %error, "cannot delete a hard link on close; the link remains");
-            false
+            Err(of_file(error))
         }
     }
 }

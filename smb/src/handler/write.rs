@@ -6,7 +6,7 @@ use lease::{ByteRange, Operation};
 
 use super::{Answer, malformed, operate, transfer};
 use crate::connection::Context;
-use crate::files::{Attributes, Error, Handle, Kind, Result as FileResult, Stat};
+use crate::files::{Attributes, Error, Handle, Kind, Result as FileResult, Stat, SyncMark};
 use crate::notify::Event;
 use crate::ntstatus::of_file;
 use crate::open::Open;
@@ -69,6 +69,7 @@ async fn write(context: &mut Context, open: &Arc<Open>, request: &WriteRequest<'
     let range = (offset != AT_THE_END).then_some(ByteRange::new(offset, data.len() as u64));
     let operation = Operation::Write { range };
     let end = operate::change(context, open, &operation, move |handle| {
+        let mark = handle.sync_mark();
         let offset = if offset == AT_THE_END {
             handle.append(&data)?
         } else {
@@ -81,6 +82,8 @@ async fn write(context: &mut Context, open: &Arc<Open>, request: &WriteRequest<'
         } else if through {
             handle.flush()?;
         }
+        // The sync of another request may have received the error of this write.
+        handle.check_syncs_since(mark)?;
         Ok(offset.saturating_add(data.len() as u64))
     });
     let end = end.await?;
@@ -130,7 +133,13 @@ pub(super) async fn flush(context: &mut Context, message: &[u8], out: &mut Vec<u
     if available {
         context.connection.life.follow_rename(&open).await;
     }
-    blocking(move || if available { handle.flush_with_names() } else { handle.flush() }).await.map_err(of_file)?;
+    // After a failed sync the host may have discarded answered writes, unless each of them was synced before its answer.
+    let mark = if is_through(&open, WriteFlags::empty()) { handle.sync_mark() } else { SyncMark::default() };
+    let flush = move || {
+        if available { handle.flush_with_names() } else { handle.flush() }?;
+        handle.check_syncs_since(mark)
+    };
+    blocking(flush).await.map_err(of_file)?;
     Empty::default().encode(out);
     Ok(NtStatus::SUCCESS)
 }

@@ -30,7 +30,12 @@ pub(crate) struct Member {
 impl Member {
     /// The state of a share on this member.
     pub(super) fn share(&self, id: ShareId) -> Option<&pb::ShareStatus> {
-        self.status.as_ref()?.shares.iter().find(|share| share.id == id.get())
+        self.shares().find(|share| share.id == id.get())
+    }
+
+    /// The states of all its shares.
+    pub(super) fn shares(&self) -> impl Iterator<Item = &pb::ShareStatus> {
+        self.status.iter().flat_map(|status| &status.shares)
     }
 }
 

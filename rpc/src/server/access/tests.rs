@@ -45,6 +45,9 @@ const TABLE: &str = "
     tenure.v1.AdminService/WhoHasFile                      admin viewer
     tenure.v1.FileService/FindFile                         admin viewer
     tenure.v1.LeaseService/*                               node server
+    tenure.v1.ShareService/CompareUsers                    node
+    tenure.v1.ShareService/DescribeShares                  admin viewer
+    tenure.v1.ShareService/TakeProbeTurn                   node
 ";
 
 /// Every call that a node serves, as `service/call`.

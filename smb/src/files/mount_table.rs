@@ -1,0 +1,89 @@
+//! The kernel's list of mounts, which tells the type of a FUSE file system where statfs(2) does not.
+
+use std::ffi::OsString;
+use std::os::fd::AsFd;
+use std::os::unix::ffi::OsStringExt;
+use std::path::PathBuf;
+
+use super::error::Result;
+use super::identity;
+
+/// The file systems that need special treatment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum FileSystem {
+    Ceph,
+    Gluster,
+    Zfs,
+    Other,
+}
+
+/// One line of `/proc/self/mountinfo`; see proc_pid_mountinfo(5).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct MountEntry {
+    pub(super) file_system: FileSystem,
+    pub(super) point: PathBuf,
+    /// False for a bind mount of a folder.
+    pub(super) shows_top: bool,
+    /// The options of the file system, separated by commas.
+    pub(super) options: String,
+}
+
+/// The mounts of the file system that an open file is on.
+pub(super) fn mounts_of(file: impl AsFd) -> Result<Vec<MountEntry>> {
+    let facts = identity::facts(file)?;
+    Ok(parse(&std::fs::read("/proc/self/mountinfo")?, &format!("{}:{}", facts.stx_dev_major, facts.stx_dev_minor)))
+}
+
+fn parse(table: &[u8], device: &str) -> Vec<MountEntry> {
+    let entry = |line: &[u8]| {
+        let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
+        let [_, _, own, root, point, rest @ ..] = fields.as_slice() else { return None };
+        let [.., b"-", kind, _source, options] = rest else { return None };
+        let file_system = match *kind {
+            b"ceph" | b"fuse.ceph" | b"fuse.ceph-fuse" => FileSystem::Ceph,
+            b"fuse.glusterfs" => FileSystem::Gluster,
+            b"zfs" => FileSystem::Zfs,
+            _ => FileSystem::Other,
+        };
+        (*own == device.as_bytes()).then(|| MountEntry {
+            file_system,
+            point: OsString::from_vec(unescaped(point)).into(),
+            shows_top: *root == b"/",
+            options: String::from_utf8_lossy(&unescaped(options)).into_owned(),
+        })
+    };
+    table.split(|byte| *byte == b'\n').filter_map(entry).collect()
+}
+
+/// The kernel writes spaces and backslashes as a backslash and three octal digits.
+fn unescaped(field: &[u8]) -> Vec<u8> {
+    let mut parts = field.split(|byte| *byte == b'\\');
+    let mut bytes = parts.next().unwrap_or_default().to_vec();
+    for part in parts {
+        let (digits, rest) = part.split_at(part.len().min(3));
+        bytes.extend(u8::from_str_radix(&String::from_utf8_lossy(digits), 8));
+        bytes.extend(rest);
+    }
+    bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{FileSystem, parse};
+
+    #[test]
+    fn the_mounts_of_one_device_are_found_with_type_and_place() {
+        let table = b"21 1 8:1 / / rw shared:1 - ext4 /dev/sda1 rw\n\
+            40 21 0:50 / /mnt/our\\040files rw shared:7 master:2 - fuse.glusterfs store:/v0 rw,allow_other\n\
+            41 21 0:50 /sales /srv/sales rw - fuse.glusterfs store:/v0 rw,allow_other\n\
+            42 21 0:5 / /mnt/ceph rw - ceph 10.0.0.1:/ rw,snapdirname=old\n";
+        let found: Vec<_> =
+            parse(table, "0:50").into_iter().map(|mount| (mount.file_system, mount.point, mount.shows_top)).collect();
+        assert_eq!(
+            found,
+            [(FileSystem::Gluster, "/mnt/our files".into(), true), (FileSystem::Gluster, "/srv/sales".into(), false)]
+        );
+        let [ceph] = &parse(table, "0:5")[..] else { panic!("one mount has that device") };
+        assert_eq!((ceph.file_system, ceph.options.as_str()), (FileSystem::Ceph, "rw,snapdirname=old"));
+    }
+}

@@ -1,0 +1,101 @@
+//! The findings of a node about the folder that a share's path leads to.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use rpc::proto::v1 as pb;
+
+use super::State;
+use super::verdict::{self, Relation};
+use crate::files::{Abilities, Cache, Caches, Defect, History, Mount};
+use crate::share::Share;
+
+/// Quick probes with each other node before this node relies on its mount to cache no more than they have shown.
+pub(super) const QUICK_PROBES_MIN: u32 = 12;
+/// Probes with each other node after which this node gives that up.
+const PROBES_MAX: u32 = 30;
+
+/// The findings of one attempt to serve the folder, and of the time for which it is then served.
+pub(super) struct Folder {
+    /// The device and the inode.
+    pub(super) identity: (u64, u64),
+    pub(super) history: History,
+    pub(super) abilities: Abilities,
+    pub(super) mount: Arc<Mount>,
+    pub(super) defects: BTreeSet<Defect>,
+    /// The deepest caches that any probe has met.
+    pub(super) caches: Caches,
+    /// By the names of the members that have the same folder.
+    pub(super) probes: BTreeMap<String, Probes>,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Probes {
+    pub(super) all: u32,
+    pub(super) quick: u32,
+    pub(super) lock_refused: bool,
+}
+
+impl Probes {
+    pub(super) fn are_enough(&self) -> bool {
+        self.quick >= QUICK_PROBES_MIN || self.all >= PROBES_MAX
+    }
+}
+
+impl Folder {
+    pub(super) fn new(identity: (u64, u64), history: History, abilities: Abilities) -> Folder {
+        let (mount, defects) = (Arc::new(abilities.mount()), abilities.defects.iter().copied().collect());
+        Folder { identity, history, abilities, mount, defects, caches: Caches::default(), probes: BTreeMap::new() }
+    }
+
+    /// The state of the share while it is served.
+    pub(super) fn state(&self, share: &Arc<Share>, relations: &[(&str, Relation)], space: Option<pb::ShareSpace>) -> State {
+        // Nodes on one local file system cannot disagree.
+        let danger = if self.abilities.remote { rpc::ENDANGERS_DATA } else { "" };
+        let mut problems: Vec<String> =
+            self.defects.iter().map(|defect| format!("{danger}{}", self.abilities.explain(*defect))).collect();
+        let confirmed = !self.probes.is_empty();
+        let others = verdict::named(relations, &[Relation::ServesOther, Relation::OtherEstablished]);
+        if !others.is_empty() {
+            problems.push(verdict::differs_from(&others));
+        } else if !confirmed && relations.iter().any(|(_, relation)| *relation != Relation::Without) {
+            problems.push(
+                "no other node has confirmed the folder yet: they are down, lack it or run an older version, or the disk is full"
+                    .to_owned(),
+            );
+        }
+        State {
+            served: Some(Arc::clone(share)),
+            undecided: false,
+            hangs: false,
+            confirmed,
+            established: true,
+            problems,
+            file_system: self.describe(),
+            space,
+        }
+    }
+
+    pub(super) fn describe(&self) -> String {
+        let Abilities { remote, attribute_bytes, renames_without_replacing, .. } = self.abilities;
+        let mut parts = vec![if remote { "remote" } else { "local" }.to_owned()];
+        if !self.abilities.tried {
+            return format!("{}, too full to be tried", parts.concat());
+        }
+        if remote && !self.probes.values().all(Probes::are_enough) {
+            parts.push("still probing its caches".to_owned());
+        } else if remote && !self.probes.is_empty() {
+            for (what, cache) in [("data", self.caches.data), ("names", self.caches.names)] {
+                parts.push(match cache {
+                    Cache::Coherent => format!("{what} coherent"),
+                    Cache::Kernel => format!("{what} cached by the kernel"),
+                    Cache::Daemon => format!("{what} cached by the mount's daemon"),
+                });
+            }
+        }
+        parts.extend(self.probes.values().any(|probes| !probes.lock_refused).then(|| "flock is local".to_owned()));
+        parts.extend((!renames_without_replacing).then(|| "no RENAME_NOREPLACE".to_owned()));
+        parts.push(format!("attributes of {attribute_bytes} bytes fit"));
+        parts.join(", ")
+    }
+}
