@@ -8,6 +8,7 @@ from pathlib import Path
 
 import coherence
 import early
+import faults
 import folders
 import mounts
 import rolling
@@ -22,7 +23,7 @@ NO_RESERVED_ROOM = "smb2.durable-open.alloc-size  the file system does not repor
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="file-systems", description=__doc__)
-    parser.add_argument("what", nargs="+", choices=["folders", "early", "rolling", *FILE_SYSTEMS], help="file systems, or the checks of a share's folder, of early answers or of a rolling upgrade")
+    parser.add_argument("what", nargs="+", choices=["folders", "faults", "early", "rolling", *FILE_SYSTEMS], help="file systems, or the checks of a share's folder, of faults, of early answers or of a rolling upgrade")
     parser.add_argument("--programs", type=Path, default=Path("target/debug"), help="the folder that cargo has built into")
     parser.add_argument("--only", default="", help="only checks with this in their name")
     parser.add_argument("--kills", type=int, metavar="SECONDS", help="also kill nodes under load for so long")
@@ -81,7 +82,7 @@ def early_checks() -> Checks:
 
 
 def all_checks(arguments: argparse.Namespace) -> Checks:
-    groups = {"folders": iter(checks_in(folders)), "early": early_checks(), "rolling": rolling.checks(arguments.upgrade_from)}
+    groups = {"folders": iter(checks_in(folders)), "faults": iter(checks_in(faults)), "early": early_checks(), "rolling": rolling.checks(arguments.upgrade_from)}
     for what in arguments.what:
         for name, check in groups.get(what) or checks_on(FILE_SYSTEMS[what](), arguments):
             yield f"{what}: {name}", check

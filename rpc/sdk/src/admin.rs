@@ -2,7 +2,6 @@
 
 mod call;
 mod change;
-mod find;
 mod look;
 mod shares;
 

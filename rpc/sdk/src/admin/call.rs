@@ -87,7 +87,23 @@ impl Admin {
         }
     }
 
-    pub(super) async fn connect(&self, address: &str, deadline: Instant) -> Result<Channel, String> {
+    /// Makes one call of any service, on a new connection to one node.
+    pub(super) fn on_channel<'a, A: Send + 'a>(
+        &'a self,
+        endpoint: &'a str,
+        call: impl FnOnce(Channel) -> BoxFuture<'static, Response<A>> + Send + 'a,
+    ) -> Asked<'a, A> {
+        async move {
+            let deadline = Instant::now() + self.timeout;
+            let channel =
+                self.connect(endpoint, deadline).await.map_err(|why| AdminError::Unavailable(format!("{endpoint}: {why}")))?;
+            let answer = timeout_at(deadline, call(channel)).await.map_err(|_| AdminError::Unknown(self.silence(endpoint)))?;
+            answer.map(tonic::Response::into_inner).map_err(|status| self.as_error(endpoint, &status))
+        }
+        .boxed()
+    }
+
+    async fn connect(&self, address: &str, deadline: Instant) -> Result<Channel, String> {
         let broken = |error: tonic::transport::Error| reason(&Status::from_error(error.into()));
         let endpoint = endpoint(address).map_err(broken)?.connect_timeout(CONNECT_WITHIN);
         let connected = timeout_at(deadline.min(Instant::now() + CONNECT_WITHIN), dialer::connect(&endpoint, self.dialer.as_ref()));

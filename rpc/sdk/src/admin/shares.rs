@@ -1,16 +1,18 @@
 //! Asks a node about the shares and users of its own SMB server.
 
 use futures::FutureExt as _;
-use futures::future::BoxFuture;
-use tokio::time::{Instant, timeout_at};
-use tonic::transport::Channel;
-use tonic::{Response, Status};
 
-use super::{Admin, AdminError, Asked};
+use super::{Admin, Asked};
 use crate::proto::v1 as pb;
+use crate::proto::v1::file_service_client::FileServiceClient;
 use crate::proto::v1::share_service_client::ShareServiceClient;
 
 impl Admin {
+    /// Looks a path up in the shares of one node.
+    pub fn find_file<'a>(&'a self, endpoint: &'a str, request: pb::FindFileRequest) -> Asked<'a, pb::FindFileResponse> {
+        self.on_channel(endpoint, |channel| async { FileServiceClient::new(channel).find_file(request).await }.boxed())
+    }
+
     /// The settings and the space of one node's shares.
     pub fn describe_shares<'a>(&'a self, endpoint: &'a str) -> Asked<'a, pb::DescribeSharesResponse> {
         self.on_channel(endpoint, |channel| {
@@ -32,21 +34,5 @@ impl Admin {
         self.on_channel(endpoint, move |channel| {
             async move { ShareServiceClient::new(channel).take_probe_turn(request).await }.boxed()
         })
-    }
-
-    /// Makes one call of any service, on a new connection to one node.
-    pub(super) fn on_channel<'a, A: Send + 'a>(
-        &'a self,
-        endpoint: &'a str,
-        call: impl FnOnce(Channel) -> BoxFuture<'static, Result<Response<A>, Status>> + Send + 'a,
-    ) -> Asked<'a, A> {
-        async move {
-            let deadline = Instant::now() + self.timeout;
-            let channel =
-                self.connect(endpoint, deadline).await.map_err(|why| AdminError::Unavailable(format!("{endpoint}: {why}")))?;
-            let answer = timeout_at(deadline, call(channel)).await.map_err(|_| AdminError::Unknown(self.silence(endpoint)))?;
-            answer.map(Response::into_inner).map_err(|status| self.as_error(endpoint, &status))
-        }
-        .boxed()
     }
 }
