@@ -21,8 +21,9 @@ use crate::proto::v1 as pb;
 use crate::server::ServeOptions;
 use crate::service::Leases;
 
-/// How long the first SMB servers of a cluster wait for a higher rule level. A leader without an SMB server raises it within 5 s.
-const FIRST_RAISE_WITHIN: Duration = Duration::from_secs(7);
+/// How long the first SMB servers of a cluster wait for a higher rule level. A leader without an SMB server tries to raise it every 5 s,
+/// and a busy member can miss a try.
+const FIRST_RAISE_WITHIN: Duration = Duration::from_secs(16);
 /// How often they look meanwhile.
 const FIRST_RAISE_EVERY: Duration = Duration::from_millis(20);
 
@@ -121,7 +122,7 @@ impl NearTable {
 
     /// Waits until a new cluster has left rule level 1, so that the table gets a [seed](lease::State::seed) when its first server starts.
     ///
-    /// Gives up after a few seconds with a leader, because a member may hold the level back. The cluster then works without a seed.
+    /// Gives up after some seconds with a leader, because a member may hold the level back. The cluster then works without a seed.
     pub async fn await_first_raise(&self) {
         if self.rule_level_max() < SEED_SINCE {
             return;
