@@ -1,7 +1,6 @@
 """Storage that fails late, shows old data or has control folders, and nodes whose settings differ. Each check starts its own nodes."""
 
 import os
-import subprocess
 from pathlib import Path
 
 from client import CREATE, DENIED, FOLDER, NOT_FOUND, OK, PATH_NOT_FOUND, Client, File, status
@@ -79,13 +78,14 @@ def check_control_folders_are_hidden_only_on_their_file_system() -> None:
         for name in names:
             (path / name).mkdir(parents=True)
             (path / name / "f").write_text("old")
+        (path / "file").touch()
         (path / "link").symlink_to(f"{names[1]}/f")
         with Nodes([view(path, f"-osubtype={kind}")], "follow_symlinks = true") as nodes:
             client = nodes.client(0)
             equal([name for name in names if status(client.get, f"{name.upper()}/f") == PATH_NOT_FOUND], hidden)
             equal(status(client.get, "link"), DENIED if kind == "ceph-fuse" else OK)
             for name in hidden:
-                tried = status(client.facts, name), status(client.open, name, CREATE, FOLDER), status(client.rename, "d", name)
+                tried = status(client.facts, name), status(client.open, name, CREATE, FOLDER), status(client.rename, "file", name)
                 equal(tried, (NOT_FOUND, DENIED, DENIED))
             equal(set(client.listing("")) & set(hidden), set())
 
@@ -142,8 +142,8 @@ def check_a_dispersed_gluster_volume_needs_its_caches_off() -> None:
 def check_a_full_gluster_volume_loses_no_answered_write() -> None:
     brick, block = folder("brick"), 1 << 16
     run("truncate", "--size", "32M", brick.with_suffix(".img"))
-    run("mkfs.ext4", "-q", "-m", "0", brick.with_suffix(".img"))
-    subprocess.run(["mount", "-o", "loop", brick.with_suffix(".img"), brick], check=True)
+    run("mkfs.ext4", "-q", "-b", "4096", "-m", "0", brick.with_suffix(".img"))
+    run("mount", "-o", "loop", brick.with_suffix(".img"), brick)
     with Nodes(shares_on(gluster_volume("small", [brick / "data"], 2), "share")) as nodes:
         client, answered = nodes.client(0), 0
         with client.open("f", CREATE) as file:

@@ -137,6 +137,12 @@ static void on_rmdir(fuse_req_t call, fuse_ino_t folder, const char *name) { daw
 static void on_flush(fuse_req_t call, fuse_ino_t node, info *file) { if (!fails_once(call, node, "user.fail-close")) done(call, 0); }
 static void on_release(fuse_req_t call, fuse_ino_t node, info *file) { done(call, close(file->fh)); }
 
+static void on_readlink(fuse_req_t call, fuse_ino_t node)
+{
+    ssize_t count = readlinkat(node, "", buffer, sizeof buffer - 1);
+    if (!failed(call, count)) buffer[count] = 0, fuse_reply_readlink(call, buffer);
+}
+
 static void on_open(fuse_req_t call, fuse_ino_t node, info *file)
 {
     file->keep_cache = true;
@@ -217,7 +223,7 @@ int main(int count, char **arguments)
         .init = on_init, .lookup = on_lookup, .forget = on_forget, .getattr = on_getattr, .setattr = on_setattr, .statfs = on_statfs,
         .create = on_create, .mkdir = on_mkdir, .link = on_link, .rename = on_rename, .unlink = on_unlink, .rmdir = on_rmdir,
         .open = on_open, .read = on_read, .write = on_write, .fsync = on_fsync, .flush = on_flush, .release = on_release,
-        .opendir = on_open, .readdir = on_readdir, .fsyncdir = on_fsync, .releasedir = on_release,
+        .opendir = on_open, .readdir = on_readdir, .fsyncdir = on_fsync, .releasedir = on_release, .readlink = on_readlink,
     };
     if (!no_xattrs) calls.getxattr = on_getxattr, calls.setxattr = on_setxattr, calls.removexattr = on_removexattr;
     struct fuse_session *session = fuse_session_new(&(struct fuse_args)FUSE_ARGS_INIT(options[1] ? 2 : 1, options), &calls, sizeof calls, NULL);
