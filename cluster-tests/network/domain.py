@@ -54,6 +54,7 @@ def check_groups_names_and_the_list_of_shares() -> None:
         has(cacls("plans", "d"), r"OWNER:EXAMPLE\alice", r"ACL:EXAMPLE\engineers:ALLOWED", r"GROUP:BUILTIN\Users")
         equal((listed(*ticket()), listed("-U%")), (["share", "plans", "öffentlich"], ["öffentlich"]))
         has(smbclient("ls", share=f"{NAS}/old$"), WORKS)
+        has(output("rpcclient", NAS, *ticket(), "-c", "lookupnames EXAMPLE"), f"{sid('bob').rpartition('-')[0]} (Domain")
         asked = "srvinfo; getusername; lsaquery; dsroledominfo; wkssvc_wkstagetinfo; netsharegetinfo old$ 1; lookupnames bob@example.test *"
         answers = output("rpcclient", NAS, *ticket(), "-c", asked)
         has(answers, "Tenure", "Account Name: alice", "Domain Name: EXAMPLE", "Machine Role = [3]", "netname: old$", f"{sid('bob')} (User", "UNKNOWN")

@@ -1,7 +1,10 @@
 //! DCE/RPC (C706, MS-RPCE): the list of shares and names for SIDs over named pipes, and the witness over TCP.
 
 mod association;
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) mod fuzz;
 mod lsa;
+mod management;
 mod mapper;
 pub(crate) mod ndr;
 mod pdu;
@@ -24,6 +27,7 @@ enum Interface {
     Lsa,
     Dssetup,
     Mapper,
+    Management,
     Witness,
 }
 
@@ -35,6 +39,7 @@ impl Interface {
             Interface::Lsa => 0x1234_5778_1234_abcd_ef00_0123_4567_89ab,
             Interface::Dssetup => 0x3919_286a_b10c_11d0_9ba8_00c0_4fd9_2ef5,
             Interface::Mapper => 0xe1af_8308_5d1f_11c9_91a4_0800_2b14_a0fa,
+            Interface::Management => 0xafa8_bd80_7d8a_11c9_bef4_0800_2b10_2989,
             Interface::Witness => 0xccd8_c074_d0e5_4a40_92b4_d074_faa6_ba28,
         })
     }
@@ -66,11 +71,13 @@ mod win32 {
     pub(super) const SUCCESS: u32 = 0;
     pub(super) const ACCESS_DENIED: u32 = 5;
     pub(super) const INVALID_PARAMETER: u32 = 87;
+    pub(super) const INSUFFICIENT_BUFFER: u32 = 122;
     pub(super) const INVALID_LEVEL: u32 = 124;
     pub(super) const NOT_FOUND: u32 = 1168;
     pub(super) const REVISION_MISMATCH: u32 = 1306;
     pub(super) const NO_SYSTEM_RESOURCES: u32 = 1450;
     pub(super) const TIMEOUT: u32 = 1460;
+    pub(super) const UNKNOWN_AUTHN_SERVICE: u32 = 1747;
     pub(super) const NET_NAME_NOT_FOUND: u32 = 2310;
     pub(super) const DEVICE_NOT_SHARED: u32 = 2311;
     pub(super) const INVALID_STATE: u32 = 5023;

@@ -3,20 +3,21 @@
 mod check;
 mod controller;
 mod files;
+mod forest;
 mod names;
 mod program;
 mod winbind;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use tokio::sync::watch;
 
 pub use self::check::Finding;
 use self::files::Files;
-pub(crate) use self::names::{Named, Query, SidType, look_up};
+pub(crate) use self::names::{Named, Query, SidType, account_domain, look_up};
 use crate::auth::kerberos::{self, Accepted, KerberosError, Member, Replays};
 use crate::security::{Sid, Token};
 
@@ -48,6 +49,8 @@ struct Inner {
     files: watch::Sender<Arc<Files>>,
     replays: Replays,
     names: Mutex<names::Cache>,
+    /// The DNS name of the forest, once the directory has told it.
+    forest: OnceLock<String>,
     /// Held during a lookup by another program. It has the time of the last failure.
     asking: tokio::sync::Mutex<Option<Instant>>,
 }
@@ -61,8 +64,8 @@ impl Domain {
     /// Reads the keytab and the SID map. The error is a sentence for operators.
     pub fn load(config: DomainConfig) -> Result<Domain, String> {
         let files = watch::Sender::new(Arc::new(Files::read(&config)?));
-        let (replays, names, asking) = Default::default();
-        Ok(Domain(Arc::new(Inner { config, files, replays, names, asking })))
+        let (replays, names, forest, asking) = Default::default();
+        Ok(Domain(Arc::new(Inner { config, files, replays, names, forest, asking })))
     }
 
     /// Reads both files again whenever they have changed, for as long as this is polled.

@@ -12,6 +12,9 @@ mod dcerpc;
 pub mod domain;
 pub mod files;
 mod find;
+#[cfg(any(test, feature = "fuzzing"))]
+#[doc(hidden)]
+pub mod fuzz;
 mod handler;
 mod identity;
 pub mod inbound;

@@ -102,6 +102,13 @@ pub(crate) enum Target {
 }
 
 impl Tree {
+    /// A READ that waits keeps its tree connect, so the pipes are not dropped with it.
+    fn close_pipes(&self) {
+        if let Target::Pipes(pipes) = &self.target {
+            pipes.close_all();
+        }
+    }
+
     /// The share, where it is one of files.
     pub(crate) fn share(&self) -> Result<&Arc<Share>, NtStatus> {
         match &self.target {
@@ -242,7 +249,9 @@ impl Session {
     pub(crate) fn disconnect_tree(&self, id: u32) -> Vec<Arc<Open>> {
         // Both at once, as in `add_open`: nothing is opened on a tree that is gone.
         let mut trees = self.trees.lock().unwrap_or_else(PoisonError::into_inner);
-        trees.remove(&id);
+        if let Some(tree) = trees.remove(&id) {
+            tree.close_pipes();
+        }
         let mut opens = self.opens.lock().unwrap_or_else(PoisonError::into_inner);
         let lost: Vec<OpenId> = opens.values().filter(|open| open.tree == id).map(|open| open.id).collect();
         lost.iter().filter_map(|id| opens.remove(id)).inspect(|open| open.closed.cancel()).collect()
@@ -294,6 +303,7 @@ impl Session {
 
     /// Takes all opens: the session ends.
     pub(crate) fn take_opens(&self) -> Vec<Arc<Open>> {
+        self.trees.lock().unwrap_or_else(PoisonError::into_inner).values().for_each(|tree| tree.close_pipes());
         let mut opens = self.opens.lock().unwrap_or_else(PoisonError::into_inner);
         self.ended.store(true, Ordering::Relaxed);
         std::mem::take(&mut *opens).into_values().inspect(|open| open.closed.cancel()).collect()

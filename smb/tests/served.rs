@@ -25,3 +25,5 @@ mod shares;
 mod stage;
 #[path = "served/told.rs"]
 mod told;
+#[path = "served/windows.rs"]
+mod windows;

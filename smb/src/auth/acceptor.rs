@@ -1,11 +1,12 @@
 //! The exchange of tokens: NTLMSSP or Kerberos, alone or with SPNEGO around them.
 
+mod pieces;
 mod tickets;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::kerberos::{self, Accepted};
-use super::ntlm::{self, Authenticated, Challenged, MIC_BYTES, Side};
+use super::kerberos::{self, Accepted, KerberosError};
+use super::ntlm::{self, Authenticated, Challenged, MIC_BYTES, NtlmError, Side};
 use super::spnego::{self, ClientToken, Reply};
 use super::{AuthError, Identity, Protection, ServerNames, Step, Users};
 use crate::domain::Domain;
@@ -30,6 +31,10 @@ pub struct Acceptor {
     domain: Option<Domain>,
     /// Why the client was refused, where [`AuthError`] does not say enough.
     problem: Option<String>,
+    /// Why the client's latest ticket was refused.
+    refused_ticket: Option<KerberosError>,
+    /// The pieces of a token whose end is still to come.
+    pieces: Vec<u8>,
 }
 
 #[derive(Debug)]
@@ -42,6 +47,8 @@ enum State {
     Challenged(Challenged, Framing),
     /// SPNEGO settled on Kerberos, whose ticket is still to come.
     TicketDue(Negotiation),
+    /// The client was told why its ticket was refused. It may send another, or begin anew.
+    TicketRefused(Negotiation),
     /// The ticket is accepted, and the client's last token is still to come.
     Ticket(Box<Accepted>, Framing),
     /// Done with Kerberos.
@@ -80,7 +87,17 @@ impl Acceptor {
     /// An acceptor with a given challenge and time (FILETIME): for the examples of the specification. A challenge that comes twice lets an
     /// old answer in again.
     pub fn with_challenge(names: &ServerNames, server_challenge: [u8; 8], now: u64) -> Self {
-        Self { names: names.clone(), server_challenge, now, state: State::Start, user: None, domain: None, problem: None }
+        Self {
+            names: names.clone(),
+            server_challenge,
+            now,
+            state: State::Start,
+            user: None,
+            domain: None,
+            problem: None,
+            refused_ticket: None,
+            pieces: Vec::new(),
+        }
     }
 
     /// An acceptor that takes tickets too, if the server is in a domain.
@@ -100,10 +117,13 @@ impl Acceptor {
             .map_or_else(|| users.token(identity), |(ticket, domain)| domain.token(&ticket.member))
     }
 
-    /// Logs why a client was refused.
-    pub(crate) fn log(&self, client: &str, error: AuthError) {
-        let error = self.problem.clone().unwrap_or_else(|| error.to_string());
-        tracing::info!(client, user = self.user(), %error, "a logon failed");
+    /// Takes a [`step`](Self::step), and logs the cause if the client or its ticket is refused.
+    pub(crate) fn step_and_log(&mut self, client: &str, token: &[u8], users: &Users) -> Result<Step, AuthError> {
+        let step = self.step(token, users);
+        if let Some(error) = self.problem.take().or_else(|| step.as_ref().err().map(AuthError::to_string)) {
+            tracing::info!(client, user = self.user(), %error, "a logon failed");
+        }
+        step
     }
 
     /// Takes the keys for DCE/RPC. None unless a user has logged on.
@@ -119,16 +139,19 @@ impl Acceptor {
         })
     }
 
-    /// Takes the client's next token.
+    /// Takes the client's next token, or a piece of it. The answer to each piece but the last is an empty token.
     ///
     /// # Errors
     /// [`AuthError`]; any further token is [`AuthError::Malformed`].
     pub fn step(&mut self, token: &[u8], users: &Users) -> Result<Step, AuthError> {
-        // A ticket grows with its groups, up to what SESSION_SETUP can carry.
-        if token.len() > if self.domain.is_some() { u16::MAX.into() } else { TOKEN_BYTES_MAX } {
-            self.state = State::Over;
-            return Err(AuthError::Malformed);
+        (self.problem, self.refused_ticket) = (None, None);
+        match self.join(token).inspect_err(|_| self.state = State::Over)? {
+            Some(whole) => self.take_token(&whole, users),
+            None => Ok(Step::Continue { token: Vec::new() }),
         }
+    }
+
+    fn take_token(&mut self, token: &[u8], users: &Users) -> Result<Step, AuthError> {
         match std::mem::replace(&mut self.state, State::Over) {
             State::Start => self.start(token),
             State::Selected(negotiation) => {
@@ -148,7 +171,8 @@ impl Acceptor {
                     mic.is_some(),
                 ))
             }
-            State::TicketDue(negotiation) => self.take_ticket(
+            State::TicketRefused(_) if !spnego::is_response(token) => self.start(token),
+            State::TicketDue(negotiation) | State::TicketRefused(negotiation) => self.take_ticket(
                 spnego::decode_response(token)?.token.ok_or(AuthError::Malformed)?,
                 Framing::Spnego(negotiation),
                 None,
@@ -165,7 +189,14 @@ impl Acceptor {
 
     fn authenticate(&mut self, ntlm: &Challenged, message: &[u8], users: &Users) -> Result<Authenticated, AuthError> {
         self.user = ntlm::user_of(message);
-        ntlm.authenticate(message, users)
+        ntlm.authenticate(message, users).map_err(|error| self.refuse_ntlm(error))
+    }
+
+    fn refuse_ntlm(&mut self, error: NtlmError) -> AuthError {
+        let needs_ticket = error == NtlmError::UnknownUser && self.domain.is_some();
+        let advice = if needs_ticket { "; a user of the domain needs Kerberos, and so a DNS name of the server" } else { "" };
+        self.problem = Some(format!("{error}{advice}"));
+        error.for_client()
     }
 
     fn start(&mut self, token: &[u8]) -> Result<Step, AuthError> {
@@ -207,7 +238,8 @@ impl Acceptor {
     }
 
     fn challenge(&mut self, message: &[u8], framing: Framing) -> Result<Step, AuthError> {
-        let ntlm = Challenged::start(message, &self.names, self.server_challenge, self.now)?;
+        let ntlm =
+            Challenged::start(message, &self.names, self.server_challenge, self.now).map_err(|error| self.refuse_ntlm(error))?;
         let token = match &framing {
             Framing::Raw => ntlm.challenge().to_vec(),
             Framing::Spnego(_) => spnego::encode(&Reply::Challenge { token: ntlm.challenge() }),

@@ -2,6 +2,11 @@
 
 mod asn1;
 mod crypto;
+mod error_token;
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) mod fuzz;
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) mod issue;
 mod keytab;
 mod messages;
 mod pac;
@@ -14,6 +19,7 @@ use der::Tag;
 use self::asn1::{Value, application, encode, fields, number};
 pub(super) use self::crypto::same;
 use self::crypto::{EncryptionType, Key};
+pub(super) use self::error_token::error_token;
 pub(crate) use self::keytab::{KeytabEntry, read_keytab};
 pub(crate) use self::messages::Messages;
 pub(crate) use self::pac::Member;
@@ -40,6 +46,8 @@ const PAC: u32 = 128;
 pub(crate) enum KerberosError {
     #[error("the client's Kerberos token is damaged, or does not belong to its ticket")]
     Malformed,
+    #[error("the client's Kerberos authenticator was changed, or is encrypted for another ticket")]
+    Modified,
     #[error(
         "the ticket or its key has encryption type {0}, which is not AES; set msDS-SupportedEncryptionTypes of the computer account to 24"
     )]
@@ -102,7 +110,7 @@ pub(crate) fn accept(token: &[u8], keytab: &[KeytabEntry], replays: &Replays, no
     let ticket = message(&ticket, 3)?;
     let (ticket_key, client) = (key_in(field(ticket, 1)?)?, ticket.principal(2).ok_or(Malformed)?);
     let encrypted = field(field(request, 4)?, 2)?.bytes();
-    let authenticator = ticket_key.decrypt(AUTHENTICATOR, encrypted).ok_or(Malformed)?;
+    let authenticator = ticket_key.decrypt(AUTHENTICATOR, encrypted).ok_or(KerberosError::Modified)?;
     let authenticator = message(&authenticator, 2)?;
     if authenticator.principal(1).is_none_or(|named| !lease::case::same(&named, &client)) || field(ticket, 0)?.has_flag(INVALID) {
         return Err(Malformed);

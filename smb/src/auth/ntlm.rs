@@ -1,11 +1,13 @@
 //! NTLMSSP, the acceptor's side (MS-NLMP).
 
+mod error;
 mod exchange;
 mod flags;
 mod keys;
 mod message;
 mod stream;
 
+pub(crate) use error::NtlmError;
 pub(crate) use exchange::{Authenticated, Challenged, user_of};
 pub use keys::nt_hash;
 pub(crate) use keys::{MIC_BYTES, Side, unicode_upper};

@@ -1,7 +1,7 @@
 //! SPNEGO tokens (RFC 4178 section 4.2, MS-SPNG 2.2): DER in, DER out.
 
 use der::asn1::{AnyRef, ContextSpecific, ObjectIdentifier, OctetStringRef};
-use der::{Decode, Encode, Enumerated, Reader, Sequence, SliceReader, Tag, TagMode, TagNumber, Tagged};
+use der::{Decode, Encode, Enumerated, ErrorKind, Header, Reader, Sequence, SliceReader, Tag, TagMode, TagNumber, Tagged};
 
 use super::AuthError;
 use super::ntlm;
@@ -16,6 +16,9 @@ const KERBEROS: [ObjectIdentifier; 2] =
     [ObjectIdentifier::new_unwrap("1.2.840.48018.1.2.2"), ObjectIdentifier::new_unwrap("1.2.840.113554.1.2.2")];
 /// `InitialContextToken` (RFC 2743 section 3.1).
 const INITIAL_CONTEXT: Tag = Tag::Application { constructed: true, number: TagNumber(0) };
+/// The first byte of a client's first token, and of its further ones.
+const INIT_START: u8 = 0x60;
+const RESPONSE_START: u8 = 0xa1;
 /// What every server says in the field that nobody reads (MS-SPNG 2.2.1).
 const HINT: &[u8] = b"not_defined_in_RFC4178@please_ignore";
 const SHORT: &str = "a token of ours is far below the limits of DER";
@@ -130,6 +133,25 @@ fn der(value: &impl Encode) -> Vec<u8> {
     value.to_der().expect(SHORT)
 }
 
+/// The length of the token that these bytes begin, as far as they tell it. Zero if they begin no token of SPNEGO.
+pub(super) fn announced_length(start: &[u8]) -> usize {
+    if !start.starts_with(&[INIT_START]) && !is_response(start) {
+        return 0;
+    }
+    let length = || -> der::Result<usize> {
+        let mut reader = SliceReader::new(start)?;
+        let header = Header::decode(&mut reader)?;
+        usize::try_from((reader.position() + header.length())?)
+    };
+    // A piece may end within the header.
+    length().unwrap_or_else(|error| if matches!(error.kind(), ErrorKind::Incomplete { .. }) { start.len() + 1 } else { 0 })
+}
+
+/// True if a token begins as NegTokenResp does.
+pub(super) fn is_response(token: &[u8]) -> bool {
+    token.starts_with(&[RESPONSE_START])
+}
+
 /// Reads a client's first token.
 pub(super) fn decode_first(token: &[u8]) -> Result<ClientToken<'_>, AuthError> {
     if token.starts_with(ntlm::SIGNATURE) {
@@ -158,7 +180,7 @@ fn decode_init(token: &[u8]) -> der::Result<NegTokenInit<'_>> {
     context.tag().assert_eq(INITIAL_CONTEXT)?;
     let mut body = SliceReader::new(context.value())?;
     if ObjectIdentifier::decode(&mut body)? != SPNEGO {
-        return Err(der::ErrorKind::Failed.into());
+        return Err(ErrorKind::Failed.into());
     }
     explicit(&mut body, TagNumber(0))
 }
@@ -181,9 +203,9 @@ fn explicit<'a, T: Decode<'a, Error = der::Error> + Tagged + der::DecodeValue<'a
     reader: &mut SliceReader<'a>,
     number: TagNumber,
 ) -> der::Result<T> {
-    let field = ContextSpecific::<T>::decode_explicit(reader, number)?.ok_or(der::ErrorKind::Failed)?;
+    let field = ContextSpecific::<T>::decode_explicit(reader, number)?.ok_or(ErrorKind::Failed)?;
     if !reader.is_finished() {
-        return Err(der::ErrorKind::Failed.into());
+        return Err(ErrorKind::Failed.into());
     }
     Ok(field.value)
 }

@@ -4,6 +4,7 @@ mod client;
 mod examples;
 mod exchange;
 mod hostile;
+mod second_tries;
 mod tokens;
 mod users;
 

@@ -119,7 +119,7 @@ impl Connection {
 
     /// The NEGOTIATE of a client that knows SMB 1 too (MS-SMB2 3.3.5.3.1).
     fn receive_smb1(self: &Arc<Self>, frame: &[u8]) -> Result<(), Ending> {
-        let message = handler::negotiate::answer_smb1(self, frame).map_err(Ending::protocol)?;
+        let message = handler::negotiate::answer_smb1(self, frame).map_err(Ending::protocol)?.ok_or(Ending::OnlySmb1)?;
         self.grant_credits(1);
         self.send_frame(message, None).ok();
         Ok(())

@@ -40,6 +40,9 @@ pub(super) enum Ending {
     /// What came can not be answered (MS-SMB2 3.3.5.2).
     #[error("the client violates the protocol: {0}")]
     Protocol(String),
+    /// The client's NEGOTIATE has no dialect of SMB 2.
+    #[error("the client offers only SMB 1, which is not served; set the client to SMB 2 or 3")]
+    OnlySmb1,
     /// Nobody has logged on for as long as that may be.
     #[error("the client did not log on in time")]
     Alone,
@@ -63,7 +66,7 @@ impl Ending {
     fn refusal(&self) -> Option<Refusal> {
         match self {
             Ending::Io(_) => None,
-            Ending::Protocol(_) => Some(Refusal::Protocol),
+            Ending::Protocol(_) | Ending::OnlySmb1 => Some(Refusal::Protocol),
             Ending::Alone => Some(Refusal::WithoutSession),
             Ending::Half => Some(Refusal::FrameTime),
         }

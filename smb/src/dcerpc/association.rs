@@ -145,7 +145,7 @@ impl Association {
         let Some(mut trailer) = pdu.trailer().filter(|_| self.protection.is_none()) else { return Some(Vec::new()) };
         trailer[2] = 0;
         let (trailer, acceptor) = self.logon.get_or_insert_with(|| (trailer, Acceptor::of(&self.config)));
-        match acceptor.step(&pdu.token, &self.config.users).inspect_err(|error| acceptor.log(&self.client, *error)).ok()? {
+        match acceptor.step_and_log(&self.client, &pdu.token, &self.config.users).ok()? {
             Step::Continue { token } => Some(token),
             Step::Done { token, .. } => {
                 if trailer[1] >= INTEGRITY {
@@ -207,6 +207,13 @@ impl Association {
     }
 }
 
+/// Each fault comes before its call has done anything. The flag tells the client that it may try an older call instead.
 fn fault(call: u32, context: u16, why: Fault) -> Vec<u8> {
-    pdu::encode(pdu::FAULT, WHOLE, call, &Writer::default().u32(0).u32(context.into()).u32(why as u32).u32(0).0, 0)
+    pdu::encode(
+        pdu::FAULT,
+        WHOLE | pdu::DID_NOT_EXECUTE,
+        call,
+        &Writer::default().u32(0).u32(context.into()).u32(why as u32).u32(0).0,
+        0,
+    )
 }

@@ -6,8 +6,8 @@ use super::ndr::Field::{Counted, NoGuid, Null, Number};
 use super::ndr::{Field, Handle, Reader, Writer};
 use super::{Answer, Fault, workstation};
 use crate::config::Config;
-use crate::domain::{Named, Query, SidType, look_up};
-use crate::security::{Sid, Token};
+use crate::domain::{Named, Query, SidType, account_domain, look_up};
+use crate::security::Token;
 use crate::wire::NtStatus;
 
 const CLOSE: u16 = 0;
@@ -21,6 +21,7 @@ const QUERY_POLICY_2: u16 = 46;
 const LOOKUP_SIDS_2: u16 = 57;
 const LOOKUP_NAMES_2: u16 = 58;
 const LOOKUP_NAMES_3: u16 = 68;
+const OPEN_POLICY_3: u16 = 130;
 /// Policy handles of one pipe.
 const POLICIES_MAX: usize = 256;
 
@@ -31,24 +32,19 @@ pub(super) struct Policies(BTreeSet<Handle>);
 impl Policies {
     pub(super) async fn answer(&mut self, config: &Config, token: &Token, operation: u16, arguments: &mut Reader<'_>) -> Answer {
         let mut policy = || arguments.handle().filter(|handle| self.0.contains(handle)).ok_or(Fault::UnknownHandle);
-        let with_handle = |handle: Handle, status: NtStatus| Ok(Writer(handle.to_vec()).u32(status.0));
         let queries = match operation {
-            OPEN_POLICY | OPEN_POLICY_2 if self.0.len() >= POLICIES_MAX => {
-                return with_handle(Handle::default(), NtStatus::INSUFFICIENT_RESOURCES);
-            }
-            OPEN_POLICY | OPEN_POLICY_2 => {
-                let handle = super::ndr::new_handle();
-                self.0.insert(handle);
-                return with_handle(handle, NtStatus::SUCCESS);
-            }
+            OPEN_POLICY | OPEN_POLICY_2 => return Ok(self.open(Writer::default())),
+            // Version 1, which also selects the arm of the union, revision 1, and no optional features (MS-LSAD 3.1.4.4.9).
+            OPEN_POLICY_3 => return Ok(self.open(Writer::default().u32(1).u32(1).u32(1).u32(0))),
             CLOSE => {
                 let handle = policy()?;
                 self.0.remove(&handle);
-                return with_handle(Handle::default(), NtStatus::SUCCESS);
+                return Ok(Writer(Handle::default().to_vec()).u32(NtStatus::SUCCESS.0));
             }
             GET_USER_NAME => return user_name(config, token, arguments).await.ok_or(Fault::BadArguments),
             QUERY_POLICY | QUERY_POLICY_2 => {
-                return policy().and_then(|_| Ok(domain_information(config, arguments.u16().ok_or(Fault::BadArguments)?)));
+                policy()?;
+                return Ok(domain_information(config, arguments.u16().ok_or(Fault::BadArguments)?).await);
             }
             LOOKUP_SIDS | LOOKUP_SIDS_2 => policy().map(|_| sids_in(arguments))?,
             LOOKUP_NAMES | LOOKUP_NAMES_2 | LOOKUP_NAMES_3 => policy().map(|_| names_in(arguments))?,
@@ -56,6 +52,16 @@ impl Policies {
         };
         let queries = queries.ok_or(Fault::BadArguments)?;
         Ok(translations(operation, &queries, &look_up(config, &queries, token.is_anonymous()).await))
+    }
+
+    /// Appends a new handle and the status.
+    fn open(&mut self, out: Writer) -> Writer {
+        if self.0.len() >= POLICIES_MAX {
+            return out.bytes(&Handle::default()).u32(NtStatus::INSUFFICIENT_RESOURCES.0);
+        }
+        let handle = super::ndr::new_handle();
+        self.0.insert(handle);
+        out.bytes(&handle).u32(NtStatus::SUCCESS.0)
     }
 }
 
@@ -109,14 +115,14 @@ fn translations(operation: u16, queries: &[Query], found: &[Option<Named>]) -> W
 }
 
 /// The primary domain, the account domain, or the primary one with its DNS name (MS-LSAD 2.2.4.1).
-fn domain_information(config: &Config, class: u16) -> Writer {
+async fn domain_information(config: &Config, class: u16) -> Writer {
     let ((name, sid), own) = (workstation::domain(config), config.names.netbios());
     let (name, sid) = (Counted(name), sid.map_or(Null, Field::Sid));
     let dns = Counted(config.domain.as_ref().map(|domain| domain.realm().to_lowercase()).unwrap_or_default());
     let fields = match class {
         3 => vec![name, sid],
-        5 => vec![Counted(own.to_owned()), Sid::of_name(&format!("server:{own}")).split().map_or(Null, |(sid, _)| Field::Sid(sid))],
-        12 => vec![name, dns.clone(), dns, NoGuid, sid],
+        5 => vec![Counted(own.to_owned()), account_domain(config).map_or(Null, Field::Sid)],
+        12 => vec![name, dns, Counted(workstation::forest(config).await.unwrap_or_default()), NoGuid, sid],
         _ => return Writer::default().u32(0).u32(NtStatus::INVALID_PARAMETER.0),
     };
     Writer::default().pointer().u32(class.into()).structure(&fields).u32(NtStatus::SUCCESS.0)

@@ -17,6 +17,7 @@ pub(super) const ORPHANED: u8 = 19;
 pub(super) const FIRST_FRAGMENT: u8 = 0x01;
 pub(super) const LAST_FRAGMENT: u8 = 0x02;
 pub(super) const WHOLE: u8 = FIRST_FRAGMENT | LAST_FRAGMENT;
+pub(super) const DID_NOT_EXECUTE: u8 = 0x20;
 pub(super) const OBJECT_UUID: u8 = 0x80;
 
 pub(super) const HEADER_BYTES: usize = 16;

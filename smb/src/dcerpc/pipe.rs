@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::BytesMut;
 use lease::OpenId;
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, watch};
 
 use super::association::{ARGUMENT_BYTES_MAX, Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
 use super::lsa::Policies;
@@ -35,6 +35,8 @@ pub(crate) struct Pipe {
     policies: Policies,
     input: BytesMut,
     output: VecDeque<Vec<u8>>,
+    /// Wakes the reads that wait: at each write, and when the pipe is dropped.
+    written: watch::Sender<()>,
     _place: OwnedSemaphorePermit,
 }
 
@@ -44,20 +46,20 @@ impl Pipes {
     }
 
     pub(crate) fn open(&self, name: &str, connection: &Connection, token: Arc<Token>) -> Result<OpenId, NtStatus> {
-        let interfaces: &[Interface] = match name.trim_start_matches('\\').to_ascii_lowercase().as_str() {
-            "srvsvc" => &[Interface::Srvsvc],
-            "wkssvc" => &[Interface::Wkssvc],
-            "lsarpc" => &[Interface::Lsa, Interface::Dssetup],
-            _ => return Err(NtStatus::OBJECT_NAME_NOT_FOUND),
-        };
+        let interfaces = interfaces_of(name).ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)?;
         let place = Arc::clone(&connection.pipes).try_acquire_owned().map_err(|_| NtStatus::INSUFFICIENT_RESOURCES)?;
         let bytes_max = if token.is_anonymous() { SMALL_ARGUMENT_BYTES_MAX } else { ARGUMENT_BYTES_MAX };
         let association =
             Some(Association::new(Arc::clone(&connection.life.config), connection.peer.clone(), interfaces, bytes_max));
-        let (policies, input, output) = Default::default();
+        let (policies, input, output, written) = Default::default();
         let id = OpenId::new(rand::random::<u64>() >> 1);
-        self.all().insert(id, Arc::new(Pipe { association, token, policies, input, output, _place: place }.into()));
+        self.all().insert(id, Arc::new(Pipe { association, token, policies, input, output, written, _place: place }.into()));
         Ok(id)
+    }
+
+    /// True if the server has a pipe of this name.
+    pub(crate) fn exists(name: &str) -> bool {
+        interfaces_of(name).is_some()
     }
 
     pub(crate) fn get(&self, id: OpenId) -> Result<Shared, NtStatus> {
@@ -67,11 +69,31 @@ impl Pipes {
     pub(crate) fn close(&self, id: OpenId) -> Result<(), NtStatus> {
         self.all().remove(&id).map(drop).ok_or(NtStatus::FILE_CLOSED)
     }
+
+    /// Closes all pipes, which ends the reads that wait.
+    pub(crate) fn close_all(&self) {
+        self.all().clear();
+    }
+}
+
+fn interfaces_of(name: &str) -> Option<&'static [Interface]> {
+    match name.trim_start_matches('\\').to_ascii_lowercase().as_str() {
+        "srvsvc" => Some(&[Interface::Srvsvc]),
+        "wkssvc" => Some(&[Interface::Wkssvc]),
+        "lsarpc" => Some(&[Interface::Lsa, Interface::Dssetup]),
+        _ => None,
+    }
 }
 
 impl Pipe {
+    /// A receiver that changes at the next write, and fails when the pipe is closed.
+    pub(crate) fn next_write(&self) -> watch::Receiver<()> {
+        self.written.subscribe()
+    }
+
     /// Takes bytes, and carries out each call that they complete.
     pub(crate) async fn write(&mut self, life: &Life, bytes: &[u8]) -> Result<(), NtStatus> {
+        self.written.send_replace(());
         let mut association = self
             .association
             .take()
@@ -113,8 +135,8 @@ impl Pipe {
             Some(Interface::Lsa) => self.policies.answer(&life.config, &self.token, operation, arguments).await,
             Some(Interface::Wkssvc | Interface::Dssetup) if operation != 0 => Err(Fault::UnknownOperation),
             Some(Interface::Wkssvc) => workstation::names(&life.config, arguments).ok_or(Fault::BadArguments),
-            Some(Interface::Dssetup) => workstation::role(&life.config, arguments).ok_or(Fault::BadArguments),
-            Some(Interface::Mapper | Interface::Witness) | None => Err(Fault::UnknownInterface),
+            Some(Interface::Dssetup) => workstation::role(&life.config, arguments).await.ok_or(Fault::BadArguments),
+            Some(Interface::Mapper | Interface::Management | Interface::Witness) | None => Err(Fault::UnknownInterface),
         }
     }
 }

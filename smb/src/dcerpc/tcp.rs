@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::association::{Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
 use super::ndr::Reader;
 use super::witness::Registered;
-use super::{Answer, Fault, Interface, Witness, mapper, pdu};
+use super::{Answer, Fault, Interface, Witness, management, mapper, pdu};
 use crate::budget::Descriptors;
 use crate::config::Config;
 use crate::places::Places;
@@ -52,7 +52,7 @@ async fn converse(mut stream: TcpStream, config: &Arc<Config>, witness: &Witness
     let mut association = Association::new(
         Arc::clone(config),
         stream.peer_addr().ok()?.to_string(),
-        &[Interface::Mapper, Interface::Witness],
+        &[Interface::Mapper, Interface::Management, Interface::Witness],
         SMALL_ARGUMENT_BYTES_MAX,
     );
     let (registered, logon_by) = (Registered::new(witness), Instant::now() + config.limits.without_session_max);
@@ -61,7 +61,7 @@ async fn converse(mut stream: TcpStream, config: &Arc<Config>, witness: &Witness
         let mut output = tokio::select! {
             biased;
             () = sleep_until(logon_by), if !association.is_protected() => return None,
-            Some((call, answer)) = calls.next() => association.respond(&call, answer),
+            Some((answer, call)) = calls.next() => association.respond(&call, answer),
             read = stream.read_buf(&mut input) => read.ok().filter(|count| *count > 0).map(|_| Vec::new())?,
         };
         while let Some(pdu) = pdu::split_off(&mut input) {
@@ -69,7 +69,8 @@ async fn converse(mut stream: TcpStream, config: &Arc<Config>, witness: &Witness
                 Received::Nothing => {}
                 Received::Reply(reply) => output.push(reply),
                 Received::Call(call) => {
-                    calls.push(answer(call, config.witness?.port(), association.is_protected().then_some(&registered)));
+                    let (port, registered) = (config.witness?.port(), association.is_protected().then_some(&registered));
+                    calls.push(async move { (answer(&call, port, witness, registered).await, call) });
                 }
             }
         }
@@ -78,14 +79,14 @@ async fn converse(mut stream: TcpStream, config: &Arc<Config>, witness: &Witness
 }
 
 /// Only a user who signs has `registered`.
-async fn answer(call: Call, port: u16, registered: Option<&Registered<'_>>) -> (Call, Answer) {
+pub(super) async fn answer(call: &Call, port: u16, witness: &Witness, registered: Option<&Registered<'_>>) -> Answer {
     let arguments = &mut Reader::new(&call.arguments);
-    let answer = match (call.interface, registered) {
+    match (call.interface, registered) {
         (Some(Interface::Mapper), _) if call.operation == mapper::MAP => mapper::map(port, arguments).ok_or(Fault::BadArguments),
         (Some(Interface::Mapper), _) => Err(Fault::UnknownOperation),
+        (Some(Interface::Management), _) => management::answer(&witness.name, call.operation, arguments),
         (Some(Interface::Witness), Some(registered)) => registered.answer(call.operation, arguments).await,
         (Some(Interface::Witness), None) => Err(Fault::AccessDenied),
         _ => Err(Fault::UnknownInterface),
-    };
-    (call, answer)
+    }
 }

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use super::association::{ARGUMENT_BYTES_MAX, Association, NDR, Received};
 use super::lsa::Policies;
 use super::ndr::{Field, Reader, Writer};
-use super::{Fault, Interface, pdu, uuid};
+use super::{Fault, Interface, management, pdu, uuid};
 use crate::auth::Users;
+use crate::auth::kerberos::issue;
 use crate::config::Config;
+use crate::domain::{Query, SidType, look_up};
 use crate::security::{Sid, Token};
 use crate::wire::NtStatus;
 
@@ -79,4 +81,55 @@ async fn only_users_learn_the_sids_of_users() {
         call(0, &policy).await.unwrap();
         assert_eq!(call(14, &lookup).await.unwrap_err(), Fault::UnknownHandle);
     }
+}
+
+#[test]
+fn a_fault_says_that_the_call_was_not_carried_out() {
+    let mut association = bound();
+    let Some(Received::Call(call)) = association.receive(request(pdu::WHOLE, &[])) else { panic!("no call") };
+    assert_eq!(association.respond(&call, Err(Fault::UnknownOperation))[0][2..4], [pdu::FAULT, 0x23]);
+}
+
+#[test]
+fn a_bind_may_have_its_token_in_pieces() {
+    let mut association =
+        Association::new(Arc::clone(&crate::fuzz::IN_DOMAIN), String::new(), &[Interface::Lsa], ARGUMENT_BYTES_MAX);
+    let token = issue::in_init(&hex_literal::hex!("06092a864882f712010202"), &issue::token(1, 0, true));
+    let body = [&bind()[pdu::HEADER_BYTES..], &[9, 5, 0, 0, 0, 0, 0, 0]].concat();
+    for (kind, piece) in [(pdu::BIND, &token[..100]), (pdu::ALTER_CONTEXT, &token[100..])] {
+        assert!(!association.is_protected());
+        let answer = association.receive([&pdu::encode(kind, pdu::WHOLE, 1, &body, piece.len()), piece].concat());
+        assert!(matches!(answer, Some(Received::Reply(reply)) if reply[2] == kind + 1));
+    }
+    assert!(association.is_protected());
+}
+
+#[tokio::test]
+async fn open_policy_3_gives_a_revision_and_a_handle() {
+    let (mut policies, token) = (Policies::default(), Token::anonymous());
+    let Writer(opened) = policies.answer(&config(), &token, 130, &mut Reader::new(&[])).await.unwrap();
+    assert_eq!((&opened[..16], &opened[36..]), (&[1, 1, 1, 0].map(u32::to_le_bytes).concat()[..], &[0; 4][..]));
+    policies.answer(&config(), &token, 0, &mut Reader::new(&opened[16..36])).await.unwrap();
+}
+
+#[test]
+fn the_witness_tells_its_principal_if_there_is_room() {
+    let ask =
+        |service, room| management::answer("nas", 4, &mut Reader::new(&Writer::default().u32(service).u32(room).0)).unwrap().0;
+    assert_eq!(ask(9, 9), b"\x09\0\0\0\0\0\0\0\x09\0\0\0cifs/nas\0\0\0\0\0\0\0\0");
+    assert!(ask(9, 8).ends_with(&122_u32.to_le_bytes()));
+    assert!(ask(1, 256).ends_with(&1747_u32.to_le_bytes()));
+}
+
+#[tokio::test]
+async fn the_name_of_a_domain_is_a_name() {
+    let domain = issue::domain();
+    domain.accept(&issue::token(1, 0, true)).unwrap();
+    let sid = domain.identity().1.unwrap();
+    let config = Config { domain: Some(domain), ..Config::new(([127, 0, 0, 1], 0).into()) };
+    let queries = [Query::of_name("r"), Query::of_name("R\\"), Query::Sid(sid.clone()), Query::of_name(config.names.netbios())];
+    let found: Vec<_> =
+        look_up(&config, &queries, false).await.into_iter().flatten().map(|named| (named.kind, named.sid == sid)).collect();
+    assert_eq!(found, [true, true, true, false].map(|is_own| (SidType::Domain, is_own)));
+    assert!(look_up(&config, &queries, true).await.iter().all(Option::is_none));
 }

@@ -43,7 +43,7 @@ pub(crate) struct Witness {
     /// This node's own address.
     own: IpAddr,
     /// The name of the server, for which clients can get a ticket.
-    name: String,
+    pub(super) name: String,
     addresses: watch::Sender<Addresses>,
     /// A client may use a handle on another connection than it has registered on.
     registrations: Mutex<BTreeMap<Handle, (Registration, DropGuard)>>,

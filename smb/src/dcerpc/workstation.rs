@@ -18,6 +18,11 @@ pub(super) fn domain(config: &Config) -> (String, Option<Sid>) {
     config.domain.as_ref().map_or_else(|| ("WORKGROUP".to_owned(), None), crate::domain::Domain::identity)
 }
 
+/// The DNS name of the forest that the server's domain is in.
+pub(super) async fn forest(config: &Config) -> Option<String> {
+    Some(config.domain.as_ref()?.forest().await)
+}
+
 /// NetrWkstaGetInfo (MS-WKST 3.2.4.1).
 pub(super) fn names(config: &Config, arguments: &mut Reader<'_>) -> Option<Writer> {
     let (_server, level) = (arguments.optional_text()?, arguments.u32()?);
@@ -26,17 +31,18 @@ pub(super) fn names(config: &Config, arguments: &mut Reader<'_>) -> Option<Write
 }
 
 /// DsRolerGetPrimaryDomainInformation (MS-DSSP 3.2.5.1).
-pub(super) fn role(config: &Config, arguments: &mut Reader<'_>) -> Option<Writer> {
+pub(super) async fn role(config: &Config, arguments: &mut Reader<'_>) -> Option<Writer> {
     if arguments.u16()? != 1 {
         return Some(Writer::default().u32(0).u32(win32::INVALID_PARAMETER));
     }
     let (role, dns) =
         config.domain.as_ref().map_or((STANDALONE_SERVER, Null), |domain| (MEMBER_SERVER, Text(domain.realm().to_lowercase())));
+    let forest = forest(config).await.map_or(Null, Text);
     Some(
         Writer::default()
             .pointer()
             .u32(1)
-            .structure(&[Number(role), Number(0), Text(domain(config).0), dns.clone(), dns, NoGuid])
+            .structure(&[Number(role), Number(0), Text(domain(config).0), dns, forest, NoGuid])
             .u32(win32::SUCCESS),
     )
 }

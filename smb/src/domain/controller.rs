@@ -62,6 +62,12 @@ impl<'a> Controller<'a> {
         Ok(read().ok_or("it does not tell its time")?.to_unix_duration().as_secs())
     }
 
+    /// The DNS name of the controller's forest. It needs no logon.
+    pub(super) async fn forest(&self) -> Result<String, String> {
+        let entry = self.search(&["-x", "-s", "base", "-b", "", "rootDomainNamingContext"]).await?;
+        Ok(forest_in(&entry).ok_or("the controller does not name its forest")?)
+    }
+
     /// The accounts of the controller's own domain that have one of these SIDs or names, each with its userPrincipalName.
     pub(super) async fn look_up(&self, queries: &[&Query]) -> Result<Vec<(Named, Option<String>)>, String> {
         let (base, (domain, _)) = (format!("DC={}", self.domain.realm().replace('.', ",DC=")), self.domain.identity());
@@ -100,6 +106,12 @@ impl<'a> Controller<'a> {
     }
 }
 
+/// Turns `DC=example,DC=net` in a root DSE into `example.net` (MS-ADTS 3.1.1.3.2).
+fn forest_in(entry: &str) -> Option<String> {
+    let root = String::from_utf8(attribute(entry, "rootDomainNamingContext")?).ok()?;
+    Some(root.split(',').map(|part| Some(part.split_once('=')?.1.trim())).collect::<Option<Vec<_>>>()?.join("."))
+}
+
 /// Each byte of a name is escaped, since a client has chosen it (RFC 4515, section 3).
 fn filter(query: &Query) -> Option<String> {
     let escaped = |text: &str| text.bytes().map(|byte| format!("\\{byte:02x}")).collect::<Vec<_>>().concat();
@@ -117,4 +129,14 @@ fn filter(query: &Query) -> Option<String> {
 fn attribute(entry: &str, name: &str) -> Option<Vec<u8>> {
     let value = entry.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
     value.strip_prefix(": ").map_or_else(|| Some(value.trim_start().into()), |encoded| BASE64_STANDARD.decode(encoded).ok())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_forest_of_a_child_domain_is_the_root_domain() {
+        let entry = "dn:\ndefaultNamingContext: DC=child,DC=example,DC=net\nrootDomainNamingContext: DC=example,DC=net\n";
+        assert_eq!(super::forest_in(entry).as_deref(), Some("example.net"));
+        assert_eq!(super::forest_in("dn:\n"), None);
+    }
 }

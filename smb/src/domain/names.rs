@@ -19,7 +19,7 @@ use crate::security::Sid;
 /// How long the node does not ask the directory about an account again.
 const FRESH_FOR: Duration = Duration::from_secs(60);
 /// How long a lookup waits for the directory, and how long the node leaves it alone after a failure.
-const PATIENCE: Duration = Duration::from_secs(15);
+pub(super) const PATIENCE: Duration = Duration::from_secs(15);
 /// Queries of one lookup that go to the directory.
 const ASKED_MAX: usize = 2000;
 /// Entries at which the cache begins anew.
@@ -86,6 +86,13 @@ impl Query {
 }
 
 impl Named {
+    /// A domain with the queries that find it: its SID, and each name with and without a backslash behind it (MS-LSAT 3.1.4.5).
+    fn of_domain(sid: Sid, short_name: &str, dns_name: Option<&str>) -> (Named, Vec<Query>) {
+        let names = dns_name.into_iter().chain([short_name]).flat_map(|name| [name.to_owned(), format!("{name}\\")]);
+        let queries = names.map(|name| Query::of_name(&name)).chain([Query::Sid(sid.clone())]).collect();
+        (Named { sid, domain: short_name.to_owned(), name: String::new(), kind: SidType::Domain }, queries)
+    }
+
     /// The queries that find it: by SID, under its domain, and under each of these.
     fn queries(&self, domains: &[&str]) -> Vec<Query> {
         let by_name = |domain: &str| Query::Name { domain: upper(domain), name: upper(&self.name) };
@@ -113,12 +120,24 @@ impl Cache {
         }
     }
 
+    /// Takes the domain's name and SID from one of its accounts, unless they are known.
+    fn learn_own(&mut self, account: &Query) {
+        if self.own.is_none() {
+            self.own = self.get(account).and_then(|named| Some((named.domain, named.sid.split()?.0)));
+        }
+    }
+
     fn add(&mut self, named: Option<&Named>, queries: Vec<Query>) {
         if self.found.len() >= CACHED_MAX {
             self.found.clear();
         }
         self.found.extend(queries.into_iter().map(|query| (query, (named.cloned(), Instant::now()))));
     }
+}
+
+/// The SID of the domain that has the server's own name.
+pub(crate) fn account_domain(config: &Config) -> Option<Sid> {
+    Some(Sid::of_name(&format!("server:{}", config.names.netbios())).split()?.0)
 }
 
 /// Answers each query. An anonymous client learns only well-known names.
@@ -137,6 +156,10 @@ pub(crate) async fn look_up(config: &Config, queries: &[Query], anonymous: bool)
         _ => SidType::WellKnownGroup,
     };
     let mut local = Cache::default();
+    if let Some(sid) = account_domain(config).filter(|_| !anonymous) {
+        let (named, queries) = Named::of_domain(sid, config.names.netbios(), None);
+        local.add(Some(&named), queries);
+    }
     for named in users.chain(WELL_KNOWN.into_iter().filter_map(|(sid, domain, name)| named(sid, domain, name, kind(domain, name))))
     {
         local.add(Some(&named), named.queries(&[""]));
@@ -162,6 +185,12 @@ impl Domain {
         (name.unwrap_or_else(|| self.realm().split('.').next().unwrap_or_default().to_owned()), sid)
     }
 
+    /// The domain itself and the queries that find it, once its SID is known.
+    fn own_domain(&self) -> Option<(Named, Vec<Query>)> {
+        let (name, sid) = self.identity();
+        Some(Named::of_domain(sid?, &name, Some(&self.realm())))
+    }
+
     pub(super) fn remember(&self, Accepted { member: Member { sid, domain, name, .. }, realm, .. }: &Accepted) {
         let named = Named { sid: sid.clone(), domain: domain.clone(), name: name.clone(), kind: SidType::User };
         let (mut domains, mut cache) = (Vec::new(), self.cache());
@@ -181,13 +210,19 @@ impl Domain {
             .iter()
             .map(|(query, _)| moved.get(query).map_or_else(|| (*query).clone(), |new| Query::Sid((*new).clone())))
             .collect();
-        if !self.due(&queries).is_empty() {
+        // Until a ticket has shown the domain's SID, the SID of the computer account tells it.
+        let (account, known) = (Query::of_name(&self.account()), self.own_domain());
+        let mut wanted: Vec<Query> = (known.is_none() && !queries.is_empty()).then(|| account.clone()).into_iter().collect();
+        wanted.extend(queries.iter().filter(|query| known.as_ref().is_none_or(|(_, own)| !own.contains(query))).cloned());
+        if !self.due(&wanted).is_empty() {
             // Without an answer, older entries are shown.
-            tokio::time::timeout(PATIENCE, self.refresh(&queries)).await.ok();
+            tokio::time::timeout(PATIENCE, self.ask_in_turn(self.refresh(&wanted))).await.ok();
         }
-        let cache = self.cache();
+        self.cache().learn_own(&account);
+        let (own, cache) = (self.own_domain(), self.cache());
         for ((asked, answer), query) in open.into_iter().zip(&queries) {
-            *answer = cache.get(query);
+            *answer =
+                own.as_ref().filter(|(_, own)| own.contains(query)).map(|(named, _)| named.clone()).or_else(|| cache.get(query));
             if let (Some(named), Query::Sid(sid)) = (answer, asked) {
                 named.sid = sid.clone();
             }
@@ -206,17 +241,21 @@ impl Domain {
             .collect()
     }
 
-    async fn refresh(&self, queries: &[Query]) {
+    /// Runs one request to the directory at a time, and none soon after a failure.
+    pub(super) async fn ask_in_turn(&self, request: impl Future<Output = Result<(), String>>) {
         let mut failed = self.0.asking.lock().await;
-        // The lookup before this one may have found them.
-        let due = self.due(queries);
-        if !due.is_empty()
-            && failed.is_none_or(|at| at.elapsed() > PATIENCE)
-            && let Err(error) = self.ask_directory(&due).await
+        if failed.is_none_or(|at| at.elapsed() > PATIENCE)
+            && let Err(error) = request.await
         {
             tracing::warn!(error, "the node cannot look names up, so clients see SIDs; run tenure domain check");
             *failed = Some(Instant::now());
         }
+    }
+
+    async fn refresh(&self, queries: &[Query]) -> Result<(), String> {
+        // The lookup before this one may have found them.
+        let due = self.due(queries);
+        if due.is_empty() { Ok(()) } else { self.ask_directory(&due).await }
     }
 
     async fn ask_directory(&self, queries: &[&Query]) -> Result<(), String> {

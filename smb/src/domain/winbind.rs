@@ -17,6 +17,13 @@ async fn ask(option: &str) -> Result<Option<String>, String> {
     }
 }
 
+/// The DNS name of a domain's forest.
+pub(super) async fn forest(realm: &str) -> Result<String, String> {
+    // The lines before it have a controller, its address, the type of that, the domain's GUID and the domain's name.
+    let answer = wbinfo(&format!("--dsgetdcname={realm}")).await?;
+    Ok(answer.lines().nth(5).filter(|forest| !forest.is_empty()).ok_or("winbind does not name the forest")?.to_owned())
+}
+
 pub(super) async fn look_up(query: &Query) -> Result<Option<Named>, String> {
     let separator = wbinfo("--separator").await?.chars().next().unwrap_or('\\');
     let sid = match query {
@@ -31,7 +38,7 @@ pub(super) async fn look_up(query: &Query) -> Result<Option<Named>, String> {
     Ok(ask(&format!("--sid-to-name={sid}")).await?.and_then(|answer| {
         let (domain, rest) = answer.trim_end().split_once(separator)?;
         let (name, number) = rest.rsplit_once(' ')?;
-        let kind = [SidType::User, SidType::Group, SidType::Alias, SidType::WellKnownGroup]
+        let kind = [SidType::User, SidType::Group, SidType::Domain, SidType::Alias, SidType::WellKnownGroup]
             .into_iter()
             .find(|kind| number.parse() == Ok(*kind as u8))?;
         Some(Named { sid, domain: domain.to_owned(), name: name.to_owned(), kind })

@@ -190,14 +190,15 @@ fn response(
 }
 
 /// The answer to a NEGOTIATE of SMB 1 that offers SMB 2 too (MS-SMB2 3.3.5.3.1): 2.0.2, or whatever a second NEGOTIATE comes to.
-pub(crate) fn answer_smb1(connection: &Arc<Connection>, frame: &[u8]) -> Result<Vec<u8>, WireError> {
+/// None if the client offers only SMB 1.
+pub(crate) fn answer_smb1(connection: &Arc<Connection>, frame: &[u8]) -> Result<Option<Vec<u8>>, WireError> {
     let offered = Smb1Negotiate::decode(frame)?;
     let dialect = if offered.smb_2_wildcard {
         Dialect::WILDCARD
     } else if offered.smb_2_002 {
         Dialect::SMB_2_0_2
     } else {
-        return Err(WireError::Value("the dialects of SMB 1"));
+        return Ok(None);
     };
     if dialect == Dialect::SMB_2_0_2 {
         connection.set_negotiated(Negotiated {
@@ -226,5 +227,5 @@ pub(crate) fn answer_smb1(connection: &Arc<Connection>, frame: &[u8]) -> Result<
     let mut message = Vec::with_capacity(HEADER_LENGTH);
     header.encode(&mut message);
     response(connection, dialect, Capabilities::empty(), Vec::new()).encode(&mut message);
-    Ok(message)
+    Ok(Some(message))
 }

@@ -12,7 +12,7 @@ use crate::wire::ioctl::{IS_FSCTL, IoctlRequest, IoctlResponse, codes};
 use crate::wire::query_info::QueryInfoRequest;
 use crate::wire::read::{ReadRequest, ReadResponse};
 use crate::wire::write::{WriteRequest, WriteResponse};
-use crate::wire::{Command, FileId, FileTime, NtStatus};
+use crate::wire::{Command, FileId, FileTime, NtStatus, text};
 
 /// The allocation size that Windows reports for a pipe.
 const ALLOCATION_BYTES: u64 = 4096;
@@ -49,7 +49,8 @@ pub(super) async fn answer(context: &mut Context, pipes: &Pipes, message: &[u8],
         }
         Command::Read => {
             let ReadRequest { file_id, length, .. } = ReadRequest::decode(message).map_err(malformed)?;
-            let (status, data) = find(context, pipes, file_id, length).await?.read(length)?;
+            let pipe = find(context, pipes, file_id, length).await?;
+            let (status, data) = read(context, pipes, file_id, pipe, length).await?;
             ReadResponse { data: &data }.encode(out);
             return Ok(status);
         }
@@ -76,14 +77,49 @@ async fn find(context: &mut Context, pipes: &Pipes, id: FileId, bytes: u32) -> R
     Ok(pipes.get(context.open_id(id)?)?.lock_owned().await)
 }
 
+/// Takes the next message, and waits while the pipe is empty (MS-SMB2 3.3.5.12).
+async fn read(
+    context: &mut Context,
+    pipes: &Pipes,
+    id: FileId,
+    mut pipe: OwnedMutexGuard<Pipe>,
+    bytes_max: u32,
+) -> Result<(NtStatus, Vec<u8>), NtStatus> {
+    loop {
+        match pipe.read(bytes_max) {
+            // Only the last request of a compound may wait without an end (MS-SMB2 3.3.5.2.7).
+            Err(NtStatus::PIPE_EMPTY) if !context.is_last() => return Err(NtStatus::INTERNAL_ERROR),
+            Err(NtStatus::PIPE_EMPTY) => {}
+            done => return done,
+        }
+        let mut written = pipe.next_write();
+        drop(pipe);
+        context.pend()?;
+        // The wait ends at a write, and also when the pipe is closed.
+        context.cancel.run_until_cancelled(written.changed()).await.ok_or(NtStatus::CANCELLED)?.ok();
+        pipe = pipes.get(context.open_id(id)?).map_err(|_| NtStatus::PIPE_BROKEN)?.lock_owned().await;
+    }
+}
+
+/// The name in FSCTL_PIPE_WAIT. Before it are a timeout, its length, a flag and padding (MS-FSCC 2.3).
+fn awaited_name(input: &[u8]) -> Option<String> {
+    let length = u32::from_le_bytes(*input.get(8..)?.first_chunk()?);
+    text::decode(input.get(14..)?.get(..length as usize)?, "Name").ok()
+}
+
 async fn transceive(context: &mut Context, pipes: &Pipes, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let IoctlRequest { code, file_id, input, max_output, flags, .. } = IoctlRequest::decode(message).map_err(malformed)?;
-    if (code, flags) != (codes::PIPE_TRANSCEIVE, IS_FSCTL) {
+    if (code, flags) == (codes::PIPE_WAIT, IS_FSCTL) {
+        // Each CREATE makes a new instance of a pipe, so there is nothing to wait for (MS-SMB2 3.3.5.15.10).
+        awaited_name(input).filter(|name| Pipes::exists(name)).ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)?;
+        IoctlResponse { code, file_id: FileId::RELATED, output: &[] }.encode(out);
+        return Ok(NtStatus::SUCCESS);
+    } else if (code, flags) != (codes::PIPE_TRANSCEIVE, IS_FSCTL) {
         return ioctl::answer(context, message, out).await;
     }
     let mut pipe = find(context, pipes, file_id, max_output).await?;
     pipe.write(&context.connection.life, input).await?;
-    let (status, output) = pipe.read(max_output)?;
+    let (status, output) = read(context, pipes, file_id, pipe, max_output).await?;
     IoctlResponse { code, file_id, output: &output }.encode(out);
     Ok(status)
 }

@@ -36,14 +36,15 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let id = SessionId::new(context.header.session_id);
     let mut setup = take(&connection, id).ok_or(NtStatus::USER_SESSION_DELETED)?;
     setup.preauth.update(message);
-    let step = match setup.acceptor.step(request.security_buffer, &connection.life.config.users) {
+    let step = match setup.acceptor.step_and_log(&connection.peer, request.security_buffer, &connection.life.config.users) {
         Ok(step) => step,
         Err(error) => {
             // A session whose client can not say again who it is ends, on all of its connections (MS-SMB2 3.3.5.5.3).
-            if session_of(&connection, id)?.is_some() {
+            // A wrong clock casts no doubt on the user.
+            if session_of(&connection, id)?.is_some() && !setup.acceptor.has_met_skew() {
                 end(&connection.life, id).await?;
             }
-            return Err(refused(&connection, &setup.acceptor, error));
+            return Err(refused(error));
         }
     };
     let (token, identity, session_key) = match step {
@@ -97,8 +98,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
 }
 
 /// What who is not let in is told.
-fn refused(connection: &Connection, acceptor: &Acceptor, error: AuthError) -> NtStatus {
-    acceptor.log(&connection.peer, error);
+fn refused(error: AuthError) -> NtStatus {
     match error {
         AuthError::Malformed => NtStatus::INVALID_PARAMETER,
         AuthError::Unsupported | AuthError::LogonFailure => NtStatus::LOGON_FAILURE,
@@ -123,8 +123,12 @@ fn begin_again(connection: &Connection, id: SessionId) -> Result<(), NtStatus> {
     let preauth = connection.preauth.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let sessions = connection.life.session_count(connection.id);
     let mut setups = connection.setups.lock().unwrap_or_else(PoisonError::into_inner);
-    if sessions + setups.len() >= connection.life.config.limits.sessions_per_connection_max && connection.life.session(id).is_none()
-    {
+    let sessions_max = connection.life.config.limits.sessions_per_connection_max;
+    if setups.len() >= SETUPS_MAX.min(sessions_max.saturating_sub(sessions)) {
+        // Logons that were given up after a KRB-ERROR must not keep other users of the client out.
+        setups.retain(|other, setup| *other == id || !setup.acceptor.has_refused_ticket());
+    }
+    if sessions + setups.len() >= sessions_max && connection.life.session(id).is_none() {
         connection.refuse(Refusal::SessionsPerConnection, "too many sessions");
         return Err(NtStatus::INSUFFICIENT_RESOURCES);
     }

@@ -1,6 +1,6 @@
 //! Security descriptors as they are sent and kept (MS-DTYP 2.4.6).
 
-use super::list::{self, Entry, INHERIT_ONLY, entries};
+use super::list::{self, Entry, INHERIT_ONLY, LABEL, entries};
 use super::sid::{self, ADMINISTRATORS};
 use crate::wire::query_info::SecurityInformation;
 
@@ -19,6 +19,8 @@ const SACL_FLAGS: u16 = SACL_PRESENT | 0x0020 | SACL_AUTO_INHERITED | 0x2000;
 /// SE_DACL_AUTO_INHERIT_REQ and SE_SACL_AUTO_INHERIT_REQ: who sets a list means its mark of inheritance.
 const DACL_AUTO_INHERIT_REQ: u16 = 0x0100;
 const SACL_AUTO_INHERIT_REQ: u16 = 0x0200;
+/// The two parts that the SACL holds.
+const SYSTEM_PARTS: SecurityInformation = SecurityInformation::SACL.union(SecurityInformation::LABEL);
 /// What a descriptor begins with.
 const HEADER_LENGTH: usize = 20;
 
@@ -92,7 +94,7 @@ impl Descriptor {
     pub(crate) fn encode(&self, asked: SecurityInformation) -> Vec<u8> {
         let mut behind = Vec::new();
         let mut place = |wanted: SecurityInformation, part: &[u8]| -> u32 {
-            if !asked.contains(wanted) || part.is_empty() {
+            if !asked.intersects(wanted) || part.is_empty() {
                 return 0;
             }
             let at = HEADER_LENGTH + behind.len();
@@ -101,9 +103,9 @@ impl Descriptor {
         };
         let owner = place(SecurityInformation::OWNER, &self.owner);
         let group = place(SecurityInformation::GROUP, &self.group);
-        let system = place(SecurityInformation::SACL, &self.system);
+        let system = place(SYSTEM_PARTS, &self.system_for(asked));
         let list = place(SecurityInformation::DACL, &self.list);
-        let control = SELF_RELATIVE | self.control & flags_of(asked);
+        let control = SELF_RELATIVE | self.control & flags_of(asked) | if system == 0 { 0 } else { SACL_PRESENT };
         let mut descriptor = vec![1, 0];
         descriptor.extend(control.to_le_bytes());
         for offset in [owner, group, system, list] {
@@ -113,14 +115,27 @@ impl Descriptor {
         descriptor
     }
 
+    /// The SACL with its labels, its other entries or both (MS-FSA 2.1.5.14).
+    fn system_for(&self, asked: SecurityInformation) -> Vec<u8> {
+        if entries(&self.system).all(|entry| asked.contains(part_of(&entry))) {
+            return self.system.clone();
+        }
+        list::encode(entries(&self.system).filter(|entry| asked.contains(part_of(entry)))).unwrap_or_default()
+    }
+
     /// Takes over the parts that are set. A list that is set is there from then on, if only to say that everyone may do everything.
-    pub(crate) fn set(&mut self, parts: SecurityInformation, from: Descriptor) {
+    /// None, and no change, if labels and other entries together are too long for a SACL.
+    pub(crate) fn set(&mut self, parts: SecurityInformation, from: Descriptor) -> Option<()> {
+        if parts.intersects(SYSTEM_PARTS) {
+            let staying: Vec<_> = entries(&self.system).filter(|entry| !parts.contains(part_of(entry))).collect();
+            let new = from.system_for(parts);
+            self.system = if staying.is_empty() { new } else { list::encode(staying.into_iter().chain(entries(&new)))? };
+        }
         let flags = flags_of(parts);
         self.control = self.control & !flags | from.control & flags;
         for (part, mine, other) in [
             (SecurityInformation::OWNER, &mut self.owner, from.owner),
             (SecurityInformation::GROUP, &mut self.group, from.group),
-            (SecurityInformation::SACL, &mut self.system, from.system),
             (SecurityInformation::DACL, &mut self.list, from.list),
         ] {
             if parts.contains(part) {
@@ -130,11 +145,12 @@ impl Descriptor {
         if parts.contains(SecurityInformation::DACL) {
             self.control |= DACL_PRESENT;
         }
+        Some(())
     }
 
     /// All of it, to be kept with a file.
     pub(crate) fn to_keep(&self) -> Vec<u8> {
-        self.encode(SecurityInformation::OWNER | SecurityInformation::GROUP | SecurityInformation::DACL | SecurityInformation::SACL)
+        self.encode(SecurityInformation::OWNER | SecurityInformation::GROUP | SecurityInformation::DACL | SYSTEM_PARTS)
     }
 
     /// Whether it says who may do what.
@@ -152,10 +168,15 @@ impl Descriptor {
         self.owner_or_default() == owner
     }
 
-    /// Whether it says what is to be logged.
+    /// True if the SACL has more than labels. Only administrators may set such entries.
     pub(crate) fn logs(&self) -> bool {
-        !self.system.is_empty()
+        entries(&self.system).any(|entry| entry.kind != LABEL)
     }
+}
+
+/// The part that an entry of the SACL belongs to.
+fn part_of(entry: &Entry<'_>) -> SecurityInformation {
+    if entry.kind == LABEL { SecurityInformation::LABEL } else { SecurityInformation::SACL }
 }
 
 /// The control bits that belong to these parts.

@@ -9,6 +9,8 @@ pub(super) const ALLOWED: u8 = 0x00;
 pub(super) const DENIED: u8 = 0x01;
 /// ACCESS_DENIED_CALLBACK_ACE_TYPE: with a condition, which is taken for met. Of one that allows nothing is granted.
 pub(super) const DENIED_CALLBACK: u8 = 0x0A;
+/// SYSTEM_MANDATORY_LABEL_ACE_TYPE: an integrity label. It lies in the SACL, but is read and set apart from the other entries.
+pub(super) const LABEL: u8 = 0x11;
 /// OBJECT_INHERIT_ACE: files inherit the entry.
 pub(super) const OBJECT_INHERIT: u8 = 0x01;
 /// CONTAINER_INHERIT_ACE: directories do.

@@ -350,3 +350,25 @@ fn a_folder_may_lie_as_deep_as_a_path_is_long() {
     let list = new.join().expect("no panic").list;
     assert_eq!(entries(&list).map(|entry| entry.mask).collect::<Vec<_>>(), [READ]);
 }
+
+#[test]
+fn labels_and_audit_entries_are_set_and_read_apart() {
+    let [label, audit] = [list::LABEL, 2].map(|kind| Entry { kind, ..Entry::allowed(&EVERYONE, READ, 0) });
+    let with = |system: &[Entry<'_>]| Descriptor {
+        control: 0x10,
+        system: list::encode(system.to_vec()).unwrap(),
+        ..Descriptor::default()
+    };
+    let kinds = |file: &Descriptor, asked| {
+        let read = Descriptor::kept(&Descriptor::kept(&file.to_keep()).encode(asked));
+        entries(&read.system).map(|entry| entry.kind).collect::<Vec<_>>()
+    };
+    let (labels, audits, mut file) = (SecurityInformation::LABEL, SecurityInformation::SACL, Descriptor::default());
+    file.set(labels, with(&[audit, label]));
+    assert_eq!(kinds(&file, labels | audits), [label.kind], "WRITE_OWNER is no right to set audit entries");
+    file.set(audits, with(&[audit]));
+    assert_eq!((kinds(&file, labels), kinds(&file, audits)), (vec![label.kind], vec![audit.kind]));
+    file.set(labels, Descriptor::default());
+    assert_eq!(kinds(&file, labels | audits), [audit.kind]);
+    assert!(with(&[label, audit]).logs() && !with(&[label]).logs());
+}

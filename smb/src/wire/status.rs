@@ -204,6 +204,8 @@ outcomes! {
     FILE_DELETED = 0xC000_0123;
     /// The open is closed.
     FILE_CLOSED = 0xC000_0128;
+    /// The pipe was closed while the request waited.
+    PIPE_BROKEN = 0xC000_014B;
     /// It is not in a state for this.
     INVALID_DEVICE_STATE = 0xC000_0184;
     /// The account's time is over.

@@ -3,7 +3,7 @@
 use der::asn1::ObjectIdentifier;
 
 use super::{Acceptor, Framing, Negotiation, State};
-use crate::auth::kerberos::{Accepted, KerberosError};
+use crate::auth::kerberos::{self, Accepted, KerberosError};
 use crate::auth::spnego::{self, NegState, Reply};
 use crate::auth::{AuthError, Identity, Step};
 
@@ -30,8 +30,10 @@ impl Acceptor {
         framing: Framing,
         mechanism: Option<ObjectIdentifier>,
     ) -> Result<Step, AuthError> {
-        let accepted = self.domain.as_ref().ok_or(AuthError::Unsupported)?.accept(token);
-        let mut accepted = Box::new(accepted.map_err(|error| self.refuse(&error))?);
+        let mut accepted = match self.domain.as_ref().ok_or(AuthError::Unsupported)?.accept(token) {
+            Ok(accepted) => Box::new(accepted),
+            Err(error) => return self.refuse_ticket(token, error, framing, mechanism),
+        };
         let (token, goes_on) = match &framing {
             Framing::Raw => (accepted.reply.clone(), accepted.dce_style),
             Framing::Spnego(Negotiation { mechanisms, second_choice }) => {
@@ -47,6 +49,36 @@ impl Acceptor {
         }
         self.state = State::Ticket(accepted, framing);
         Ok(Step::Continue { token })
+    }
+
+    /// Sends a KRB-ERROR where the client can act on one. The exchange then goes on, because Windows tries again with the server's time.
+    fn refuse_ticket(
+        &mut self,
+        request: &[u8],
+        error: KerberosError,
+        framing: Framing,
+        mechanism: Option<ObjectIdentifier>,
+    ) -> Result<Step, AuthError> {
+        let (token, failure) = (kerberos::error_token(request, &error, crate::domain::now()), self.refuse(&error));
+        self.refused_ticket = Some(error);
+        let token = token.ok_or(failure)?;
+        let Framing::Spnego(negotiation) = framing else {
+            self.state = State::Start;
+            return Ok(Step::Continue { token });
+        };
+        self.state = State::TicketRefused(negotiation);
+        let reply = Reply::Kerberos { state: NegState::AcceptIncomplete, mechanism, token: &token, mechanisms_mic: &[] };
+        Ok(Step::Continue { token: spnego::encode(&reply) })
+    }
+
+    /// True if the latest step has refused a ticket. Many clients give up then without a word.
+    pub(crate) fn has_refused_ticket(&self) -> bool {
+        self.refused_ticket.is_some()
+    }
+
+    /// True if the latest step has refused a genuine ticket because of the clocks.
+    pub(crate) fn has_met_skew(&self) -> bool {
+        matches!(self.refused_ticket, Some(KerberosError::Skew(..)))
     }
 
     pub(super) fn finish_ticket(

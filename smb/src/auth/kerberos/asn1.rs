@@ -68,7 +68,7 @@ pub(super) fn application(number: u32) -> Tag {
     Tag::Application { constructed: true, number: TagNumber(number) }
 }
 
-fn context(number: u32) -> Tag {
+pub(super) fn context(number: u32) -> Tag {
     Tag::ContextSpecific { constructed: true, number: TagNumber(number) }
 }
 
@@ -78,6 +78,11 @@ pub(super) fn encode(tag: Tag, content: &[u8]) -> Vec<u8> {
 
 pub(super) fn number(value: u32) -> Vec<u8> {
     value.to_der().expect("a number has an encoding")
+}
+
+/// KerberosTime, of seconds since 1970. None after the year 9999.
+pub(super) fn time(seconds: u64) -> Option<Vec<u8>> {
+    GeneralizedTime::from_unix_duration(std::time::Duration::from_secs(seconds)).and_then(|time| time.to_der()).ok()
 }
 
 /// A sequence whose fields are numbered from 0. Empty ones are left out.

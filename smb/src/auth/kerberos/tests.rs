@@ -1,26 +1,12 @@
 //! Tickets that a real KDC does not issue. `cluster-tests/network` has those that it does.
 
-use der::asn1::GeneralizedTime;
-use der::{Encode, Tag};
-
+use super::issue::{key, keytab};
 use super::*;
 
 const NOW: u64 = 1_800_000_000;
 
-fn key(byte: u8) -> Key {
-    Key::new(18, &[byte; 32]).unwrap()
-}
-
-fn keytab() -> Vec<KeytabEntry> {
-    vec![KeytabEntry { principal: "nas@R".to_owned(), version: 1, key: key(1) }]
-}
-
-/// A PAC with nothing but its two signatures.
 fn pac(signer: &Key) -> Vec<u8> {
-    let mut pac = [2_u32, 0, 6, 16, 40, 0, 7, 16, 56, 0, 16, 0, 0, 0, 16, 0, 0, 0].map(u32::to_le_bytes).concat();
-    let signature = signer.checksum(pac::SIGNATURE_USAGE, &[&pac]);
-    pac[44..56].copy_from_slice(&signature);
-    pac
+    issue::pac(signer, &[])
 }
 
 fn request(pac: &[u8], presenter: &str) -> Vec<u8> {
@@ -28,20 +14,7 @@ fn request(pac: &[u8], presenter: &str) -> Vec<u8> {
 }
 
 fn request_at(pac: &[u8], presenter: &str, made: u64) -> Vec<u8> {
-    let text = |text: &str| encode(Tag::GeneralString, text.as_bytes());
-    let name = |name| fields(&[number(1), encode(Tag::Sequence, &text(name))]);
-    let time = |seconds| GeneralizedTime::from_unix_duration(std::time::Duration::from_secs(seconds)).unwrap().to_der().unwrap();
-    let typed = |kind, bytes: &[u8]| fields(&[number(kind), encode(Tag::OctetString, bytes)]);
-    let message = |tag, values: &[Vec<u8>]| encode(application(tag), &fields(values));
-    let (flags, none) = (|| encode(Tag::BitString, &[0; 5]), Vec::new);
-    let data = encode(Tag::Sequence, &typed(IF_RELEVANT, &encode(Tag::Sequence, &typed(PAC, pac))));
-    let part = message(
-        3,
-        &[flags(), typed(18, &[2; 32]), text("R"), name("alice"), none(), time(NOW), none(), time(NOW + 60), none(), none(), data],
-    );
-    let ticket = message(1, &[number(5), text("R"), name("nas"), encrypt(&key(1), TICKET, &part)]);
-    let authenticator = message(2, &[number(5), text("R"), name(presenter), none(), number(0), time(made)]);
-    message(14, &[number(5), number(14), flags(), ticket, encrypt(&key(2), AUTHENTICATOR, &authenticator)])
+    issue::request(1, &issue::ticket(pac, NOW), &issue::authenticator(presenter, made), false)
 }
 
 fn user_at(token: &[u8], now: u64) -> Result<String, KerberosError> {
@@ -79,8 +52,26 @@ fn a_damaged_token_lets_in_nobody_else() {
 
 #[test]
 fn a_keytab_may_have_holes_and_must_be_whole() {
-    let entry = [b"\0\x01\0\x01R\0\x03nas", &[0; 8][..], &[1, 0, 18, 0, 32], &[1; 32]].concat();
-    let file = [&[5, 2, 0xff, 0xff, 0xff, 0xfe, 0, 0, 0, 0, 0, 55][..], &entry].concat();
+    let file = [vec![5, 2, 0xff, 0xff, 0xff, 0xfe, 0, 0], issue::keytab_record()].concat();
     assert_eq!(read_keytab(&file), Ok(keytab()));
     assert!((0..file.len()).all(|length| read_keytab(&file[..length]).is_err()));
+}
+
+#[test]
+fn an_error_token_has_the_code_and_the_time_of_the_server() {
+    let ticket = issue::ticket(&pac(&key(1)), NOW);
+    let mut changed = request(&pac(&key(1)), "alice");
+    *changed.last_mut().unwrap() ^= 1;
+    let recovery = &[0x30, 5, 0xa1, 3, 2, 1, 2][..];
+    for (token, code, data) in [
+        (request_at(&pac(&key(1)), "alice", NOW + 600), 37, Some(recovery)),
+        (request_at(&pac(&key(1)), "alice", NOW - 600), 37, Some(recovery)),
+        (issue::request(9, &ticket, &issue::authenticator("alice", NOW), false), 41, None),
+        (changed, 41, None),
+    ] {
+        let answer = error_token(&token, &user_at(&token, NOW).unwrap_err(), NOW).unwrap();
+        let error = message(&answer, 30).unwrap();
+        assert_eq!((field(error, 6).unwrap().number(), field(error, 4).unwrap().time()), (code, Some(NOW)));
+        assert_eq!((error.principal(9).as_deref(), error.field(12).map(Value::bytes)), (Some("nas@R"), data));
+    }
 }

@@ -5,10 +5,12 @@ use std::fmt;
 use super::super::{AuthError, Identity, ServerNames, USER_NAME_CHARS_MAX, Users};
 use super::keys::{self, MIC_BYTES, Side};
 use super::message::{self, Authenticate, Response};
-use super::{Stream, flags, nt_hash, upper};
+use super::{NtlmError, Stream, flags, nt_hash, upper};
 
 /// A client that logs on under this name with an empty password is anonymous, unless the file has a user of that name.
 const GUEST: &str = "GUEST";
+/// The length of a response of NTLMv1. That of NTLMv2 is longer.
+const VERSION_1_RESPONSE_BYTES: usize = 24;
 
 /// A challenge is out, and its answer is due.
 #[derive(Debug)]
@@ -39,10 +41,10 @@ pub(crate) fn user_of(message: &[u8]) -> Option<String> {
 
 impl Challenged {
     /// Answers a NEGOTIATE.
-    pub(crate) fn start(negotiate: &[u8], names: &ServerNames, server_challenge: [u8; 8], now: u64) -> Result<Self, AuthError> {
+    pub(crate) fn start(negotiate: &[u8], names: &ServerNames, server_challenge: [u8; 8], now: u64) -> Result<Self, NtlmError> {
         let offered = message::negotiate_flags(negotiate)?;
         if offered & flags::UNICODE == 0 {
-            return Err(AuthError::Unsupported);
+            return Err(NtlmError::NoUnicode);
         }
         let flags = flags::of_challenge(offered);
         let challenge = message::challenge(flags, server_challenge, names, now);
@@ -62,7 +64,7 @@ impl Challenged {
     }
 
     /// Judges an AUTHENTICATE.
-    pub(crate) fn authenticate(&self, message: &[u8], users: &Users) -> Result<Authenticated, AuthError> {
+    pub(crate) fn authenticate(&self, message: &[u8], users: &Users) -> Result<Authenticated, NtlmError> {
         let client = Authenticate::decode(message)?;
         // A client may go below what was negotiated, never beyond.
         let flags = client.flags & self.flags;
@@ -70,6 +72,9 @@ impl Challenged {
             // An anonymous client's key is zeros (MS-NLMP 3.3.2 has no response to make one of), before the exchange.
             let session_key = exchange_key([0; 16], flags, client.encrypted_key)?;
             return Ok(Authenticated { identity: Identity::Anonymous, session_key, has_mic: false, flags });
+        }
+        if client.nt.len() <= VERSION_1_RESPONSE_BYTES {
+            return Err(if client.nt.is_empty() && client.lm.len() <= 1 { NtlmError::NoResponse } else { NtlmError::Version1 });
         }
         let response = Response::decode(client.nt)?;
         let user = message::from_utf16(client.user).ok_or(AuthError::Malformed)?;
@@ -82,13 +87,14 @@ impl Challenged {
         let identity = match known {
             Some((name, _)) if proved => Identity::User(name),
             None if proved && upper(&user) == GUEST => Identity::Anonymous,
-            Some(_) | None => return Err(AuthError::LogonFailure),
+            Some(_) => return Err(NtlmError::WrongPassword),
+            None => return Err(NtlmError::UnknownUser),
         };
         let session_key = exchange_key(keys::session_base_key(&key, &response.proof), flags, client.encrypted_key)?;
         if response.has_mic {
             let (mic, without) = message::split_mic(message)?;
             if !keys::mic_fits(&session_key, [&self.negotiate, &self.challenge, &without], &mic) {
-                return Err(AuthError::LogonFailure);
+                return Err(NtlmError::Modified);
             }
         }
         Ok(Authenticated { identity, session_key, has_mic: response.has_mic, flags })

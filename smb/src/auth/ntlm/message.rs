@@ -105,11 +105,8 @@ pub(super) struct Response<'a> {
 }
 
 impl<'a> Response<'a> {
-    /// Reads the response of NTLMv2. One of 24 bytes is NTLMv1's.
+    /// Reads the response of NTLMv2.
     pub(super) fn decode(nt: &'a [u8]) -> Result<Self, AuthError> {
-        if nt.len() <= 24 {
-            return Err(AuthError::Unsupported);
-        }
         let (proof, blob) = nt.split_first_chunk().ok_or(AuthError::Malformed)?;
         // RespType and HiRespType; times, challenges and reserved bytes are only hashed.
         if !blob.starts_with(&[1, 1]) {

@@ -1,6 +1,6 @@
 //! Exchanges that go through, and the ones that are refused.
 
-use super::super::ntlm::{ALWAYS_SIGN, EXTENDED_SESSIONSECURITY, KEY_EXCH, UNICODE};
+use super::super::ntlm::{ALWAYS_SIGN, Challenged, EXTENDED_SESSIONSECURITY, KEY_EXCH, NtlmError, UNICODE};
 use super::client::{Client, FLAGS, KERBEROS, KEY, NTLMSSP, challenge_in, init, mechanisms_mic, response};
 use super::*;
 
@@ -244,4 +244,14 @@ fn a_client_may_give_up() {
     token_of(acceptor.step(&init(&[NTLMSSP], None), &users).unwrap());
     let reject = hex_literal::hex!("a107 3005 a003 0a0102");
     assert_eq!(acceptor.step(&reject, &users), Err(AuthError::LogonFailure));
+}
+
+#[test]
+fn each_cause_of_a_failure_has_a_name_for_the_log() {
+    let (right, unknown, mistaken) = (Client::new("torture", "Passw0rd"), Client::new("scanner", "x"), Client::new("torture", "x"));
+    let ntlm = Challenged::start(&right.negotiate(), &ServerNames::new("nas"), CHALLENGE, 0).unwrap();
+    let cause = |message: Vec<u8>| ntlm.authenticate(&message, &accounts()).unwrap_err();
+    assert_eq!(cause(right.version_1()), NtlmError::Version1);
+    assert_eq!(cause(unknown.authenticate(ntlm.challenge())), NtlmError::UnknownUser);
+    assert_eq!(cause(mistaken.authenticate(ntlm.challenge())), NtlmError::WrongPassword);
 }

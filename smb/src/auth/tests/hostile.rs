@@ -40,7 +40,8 @@ proptest! {
             _ => {}
         }
         for token in tokens {
-            prop_assert!(acceptor.step(&token, &users).is_err());
+            // Noise may look like a piece of a token.
+            prop_assert!(acceptor.step(&token, &users).ok().is_none_or(|step| step == Step::Continue { token: Vec::new() }), "noise was answered");
         }
     }
 

@@ -19,8 +19,8 @@ use crate::wire::{HeaderFlags, NtStatus};
 
 /// Rights that exist (MS-SMB2 2.2.13.1.1).
 const ACCESS_VALID: u32 = 0xF31F_01FF;
-/// Attributes that a client may ask for (MS-FSCC 2.6).
-const ATTRIBUTES_VALID: u32 = 0x0000_7FB7;
+/// Attributes that a client may ask for: FILE_ATTRIBUTE_VALID_FLAGS of Windows 10 (MS-FSCC 2.6). A file keeps only some of them.
+const ATTRIBUTES_VALID: u32 = 0x005A_FFB7;
 /// Rights that change something, and are refused on a share that is read only.
 const ACCESS_CHANGES: AccessMask = AccessMask::from_bits_retain(0x000D_0156);
 

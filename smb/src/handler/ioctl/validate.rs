@@ -33,6 +33,10 @@ pub(super) fn answer(context: &Context, request: &IoctlRequest<'_>) -> Result<Ve
 
 /// Whether the client has sent what NEGOTIATE was answered to.
 fn is_same(negotiated: &Negotiated, sent: &ValidateNegotiateRequest) -> bool {
+    if negotiated.client_dialects.is_empty() {
+        // A NEGOTIATE of SMB 1 has settled on 2.0.2, and has none of the other fields. A client that knows a better dialect was downgraded.
+        return negotiate::best(&sent.dialects) == Some(negotiated.dialect);
+    }
     // Who said no name was given one, and does not know it.
     let is_nameless = negotiated.dialect == Dialect::SMB_2_0_2 && sent.client_guid == ClientGuid::default();
     sent.dialects == negotiated.client_dialects

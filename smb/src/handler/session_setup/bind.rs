@@ -34,8 +34,8 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], request: &Sess
     begin_again(&connection, id)?;
     let mut setup = take(&connection, id).ok_or(NtStatus::USER_SESSION_DELETED)?;
     setup.preauth.update(message);
-    let step = setup.acceptor.step(request.security_buffer, &connection.life.config.users);
-    let (token, identity, session_key) = match step.map_err(|error| refused(&connection, &setup.acceptor, error))? {
+    let step = setup.acceptor.step_and_log(&connection.peer, request.security_buffer, &connection.life.config.users);
+    let (token, identity, session_key) = match step.map_err(refused)? {
         Step::Continue { token } => {
             connection.add_setup(id, setup);
             SessionSetupResponse { flags: SessionFlags::empty(), security_buffer: &token }.encode(out);

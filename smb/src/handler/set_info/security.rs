@@ -36,7 +36,7 @@ pub(super) async fn set(context: &mut Context, open: &Arc<Open>, parts: Security
                 // Another user has become the owner meanwhile.
                 return Err(files::Error::AccessDenied);
             }
-            kept.set(parts, set);
+            kept.set(parts, set).ok_or(files::Error::DescriptorTooLarge)?;
             Ok(kept.to_keep())
         })
     });

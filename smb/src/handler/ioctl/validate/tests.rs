@@ -48,3 +48,13 @@ fn every_difference_counts() {
         assert!(!is_same(&negotiated(), &sent), "{sent:?}");
     }
 }
+
+#[test]
+fn after_a_negotiate_of_smb_1_only_the_dialect_counts() {
+    let negotiated =
+        Negotiated { dialect: Dialect::SMB_2_0_2, client_dialects: Vec::new(), client_security_mode: 0, ..negotiated() };
+    let offering = |dialects: &[Dialect]| is_same(&negotiated, &ValidateNegotiateRequest { dialects: dialects.to_vec(), ..sent() });
+    assert!(offering(&[Dialect::SMB_2_0_2]));
+    assert!(!offering(&[Dialect::SMB_2_0_2, Dialect::SMB_2_1]));
+    assert!(!offering(&[]));
+}
