@@ -3,7 +3,17 @@
 import os
 from pathlib import Path
 
-from client import CREATE, DENIED, FOLDER, NOT_FOUND, OK, PATH_NOT_FOUND, Client, File, status
+from client import (
+    CREATE,
+    DENIED,
+    FOLDER,
+    NOT_FOUND,
+    OK,
+    PATH_NOT_FOUND,
+    Client,
+    File,
+    status,
+)
 from folders import established
 from host import equal, folder, run, until
 from mounts import gluster_volume, view

@@ -69,6 +69,10 @@ def gluster() -> list[Path]:
     return gluster_volume("shared", [folder("brick"), folder("brick")], 3)
 
 
+def is_mounted_with_room(point: Path) -> bool:
+    return point.is_mount() and os.statvfs(point).f_bavail > 0
+
+
 def ceph() -> list[Path]:
     """One daemon of each kind, and ceph-fuse."""
     add_address()
@@ -94,5 +98,5 @@ def ceph() -> list[Path]:
     points = [folder("mount") for _ in range(3)]
     for point in points:
         start(own / "log", "ceph-fuse", "-f", point)
-        until("CephFS is mounted and has room", lambda: point.is_mount() and os.statvfs(point).f_bavail)
+        until("CephFS is mounted and has room", functools.partial(is_mounted_with_room, point))
     return points

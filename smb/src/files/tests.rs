@@ -9,6 +9,7 @@ mod identity;
 mod journal;
 mod known;
 mod listing;
+mod lost_locks;
 mod names;
 mod patterns;
 mod properties;
