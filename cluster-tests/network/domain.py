@@ -4,11 +4,25 @@ import os
 import re
 import time
 import uuid
+from functools import partial
 from pathlib import Path
 from unittest import mock
 
 from client import status
-from directory import NAS, PASSWORD, controller, export, has, kinit, member, output, sid, smbclient, ticket, tool
+from directory import (
+    NAS,
+    PASSWORD,
+    controller,
+    export,
+    has,
+    kinit,
+    member,
+    output,
+    sid,
+    smbclient,
+    ticket,
+    tool,
+)
 from host import equal, folder, run, start, until
 from machines import NODES, POOL, V4, Cluster, holders
 from smbprotocol.connection import Connection
@@ -136,6 +150,6 @@ def check_each_encryption_type() -> None:
             cluster.settle()
             kinit("carol")
             for kind in kinds:
-                with Writer(cluster.share, V4, logon=lambda connection: with_ticket(connection, f"{kind}.mit.test")) as client:
+                with Writer(cluster.share, V4, logon=partial(with_ticket, name=f"{kind}.mit.test")) as client:
                     has(cluster.tenure("file", "who", client.path.name).stdout, r"MIT.TEST\carol")
             has(run("klist", "-e"), *(f"{kind}, {kind}" for kind in ("aes128-cts-hmac-sha256-128", "aes256-cts-hmac-sha384-192")))
