@@ -118,7 +118,8 @@ def check_the_log_says_why_a_logon_fails() -> None:
         cluster.move(V4, 1)
         has(output("rpcclient", NAS, *ticket(), "-c", f"lookupsids {sid('bob')}; lookupnames engineers"), r"EXAMPLE\bob (1)", sid("engineers"))
         has(smbclient("ls", share="other.example.test/share"), REFUSED)
-        has(smbclient("ls", "-I", "10.0.0.3"), REFUSED)
+        # The client tries again with the time of that node.
+        has(smbclient("ls", "-I", "10.0.0.3"), WORKS)
         equal(status(Session(session().connection, "alice", "secret", auth_protocol="ntlm").connect), LOGON_FAILURE)
         kinit("alice", "-l", "8s", "-S", f"cifs/{NAS}")
         short, begun = session(), int(time.time())

@@ -71,8 +71,8 @@ enum Framing {
 struct Negotiation {
     /// The DER of its `MechTypeList`: what mechListMIC is over (RFC 4178 section 5).
     mechanisms: Vec<u8>,
-    /// The mechanism was not its first choice, so somebody may have cut the list.
-    second_choice: bool,
+    /// Both sides sign that list. They do if the mechanism was not the client's first choice, since somebody may have cut the list, and after a KRB-ERROR.
+    needs_mic: bool,
 }
 
 impl Acceptor {
@@ -207,11 +207,7 @@ impl Acceptor {
         if let (ClientToken::Init { mechanisms, token, .. }, Some(_)) = (&first, &self.domain)
             && let Some((place, mechanism)) = spnego::kerberos_in(mechanisms, allows_ntlm)
         {
-            return self.select_kerberos(
-                Negotiation { mechanisms: mechanisms.clone(), second_choice: place > 0 },
-                mechanism,
-                *token,
-            );
+            return self.select_kerberos(Negotiation { mechanisms: mechanisms.clone(), needs_mic: place > 0 }, mechanism, *token);
         }
         if !allows_ntlm {
             self.problem =
@@ -222,10 +218,10 @@ impl Acceptor {
             ClientToken::Ntlm(message) => self.challenge(message, Framing::Raw),
             ClientToken::Init { offers_ntlm: false, .. } => Err(AuthError::Unsupported),
             ClientToken::Init { mechanisms, first_is_ntlm: true, token: Some(message), .. } => {
-                self.challenge(message, Framing::Spnego(Negotiation { mechanisms, second_choice: false }))
+                self.challenge(message, Framing::Spnego(Negotiation { mechanisms, needs_mic: false }))
             }
             ClientToken::Init { mechanisms, first_is_ntlm, .. } => {
-                self.state = State::Selected(Negotiation { mechanisms, second_choice: !first_is_ntlm });
+                self.state = State::Selected(Negotiation { mechanisms, needs_mic: !first_is_ntlm });
                 Ok(Step::Continue { token: spnego::encode(&Reply::Selected { request_mic: !first_is_ntlm }) })
             }
         }
@@ -255,7 +251,7 @@ impl Negotiation {
     /// It may be missing where NTLMSSP was the first choice, and from clients that are too old (or too anonymous) to protect anything.
     fn check(&self, client: &Authenticated, mic: Option<&[u8]>) -> Result<Option<[u8; MIC_BYTES]>, AuthError> {
         let Some(mic) = mic else {
-            return if self.second_choice && client.has_mic { Err(AuthError::LogonFailure) } else { Ok(None) };
+            return if self.needs_mic && client.has_mic { Err(AuthError::LogonFailure) } else { Ok(None) };
         };
         if !client.verify(Side::Client, &self.mechanisms, mic)? {
             return Err(AuthError::LogonFailure);
@@ -268,7 +264,7 @@ impl Negotiation {
 impl Acceptor {
     /// An acceptor whose challenge is out: an example's.
     pub(super) fn challenged(ntlm: Challenged, mechanisms: &[u8]) -> Self {
-        let negotiation = Negotiation { mechanisms: mechanisms.to_vec(), second_choice: false };
+        let negotiation = Negotiation { mechanisms: mechanisms.to_vec(), needs_mic: false };
         let state = State::Challenged(ntlm, Framing::Spnego(negotiation));
         Self { state, ..Self::with_challenge(&ServerNames::new(""), [0; 8], 0) }
     }

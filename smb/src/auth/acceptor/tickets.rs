@@ -16,10 +16,10 @@ impl Acceptor {
     ) -> Result<Step, AuthError> {
         let mechanism = Some(mechanism);
         // The first token is for the client's first choice.
-        if let Some(token) = token.filter(|_| !negotiation.second_choice) {
+        if let Some(token) = token.filter(|_| !negotiation.needs_mic) {
             return self.take_ticket(token, Framing::Spnego(negotiation), mechanism);
         }
-        let state = if negotiation.second_choice { NegState::RequestMic } else { NegState::AcceptIncomplete };
+        let state = if negotiation.needs_mic { NegState::RequestMic } else { NegState::AcceptIncomplete };
         self.state = State::TicketDue(negotiation);
         Ok(Step::Continue { token: spnego::encode(&Reply::Kerberos { state, mechanism, token: &[], mechanisms_mic: &[] }) })
     }
@@ -36,10 +36,10 @@ impl Acceptor {
         };
         let (token, goes_on) = match &framing {
             Framing::Raw => (accepted.reply.clone(), accepted.dce_style),
-            Framing::Spnego(Negotiation { mechanisms, second_choice }) => {
+            Framing::Spnego(Negotiation { mechanisms, needs_mic }) => {
                 // The side that sends the last token of Kerberos signs the list first (RFC 4178, section 5).
-                let mic = if *second_choice && !accepted.dce_style { accepted.messages.sign(mechanisms) } else { Vec::new() };
-                let goes_on = *second_choice || accepted.dce_style;
+                let mic = if *needs_mic && !accepted.dce_style { accepted.messages.sign(mechanisms) } else { Vec::new() };
+                let goes_on = *needs_mic || accepted.dce_style;
                 let state = if goes_on { NegState::AcceptIncomplete } else { NegState::AcceptCompleted };
                 (spnego::encode(&Reply::Kerberos { state, mechanism, token: &accepted.reply, mechanisms_mic: &mic }), goes_on)
             }
@@ -66,7 +66,8 @@ impl Acceptor {
             self.state = State::Start;
             return Ok(Step::Continue { token });
         };
-        self.state = State::TicketRefused(negotiation);
+        // Samba's clients demand a mechListMIC in every exchange of more than one round.
+        self.state = State::TicketRefused(Negotiation { needs_mic: true, ..negotiation });
         let reply = Reply::Kerberos { state: NegState::AcceptIncomplete, mechanism, token: &token, mechanisms_mic: &[] };
         Ok(Step::Continue { token: spnego::encode(&reply) })
     }
@@ -87,7 +88,7 @@ impl Acceptor {
         framing: &Framing,
         token: &[u8],
     ) -> Result<Step, AuthError> {
-        let Framing::Spnego(Negotiation { mechanisms, second_choice }) = framing else {
+        let Framing::Spnego(Negotiation { mechanisms, needs_mic }) = framing else {
             accepted.confirm(token).map_err(|error| self.refuse(&error))?;
             return self.admit(accepted, Vec::new());
         };
@@ -95,7 +96,7 @@ impl Acceptor {
         if accepted.dce_style {
             accepted.confirm(response.token.unwrap_or_default()).map_err(|error| self.refuse(&error))?;
         }
-        let signs = *second_choice || response.mechanisms_mic.is_some();
+        let signs = *needs_mic || response.mechanisms_mic.is_some();
         if signs {
             accepted.messages.verify(mechanisms, response.mechanisms_mic.unwrap_or_default()).ok_or(AuthError::LogonFailure)?;
         }

@@ -47,14 +47,19 @@ fn pieces_have_to_fit_the_announced_length_and_the_limit() {
 #[test]
 fn a_client_may_try_again_after_a_kerberos_error() {
     for (service_key, ahead, code) in [(1, 600, 37), (9, 0, 41)] {
-        for again in [issue::in_response(&issue::token(1, 0, true)), issue::in_init(&KERBEROS, &issue::token(1, 0, true))] {
+        let refused = || {
             let mut acceptor = Acceptor::of(&IN_DOMAIN);
             let answer =
                 token_of(step(&mut acceptor, &issue::in_init(&KERBEROS, &issue::token(service_key, ahead, true))).unwrap());
             assert!(answer.windows(5).any(|field| field == [0xa6, 3, 2, 1, code]), "{answer:02x?}");
             assert!(acceptor.ticket().is_none());
-            assert!(logs_on_in_pieces(&mut acceptor, &again, usize::MAX));
-        }
+            acceptor
+        };
+        assert!(logs_on_in_pieces(&mut refused(), &issue::in_init(&KERBEROS, &issue::token(1, 0, true)), usize::MAX));
+        // Within the same exchange, the server signs the list of mechanisms and awaits the client's signature.
+        let mut acceptor = refused();
+        let answer = token_of(step(&mut acceptor, &issue::in_response(&issue::token(1, 0, true))).unwrap());
+        assert!(crate::auth::spnego::decode_response(&answer).unwrap().mechanisms_mic.is_some() && !acceptor.has_refused_ticket());
     }
 }
 
