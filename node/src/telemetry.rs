@@ -29,7 +29,9 @@ pub(crate) fn note_stop() {
 
 /// True for the error that openraft logs for each message of a peer that arrives after it has stopped. The node logs a failed stop by itself.
 fn is_noise_of_stop(event: &tracing::Metadata<'_>) -> bool {
-    STOPPING.load(Ordering::Relaxed) && *event.level() == tracing::Level::ERROR && event.target().starts_with("openraft::raft")
+    STOPPING.load(Ordering::Relaxed)
+        && *event.level() == tracing::Level::ERROR
+        && event.target().split("::").take(2).eq(["openraft", "raft"])
 }
 
 /// Keeps the traces going. Dropped, it sends what it has.

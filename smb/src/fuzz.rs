@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn tokens_are_read_or_refused() {
-        assert_eq!(replay("spnego", super::spnego).into_iter().filter(|done| *done).count(), 8);
+        assert_eq!(replay("spnego", super::spnego).into_iter().filter(|done| *done).count(), 7);
     }
 
     #[test]

@@ -59,7 +59,7 @@ fn a_client_may_try_again_after_a_kerberos_error() {
         // Within the same exchange, the server signs the list of mechanisms and awaits the client's signature.
         let mut acceptor = refused();
         let answer = token_of(step(&mut acceptor, &issue::in_response(&issue::token(1, 0, true))).unwrap());
-        assert!(crate::auth::spnego::decode_response(&answer).unwrap().mechanisms_mic.is_some() && !acceptor.has_refused_ticket());
+        assert!(spnego::decode_response(&answer).unwrap().mechanisms_mic.is_some() && !acceptor.has_refused_ticket());
     }
 }
 
