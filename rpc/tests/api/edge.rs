@@ -286,7 +286,9 @@ async fn reflection_lists_every_service() {
         "grpc.reflection.v1.ServerReflection",
         "tenure.peer.v1.PeerService",
         "tenure.v1.AdminService",
+        "tenure.v1.FileService",
         "tenure.v1.LeaseService",
+        "tenure.v1.ShareService",
     ];
     assert_eq!(names, expected);
     for symbol in ["grpc.health.v1.Health", "tenure.v1.LeaseService", "tenure.v1.Break"] {
