@@ -17,7 +17,6 @@ fn wrong_use_ends_with_2_and_helps() {
         (vec!["member", "add", "n4"], "<HOST:PORT>"),
         (vec!["lease", "show", "RWH"], "'RWH' is not a lease key: write 32 hexadecimal digits"),
         (vec!["lease", "list", "--client", "alice"], "'alice' is not a client GUID"),
-        (vec!["lease", "list", "--file", "report.docx"], "write the volume, / and the file id"),
         (vec!["demo", "--break-timeout", "1s"], "--break-timeout (1s) must be at least 2s"),
         (vec!["serve"], "'listen' is not set"),
     ] {

@@ -46,7 +46,8 @@ impl ProbeTurns {
 
     /// Takes a turn, and returns the defects of this node's mount that it shows. No further turn may follow one with a defect.
     pub(crate) fn take(&self, mount: &Mount, turn: u32) -> Result<Vec<Defect>> {
-        let defects = present([(!self.shows_data(mount, turn)?, Defect::StaleData), (!self.shows_name(turn)?, Defect::StaleNames)]);
+        let mut defects =
+            present([(!self.shows_data(mount, turn)?, Defect::StaleData), (!self.shows_name(turn)?, Defect::StaleNames)]);
         if defects.is_empty() && turn + 1 < TURNS {
             let (record, taken) = (u64::from(turn), u64::from(turn) + 1);
             for (number, offset) in [(record, 8 * taken), (taken, 0)] {
@@ -56,8 +57,10 @@ impl ProbeTurns {
             }
             mount.forget_name(&self.folder, &Name::file(&name_in(turn + 1))?)?;
             renameat(&self.folder, name_in(turn), &self.folder, name_in(turn + 1))?;
-            // This fills the caches that the other node's turn makes stale.
-            self.shows_data(mount, turn + 1)?;
+            // This fills the caches that the other node's turn makes stale. The mount has to show the node's own writes too.
+            if !self.shows_data(mount, turn + 1)? {
+                defects.push(Defect::StaleData);
+            }
             self.shows_name(turn + 1)?;
         }
         Ok(defects)
