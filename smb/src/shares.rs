@@ -13,6 +13,7 @@ mod table;
 mod users;
 mod verdict;
 
+use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -40,8 +41,8 @@ pub struct Shares {
     slots: Vec<Slot>,
     members: watch::Sender<members::Members>,
     life: OnceLock<watch::Receiver<Option<Arc<Life>>>>,
-    /// The name of this node, and its client of the other members.
-    cluster: OnceLock<(String, Admin)>,
+    /// The name of this node, and its client of the other members. Programs may rely on `Shares` being unwind safe, and each call of the client stands alone.
+    cluster: OnceLock<(String, AssertUnwindSafe<Admin>)>,
 }
 
 /// One of them.
@@ -124,7 +125,7 @@ impl Shares {
     pub(crate) async fn supervise(&self, near: NearTable, others: Admin, life: watch::Receiver<Option<Arc<Life>>>) {
         let members = self.members.subscribe();
         self.life.get_or_init(|| life.clone());
-        self.cluster.get_or_init(|| (near.node().to_string(), others.clone().within(USERS_WITHIN)));
+        self.cluster.get_or_init(|| (near.node().to_string(), AssertUnwindSafe(others.clone().within(USERS_WITHIN))));
         let own_ids = self.iter().map(|slot| slot.config.share.get()).collect();
         let table = Arc::new(table::Table::new(near.clone(), members.clone(), life));
         let supervisors = self.iter().map(|slot| supervisor::run(slot, &own_ids, &table, &others, members.clone()));
