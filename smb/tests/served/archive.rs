@@ -1,4 +1,4 @@
-//! What backup programs and caches rely on: the archive attribute and the file id.
+//! The archive attribute, by which backup programs find changed files, and the file id, by which clients find cached ones.
 
 use std::collections::BTreeSet;
 
