@@ -1,9 +1,10 @@
 //! Memory for large messages that is used again: the host clears memory that is new to a process, which takes longer than to read a message into it.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 
 /// Smaller buffers than this come from the allocator, which has memory for them at hand. In bytes.
 const LARGE: usize = 64 << 10;
@@ -18,7 +19,7 @@ pub(crate) struct Buffers(Mutex<VecDeque<Vec<u8>>>);
 
 impl Buffers {
     fn kept(&self) -> MutexGuard<'_, VecDeque<Vec<u8>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// An empty buffer with room for so many bytes, and hardly any more.

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use lease::{ShareId, VolumeId};
 use rpc::NearTable;
+use smb_logon::auth::{ServerNames, Users};
+use smb_logon::domain::Domain;
 
-use crate::auth::{ServerNames, Users};
-use crate::domain::Domain;
 use crate::limits::Limits;
 use crate::wire::create::AccessMask;
 
@@ -48,6 +48,10 @@ pub struct Config {
 }
 
 impl Config {
+    pub(crate) fn accounts(&self) -> smb_logon::Accounts<'_> {
+        smb_logon::Accounts { names: &self.names, users: &self.users, domain: self.domain.as_ref() }
+    }
+
     /// A server on this address, with defaults for everything else, and nothing served.
     pub fn new(listen: SocketAddr) -> Config {
         Config {

@@ -12,28 +12,28 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io::IoSlice;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+pub(crate) use chain::Context;
 use lease::{ClientGuid, ConnectionId, SessionId};
+use outstanding::Outstanding;
+use parking_lot::{Mutex, MutexGuard};
+use room::{Held, Room};
+pub(crate) use serve::serve;
+use smb_logon::auth::Acceptor;
+pub(crate) use tcp::SendQueues;
+use tcp::Sender;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::auth::Acceptor;
+pub(crate) use self::tcp::probe;
 use crate::crypto::{Cipher, PreauthHash, Signer, SigningAlgorithm};
 use crate::inbound::{Inbound, Phase};
 use crate::life::Life;
 use crate::limits::Refusal;
 use crate::wire::frame;
 use crate::wire::negotiate::{Capabilities, Dialect};
-
-pub(crate) use self::tcp::probe;
-pub(crate) use chain::Context;
-use outstanding::Outstanding;
-use room::{Held, Room};
-pub(crate) use serve::serve;
-pub(crate) use tcp::SendQueues;
-use tcp::Sender;
 
 /// Frames that may wait for the socket. A client that does not read is not served any further.
 const OUTGOING_MAX: usize = 1024;
@@ -172,11 +172,11 @@ impl Connection {
 
     /// Notes that a session of it has ended, which may have been the last.
     pub(crate) fn note_without_session(&self) {
-        *self.alone_since.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+        *self.alone_since.lock() = Instant::now();
     }
 
     fn alone_since(&self) -> Instant {
-        *self.alone_since.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.alone_since.lock()
     }
 
     /// Counts what the client was refused.
@@ -253,7 +253,7 @@ impl Connection {
     }
 
     fn queued(&self) -> MutexGuard<'_, usize> {
-        self.queued.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queued.lock()
     }
 
     /// Notes that so many frames were handed over.
@@ -276,18 +276,18 @@ impl Connection {
 
     /// Notes a logon that goes on.
     pub(crate) fn add_setup(&self, id: SessionId, setup: Setup) {
-        self.setups.lock().unwrap_or_else(PoisonError::into_inner).insert(id, setup);
+        self.setups.lock().insert(id, setup);
     }
 
     /// Notes a session that has ended.
     pub(crate) fn add_past(&self, id: SessionId, signer: Arc<Signer>) {
-        let mut past = self.past.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut past = self.past.lock();
         past.truncate(PAST_SESSIONS_MAX - 1);
         past.push_front((id, signer));
     }
 
     fn past_signer(&self, id: SessionId) -> Option<Arc<Signer>> {
-        let past = self.past.lock().unwrap_or_else(PoisonError::into_inner);
+        let past = self.past.lock();
         past.iter().find(|(past, _)| *past == id).map(|(_, signer)| Arc::clone(signer))
     }
 
@@ -298,7 +298,7 @@ impl Connection {
     /// What a request has to wait for, and what those behind it wait for: a request that changes names holds up what comes behind it until it is
     /// done or waits itself, so that a client finds names as it has left them.
     fn order(&self, changes_names: bool, held: Held) -> (Option<CancellationToken>, Underway) {
-        let mut names = self.names.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut names = self.names.lock();
         let before = names.clone();
         let own = changes_names.then(|| names.insert(CancellationToken::new()).clone().drop_guard());
         (before, Underway { held, names: own, unanswered: None })
@@ -313,7 +313,7 @@ impl Connection {
 
     /// The frames that are neither answered nor waiting.
     fn unanswered(&self) -> MutexGuard<'_, Vec<CancellationToken>> {
-        let mut unanswered = self.unanswered.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unanswered = self.unanswered.lock();
         unanswered.retain(|frame| !frame.is_cancelled());
         unanswered
     }

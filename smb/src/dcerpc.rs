@@ -6,7 +6,6 @@ pub(crate) mod fuzz;
 mod lsa;
 mod management;
 mod mapper;
-pub(crate) mod ndr;
 mod pdu;
 mod pipe;
 mod srvsvc;
@@ -64,7 +63,7 @@ enum Fault {
     UnknownInterface = 0x1c01_0003,
 }
 
-type Answer = Result<ndr::Writer, Fault>;
+type Answer = Result<smb_logon::ndr::Writer, Fault>;
 
 /// The results of calls (MS-ERREF 2.2).
 mod win32 {

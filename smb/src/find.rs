@@ -6,10 +6,10 @@ use std::time::Duration;
 use futures::future::join_all;
 use lease::{FileKey, case};
 use rpc::proto::v1 as pb;
+use smb_files::{self as files, Error, SmbPath};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::files::{self, Error, SmbPath};
 use crate::share::blocking;
 use crate::shares::{Shares, Slot};
 

@@ -2,53 +2,14 @@
 
 use std::sync::{Arc, LazyLock};
 
-pub use crate::auth::kerberos::fuzz::kerberos;
-use crate::auth::kerberos::issue;
-use crate::auth::{Acceptor, Identity, Step};
+pub use smb_logon::fuzz::{kerberos, spnego};
+
 use crate::config::Config;
 pub use crate::dcerpc::fuzz::dcerpc;
 
 /// A server in a domain that knows no user of a file.
 pub(crate) static IN_DOMAIN: LazyLock<Arc<Config>> =
-    LazyLock::new(|| Arc::new(Config { domain: Some(issue::domain()), ..Config::new(([127, 0, 0, 1], 0).into()) }));
-
-/// Cuts an input into parts. Each has a byte for its kind, two for its length, and as many of those bytes as are left.
-pub(crate) fn parts(mut input: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
-    std::iter::from_fn(move || {
-        let (&[kind, low, high], rest) = input.split_first_chunk()?;
-        let part;
-        (part, input) = rest.split_at(rest.len().min(u16::from_le_bytes([low, high]).into()));
-        Some((kind, part))
-    })
-}
-
-/// Runs one input, whose parts are the tokens of one logon. Some kinds of part get a new ticket. Returns true if the logon succeeds.
-///
-/// # Panics
-/// If a user logs on without a valid ticket.
-pub fn spnego(input: &[u8]) -> bool {
-    let (mut acceptor, mut has_ticket) = (Acceptor::of(&IN_DOMAIN), false);
-    for (kind, part) in parts(input) {
-        let (service_key, ahead) = [(1, 0), (1, 600), (9, 0), (1, 0)][usize::from(kind >> 2 & 3)];
-        let ticket = || issue::token(service_key, ahead, kind & 0x10 == 0);
-        has_ticket |= kind % 4 != 0 && (service_key, ahead) == (1, 0);
-        let token = match kind % 4 {
-            0 => part.to_vec(),
-            1 => issue::in_init(part, &ticket()),
-            2 => issue::in_response(&ticket()),
-            _ => ticket(),
-        };
-        match acceptor.step(&token, &IN_DOMAIN.users) {
-            Ok(Step::Continue { .. }) => {}
-            Ok(Step::Done { identity, .. }) => {
-                assert!(has_ticket || identity == Identity::Anonymous, "{identity:?} has logged on without a ticket");
-                return true;
-            }
-            Err(_) => break,
-        }
-    }
-    false
-}
+    LazyLock::new(|| Arc::new(Config { domain: Some(smb_logon::fuzz::domain()), ..Config::new(([127, 0, 0, 1], 0).into()) }));
 
 #[cfg(test)]
 mod tests {

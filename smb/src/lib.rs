@@ -1,23 +1,18 @@
 //! The SMB 2.1 to 3.1.1 front end: a directory served to SMB clients, every decision about caching and sharing made by the lease table.
 
 mod accept;
-pub mod auth;
 mod budget;
 mod buffers;
 pub mod client;
 mod config;
 mod connection;
-pub mod crypto;
 mod dcerpc;
-pub mod domain;
-pub mod files;
 mod find;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzz;
 mod handler;
 mod identity;
-pub mod inbound;
 mod life;
 mod limits;
 mod notify;
@@ -31,10 +26,20 @@ mod server;
 mod session;
 mod share;
 mod shares;
-pub mod wire;
 
 pub use budget::descriptor_refusals;
 pub use config::{Config, ShareConfig};
 pub use limits::{Limits, Refusal, UNREACHABLE_MAX, UNREACHABLE_MIN};
 pub use server::{Figures, Served, SmbServer, StartError};
 pub use shares::Shares;
+pub use smb_logon::{auth, domain};
+pub use smb_wire::{crypto, inbound, wire};
+
+/// Files of a folder of the host, as SMB sees them.
+pub mod files {
+    pub use smb_files::{
+        Abilities, Attributes, Defect, EXTRA_BYTES_MAX, Entry, Error, Extra, Follower, Found, Handle, History, Journal, Kind,
+        LISTING_NAMES_MAX, Listing, Lookup, NAME_BYTES_MAX, Name, PATH_BYTES_MAX, PATTERN_CHARS_MAX, Pattern, RECORD_BYTES_MAX,
+        Result, STREAMS_PER_FILE_MAX, SmbPath, Space, Stat, StreamInfo, StreamPart, Times, Volume, fold, index_number, short_name,
+    };
+}

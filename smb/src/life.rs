@@ -10,12 +10,14 @@ mod sessions;
 pub(crate) mod users;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use lease::{ClientGuid, Command, ConnectionId, CreateGuid, FileKey, Generation, LeaseKey, OpenId, Operation, SessionId};
+use parking_lot::{Mutex, MutexGuard};
 use rpc::client::{Attached, ClientError, Notices, Server, ServerOptions};
+use smb_files::SmbPath;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::task::TaskTracker;
 
@@ -25,7 +27,6 @@ pub(crate) use self::opening::OpeningGuard;
 use crate::buffers::Buffers;
 use crate::config::Config;
 use crate::connection::{Connection, SendQueues};
-use crate::files::SmbPath;
 use crate::identity::Identity;
 use crate::limits::Refusals;
 use crate::open::Open;
@@ -109,7 +110,7 @@ impl Life {
     }
 
     fn sessions(&self) -> MutexGuard<'_, sessions::Sessions> {
-        self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sessions.lock()
     }
 
     /// Whether a connection has a session.
@@ -148,17 +149,17 @@ impl Life {
     }
 
     pub(crate) fn add_connection(&self, connection: &Arc<Connection>) {
-        self.connections.lock().unwrap_or_else(PoisonError::into_inner).insert(connection.id, Arc::clone(connection));
+        self.connections.lock().insert(connection.id, Arc::clone(connection));
     }
 
     pub(crate) fn connection(&self, id: ConnectionId) -> Option<Arc<Connection>> {
-        self.connections.lock().unwrap_or_else(PoisonError::into_inner).get(&id).cloned()
+        self.connections.lock().get(&id).cloned()
     }
 
     /// Forgets a connection, and the sessions that have no other; and has the table know. The table knows connections by the sessions that began
     /// on them: with one of those all of them end, wherever else they are bound to.
     pub(crate) async fn lose_connection(self: &Arc<Self>, id: ConnectionId) {
-        let connection = self.connections.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
+        let connection = self.connections.lock().remove(&id);
         let (homes, lost) = self.sessions().lose_connection(id);
         for session in &lost {
             forget_session(session);
@@ -205,7 +206,7 @@ impl Life {
 
     /// Drops every connection of every client.
     pub(crate) fn drop_connections(&self) {
-        for connection in self.connections.lock().unwrap_or_else(PoisonError::into_inner).values() {
+        for connection in self.connections.lock().values() {
             connection.end();
         }
     }
@@ -259,7 +260,7 @@ impl Life {
     /// The break that an acknowledgement of this lease means, if it was told from here.
     pub(crate) fn told(&self, client: ClientGuid, key: LeaseKey) -> Option<Generation> {
         self.unacknowledged.forget(Subject::Lease(client, key));
-        self.told.lock().unwrap_or_else(PoisonError::into_inner).remove(&(client, key))
+        self.told.lock().remove(&(client, key))
     }
 
     /// Has the table know that a client has used an open, if it has: then a CREATE that calls the open the same is no repeat of the first.
@@ -281,7 +282,7 @@ impl Life {
     pub(crate) fn forget_breaks(&self, client: ClientGuid, open: &Open) {
         self.forget_oplock_break(open.id);
         let Some(key) = open.lease else { return };
-        if self.told.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&(client, key)) {
+        if self.told.lock().contains_key(&(client, key)) {
             let held = self.sessions().of_client(client).any(|session| session.has_lease(key));
             if !held {
                 self.told(client, key);
@@ -295,7 +296,7 @@ impl Life {
         if sessions.of_client(client).next().is_some() {
             return;
         }
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut told = self.told.lock();
         let all = (client, LeaseKey::from_u128(0))..=(client, LeaseKey::from_u128(u128::MAX));
         let gone: Vec<_> = told.range(all).map(|(lease, _)| *lease).collect();
         for lease in gone {

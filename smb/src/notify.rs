@@ -10,16 +10,16 @@ mod relay;
 mod tests;
 mod watch;
 
-use std::sync::{Arc, Mutex, PoisonError, Weak};
-
-use lease::FileId;
+use std::sync::{Arc, Weak};
 
 pub(crate) use event::Event;
+use lease::FileId;
 use message::Message;
+use parking_lot::Mutex;
 use relay::Relay;
+use smb_files::SmbPath;
 pub(crate) use watch::{Told, Watch};
 
-use crate::files::SmbPath;
 use crate::wire::change_notify::CompletionFilter;
 
 /// What is watched of a share, and who else is told.
@@ -78,19 +78,19 @@ impl Changes {
 
 impl Watches {
     fn add(&self, watch: &Arc<Watch>) {
-        let mut watches = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut watches = self.0.lock();
         watches.retain(|watch| watch.strong_count() > 0);
         watches.push(Arc::downgrade(watch));
     }
 
     /// Whether nobody watches anything.
     fn is_empty(&self) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().all(|watch| watch.strong_count() == 0)
+        self.0.lock().iter().all(|watch| watch.strong_count() == 0)
     }
 
     fn heed(&self, message: &Message, hears: fn(&Watch) -> bool) {
         let watches: Vec<Arc<Watch>> = {
-            let watches = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let watches = self.0.lock();
             watches.iter().filter_map(Weak::upgrade).filter(|watch| hears(watch)).collect()
         };
         for watch in watches {

@@ -2,8 +2,8 @@
 
 use lease::Rejection;
 use rpc::client::CallError;
+use smb_files::Error;
 
-use crate::files::Error;
 use crate::wire::NtStatus;
 
 /// What a client is told when the table was not asked in vain.

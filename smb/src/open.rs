@@ -2,19 +2,20 @@
 
 mod sequence;
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use lease::{CreateGuid, FileKey, Generation, LeaseKey, OpenId};
+use parking_lot::Mutex;
+pub(crate) use sequence::{ChannelSequence, Outstanding};
+use smb_files::{Handle, Listing};
 use tokio::sync::{OnceCell, OwnedSemaphorePermit};
 use tokio_util::sync::CancellationToken;
 
 use crate::budget::Descriptors;
-use crate::files::{Handle, Listing};
 use crate::notify::Watch;
 use crate::share::Share;
 use crate::wire::create::{AccessMask, CreateOptions};
-pub(crate) use sequence::{ChannelSequence, Outstanding};
 
 /// An open of a file or a directory.
 #[derive(Debug)]
@@ -110,11 +111,11 @@ impl Open {
     }
 
     pub(crate) fn note_break(&self, told: Told) {
-        *self.told.lock().unwrap_or_else(PoisonError::into_inner) = Some(told);
+        *self.told.lock() = Some(told);
     }
 
     pub(crate) fn told(&self) -> Option<Told> {
-        *self.told.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.told.lock()
     }
 
     /// Notes that it outlives its connection.

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::limits::{Limits, Refusal};
 
@@ -23,7 +25,7 @@ impl Places {
     /// A place for a connection from this address, or the limit that is in the way.
     pub(crate) fn take(self: &Arc<Self>, address: IpAddr, limits: &Limits) -> Result<Place, Refusal> {
         let host = host(address);
-        let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut taken = self.taken.lock();
         if taken.values().sum::<usize>() >= limits.connections_max {
             return Err(Refusal::Connections);
         }
@@ -37,13 +39,13 @@ impl Places {
 
     /// How many are taken.
     pub(crate) fn count(&self) -> usize {
-        self.taken.lock().unwrap_or_else(PoisonError::into_inner).values().sum()
+        self.taken.lock().values().sum()
     }
 }
 
 impl Drop for Place {
     fn drop(&mut self) {
-        let mut taken = self.places.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut taken = self.places.taken.lock();
         if let Some(count) = taken.get_mut(&self.host) {
             *count -= 1;
             if *count == 0 {
@@ -80,7 +82,7 @@ mod tests {
         assert!(places.take(address, &limits).is_ok());
         drop(two);
         assert_eq!(places.count(), 0);
-        assert!(places.taken.lock().is_ok_and(|taken| taken.is_empty()), "nobody is remembered who is gone");
+        assert!(places.taken.lock().is_empty(), "nobody is remembered who is gone");
     }
 
     #[test]

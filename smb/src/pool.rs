@@ -14,11 +14,12 @@ mod reports;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use lease::{Incarnation, NodeId, ServerId};
+use parking_lot::{Mutex, MutexGuard};
 use rpc::proto::v1 as pb;
 use rpc::{NearPool, Ready};
 use tokio::sync::watch;
@@ -98,7 +99,7 @@ impl Pool {
     }
 
     fn reported(&self) -> MutexGuard<'_, Reported> {
-        self.reported.lock().unwrap_or_else(PoisonError::into_inner)
+        self.reported.lock()
     }
 }
 

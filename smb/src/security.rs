@@ -9,12 +9,9 @@ mod descriptor;
 mod file;
 mod inherit;
 mod list;
-mod sid;
 #[cfg(test)]
 mod tests;
-mod token;
 
 pub(crate) use descriptor::Descriptor;
 pub(crate) use file::{allowed, keeps, may_add, of_new, take_along};
-pub(crate) use sid::Sid;
-pub(crate) use token::Token;
+pub(crate) use smb_logon::{Sid, Token};

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use rpc::client::{Admin, ClientError, Notices, ServerOptions};
 use rpc::{NearPool as _, NearTable, Ready};
+use smb_files as files;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -16,7 +17,6 @@ use tokio_util::task::TaskTracker;
 use crate::accept::Acceptor;
 use crate::config::Config;
 use crate::dcerpc::{self, MAPPER_PORT, Witness};
-use crate::files;
 use crate::life::{Life, users};
 use crate::limits::{Refusal, Refusals};
 use crate::own_node::OwnNode;

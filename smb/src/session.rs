@@ -1,13 +1,14 @@
 //! Sessions and tree connects (MS-SMB2 3.3.1.8, 3.3.1.9).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use lease::{ClientGuid, ConnectionId, CreateGuid, LeaseKey, OpenId, SessionId};
+use parking_lot::Mutex;
+use smb_logon::auth::Acceptor;
 use tokio_util::sync::CancellationToken;
 
-use crate::auth::Acceptor;
 use crate::connection::Connection;
 use crate::crypto::{Cipher, Opener, Sealer, Signer, SigningAlgorithm};
 use crate::dcerpc::Pipes;
@@ -154,18 +155,18 @@ impl Session {
 
     /// Who it is now, for access lists.
     pub(crate) fn token(&self) -> Arc<Token> {
-        Arc::clone(&self.token.lock().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.token.lock())
     }
 
     /// The client has logged on again. What is open stays as it was granted.
     pub(crate) fn set_token(&self, token: Token) {
-        *self.token.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(token);
+        *self.token.lock() = Arc::new(token);
     }
 
     /// Lets the session last as long as the ticket with which its client has just logged on.
     pub(crate) fn note_logon(&self, acceptor: &Acceptor) {
-        if let Some(ticket) = acceptor.ticket() {
-            self.expires.store(ticket.until, Ordering::Relaxed);
+        if let Some(end) = acceptor.ticket_end() {
+            self.expires.store(end, Ordering::Relaxed);
         }
     }
 
@@ -175,22 +176,22 @@ impl Session {
 
     /// True if the client has to log on again with a new ticket.
     pub(crate) fn has_expired(&self) -> bool {
-        self.is_of_domain() && self.expires.load(Ordering::Relaxed) <= crate::domain::now()
+        self.is_of_domain() && self.expires.load(Ordering::Relaxed) <= smb_logon::domain::now()
     }
 
     /// The session as this connection has it.
     pub(crate) fn channel(&self, connection: ConnectionId) -> Option<Channel> {
-        self.channels.lock().unwrap_or_else(PoisonError::into_inner).get(&connection).cloned()
+        self.channels.lock().get(&connection).cloned()
     }
 
     /// Its connections, the oldest first.
     pub(crate) fn channels(&self) -> Vec<Channel> {
-        self.channels.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+        self.channels.lock().values().cloned().collect()
     }
 
     /// Binds another connection to it. A session that has lost all that it had is no more.
     pub(crate) fn add_channel(&self, channel: Channel) -> Result<(), NtStatus> {
-        let mut channels = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut channels = self.channels.lock();
         if channels.is_empty() {
             return Err(NtStatus::USER_SESSION_DELETED);
         }
@@ -203,13 +204,13 @@ impl Session {
 
     /// Takes a connection from it that is gone; whether it was the last.
     pub(crate) fn lose_channel(&self, connection: ConnectionId) -> bool {
-        let mut channels = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut channels = self.channels.lock();
         channels.remove(&connection).is_some() && channels.is_empty()
     }
 
     /// Has a request go on that has lost its connection, until the session ends.
     pub(crate) fn keep_request(&self, cancel: CancellationToken) {
-        match &mut *self.kept_requests.lock().unwrap_or_else(PoisonError::into_inner) {
+        match &mut *self.kept_requests.lock() {
             Some(kept) => kept.push(cancel),
             None => cancel.cancel(),
         }
@@ -217,7 +218,7 @@ impl Session {
 
     /// Ends what goes on: the session ends.
     pub(crate) fn end_requests(&self) {
-        let kept = self.kept_requests.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let kept = self.kept_requests.lock().take();
         for cancel in kept.into_iter().flatten() {
             cancel.cancel();
         }
@@ -225,7 +226,7 @@ impl Session {
 
     /// Connects to a share, unless there are as many tree connects as may be.
     pub(crate) fn connect_tree(&self, target: Target, max: usize) -> Result<Arc<Tree>, NtStatus> {
-        let mut trees = self.trees.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut trees = self.trees.lock();
         if trees.len() >= max {
             return Err(NtStatus::INSUFFICIENT_RESOURCES);
         }
@@ -236,31 +237,31 @@ impl Session {
     }
 
     pub(crate) fn tree(&self, id: u32) -> Result<Arc<Tree>, NtStatus> {
-        self.trees.lock().unwrap_or_else(PoisonError::into_inner).get(&id).cloned().ok_or(NtStatus::NETWORK_NAME_DELETED)
+        self.trees.lock().get(&id).cloned().ok_or(NtStatus::NETWORK_NAME_DELETED)
     }
 
     /// True if the session has a tree connect to this share.
     pub(crate) fn uses(&self, share: &Arc<Share>) -> bool {
-        let trees = self.trees.lock().unwrap_or_else(PoisonError::into_inner);
+        let trees = self.trees.lock();
         trees.values().any(|tree| tree.share().is_ok_and(|used| Arc::ptr_eq(used, share)))
     }
 
     /// Forgets a tree connect; what is open on it is returned, to be closed.
     pub(crate) fn disconnect_tree(&self, id: u32) -> Vec<Arc<Open>> {
         // Both at once, as in `add_open`: nothing is opened on a tree that is gone.
-        let mut trees = self.trees.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut trees = self.trees.lock();
         if let Some(tree) = trees.remove(&id) {
             tree.close_pipes();
         }
-        let mut opens = self.opens.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut opens = self.opens.lock();
         let lost: Vec<OpenId> = opens.values().filter(|open| open.tree == id).map(|open| open.id).collect();
         lost.iter().filter_map(|id| opens.remove(id)).inspect(|open| open.closed.cancel()).collect()
     }
 
     /// Has requests find an open, unless its tree connect or the session is gone meanwhile: then nobody could ever close it.
     pub(crate) fn add_open(&self, open: Arc<Open>) -> Result<(), NtStatus> {
-        let trees = self.trees.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut opens = self.opens.lock().unwrap_or_else(PoisonError::into_inner);
+        let trees = self.trees.lock();
+        let mut opens = self.opens.lock();
         if self.ended.load(Ordering::Relaxed) {
             return Err(NtStatus::USER_SESSION_DELETED);
         }
@@ -273,38 +274,38 @@ impl Session {
 
     /// How many opens requests can find.
     pub(crate) fn open_count(&self) -> usize {
-        self.opens.lock().unwrap_or_else(PoisonError::into_inner).len()
+        self.opens.lock().len()
     }
 
     pub(crate) fn open(&self, id: OpenId) -> Option<Arc<Open>> {
-        self.opens.lock().unwrap_or_else(PoisonError::into_inner).get(&id).cloned()
+        self.opens.lock().get(&id).cloned()
     }
 
     /// Whether something is open under this lease.
     pub(crate) fn has_lease(&self, key: LeaseKey) -> bool {
-        self.opens.lock().unwrap_or_else(PoisonError::into_inner).values().any(|open| open.lease == Some(key))
+        self.opens.lock().values().any(|open| open.lease == Some(key))
     }
 
     /// The opens that are under this lease.
     pub(crate) fn opens_under(&self, key: LeaseKey) -> Vec<OpenId> {
-        let opens = self.opens.lock().unwrap_or_else(PoisonError::into_inner);
+        let opens = self.opens.lock();
         opens.values().filter(|open| open.lease == Some(key)).map(|open| open.id).collect()
     }
 
     /// The open that its client calls so, if it has used that: its CREATE is not repeated any more.
     pub(crate) fn used_as(&self, guid: CreateGuid) -> Option<OpenId> {
-        let opens = self.opens.lock().unwrap_or_else(PoisonError::into_inner);
+        let opens = self.opens.lock();
         opens.values().find(|open| open.create_guid == Some(guid) && open.is_used()).map(|open| open.id)
     }
 
     pub(crate) fn remove_open(&self, id: OpenId) -> Option<Arc<Open>> {
-        self.opens.lock().unwrap_or_else(PoisonError::into_inner).remove(&id).inspect(|open| open.closed.cancel())
+        self.opens.lock().remove(&id).inspect(|open| open.closed.cancel())
     }
 
     /// Takes all opens: the session ends.
     pub(crate) fn take_opens(&self) -> Vec<Arc<Open>> {
-        self.trees.lock().unwrap_or_else(PoisonError::into_inner).values().for_each(|tree| tree.close_pipes());
-        let mut opens = self.opens.lock().unwrap_or_else(PoisonError::into_inner);
+        self.trees.lock().values().for_each(|tree| tree.close_pipes());
+        let mut opens = self.opens.lock();
         self.ended.store(true, Ordering::Relaxed);
         std::mem::take(&mut *opens).into_values().inspect(|open| open.closed.cancel()).collect()
     }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use lease::FileKey;
+use smb_files::{self as files, Abilities, Setting, SmbPath, Volume};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Semaphore;
 
 use crate::budget::{self, Descriptors};
 use crate::config::ShareConfig;
-use crate::files::{self, Abilities, Setting, SmbPath, Volume};
 use crate::life::Life;
 use crate::notify::{Changes, Event};
 

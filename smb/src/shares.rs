@@ -14,11 +14,12 @@ mod users;
 mod verdict;
 
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
 use lease::{ShareId, VolumeId};
+use parking_lot::Mutex;
 use rpc::client::Admin;
 use rpc::proto::v1 as pb;
 use rpc::{NearShares, NearTable};

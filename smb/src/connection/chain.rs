@@ -1,7 +1,7 @@
 //! What a frame asks for, one element after the other, and the answer to it (MS-SMB2 3.3.5.2, 3.3.4.1).
 
 use std::future::Future as _;
-use std::sync::{Arc, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 
 use bytes::Bytes;
@@ -382,9 +382,9 @@ impl Context {
             if self.connection.negotiated().is_none() {
                 return;
             }
-            self.connection.preauth.lock().unwrap_or_else(PoisonError::into_inner).update(response);
+            self.connection.preauth.lock().update(response);
         } else if self.header.command == Command::SessionSetup {
-            let mut setups = self.connection.setups.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut setups = self.connection.setups.lock();
             if let Some(setup) = setups.get_mut(&SessionId::new(self.header.session_id)) {
                 setup.preauth.update(response);
             }

@@ -1,7 +1,6 @@
 //! Requests that are being carried out.
 
 use std::collections::BTreeMap;
-use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 
 use lease::SessionId;
@@ -36,14 +35,14 @@ struct InFlight {
 impl Connection {
     /// Whether anything is being carried out.
     pub(super) fn has_requests(&self) -> bool {
-        !self.outstanding.lock().unwrap_or_else(PoisonError::into_inner).requests.is_empty()
+        !self.outstanding.lock().requests.is_empty()
     }
 
     /// Notes a request that begins; what ends it early.
     pub(super) fn begin_request(&self, message_id: u64, bytes: usize) -> CancellationToken {
         let cancel = CancellationToken::new();
         let request = InFlight { cancel: cancel.clone(), waiting: false, async_id: None, kept: None, bytes };
-        self.outstanding.lock().unwrap_or_else(PoisonError::into_inner).requests.insert(message_id, request);
+        self.outstanding.lock().requests.insert(message_id, request);
         cancel
     }
 
@@ -51,7 +50,7 @@ impl Connection {
     pub(super) fn count_waiting(&self, message_id: u64) -> bool {
         let limits = &self.life.config.limits;
         let bytes_max = usize::try_from(limits.in_flight_bytes_max).unwrap_or(usize::MAX);
-        let mut outstanding = self.outstanding.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut outstanding = self.outstanding.lock();
         let (waiting, waiting_bytes) = (outstanding.waiting, outstanding.waiting_bytes);
         // What the end of the connection has taken is counted no more.
         let Some(request) = outstanding.requests.get_mut(&message_id).filter(|request| !request.waiting) else { return true };
@@ -70,7 +69,7 @@ impl Connection {
     /// Gives a request a number of its own, for its interim response.
     pub(super) fn make_async(&self, message_id: u64) -> u64 {
         let async_id = self.async_last.fetch_add(1, Ordering::Relaxed) + 1;
-        let mut outstanding = self.outstanding.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut outstanding = self.outstanding.lock();
         if let Some(request) = outstanding.requests.get_mut(&message_id) {
             request.async_id = Some(async_id);
         }
@@ -78,7 +77,7 @@ impl Connection {
     }
 
     pub(super) fn keep_request(&self, message_id: u64, session: SessionId) {
-        let mut outstanding = self.outstanding.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut outstanding = self.outstanding.lock();
         if let Some(request) = outstanding.requests.get_mut(&message_id) {
             request.kept = Some(session);
         }
@@ -86,12 +85,12 @@ impl Connection {
 
     /// What ends the requests that are being carried out, when the connection is lost; and the sessions that keep some of them.
     pub(crate) fn take_requests(&self) -> Vec<(CancellationToken, Option<SessionId>)> {
-        let requests = std::mem::take(&mut self.outstanding.lock().unwrap_or_else(PoisonError::into_inner).requests);
+        let requests = std::mem::take(&mut self.outstanding.lock().requests);
         requests.into_values().map(|request| (request.cancel, request.kept)).collect()
     }
 
     pub(super) fn end_request(&self, message_id: u64) {
-        let mut outstanding = self.outstanding.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut outstanding = self.outstanding.lock();
         if let Some(request) = outstanding.requests.remove(&message_id).filter(|request| request.waiting) {
             outstanding.waiting -= 1;
             outstanding.waiting_bytes -= request.bytes;
@@ -100,7 +99,7 @@ impl Connection {
 
     /// CANCEL (MS-SMB2 3.3.5.16): the request is found by its AsyncId, or by its message id.
     pub(super) fn cancel_request(&self, async_id: Option<u64>, message_id: u64) {
-        let outstanding = self.outstanding.lock().unwrap_or_else(PoisonError::into_inner);
+        let outstanding = self.outstanding.lock();
         let request = match async_id {
             Some(id) => outstanding.requests.values().find(|request| request.async_id == Some(id)),
             None => outstanding.requests.get(&message_id),

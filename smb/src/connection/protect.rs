@@ -1,6 +1,6 @@
 //! How what is said is protected: signed by the channel, sealed by the session (MS-SMB2 3.3.4.1, 3.3.5.2.1.1).
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use lease::SessionId;
 
@@ -21,7 +21,7 @@ pub(super) struct Reply {
     pub(super) opening: Option<OpeningGuard>,
 }
 
-impl Seals for Arc<Session> {
+impl Seals for Session {
     fn session_id(&self) -> u64 {
         self.id.get()
     }
@@ -69,7 +69,7 @@ impl Connection {
             return;
         }
         let encryption = sealed.and_then(|session| session.keys.encryption.as_ref());
-        let frame = encryption.map(|encryption| encryption.sealer.lock().unwrap_or_else(PoisonError::into_inner).seal(&bytes));
+        let frame = encryption.map(|encryption| encryption.sealer.lock().seal(&bytes));
         let sent = match frame {
             None => self.send_frame(bytes, held),
             Some(Ok(frame)) => self.send_frame(frame, held),

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::ndr::{Reader, Writer};
+use smb_logon::auth::{Acceptor, Protection, Step};
+use smb_logon::ndr::{Reader, Writer};
+
 use super::pdu::{self, CALL_HEADER_BYTES, HEADER_BYTES, Pdu, Trailer, WHOLE};
 use super::{Answer, Fault, Interface, uuid};
-use crate::auth::{Acceptor, Protection, Step};
 use crate::config::Config;
 
 /// The transfer syntax NDR, version 2.
@@ -144,7 +145,7 @@ impl Association {
     fn log_on(&mut self, pdu: &Pdu) -> Option<Vec<u8>> {
         let Some(mut trailer) = pdu.trailer().filter(|_| self.protection.is_none()) else { return Some(Vec::new()) };
         trailer[2] = 0;
-        let (trailer, acceptor) = self.logon.get_or_insert_with(|| (trailer, Acceptor::of(&self.config)));
+        let (trailer, acceptor) = self.logon.get_or_insert_with(|| (trailer, Acceptor::of(self.config.accounts())));
         match acceptor.step_and_log(&self.client, &pdu.token, &self.config.users).ok()? {
             Step::Continue { token } => Some(token),
             Step::Done { token, .. } => {

@@ -4,14 +4,15 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 use futures::FutureExt as _;
+use smb_logon::fuzz as issue;
+use smb_logon::fuzz::parts;
+use smb_logon::ndr::{Handle, Reader};
 
 use super::association::{Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
 use super::lsa::Policies;
-use super::ndr::{Handle, Reader};
 use super::witness::Registered;
 use super::{Answer, Fault, Interface, Witness, pdu, tcp, workstation};
-use crate::auth::kerberos::issue;
-use crate::fuzz::{IN_DOMAIN, parts};
+use crate::fuzz::IN_DOMAIN;
 use crate::security::Token;
 
 const INTERFACES: &[Interface] =

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::ndr::Field::{Counted, NoGuid, Null, Number};
-use super::ndr::{Field, Handle, Reader, Writer};
+use smb_logon::domain::{Named, Query, SidType, account_domain, look_up};
+use smb_logon::ndr::Field::{Counted, NoGuid, Null, Number};
+use smb_logon::ndr::{Field, Handle, Reader, Writer};
+
 use super::{Answer, Fault, workstation};
 use crate::config::Config;
-use crate::domain::{Named, Query, SidType, account_domain, look_up};
 use crate::security::Token;
 use crate::wire::NtStatus;
 
@@ -51,7 +52,7 @@ impl Policies {
             _ => return Err(Fault::UnknownOperation),
         };
         let queries = queries.ok_or(Fault::BadArguments)?;
-        Ok(translations(operation, &queries, &look_up(config, &queries, token.is_anonymous()).await))
+        Ok(translations(operation, &queries, &look_up(config.accounts(), &queries, token.is_anonymous()).await))
     }
 
     /// Appends a new handle and the status.
@@ -59,7 +60,7 @@ impl Policies {
         if self.0.len() >= POLICIES_MAX {
             return out.bytes(&Handle::default()).u32(NtStatus::INSUFFICIENT_RESOURCES.0);
         }
-        let handle = super::ndr::new_handle();
+        let handle = smb_logon::ndr::new_handle();
         self.0.insert(handle);
         out.bytes(&handle).u32(NtStatus::SUCCESS.0)
     }
@@ -121,7 +122,7 @@ async fn domain_information(config: &Config, class: u16) -> Writer {
     let dns = Counted(config.domain.as_ref().map(|domain| domain.realm().to_lowercase()).unwrap_or_default());
     let fields = match class {
         3 => vec![name, sid],
-        5 => vec![Counted(own.to_owned()), account_domain(config).map_or(Null, Field::Sid)],
+        5 => vec![Counted(own.to_owned()), account_domain(config.accounts()).map_or(Null, Field::Sid)],
         12 => vec![name, dns, Counted(workstation::forest(config).await.unwrap_or_default()), NoGuid, sid],
         _ => return Writer::default().u32(0).u32(NtStatus::INVALID_PARAMETER.0),
     };
@@ -134,7 +135,7 @@ async fn user_name(config: &Config, token: &Token, arguments: &mut Reader<'_>) -
     if arguments.pointer()? && arguments.counted_header()? {
         arguments.text()?;
     }
-    let named = look_up(config, &[Query::Sid(token.user().clone())], token.is_anonymous()).await.pop()?;
+    let named = look_up(config.accounts(), &[Query::Sid(token.user().clone())], token.is_anonymous()).await.pop()?;
     let (name, domain) = named.map_or_else(|| (token.user().to_string(), String::new()), |named| (named.name, named.domain));
     let out = Writer::default().pointer().structure(&[Counted(name)]);
     Some(

@@ -1,6 +1,7 @@
 //! The management interface (C706, appendix Q; MS-RPCE 2.2.1.3). A client that has only the witness's address asks it for the principal.
 
-use super::ndr::{Reader, Writer};
+use smb_logon::ndr::{Reader, Writer};
+
 use super::{Answer, Fault, win32};
 
 const IS_SERVER_LISTENING: u16 = 2;

@@ -1,7 +1,8 @@
 //! The endpoint mapper, which tells clients the port of the witness (C706, appendices L and O).
 
+use smb_logon::ndr::{Handle, Reader, Writer};
+
 use super::association::NDR;
-use super::ndr::{Handle, Reader, Writer};
 use super::{Interface, uuid};
 
 /// The operation ept_map.

@@ -1,15 +1,16 @@
 //! Named pipes in message mode, each with one connection of DCE/RPC. The lease table does not know them.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::BytesMut;
 use lease::OpenId;
+use parking_lot::{Mutex, MutexGuard};
+use smb_logon::ndr::Reader;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 
 use super::association::{ARGUMENT_BYTES_MAX, Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
 use super::lsa::Policies;
-use super::ndr::Reader;
 use super::{Answer, Fault, Interface, pdu, srvsvc, workstation};
 use crate::connection::Connection;
 use crate::life::Life;
@@ -42,7 +43,7 @@ pub(crate) struct Pipe {
 
 impl Pipes {
     fn all(&self) -> MutexGuard<'_, BTreeMap<OpenId, Shared>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(crate) fn open(&self, name: &str, connection: &Connection, token: Arc<Token>) -> Result<OpenId, NtStatus> {

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use smb_files::SmbPath;
+use smb_logon::ndr::Field::{Null, Number, Text};
+use smb_logon::ndr::{Field, Reader, Writer};
 use tokio::time::{Instant, timeout_at};
 
-use super::ndr::Field::{Null, Number, Text};
-use super::ndr::{Field, Reader, Writer};
 use super::workstation::{PLATFORM, VERSION};
 use super::{Answer, Fault, win32};
 use crate::config::PIPES;
-use crate::files::SmbPath;
 use crate::life::Life;
 use crate::security::{self, Token};
 use crate::shares::Slot;

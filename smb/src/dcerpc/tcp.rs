@@ -6,13 +6,13 @@ use std::time::Duration;
 use bytes::BytesMut;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use smb_logon::ndr::Reader;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::association::{Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
-use super::ndr::Reader;
 use super::witness::Registered;
 use super::{Answer, Fault, Interface, Witness, management, mapper, pdu};
 use crate::budget::Descriptors;

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use smb_logon::auth::{Acceptor, Users};
+use smb_logon::domain::{Query, SidType, look_up};
+use smb_logon::fuzz as issue;
+use smb_logon::ndr::{Field, Reader, Writer};
+
 use super::association::{ARGUMENT_BYTES_MAX, Association, NDR, Received};
 use super::lsa::Policies;
-use super::ndr::{Field, Reader, Writer};
 use super::{Fault, Interface, management, pdu, uuid};
-use crate::auth::Users;
-use crate::auth::kerberos::issue;
 use crate::config::Config;
-use crate::domain::{Query, SidType, look_up};
 use crate::security::{Sid, Token};
 use crate::wire::NtStatus;
 
@@ -124,12 +125,16 @@ fn the_witness_tells_its_principal_if_there_is_room() {
 #[tokio::test]
 async fn the_name_of_a_domain_is_a_name() {
     let domain = issue::domain();
-    domain.accept(&issue::token(1, 0, true)).unwrap();
+    let config = Config { domain: Some(domain.clone()), ..Config::new(([127, 0, 0, 1], 0).into()) };
+    Acceptor::of(config.accounts()).step(&issue::token(1, 0, true), &config.users).unwrap();
     let sid = domain.identity().1.unwrap();
-    let config = Config { domain: Some(domain), ..Config::new(([127, 0, 0, 1], 0).into()) };
     let queries = [Query::of_name("r"), Query::of_name("R\\"), Query::Sid(sid.clone()), Query::of_name(config.names.netbios())];
-    let found: Vec<_> =
-        look_up(&config, &queries, false).await.into_iter().flatten().map(|named| (named.kind, named.sid == sid)).collect();
+    let found: Vec<_> = look_up(config.accounts(), &queries, false)
+        .await
+        .into_iter()
+        .flatten()
+        .map(|named| (named.kind, named.sid == sid))
+        .collect();
     assert_eq!(found, [true, true, true, false].map(|is_own| (SidType::Domain, is_own)));
-    assert!(look_up(&config, &queries, true).await.iter().all(Option::is_none));
+    assert!(look_up(config.accounts(), &queries, true).await.iter().all(Option::is_none));
 }

@@ -4,14 +4,14 @@ mod nodes;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
+use smb_logon::ndr::{Handle, Reader, Writer, new_handle};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use self::nodes::{Addresses, Health};
-use super::ndr::{Handle, Reader, Writer, new_handle};
 use super::{Answer, Fault, win32};
 use crate::wire::text;
 
@@ -67,7 +67,7 @@ pub(super) struct Registered<'a> {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock()
 }
 
 impl<'a> Registered<'a> {

@@ -1,7 +1,8 @@
 //! The calls by which a client learns which domain a server is in.
 
-use super::ndr::Field::{NoGuid, Null, Number, Text};
-use super::ndr::{Field, Reader, Writer};
+use smb_logon::ndr::Field::{NoGuid, Null, Number, Text};
+use smb_logon::ndr::{Field, Reader, Writer};
+
 use super::win32;
 use crate::config::Config;
 use crate::security::Sid;
@@ -15,7 +16,7 @@ const MEMBER_SERVER: u32 = 3;
 
 /// The short name and the SID of the server's domain.
 pub(super) fn domain(config: &Config) -> (String, Option<Sid>) {
-    config.domain.as_ref().map_or_else(|| ("WORKGROUP".to_owned(), None), crate::domain::Domain::identity)
+    config.domain.as_ref().map_or_else(|| ("WORKGROUP".to_owned(), None), smb_logon::domain::Domain::identity)
 }
 
 /// The DNS name of the forest that the server's domain is in.

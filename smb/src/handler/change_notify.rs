@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use smb_files::Kind;
+
 use super::{Answer, malformed, transfer};
 use crate::connection::Context;
-use crate::files::Kind;
 use crate::notify::{Told, Watch};
 use crate::wire::NtStatus;
 use crate::wire::buffer::BufferResponse;

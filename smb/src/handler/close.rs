@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use lease::Operation;
+use smb_files::{self as files, Stat};
 
 use super::operate::ask;
 use super::{Answer, malformed};
 use crate::connection::Context;
-use crate::files::{self, Stat};
 use crate::life::Life;
 use crate::notify::Event;
 use crate::ntstatus::{of_call, of_file};

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use lease::{Durable, DurableRequest, FileId, Grant, OpenId, Operation, OplockLevel, Rejection};
 use rpc::client::{CallError, Opened};
+use smb_files::{Attributes, Error as FileError, Extra, Handle, Kind, Result as FileResult, Stat};
 use tokio_util::sync::CancellationToken;
 
 use self::again::{Place, serve_again};
@@ -23,7 +24,6 @@ use self::target::Target;
 use super::{Answer, close, extended, malformed, operate};
 use crate::budget::{self, Descriptors};
 use crate::connection::Context;
-use crate::files::{Attributes, Error as FileError, Extra, Handle, Kind, Result as FileResult, Stat};
 use crate::limits::Refusal;
 use crate::notify::Event;
 use crate::ntstatus::{of_call, of_file};

@@ -2,8 +2,9 @@
 
 mod kept;
 
-use crate::files;
-use crate::files::{EXTRA_BYTES_MAX, Extra, Handle};
+use smb_files as files;
+use smb_files::{EXTRA_BYTES_MAX, Extra, Handle};
+
 use crate::wire::NtStatus;
 use crate::wire::info::ea::{FullEa, decode_attributes, encode_attributes};
 
@@ -49,8 +50,9 @@ pub(super) fn set(handle: &Handle, attributes: Vec<FullEa>) -> files::Result<()>
 
 #[cfg(test)]
 mod tests {
+    use smb_files::{Attributes, Kind, SmbPath, Volume};
+
     use super::*;
-    use crate::files::{Attributes, Kind, SmbPath, Volume};
 
     fn attribute(name: &str, value: &str) -> FullEa {
         FullEa { flags: 0, name: name.into(), value: value.into() }

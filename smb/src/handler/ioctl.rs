@@ -10,9 +10,10 @@ mod validate;
 use std::sync::Arc;
 use std::time::Duration;
 
+use smb_files::Kind;
+
 use super::{Answer, malformed, transfer};
 use crate::connection::Context;
-use crate::files::Kind;
 use crate::ntstatus::of_call;
 use crate::open::Open;
 use crate::wire::ioctl::{IS_FSCTL, IoctlRequest, IoctlResponse, ResiliencyRequest, codes};

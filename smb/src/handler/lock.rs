@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use lease::{ByteRange, Lock, LockSequence, RangeLock, Unlock};
+use smb_files::Kind;
 
 use super::wait::answer_to;
 use super::{Answer, malformed};
 use crate::connection::Context;
-use crate::files::Kind;
 use crate::ntstatus::{of_call, of_file};
 use crate::open::Open;
 use crate::share::shortly;

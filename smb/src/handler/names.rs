@@ -1,6 +1,7 @@
 //! Paths as clients write them, taken as Samba takes them (MS-FSCC 2.1.5.1).
 
-use crate::files::SmbPath;
+use smb_files::SmbPath;
+
 use crate::ntstatus::of_file;
 use crate::wire::NtStatus;
 

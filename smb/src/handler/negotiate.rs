@@ -1,7 +1,7 @@
 //! NEGOTIATE (MS-SMB2 3.3.5.3, 3.3.5.4).
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use lease::ClientGuid;
@@ -65,7 +65,7 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     }
     body.encode(out);
     // Only the keys of 3.1.1 depend on it.
-    connection.preauth.lock().unwrap_or_else(PoisonError::into_inner).update(message);
+    connection.preauth.lock().update(message);
     Ok(NtStatus::SUCCESS)
 }
 

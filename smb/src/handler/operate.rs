@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use lease::{Folder, ForeignAccess, Operation, Rejection};
 use rpc::client::CallError;
+use smb_files::{self as files, Handle, Kind};
 
 use super::wait::{answer_to, answer_to_last};
 use crate::connection::Context;
-use crate::files::{self, Handle, Kind};
 use crate::ntstatus::{of_call, of_file};
 use crate::open::Open;
 use crate::share::shortly_if;

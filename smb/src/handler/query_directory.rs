@@ -1,10 +1,11 @@
 //! QUERY_DIRECTORY (MS-SMB2 3.3.5.18, MS-FSA 2.1.5.6.3).
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
+
+use smb_files::{Entry, Kind, Listing, Pattern, short_name};
 
 use super::{Answer, malformed, transfer};
 use crate::connection::Context;
-use crate::files::{Entry, Kind, Listing, Pattern, short_name};
 use crate::ntstatus::of_file;
 use crate::open::Open;
 use crate::share::shortly_if;
@@ -42,7 +43,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
 /// True if the request looks up one name, or only learns that the listing has ended. Any other may read a large directory.
 fn is_short(open: &Open, request: &QueryDirectoryRequest) -> bool {
     // Another request holds the lock for as long as it reads the directory.
-    let Ok(kept) = open.listing.try_lock() else { return false };
+    let Some(kept) = open.listing.try_lock() else { return false };
     let again = request.flags.intersects(QueryDirectoryFlags::REOPEN | QueryDirectoryFlags::RESTART_SCANS);
     match kept.as_ref().filter(|_| !again) {
         Some((listing, _)) => listing.has_ended(),
@@ -52,7 +53,7 @@ fn is_short(open: &Open, request: &QueryDirectoryRequest) -> bool {
 
 /// What comes next in the directory, as much as there is room for.
 fn list(open: &Arc<Open>, request: &QueryDirectoryRequest, class: DirectoryClass, budget: usize) -> Result<Vec<u8>, NtStatus> {
-    let mut kept = open.listing.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut kept = open.listing.lock();
     let (mut listing, first) = begin(kept.take().map(|(listing, _)| listing), request)?;
     let filled = fill(open, &mut listing, request, class, budget);
     let room =
@@ -118,7 +119,7 @@ fn of_entry(entry: Entry) -> DirectoryEntry {
         attributes: FileAttributes::from_bits_retain(stat.attributes.bits()),
         ea_size: stat.ea_bytes,
         reparse_tag: 0,
-        file_id: crate::files::id_for_clients(id),
+        file_id: smb_files::id_for_clients(id),
         short_name: short_name(&name).unwrap_or_default(),
         name,
     }

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use lease::{ByteRange, Operation};
+use smb_files::Kind;
 
 use super::{Answer, malformed, operate, transfer};
 use crate::connection::Context;
-use crate::files::Kind;
 use crate::ntstatus::of_file;
 use crate::open::Open;
 use crate::share::shortly_if;

@@ -2,13 +2,14 @@
 
 mod bind;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use lease::SessionId;
+use parking_lot::Mutex;
 use rand::RngExt as _;
+use smb_logon::auth::{Acceptor, AuthError, Identity, Step};
 
 use super::{Answer, malformed};
-use crate::auth::{Acceptor, AuthError, Identity, Step};
 use crate::connection::{Connection, Context, Negotiated, SETUPS_MAX, Setup};
 use crate::crypto::{KeySchedule, Opener, Sealer, SessionKeys, Signer};
 use crate::life::Life;
@@ -120,9 +121,9 @@ fn begin(connection: &Connection) -> Result<SessionId, NtStatus> {
 
 /// Begins a logon, unless it has begun.
 fn begin_again(connection: &Connection, id: SessionId) -> Result<(), NtStatus> {
-    let preauth = connection.preauth.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    let preauth = connection.preauth.lock().clone();
     let sessions = connection.life.session_count(connection.id);
-    let mut setups = connection.setups.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut setups = connection.setups.lock();
     let sessions_max = connection.life.config.limits.sessions_per_connection_max;
     if setups.len() >= SETUPS_MAX.min(sessions_max.saturating_sub(sessions)) {
         // Logons that were given up after a KRB-ERROR must not keep other users of the client out.
@@ -135,12 +136,12 @@ fn begin_again(connection: &Connection, id: SessionId) -> Result<(), NtStatus> {
     if setups.len() >= SETUPS_MAX && !setups.contains_key(&id) {
         return Err(NtStatus::INSUFFICIENT_RESOURCES);
     }
-    setups.entry(id).or_insert_with(|| Setup { acceptor: Acceptor::of(&connection.life.config), preauth });
+    setups.entry(id).or_insert_with(|| Setup { acceptor: Acceptor::of(connection.life.config.accounts()), preauth });
     Ok(())
 }
 
 fn take(connection: &Connection, id: SessionId) -> Option<Setup> {
-    connection.setups.lock().unwrap_or_else(PoisonError::into_inner).remove(&id)
+    connection.setups.lock().remove(&id)
 }
 
 /// What a session signs and seals with (MS-SMB2 3.3.5.5.3).
@@ -150,7 +151,7 @@ fn keys(negotiated: &Negotiated, id: SessionId, session_key: &[u8; 16], Setup { 
         dialect if dialect.is_3x() => KeySchedule::Smb30,
         _ => KeySchedule::Smb2,
     };
-    let full_key = acceptor.ticket().map_or(&session_key[..], |ticket| ticket.messages.key.as_bytes());
+    let full_key = acceptor.ticket_key().unwrap_or(&session_key[..]);
     let keys = SessionKeys::derive_with(session_key, full_key, schedule);
     let encryption = keys.encryption.filter(|_| negotiated.cipher.is_some()).map(|keys| Encryption {
         sealer: Mutex::new(Sealer::new(&keys.server_to_client, id.get(), 0)),

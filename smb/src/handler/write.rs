@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use lease::{ByteRange, Operation};
+use smb_files::{Attributes, Error, Handle, Kind, Result as FileResult, Stat, SyncMark};
 
 use super::{Answer, malformed, operate, transfer};
 use crate::connection::Context;
-use crate::files::{Attributes, Error, Handle, Kind, Result as FileResult, Stat, SyncMark};
 use crate::notify::Event;
 use crate::ntstatus::of_file;
 use crate::open::Open;

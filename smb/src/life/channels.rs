@@ -2,9 +2,10 @@
 //! of the session does (MS-SMB2 3.3.4.6, 3.3.4.7).
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use lease::{ClientGuid, ConnectionId, LeaseKey, OpenId};
+use parking_lot::Mutex;
 
 use super::Life;
 use crate::connection::Connection;
@@ -34,16 +35,16 @@ struct Sent {
 
 impl Unacknowledged {
     pub(super) fn forget(&self, subject: Subject) {
-        self.breaks.lock().unwrap_or_else(PoisonError::into_inner).remove(&subject);
+        self.breaks.lock().remove(&subject);
     }
 
     fn note(&self, subject: Subject, sent: Sent) {
-        self.breaks.lock().unwrap_or_else(PoisonError::into_inner).insert(subject, sent);
+        self.breaks.lock().insert(subject, sent);
     }
 
     /// Takes what went out on a connection.
     fn take(&self, through: ConnectionId) -> Vec<(Subject, Sent)> {
-        let mut breaks = self.breaks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut breaks = self.breaks.lock();
         let subjects: Vec<_> = breaks.iter().filter(|(_, sent)| sent.through == through).map(|(subject, _)| *subject).collect();
         subjects.into_iter().filter_map(|subject| breaks.remove(&subject).map(|sent| (subject, sent))).collect()
     }

@@ -4,14 +4,15 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use lease::{Access, FileKey, OpenId, SessionId, Share as ShareMode};
+use parking_lot::{Mutex, MutexGuard};
 use rpc::client::CallError;
+use smb_files::Kind;
 
 use super::Life;
-use crate::files::Kind;
 use crate::open::Open;
 use crate::share::shortly;
 
@@ -40,7 +41,7 @@ struct Look {
 
 impl Looks {
     fn opens(&self) -> MutexGuard<'_, BTreeMap<(FileKey, OpenId), Look>> {
-        self.opens.lock().unwrap_or_else(PoisonError::into_inner)
+        self.opens.lock()
     }
 
     /// Takes those that are meant.

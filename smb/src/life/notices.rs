@@ -2,10 +2,11 @@
 
 use std::collections::VecDeque;
 use std::collections::btree_map::{BTreeMap, Entry};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{Break, Command, ConnectionId, OplockBreak};
+use parking_lot::Mutex;
 use rpc::client::{Deletion, Notice, Notices};
 use tokio::time::timeout;
 
@@ -90,7 +91,7 @@ impl Life {
     fn tell_break(self: &Arc<Self>, notice: Break, index: u64) {
         let (connection, lease) = (notice.to.connection, (notice.client, notice.key));
         let answered = self.connection(connection).and_then(|connection| connection.awaiting());
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.held.lock();
         let line = if held.contains_key(&Line::Lease(lease)) { Line::Lease(lease) } else { Line::Connection(connection) };
         match held.entry(line) {
             Entry::Occupied(mut behind) => behind.get_mut().push_back(HeldBreak { notice, index, answered }),
@@ -108,7 +109,7 @@ impl Life {
 
     /// The next break of a line, which ends with the last.
     fn next_held(&self, line: Line) -> Option<HeldBreak> {
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.held.lock();
         let next = held.get_mut(&line).and_then(VecDeque::pop_front);
         if next.is_none() {
             held.remove(&line);
@@ -138,12 +139,12 @@ impl Life {
 
     /// Whether breaks of this lease wait for a host that takes long.
     fn is_aside(&self, lease: Lease) -> bool {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&Line::Lease(lease))
+        self.held.lock().contains_key(&Line::Lease(lease))
     }
 
     /// Has a break wait for a host that takes long, and lets those of other leases pass.
     fn set_aside(self: &Arc<Self>, lease: Lease, aside: HeldBreak) {
-        match self.held.lock().unwrap_or_else(PoisonError::into_inner).entry(Line::Lease(lease)) {
+        match self.held.lock().entry(Line::Lease(lease)) {
             Entry::Occupied(mut behind) => behind.get_mut().push_back(aside),
             Entry::Vacant(first) => {
                 first.insert(VecDeque::from([aside]));
@@ -178,7 +179,7 @@ impl Life {
     fn send_break(self: &Arc<Self>, notice: &Break, index: u64) {
         self.opening.note_lease((notice.client, notice.key), index);
         if notice.ack_by.is_some() {
-            let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut told = self.told.lock();
             told.insert((notice.client, notice.key), notice.generation);
         }
         let mut message = Vec::new();

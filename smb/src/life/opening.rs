@@ -2,9 +2,10 @@
 //! the break. And what it was granted is not told once it is gone.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use lease::{ClientGuid, LeaseKey, OpenId, SessionId};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::Life;
@@ -72,7 +73,7 @@ impl Underway {
 
 impl Opening {
     fn underway(&self) -> MutexGuard<'_, Underway> {
-        self.underway.lock().unwrap_or_else(PoisonError::into_inner)
+        self.underway.lock()
     }
 
     /// Whether an open under this key is on its way.

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use smb_logon::auth::Users;
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use super::Life;
-use crate::auth::Users;
 use crate::session::Session;
 
 /// How often sessions are compared with the users, besides when these change: a logon may have been under way then.

@@ -1,6 +1,7 @@
 //! One thing that happened to one name.
 
-use crate::files::{Handle, Kind, Name, SmbPath};
+use smb_files::{Handle, Kind, Name, SmbPath};
+
 use crate::wire::change_notify::{ChangeAction, CompletionFilter};
 
 /// What happened, to what, and who wants to hear of it.

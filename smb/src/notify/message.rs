@@ -6,9 +6,9 @@ use std::io::Cursor;
 
 use binrw::{BinRead, BinWrite};
 use lease::FileId;
+use smb_files::SmbPath;
 
 use super::event::Event;
-use crate::files::SmbPath;
 use crate::wire::change_notify::{ChangeAction, CompletionFilter};
 
 /// The version that this program writes.

@@ -4,11 +4,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use smb_files::{Follower, Journal};
 use tokio::sync::{Mutex, mpsc};
 
 use super::message::Message;
 use super::{Changes, Watch, Watches};
-use crate::files::{Follower, Journal};
 use crate::share::blocking;
 
 /// Messages that may wait to be written. Who misses some is told so, and lists its directories.

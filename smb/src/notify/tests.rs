@@ -1,7 +1,8 @@
 //! What a watch hears, and what not.
 
+use smb_files::{Attributes, Handle, Kind, Volume};
+
 use super::*;
-use crate::files::{Attributes, Handle, Kind, Volume};
 use crate::wire::change_notify::{Change, ChangeAction, decode_changes};
 
 const NAMES: CompletionFilter = CompletionFilter::FILE_NAME.union(CompletionFilter::DIR_NAME);

@@ -1,13 +1,13 @@
 //! What one open directory wants to hear, and has not been told yet.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use lease::FileId;
+use parking_lot::Mutex;
+use smb_files::{Name, SmbPath};
 use tokio::sync::{Mutex as Turn, MutexGuard, Notify};
 
 use super::event::{Event, begins_with};
-use crate::files::{Name, SmbPath};
 use crate::wire::change_notify::{Change, ChangeAction, CompletionFilter, encode_changes, encoded_length};
 
 /// Changes that are kept for one client at most, and how many bytes they may be as they are sent. One that has missed more lists the directory.
@@ -97,7 +97,7 @@ impl Watch {
 
     /// Takes what there is to tell, in at most so many bytes.
     pub(crate) fn take(&self, limit: usize) -> Option<Told> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if state.ended {
             return Some(Told::Ended);
         }
@@ -113,7 +113,7 @@ impl Watch {
     }
 
     pub(super) fn tell(&self, events: &[Event]) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         let mut heard = false;
         for event in events {
             if let Some(name) = self.name_of(&state, event) {
@@ -128,13 +128,13 @@ impl Watch {
     }
 
     pub(super) fn end(&self) {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).ended = true;
+        self.state.lock().ended = true;
         self.told.notify_one();
     }
 
     /// Something has happened, and nobody knows what.
     pub(super) fn lose(&self) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         state.changes = Vec::new();
         state.overflowed = true;
         drop(state);
@@ -143,7 +143,7 @@ impl Watch {
 
     /// Something that leads to the directory, or the directory itself, has another name.
     pub(super) fn moved(&self, old: &SmbPath, new: &SmbPath) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if begins_with(&state.names, old.names()) {
             let below = state.names.split_off(old.names().len());
             state.names = [new.names(), &below].concat();

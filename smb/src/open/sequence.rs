@@ -3,7 +3,9 @@
 #[cfg(test)]
 mod tests;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// Further ahead than this is behind: the numbers go round.
 const AHEAD_MAX: u16 = 0x7FFF;
@@ -41,7 +43,7 @@ impl ChannelSequence {
     }
 
     fn counts<T>(&self, change: impl FnOnce(&mut Counts) -> T) -> T {
-        change(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        change(&mut self.0.lock())
     }
 
     fn enter(&self, sequence: u16, replay: bool) -> Result<(), Stale> {

@@ -3,13 +3,13 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::OwnedFd;
-use std::sync::{Mutex, PoisonError};
 
 use netlink_packet_core::{NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_REPLACE, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload};
 use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressHeaderFlags, AddressMessage, AddressScope, CacheInfo};
 use netlink_packet_route::link::{AfSpecInet, AfSpecUnspec, InetDevConf, LinkAttribute, LinkMessage};
 use netlink_packet_route::{AddressFamily as Family, RouteNetlinkMessage as Message};
 use nix::net::if_::if_nametoindex;
+use parking_lot::Mutex;
 use rustix::io::{Errno, read, retry_on_intr, write};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socket_with};
 
@@ -143,7 +143,7 @@ fn named(ip: IpAddr, prefix: u8, interface: u32) -> AddressMessage {
 fn ask(message: Message, flags: u16) -> io::Result<Vec<Message>> {
     /// It stays open, so that a node that has run out of descriptors can renew its addresses. It is put back only when its answer is read to the end.
     static SOCKET: Mutex<Option<OwnedFd>> = Mutex::new(None);
-    let mut kept = SOCKET.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut kept = SOCKET.lock();
     let socket =
         kept.take().map_or_else(|| socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, None), Ok)?;
     let mut request = NetlinkMessage::from(message);

@@ -1,9 +1,10 @@
 //! The access check (MS-DTYP 2.5.3.2).
 
+use smb_logon::sid::OWNER_RIGHTS;
+
 use super::Token;
 use super::descriptor::Descriptor;
 use super::list::{ALLOWED, DENIED, DENIED_CALLBACK, INHERIT_ONLY, entries};
-use super::sid::OWNER_RIGHTS;
 use crate::wire::create::AccessMask;
 
 /// What an owner may do whatever the list says, unless it speaks of owners.

@@ -1,7 +1,8 @@
 //! Security descriptors as they are sent and kept (MS-DTYP 2.4.6).
 
+use smb_logon::sid::{self, ADMINISTRATORS};
+
 use super::list::{self, Entry, INHERIT_ONLY, LABEL, entries};
-use super::sid::{self, ADMINISTRATORS};
 use crate::wire::query_info::SecurityInformation;
 
 /// SE_SELF_RELATIVE: what the offsets lead to follows behind.

@@ -1,11 +1,12 @@
 //! Which descriptor holds for a file, and what it comes to together with that of its folder (MS-FSA 2.1.5.1.2.1).
 
+use smb_files::{self as files, Extra, Handle, Kind};
+use smb_logon::Token;
+use smb_logon::sid::{ADMINISTRATORS, ANONYMOUS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, USERS};
+
 use super::descriptor::{DACL_PRESENT, Descriptor};
 use super::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT};
-use super::sid::{ADMINISTRATORS, ANONYMOUS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, USERS};
-use super::token::Token;
 use crate::config::ShareConfig;
-use crate::files::{self, Extra, Handle, Kind};
 use crate::wire::create::AccessMask;
 
 /// All that he may do with an open file below these folders.

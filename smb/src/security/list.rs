@@ -1,6 +1,7 @@
 //! Access lists and their entries (MS-DTYP 2.4.4, 2.4.5), as bytes: they are read on the way and seldom changed.
 
-use super::sid;
+use smb_logon::sid;
+
 use crate::wire::create::AccessMask;
 
 /// ACCESS_ALLOWED_ACE_TYPE.

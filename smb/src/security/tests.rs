@@ -2,13 +2,13 @@
 
 use hex_literal::hex;
 use proptest::prelude::*;
+use smb_files::{Attributes, Extra, Handle, Kind, SmbPath, Volume};
+use smb_logon::sid::{ANONYMOUS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, OWNER_RIGHTS, USERS};
 
 use super::file::allowed_in;
 use super::list::{self, CONTAINER_INHERIT, DENIED, Entry, INHERIT_ONLY, INHERITED, NO_PROPAGATE_INHERIT, OBJECT_INHERIT, entries};
-use super::sid::{ANONYMOUS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, OWNER_RIGHTS, USERS};
 use super::*;
 use crate::config::ShareConfig;
-use crate::files::{Attributes, Extra, Handle, Kind, SmbPath, Volume};
 use crate::wire::create::AccessMask;
 use crate::wire::query_info::SecurityInformation;
 

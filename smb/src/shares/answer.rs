@@ -1,12 +1,13 @@
 //! Answers the probes of other nodes.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::MutexGuard;
 use rpc::proto::v1 as pb;
+use smb_files::{self as files, Changed, Declared, Defect, Mount, Probe, ProbeTurns, TURNS};
 
 use super::{PROBES_MAX, Slot};
-use crate::files::{self, Changed, Declared, Defect, Mount, Probe, ProbeTurns, TURNS};
 use crate::share::blocking;
 
 /// The results of all probes of the mount that a share's path leads to, whichever node began them.
@@ -30,7 +31,7 @@ impl Findings {
 
 impl Slot {
     pub(super) fn findings(&self) -> MutexGuard<'_, Findings> {
-        self.findings.lock().unwrap_or_else(PoisonError::into_inner)
+        self.findings.lock()
     }
 
     /// Carries out `ProbeShare`.
@@ -57,7 +58,7 @@ impl Slot {
         let (path, findings) = (self.config.path.clone(), Arc::clone(&self.findings));
         // Descriptors are closed on that thread and outside the lock, since close(2) can wait for the file system.
         self.for_probe(move || {
-            let lock = || findings.lock().unwrap_or_else(PoisonError::into_inner);
+            let lock = || findings.lock();
             let kept = {
                 let turns = &mut lock().turns;
                 turns.iter().position(|(number, _)| *number == probe).and_then(|index| turns.remove(index))

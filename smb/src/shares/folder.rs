@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rpc::proto::v1 as pb;
+use smb_files::{Abilities, Cache, Caches, Defect, History, Mount};
 
 use super::State;
 use super::verdict::{self, Relation};
-use crate::files::{Abilities, Cache, Caches, Defect, History, Mount};
 use crate::share::Share;
 
 /// Quick probes with each other node before this node relies on its mount to cache no more than they have shown.

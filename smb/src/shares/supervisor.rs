@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use rpc::client::Admin;
 use rpc::proto::v1 as pb;
+use smb_files::{self as files, Abilities, Caches, History, Setting, Volume};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -17,7 +18,6 @@ use super::members::{Member, Members};
 use super::table::Table;
 use super::verdict::{self, Relation, Verdict};
 use super::{Slot, State, ids};
-use crate::files::{self, Abilities, Caches, History, Setting, Volume};
 use crate::share::{Share, blocking};
 
 /// How often the node looks whether the share's path still leads to its folder.
@@ -181,7 +181,7 @@ impl Supervisor<'_> {
     async fn open(&self, folder: &Folder) -> files::Result<Arc<Share>> {
         let (config, established) = (self.slot.config.clone(), folder.history.is_established());
         let (mount, follow_symlinks) = (Arc::clone(&folder.mount), config.follow_symlinks);
-        let setting = Setting { mount, cluster: Some(Arc::new(Arc::clone(self.table))), follow_symlinks };
+        let setting = Setting { mount, cluster: Some(Arc::new(super::table::Locks(Arc::clone(self.table)))), follow_symlinks };
         self.on_path(move |path| {
             if !established {
                 History::note_probed(path)?;

@@ -9,11 +9,11 @@ use std::time::{Duration, Instant};
 use lease::{Access, ClientGuid, FileKey, Incarnation, OpenId, Rejection, SessionId, Share as ShareMode};
 use rpc::NearTable;
 use rpc::client::CallError;
+use smb_files::{self as files, Cluster, ClusterLock};
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, watch};
 
 use super::members::Members;
-use crate::files::{self, Cluster, ClusterLock};
 use crate::life::{EARLY_ANSWER_HOLDS, Life};
 use crate::wire::create::AccessMask;
 
@@ -99,7 +99,18 @@ impl Table {
     }
 }
 
-impl Cluster for Arc<Table> {
+#[derive(Debug)]
+pub(super) struct Locks(pub(super) Arc<Table>);
+
+impl std::ops::Deref for Locks {
+    type Target = Arc<Table>;
+
+    fn deref(&self) -> &Arc<Table> {
+        &self.0
+    }
+}
+
+impl Cluster for Locks {
     fn lock(&self, key: FileKey, frequent: bool) -> files::Result<Box<dyn ClusterLock>> {
         let table = Arc::clone(self);
         match wait_for(&self.runtime, async move { table.acquire(key, frequent).await }) {

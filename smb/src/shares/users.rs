@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rpc::proto::v1 as pb;
+use smb_logon::auth::Users;
 use xxhash_rust::xxh3::xxh3_64;
-
-use crate::auth::Users;
 
 /// A bucket has about a hundred of 100,000 users.
 const BUCKETS: u32 = 1024;

@@ -8,7 +8,6 @@ use super::wire::create::contexts::CreateContexts;
 use super::wire::create::{CreateRequest, CreateResponse, ResponseContexts};
 use super::wire::error::ErrorResponse;
 use super::wire::flush::FlushRequest;
-
 use super::wire::info::all::{All, Name};
 use super::wire::info::directory::{DirectoryClass, Listing};
 use super::wire::info::ea::{decode_attributes, decode_names};

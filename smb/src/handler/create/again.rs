@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use lease::{CreateGuid, Grant, OpenId, OpenedAs};
+use smb_files::{self as files, Handle, SmbPath, Stat, Volume};
 
 use super::rights::maximal;
 use crate::connection::Context;
-use crate::files::{self, Handle, SmbPath, Stat, Volume};
 use crate::handler::close;
 use crate::ntstatus::of_file;
 use crate::open::Open;

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use lease::{Access, Disposition, DurableRequest, FileId, FileKey, LeaseRequest, Open, Rejection, Share as ShareMode};
 use rpc::client::{CallError, Opened};
+use smb_files::Kind;
 
 use super::cancelled;
 use super::check::Wanted;
 use super::target::Target;
 use crate::connection::Context;
-use crate::files::Kind;
 use crate::handler::wait::answer_to;
 use crate::ntstatus::of_call;
 use crate::share::{Share, shortly};

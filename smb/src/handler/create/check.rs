@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use lease::{AppInstance, AppInstanceVersion, CreateGuid, DurableRequest, LeaseRequest, OPLOCK_LEVEL_LEASE, OplockLevel};
+use smb_files::{self as files, Attributes, SmbPath};
 
 use crate::connection::Context;
-use crate::files::{self, Attributes, SmbPath};
 use crate::handler::{extended, names};
 use crate::security::{Descriptor, Token};
 use crate::share::Share;

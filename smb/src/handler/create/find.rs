@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use smb_files::{self as files, Attributes, Error, Extra, Handle, Kind, SmbPath};
+
 use super::check::{Wanted, allowed_on};
 use super::rights::{self, Rights};
 use super::target::Target;
-use crate::files::{self, Attributes, Error, Extra, Handle, Kind, SmbPath};
 use crate::notify::Event;
 use crate::ntstatus::of_file;
 use crate::security::Token;

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use lease::{CreateGuid, LeaseRequest, OpenId, Reconnect};
+use smb_files::{Error, Handle, SmbPath};
 
 use super::Created;
 use super::again::{Place, serve_again};
 use crate::connection::Context;
-use crate::files::{Error, Handle, SmbPath};
 use crate::handler::names;
 use crate::ntstatus::{of_call, of_file};
 use crate::share::blocking;

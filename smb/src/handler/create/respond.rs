@@ -1,9 +1,9 @@
 //! The response to a CREATE (MS-SMB2 2.2.14).
 
 use lease::{OPLOCK_LEVEL_LEASE, VolumeId};
+use smb_files::index_number;
 
 use super::Created;
-use crate::files::index_number;
 use crate::identity::Identity;
 use crate::share::Share;
 use crate::wire::create::contexts::DurableFlags;

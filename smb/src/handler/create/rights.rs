@@ -1,7 +1,8 @@
 //! What an open is granted, by the security descriptors of the file and its folder (MS-FSA 2.1.5.1.1, 2.1.5.1.2.1).
 
+use smb_files::{self as files, Attributes, Error, Handle, Kind, Stat};
+
 use super::check::Wanted;
-use crate::files::{self, Attributes, Error, Handle, Kind, Stat};
 use crate::ntstatus::of_file;
 use crate::security::{self, Token};
 use crate::share::Share;

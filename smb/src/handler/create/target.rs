@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use lease::{Access, Operation, Share as ShareMode};
 use rpc::client::CallError;
+use smb_files::{Handle, Kind, Stat};
 
 use super::again::Place;
 use crate::connection::Context;
-use crate::files::{Handle, Kind, Stat};
 use crate::handler::close;
 use crate::open::Open;
 use crate::share::blocking;

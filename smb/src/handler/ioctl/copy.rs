@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use lease::{ByteRange, Operation};
+use smb_files::Kind;
 
 use super::Output;
 use crate::connection::Context;
-use crate::files::Kind;
 use crate::handler::write::{FILE_BYTES_MAX, check_room, is_through};
 use crate::handler::{malformed, operate};
 use crate::notify::Event;

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use smb_files::{Handle, Kind, Stat, StreamInfo, index_number, short_name};
+
 use super::Information;
-use crate::files::{Handle, Kind, Stat, StreamInfo, index_number, short_name};
 use crate::handler::extended;
 use crate::ntstatus::of_file;
 use crate::open::Open;
@@ -83,7 +84,7 @@ fn of_class(
         FileClass::NetworkOpen => network_open(stat).encode(out),
         FileClass::AttributeTag => AttributeTag { attributes: attributes(stat), reparse_tag: 0 }.encode(out),
         FileClass::Compression => Compression { compressed_size: stat.size, ..Compression::default() }.encode(out),
-        FileClass::Id => Id { volume: serial, file: crate::files::id_for_clients(open.key.file) }.encode(out),
+        FileClass::Id => Id { volume: serial, file: smb_files::id_for_clients(open.key.file) }.encode(out),
         FileClass::All => {
             all(open, stat).encode(out);
             at_least = Some(ALL_AT_LEAST.min(out.len()));

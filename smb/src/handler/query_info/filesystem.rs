@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use smb_files::{SmbPath, Space, Stat};
+
 use super::Information;
-use crate::files::{SmbPath, Space, Stat};
 use crate::ntstatus::of_file;
 use crate::share::{Share, shortly};
 use crate::wire::info::FileSystemClass;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use lease::SessionId;
+use smb_logon::auth::{Identity, Step};
 
 use super::{begin_again, keys, refused, settled, take};
-use crate::auth::{Identity, Step};
 use crate::connection::Context;
 use crate::crypto::SigningAlgorithm;
 use crate::handler::Answer;

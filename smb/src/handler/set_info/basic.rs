@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use lease::Operation;
+use smb_files::{Attributes, Kind, Times};
 
 use crate::connection::Context;
-use crate::files::{Attributes, Kind, Times};
 use crate::handler::operate;
 use crate::notify::Event;
 use crate::open::Open;

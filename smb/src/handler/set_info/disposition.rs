@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use lease::Operation;
+use smb_files::{Attributes, Kind};
 
 use crate::connection::Context;
-use crate::files::{Attributes, Kind};
 use crate::handler::operate;
 use crate::ntstatus::of_file;
 use crate::open::Open;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use lease::Operation;
+use smb_files::Kind;
 
 use super::rename::{Target, find};
 use crate::connection::Context;
-use crate::files::Kind;
 use crate::handler::operate;
 use crate::notify::Event;
 use crate::open::Open;

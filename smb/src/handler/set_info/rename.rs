@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use lease::{FileId, FileKey, Folder, Operation};
+use smb_files::{self as files, Attributes, Kind, SmbPath};
 
 use super::stream;
 use crate::connection::Context;
-use crate::files::{self, Attributes, Kind, SmbPath};
 use crate::handler::{names, operate};
 use crate::notify::Event;
 use crate::ntstatus::of_file;

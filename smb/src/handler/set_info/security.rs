@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use lease::Operation;
+use smb_files::{self as files, Extra};
 
 use crate::connection::Context;
-use crate::files::{self, Extra};
 use crate::handler::operate;
 use crate::notify::Event;
 use crate::ntstatus::of_file;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use lease::Operation;
+use smb_files::{Handle, Kind, Result as FileResult};
 
 use crate::connection::Context;
-use crate::files::{Handle, Kind, Result as FileResult};
 use crate::handler::operate;
 use crate::handler::write::{FILE_BYTES_MAX, check_room};
 use crate::notify::Event;

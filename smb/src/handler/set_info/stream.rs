@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use lease::Operation;
+use smb_files::StreamPart;
 
 use crate::connection::Context;
-use crate::files::StreamPart;
 use crate::handler::operate;
 use crate::notify::Event;
 use crate::open::Open;

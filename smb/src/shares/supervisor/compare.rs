@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rpc::proto::v1 as pb;
+use smb_files::{self as files, Caches, Changed, Defect, Probe, ProbeTurns, TURNS};
 
 use super::Supervisor;
-use crate::files::{self, Caches, Changed, Defect, Probe, ProbeTurns, TURNS};
 use crate::shares::folder::{Folder, Probes};
 use crate::shares::ids;
 use crate::shares::members::Member;

@@ -1,0 +1,237 @@
+//! This node's mount of a share's file system, and how the node gets past what the mount has cached of a file.
+//!
+//! Each node has its own mount of a cluster file system, and many of those promise only that a file is right once it was closed on one machine and is opened
+//! on the next. SMB clients expect more: a read sees every write that was answered before it. So a node publishes each write before it answers, and
+//! refreshes a file before it reads. [Probes](super::probe) show how much that takes. On a local file system it takes nothing.
+
+use std::fs::File;
+use std::os::fd::{AsFd, IntoRawFd};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use parking_lot::RwLock;
+use rustix::fs::{Advice, FallocateFlags, FileType, FsWord, RawDir, Statx, fadvise, fallocate, fstatfs, fsync};
+use rustix::io::Errno;
+
+use super::error::{Error, Result};
+use super::stat::STAT_BLOCK_BYTES;
+use super::{directory, identity};
+
+/// File systems on a disk of this machine, by the numbers of statfs(2): ext2 to ext4, XFS, Btrfs, F2FS, ZFS, tmpfs and overlayfs. One kernel has all their
+/// caches and locks.
+const LOCAL: [FsWord; 7] = [0xef53, 0x5846_5342, 0x9123_683e, 0xf2f5_2010, 0x2fc1_2fc1, 0x0102_1994, 0x794c_7630];
+/// An offset behind the largest file that a client can write, and within what ext4 can address.
+const BEHIND_ALL_DATA: u64 = (1 << 44) - (32 << 10);
+/// Bytes of entries that are read of a folder to refresh its attributes.
+const FIRST_ENTRIES_BYTES: usize = 4096;
+/// The largest unit in which file systems usually allocate data, in bytes.
+const BLOCK_BYTES: u64 = 4096;
+
+/// The deepest place at which a mount keeps something that another mount has changed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Cache {
+    /// The mount shows each change at once.
+    #[default]
+    Coherent,
+    /// The kernel, which has calls to drop it: NFS, `ceph-fuse`.
+    Kernel,
+    /// The daemon behind a FUSE mount, which has none: GlusterFS.
+    Daemon,
+}
+
+/// Where a mount keeps stale copies of each kind.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Caches {
+    /// Contents, sizes and times of files.
+    pub data: Cache,
+    /// Directory entries.
+    pub names: Cache,
+}
+
+impl Caches {
+    /// A node assumes these caches of a remote mount until its probes are through.
+    pub(crate) const WORST: Caches = Caches { data: Cache::Daemon, names: Cache::Daemon };
+}
+
+/// The node's knowledge of its mount. Probes change it while the share is served.
+#[derive(Debug)]
+pub struct Mount {
+    /// The top of the share is on a network or FUSE file system.
+    remote: bool,
+    /// Such a file system is mounted below the top. No probe reaches it.
+    remote_below: AtomicBool,
+    /// Another node reaches the folder through such a file system.
+    remote_peer: AtomicBool,
+    /// [`punch_behind_end`] leaves a file's times alone. Unset while the disk has had no room to try it.
+    punches: OnceLock<bool>,
+    /// Blocks of 512 bytes that the host counts for the extended attributes of a file that a client has made.
+    attribute_blocks: AtomicU64,
+    /// The name of the file system's snapshot folder, if it is not the usual one.
+    pub(super) snapshot_folder: Option<String>,
+    /// Another node sees other inode numbers for the same files.
+    inodes_differ: AtomicBool,
+    caches: RwLock<Caches>,
+}
+
+impl Mount {
+    pub(super) fn new(remote: bool, punches: bool) -> Mount {
+        let mount = Mount::untried(remote);
+        mount.note_tried(punches, 0);
+        mount
+    }
+
+    pub(super) fn untried(remote: bool) -> Mount {
+        let caches = RwLock::new(if remote { Caches::WORST } else { Caches::default() });
+        Mount {
+            remote,
+            remote_below: false.into(),
+            remote_peer: false.into(),
+            punches: OnceLock::new(),
+            attribute_blocks: 0.into(),
+            snapshot_folder: None,
+            inodes_differ: false.into(),
+            caches,
+        }
+    }
+
+    /// Takes the results of trying the file system.
+    pub(super) fn note_tried(&self, punches: bool, attribute_blocks: u64) {
+        self.punches.get_or_init(|| punches);
+        self.attribute_blocks.store(attribute_blocks, Ordering::Relaxed);
+    }
+
+    pub(super) fn attribute_blocks(&self) -> u64 {
+        self.attribute_blocks.load(Ordering::Relaxed)
+    }
+
+    /// True if files of the share are on a network or FUSE file system.
+    pub fn is_remote(&self) -> bool {
+        self.remote || self.remote_below.load(Ordering::Relaxed)
+    }
+
+    /// True if a `flock` may not reach all nodes, so that they lock through the lease table.
+    pub(crate) fn locks_in_table(&self) -> bool {
+        self.is_remote() || self.remote_peer.load(Ordering::Relaxed)
+    }
+
+    /// Notes that another node reaches the folder through a network or FUSE file system.
+    pub fn note_remote_peer(&self) {
+        self.remote_peer.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn note_remote_below(&self) {
+        self.remote_below.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn note_other_inodes(&self) {
+        self.inodes_differ.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn inodes_differ(&self) -> bool {
+        self.inodes_differ.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn caches(&self) -> Caches {
+        if self.remote_below.load(Ordering::Relaxed) {
+            return Caches::WORST;
+        }
+        *self.caches.read()
+    }
+
+    /// Takes the result of probes. None if they have not covered every other node.
+    pub fn set_caches(&self, found: Option<Caches>) {
+        if self.remote {
+            *self.caches.write() = found.unwrap_or(Caches::WORST);
+        }
+    }
+
+    /// True if [`refresh`](Mount::refresh) needs a descriptor that is open for writing.
+    pub(super) fn refreshes_by_writing(&self) -> bool {
+        self.punches.get() != Some(&false) && self.caches().data == Cache::Daemon
+    }
+
+    /// The attributes of an open file or folder, with all changes that other nodes have published.
+    pub(super) fn refresh(&self, file: impl AsFd) -> Result<Statx> {
+        self.refresh_past(self.caches().data, file)
+    }
+
+    pub(super) fn refresh_past(&self, cache: Cache, file: impl AsFd) -> Result<Statx> {
+        if cache == Cache::Daemon {
+            self.refresh_daemon(&file)?;
+        }
+        let mut facts = if cache == Cache::Coherent { identity::facts(file)? } else { identity::synced_facts(file)? };
+        // For clients only data has an allocation size, and an empty file has none.
+        let for_data = facts.stx_size.next_multiple_of(BLOCK_BYTES) / STAT_BLOCK_BYTES;
+        facts.stx_blocks -= facts.stx_blocks.saturating_sub(for_data).min(self.attribute_blocks());
+        Ok(facts)
+    }
+
+    /// Makes a call that changes nothing, but that the daemon has to pass to its server. The answer replaces what it has cached.
+    fn refresh_daemon(&self, file: impl AsFd) -> Result<()> {
+        let cached = identity::facts(&file)?;
+        let refreshed = if identity::file_type(&cached) == FileType::Directory {
+            read_first_entries(&file)
+        } else if self.remote_below.load(Ordering::Relaxed) {
+            Ok(())
+        } else {
+            // A sync is slower than a punch, but harmless everywhere, and a full volume takes it.
+            let sync = || Ok(fsync(&file)?);
+            match self.punches.get() {
+                Some(true) if cached.stx_size < BEHIND_ALL_DATA => match punch_behind_end(&file).map_err(Error::from) {
+                    Err(Error::DiskFull) => sync(),
+                    punched => punched,
+                },
+                Some(true) | None => sync(),
+                Some(false) => Ok(()),
+            }
+        };
+        match refreshed {
+            // No node has changed a file that the nodes may not write. A file that is gone shows in the next call.
+            Err(Error::AccessDenied | Error::WriteProtected | Error::NotFound) => Ok(()),
+            refreshed => refreshed,
+        }
+    }
+
+    /// Returns once other mounts can see what was written to the file. It need not be on a disk yet.
+    ///
+    /// # Errors
+    /// Those of writes that the mount had accepted and could not carry out.
+    pub(super) fn publish(&self, file: &File) -> Result<()> {
+        if self.is_remote() {
+            // Closing any descriptor makes the kernel hand over its dirty pages. A daemon that writes behind answers the stat only after those writes.
+            close(file.try_clone()?)?;
+            identity::facts(file)?;
+        }
+        Ok(())
+    }
+}
+
+fn read_first_entries(folder: impl AsFd) -> Result<()> {
+    let mut buffer = Vec::with_capacity(FIRST_ENTRIES_BYTES);
+    RawDir::new(directory::open_directory(folder, ".")?, buffer.spare_capacity_mut()).next().transpose()?;
+    Ok(())
+}
+
+/// Closes a file that was written. Network file systems report failed writes here, and `drop` would discard that error.
+pub(super) fn close(file: impl IntoRawFd) -> Result<()> {
+    nix::unistd::close(file).map_err(|errno| Errno::from_raw_os_error(errno as i32).into())
+}
+
+/// True if a file is on a network or FUSE file system.
+pub(super) fn is_remote(file: impl AsFd) -> Result<bool> {
+    Ok(!LOCAL.contains(&fstatfs(file)?.f_type))
+}
+
+/// Punches a hole where the file has no data.
+pub(super) fn punch_behind_end(file: impl AsFd) -> rustix::io::Result<()> {
+    fallocate(file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, BEHIND_ALL_DATA, 1)
+}
+
+/// Has the kernel forget the contents of a file. It keeps pages that are being read, so the caller keeps other threads from reading.
+///
+/// `O_DIRECT` is no way: GlusterFS accepts an unaligned write with it and fails it later, and aligning would rewrite bytes that another node may be writing.
+pub(super) fn drop_pages(file: impl AsFd) -> Result<()> {
+    // Read-ahead would still be under way at the next drop.
+    fadvise(&file, 0, None, Advice::Random)?;
+    Ok(fadvise(&file, 0, None, Advice::DontNeed)?)
+}

@@ -1,0 +1,131 @@
+//! Finding and opening what is there.
+
+use std::os::fd::{AsFd, OwnedFd};
+
+use lease::FileId;
+use rustix::fs::{FileType, Statx};
+
+use super::error::{Error, Result};
+use super::handle::{Handle, Location};
+use super::mount::Cache;
+use super::name::Name;
+use super::path::{SmbPath, StreamPart};
+use super::stat::{Found, Kind, Lookup};
+use super::volume::Volume;
+use super::{directory, identity};
+
+impl Volume {
+    /// What the path leads to. Nothing is held on to: by the time the caller looks at it, it may be another.
+    ///
+    /// # Errors
+    /// [`Error::PathNotFound`] if a directory on the way is not there; [`Error::AccessDenied`] for a symbolic link, a pipe and the like.
+    pub fn lookup(&self, path: &SmbPath) -> Result<Lookup> {
+        let Some((parent, _, name)) = self.parent_of(path, true)? else {
+            let root = self.root()?;
+            let found = self.examine(&root, root.id, None, self.mount().caches().data)?;
+            return Ok(Lookup { parent: root.id, folders: Vec::new(), found: self.with_stream(found, path)? });
+        };
+        let found = match parent.find(name)? {
+            Some((name, facts)) => self.look_at(&parent, parent.id, &name, &facts)?,
+            None => None,
+        };
+        let found = match found {
+            Some(found) => self.with_stream(found, path)?,
+            None => None,
+        };
+        Ok(Lookup { parent: parent.id, folders: parent.descriptors, found })
+    }
+
+    /// What is known of an entry of a directory; none if it has gone meanwhile.
+    pub(super) fn look_at(&self, parent: impl AsFd, id: FileId, name: &Name, facts: &Statx) -> Result<Option<Found>> {
+        self.look_past(self.mount().caches().data, parent, (id, name), facts)
+    }
+
+    /// Looks at an entry past the mount's caches, down to this one.
+    pub(super) fn look_past(
+        &self,
+        cache: Cache,
+        parent: impl AsFd,
+        (id, name): (FileId, &Name),
+        facts: &Statx,
+    ) -> Result<Option<Found>> {
+        if let Some(target) = self.follow(&parent, name, facts)? {
+            return Ok(Some(Found { parent: id, name: Some(name.clone()), ..target.found()? }));
+        }
+        let write = cache == Cache::Daemon && self.mount().refreshes_by_writing();
+        let opened = directory::open_entry(parent, name, identity::file_type(facts), write);
+        match opened.and_then(|(fd, _)| self.examine(&fd, id, Some(name.clone()), cache)) {
+            Ok(found) => Ok(Some(found)),
+            Err(Error::NotFound) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn examine(&self, file: &impl AsFd, parent: FileId, name: Option<Name>, cache: Cache) -> Result<Found> {
+        let facts = self.mount().refresh_past(cache, file)?;
+        let (id, changed) = self.identify(file.as_fd(), &facts)?;
+        let facts = if changed { self.mount().refresh_past(Cache::Kernel, file)? } else { facts };
+        let kind = kind_of(&facts)?;
+        let stat = self.mount().stat(file, kind, &facts, self.records().read(file, id)?.as_ref());
+        Ok(Found { id, parent, name, stream: None, stat })
+    }
+
+    /// The stream of what was found that the path means. None if there is no stream of the name.
+    fn with_stream(&self, found: Found, path: &SmbPath) -> Result<Option<Found>> {
+        match path.stream() {
+            // A directory has no unnamed stream of data (MS-FSA 2.1.5.1).
+            Some(StreamPart::Data) if found.stat.kind == Kind::Directory => Err(Error::IsDirectory),
+            None | Some(StreamPart::Data) => Ok(Some(found)),
+            Some(StreamPart::Named(name)) => self.find_stream(found, name),
+        }
+    }
+
+    /// Opens what the path leads to, with the rights that the host gives.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if it is not there, and as [`lookup`](Volume::lookup).
+    pub fn open_existing(&self, path: &SmbPath) -> Result<Handle> {
+        let base = self.open_file(path, true)?;
+        match path.stream() {
+            Some(StreamPart::Data) if base.kind == Kind::Directory => Err(Error::IsDirectory),
+            None | Some(StreamPart::Data) => Ok(base),
+            Some(StreamPart::Named(name)) => base.open_stream(name),
+        }
+    }
+
+    /// Opens the file or folder of a path, whatever stream that names. With `follow` it heeds the share's setting for symbolic links.
+    pub(super) fn open_file(&self, path: &SmbPath, follow: bool) -> Result<Handle> {
+        let Some((parent, mut names, name)) = self.parent_of(path, follow)? else {
+            let root = self.root()?;
+            let place = Location { parent: root.id, names: Vec::new() };
+            return Handle::new(self.clone(), (root.into_fd(), true), Kind::Directory, place);
+        };
+        let (name, facts) = parent.find(name)?.ok_or(Error::NotFound)?;
+        if follow && let Some(target) = self.follow(&parent, &name, &facts)? {
+            return Ok(target);
+        }
+        let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), true)?;
+        names.push(name);
+        let handle = self.handle(opened, Location { parent: parent.id, names })?;
+        Ok(Handle { above: parent.descriptors, ..handle })
+    }
+
+    fn handle(&self, (fd, writable): (OwnedFd, bool), place: Location) -> Result<Handle> {
+        let kind = kind_of(&identity::facts(&fd)?)?;
+        Handle::new(self.clone(), (fd, writable || kind == Kind::Directory), kind, place)
+    }
+}
+
+/// File or directory; [`Error::AccessDenied`] for anything else.
+pub(super) fn kind_of(facts: &Statx) -> Result<Kind> {
+    match identity::file_type(facts) {
+        FileType::RegularFile => Ok(Kind::File),
+        FileType::Directory => Ok(Kind::Directory),
+        FileType::Symlink
+        | FileType::Fifo
+        | FileType::Socket
+        | FileType::CharacterDevice
+        | FileType::BlockDevice
+        | FileType::Unknown => Err(Error::AccessDenied),
+    }
+}

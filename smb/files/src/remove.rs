@@ -1,0 +1,104 @@
+//! Deleting.
+
+use std::fs::File;
+use std::time::Instant;
+
+use lease::FileId;
+use rustix::fs::{AtFlags, FileType, unlinkat};
+
+use super::error::{Error, Result};
+use super::handle::Handle;
+use super::identity;
+use super::location::until_not_moved;
+use super::stat::{Kind, Stat};
+use super::volume::Volume;
+
+impl Handle {
+    /// Deletes what the handle is of: the name of its file or directory, or the stream. Whoever has it open goes on with it.
+    ///
+    /// Only the file that the handle is of is deleted. If its name means another by now, its present name is deleted.
+    ///
+    /// # Errors
+    /// [`NotFound`](Error::NotFound) if it has no name any more that can be found; [`NotEmpty`](Error::NotEmpty);
+    /// [`AccessDenied`](Error::AccessDenied) for the root.
+    pub fn unlink(&self) -> Result<()> {
+        self.unlink_until(None)
+    }
+
+    /// Deletes it unless the wait for its folder lasts beyond a deadline.
+    ///
+    /// # Errors
+    /// [`Unavailable`](Error::Unavailable) then, and as [`unlink`](Handle::unlink).
+    pub fn unlink_until(&self, deadline: Option<Instant>) -> Result<()> {
+        if self.stream.is_some() {
+            return self.unlink_stream();
+        }
+        until_not_moved(|| {
+            let (parent, name) = self.locate()?;
+            let lock = parent.changing()?;
+            if !self.is_entry(&parent, &name)? {
+                return Ok(None);
+            }
+            let flags = if self.kind == Kind::Directory { AtFlags::REMOVEDIR } else { AtFlags::empty() };
+            self.volume.before_unlink(&self.file)?;
+            lock.confirm()?;
+            if deadline.is_some_and(|deadline| deadline <= Instant::now()) {
+                return Err(Error::Unavailable);
+            }
+            unlinkat(&parent, name.on_host(), flags)?;
+            self.volume.mount().note_folder_changed(&parent);
+            self.volume.after_unlink(&self.file, self.id);
+            Ok(Some(()))
+        })
+    }
+
+    /// Whether the file has other names too (hard links), which stay when this one is deleted.
+    pub fn has_other_names(&self) -> Result<bool> {
+        Ok(self.stream.is_none() && self.kind == Kind::File && self.volume.mount().refresh(&self.file)?.stx_nlink > 1)
+    }
+
+    /// Whether the directory has no entries, not even ones that clients do not see (MS-FSA 2.1.5.15.3).
+    ///
+    /// # Errors
+    /// [`Error::NotDirectory`].
+    pub fn is_empty(&self) -> Result<bool> {
+        let empty = self.as_directory()?.is_empty()?;
+        if !empty {
+            // The client's answer does not depend on the log.
+            self.log_if_looks_empty().ok();
+        }
+        Ok(empty)
+    }
+}
+
+impl Volume {
+    /// A name of an open file is about to be deleted. If the file has others, a mount that has cached this one would go on finding it there.
+    pub(super) fn before_unlink(&self, file: &File) -> Result<()> {
+        if self.mount().is_remote() && self.mount().refresh(file)?.stx_nlink > 1 {
+            self.mount().note_name(file, None)?;
+        }
+        Ok(())
+    }
+
+    /// A name of an open file was deleted: if it was the last, what belongs to the file goes with it.
+    pub(super) fn after_unlink(&self, file: &File, id: FileId) {
+        if let Err(error) = self.remove_belongings(file, id) {
+            // The name is gone all the same, and nobody will ever ask for this id again: what is left takes space, no more.
+            tracing::warn!(%error, file = %id, "cannot remove a deleted file's streams or attributes; they still use space");
+        }
+    }
+
+    fn remove_belongings(&self, file: &File, id: FileId) -> Result<()> {
+        match identity::synced_facts(file) {
+            // Some file systems leave a removed directory its own link to itself.
+            Ok(facts) if facts.stx_nlink > 0 && identity::file_type(&facts) != FileType::Directory => return Ok(()),
+            Ok(facts) => self.graveyard().bury(file.try_clone()?.into(), Stat::new(Kind::File, &facts, None).created),
+            // A file server may forget a file with its last name.
+            Err(Error::NotFound) => {}
+            Err(error) => return Err(error),
+        }
+        self.forget_claim(id);
+        self.records().forget(id)?;
+        self.forget_streams(id)
+    }
+}

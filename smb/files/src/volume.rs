@@ -1,0 +1,311 @@
+//! A directory of the host as the volume of a share.
+
+use std::os::fd::OwnedFd;
+use std::path::Path;
+use std::sync::Arc;
+
+use lease::VolumeId;
+use rustix::fs::{CWD, Mode, OFlags, Statx, fstatvfs, openat};
+
+use super::cluster::Cluster;
+use super::directory::{self, Directory};
+use super::error::{Error, Result};
+use super::extra::Extra;
+use super::generation::Generations;
+use super::graveyard::Graveyard;
+use super::known::KnownNames;
+use super::left_out::LeftOut;
+use super::mount::{self, Mount};
+use super::name::Name;
+use super::pace::Pace;
+use super::path::{PATH_BYTES_MAX, SmbPath};
+use super::record::Records;
+use super::threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
+use super::turns::Turns;
+use super::{hidden, identity};
+
+/// Symbolic links that are followed in one path, as by Linux.
+const SYMLINKS_PER_PATH_MAX: usize = 40;
+
+/// The volume of a share: one directory of the host and what is below it.
+///
+/// Everything is kept on disk, and what is remembered of it is compared before it is used, so any number of processes may serve one
+/// directory. Cloning gives another handle to the same. All methods block; they are for a thread that may.
+#[derive(Debug, Clone)]
+pub struct Volume(Arc<Inner>);
+
+// Programs may rely on this. The locks guard only caches, which are compared with the disk before use.
+impl std::panic::UnwindSafe for Volume {}
+impl std::panic::RefUnwindSafe for Volume {}
+
+#[derive(Debug)]
+struct Inner {
+    id: VolumeId,
+    root: OwnedFd,
+    device: (u32, u32),
+    pace: Pace,
+    hidden: OwnedFd,
+    streams: OwnedFd,
+    records: Records,
+    graveyard: DropOnThreads<Graveyard>,
+    threads: Threads,
+    known: KnownNames,
+    turns: Arc<Turns>,
+    left_out: LeftOut,
+    /// None on a file system without extended attributes, where ids are computed.
+    generations: Option<Generations>,
+    setting: Setting,
+}
+
+/// How a node serves a volume.
+#[derive(Debug)]
+pub struct Setting {
+    /// What the node knows of its mount.
+    pub mount: Arc<Mount>,
+    /// None if only processes of this machine serve it.
+    pub cluster: Option<Arc<dyn Cluster>>,
+    /// Symbolic links are followed if their target is in the share.
+    pub follow_symlinks: bool,
+}
+
+/// Sizes of a volume (MS-FSCC 2.5.3, 2.5.4).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Space {
+    /// Bytes of an allocation unit.
+    pub unit_bytes: u64,
+    /// Allocation units in all.
+    pub total_units: u64,
+    /// Units that nobody uses, with those that the host keeps back for its administrator.
+    pub free_units: u64,
+    /// Units that users may still take.
+    pub available_units: u64,
+}
+
+impl Volume {
+    /// Opens the directory. Its path may lead over symbolic links, as its operator likes; what is below may not.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`], [`Error::NotDirectory`] and [`Error::AccessDenied`] as the host says; [`Error::WriteProtected`] where the
+    /// directory for what clients do not see can not be made; [`Error::Unsupported`] if the file system neither remembers when a file
+    /// was born nor has extended attributes to note it in, so that a file could not be told from a later one.
+    pub fn open(path: &Path, id: VolumeId) -> Result<Volume> {
+        Volume::with_records(path, id, Records::of_volume)
+    }
+
+    /// Opens the directory, with a choice of where records are.
+    pub(super) fn with_records(path: &Path, id: VolumeId, choose: fn(&OwnedFd) -> Result<Records>) -> Result<Volume> {
+        let mount = Arc::new(Mount::new(mount::is_remote(open_root(path)?)?, false));
+        Volume::new(path, id, Setting { mount, cluster: None, follow_symlinks: false }, choose)
+    }
+
+    /// Opens the directory for a node of a cluster.
+    pub fn open_in(path: &Path, id: VolumeId, setting: Setting) -> Result<Volume> {
+        Volume::new(path, id, setting, Records::of_volume)
+    }
+
+    fn new(path: &Path, id: VolumeId, setting: Setting, choose: fn(&OwnedFd) -> Result<Records>) -> Result<Volume> {
+        let root = open_root(path)?;
+        let facts = identity::facts(&root)?;
+        let hidden = hidden::directory(&root, hidden::HIDDEN)?;
+        let records = choose(&hidden)?;
+        if !identity::has_birth(&facts) && matches!(records, Records::Sidecar(_)) {
+            return Err(Error::Unsupported);
+        }
+        let streams = hidden::directory(&hidden, hidden::STREAMS)?;
+        let generations = match matches!(records, Records::Xattrs).then(|| Generations::open(&hidden)).transpose() {
+            // A share of an older version is served with the ids that it has had, so that clients can make room.
+            Err(Error::DiskFull) if Generations::are_absent(&hidden) => None,
+            generations => generations?,
+        };
+        let threads = Threads::new(THREADS_PER_SHARE_MAX);
+        Ok(Volume(Arc::new(Inner {
+            id,
+            root,
+            device: (facts.stx_dev_major, facts.stx_dev_minor),
+            pace: Pace::new(!setting.mount.is_remote()),
+            hidden,
+            streams,
+            records,
+            graveyard: DropOnThreads::new(Graveyard::default(), &threads),
+            threads,
+            known: KnownNames::new(),
+            turns: Arc::default(),
+            left_out: LeftOut::default(),
+            generations,
+            setting,
+        })))
+    }
+
+    /// False if the path leads to another folder by now: something was mounted on it or unmounted, or its contents were replaced.
+    pub fn is_at(&self, path: &Path) -> Result<bool> {
+        let there = rustix::fs::stat(path.join(hidden::HIDDEN).join(hidden::STREAMS))?;
+        let own = rustix::fs::fstat(&self.0.streams)?;
+        Ok((there.st_dev, there.st_ino) == (own.st_dev, own.st_ino))
+    }
+
+    /// The volume's id in the lease table.
+    pub fn id(&self) -> VolumeId {
+        self.0.id
+    }
+
+    /// True while the host answers most questions about the volume from memory: then a thread of the runtime may wait for it.
+    pub fn answers_at_once(&self) -> bool {
+        self.0.pace.is_short() && !self.mount().locks_in_table()
+    }
+
+    /// Does something with the volume that the host can mostly answer out of its memory, and notes how long it takes.
+    pub fn time<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.0.pace.time(work)
+    }
+
+    pub(super) fn pace(&self) -> &Pace {
+        &self.0.pace
+    }
+
+    /// The threads that may wait for this volume.
+    pub fn threads(&self) -> &Threads {
+        &self.0.threads
+    }
+
+    /// How large it is and how full.
+    pub fn space(&self) -> Result<Space> {
+        let all = fstatvfs(&self.0.root)?;
+        Ok(Space { unit_bytes: all.f_frsize, total_units: all.f_blocks, free_units: all.f_bfree, available_units: all.f_bavail })
+    }
+
+    /// The root, opened anew: a lock on it is the caller's own.
+    pub(super) fn root(&self) -> Result<Directory> {
+        Directory::new(directory::open_directory(&self.0.root, ".")?, true, self)
+    }
+
+    /// The directory at the end of these names, and the names as the host has them.
+    pub(super) fn directory(&self, names: &[Name]) -> Result<(Directory, Vec<Name>)> {
+        self.walk(names, true, |_| Ok(()))
+    }
+
+    /// The same with the security descriptors on the way.
+    pub(super) fn described_directory(&self, names: &[Name], follow: bool) -> Result<(Directory, Vec<Name>)> {
+        self.walk(names, follow, |here| {
+            let descriptor = self.extra(&*here, here.id, Extra::SecurityDescriptor)?;
+            here.descriptors.push(descriptor);
+            Ok(())
+        })
+    }
+
+    /// Goes down from the root, and shows each directory on the way. With `follow` it heeds the share's setting for symbolic links.
+    pub(super) fn walk(
+        &self,
+        names: &[Name],
+        follow: bool,
+        show: impl Fn(&mut Directory) -> Result<()> + Copy,
+    ) -> Result<(Directory, Vec<Name>)> {
+        self.0.graveyard.tidy();
+        let mut here = self.root()?;
+        let mut actual = Vec::with_capacity(names.len());
+        let mut links = if follow && self.follows_symlinks() { SYMLINKS_PER_PATH_MAX } else { 0 };
+        show(&mut here)?;
+        for name in names {
+            match here.enter(name) {
+                Err(Error::PathNotFound) if links > 0 => {
+                    links -= 1;
+                    let (link, facts) = here.find(name)?.ok_or(Error::PathNotFound)?;
+                    let target = match self.follow(&here, &link, &facts) {
+                        Err(Error::AccessDenied) => None,
+                        target => target?,
+                    };
+                    (here, actual) = self.walk(&target.ok_or(Error::PathNotFound)?.location().names, false, show)?;
+                }
+                entered => {
+                    let (mut next, name) = entered?;
+                    next.descriptors = std::mem::take(&mut here.descriptors);
+                    here = next;
+                    actual.push(name);
+                    show(&mut here)?;
+                }
+            }
+        }
+        Ok((here, actual))
+    }
+
+    /// The directory that a file is in or is to be in, with the security descriptors on the way; the names to it as the host has them, and the name
+    /// asked for. None for the root.
+    pub(super) fn parent_of<'a>(&self, path: &'a SmbPath, follow: bool) -> Result<Option<(Directory, Vec<Name>, &'a Name)>> {
+        let Some((name, above)) = path.names().split_last() else { return Ok(None) };
+        let (parent, actual) = self.described_directory(above, follow)?;
+        Ok(Some((parent, actual, name)))
+    }
+
+    /// What the node knows of its mount.
+    pub fn mount(&self) -> &Arc<Mount> {
+        &self.0.setting.mount
+    }
+
+    pub(super) fn cluster(&self) -> Option<&dyn Cluster> {
+        self.0.setting.cluster.as_deref()
+    }
+
+    /// See [`Cluster::is_upgraded`].
+    pub(super) fn is_upgraded(&self) -> bool {
+        self.cluster().is_none_or(Cluster::is_upgraded)
+    }
+
+    pub(super) fn path_bytes_max(&self) -> usize {
+        self.cluster().map_or(PATH_BYTES_MAX, Cluster::path_bytes_max)
+    }
+
+    pub(super) fn follows_symlinks(&self) -> bool {
+        self.0.setting.follow_symlinks
+    }
+
+    /// False for a file on a file system that is mounted below the share.
+    pub(super) fn is_on_top_device(&self, facts: &Statx) -> bool {
+        (facts.stx_dev_major, facts.stx_dev_minor) == self.0.device
+    }
+
+    pub(super) fn generations(&self) -> Option<&Generations> {
+        self.0.generations.as_ref()
+    }
+
+    pub(super) fn turns(&self) -> &Arc<Turns> {
+        &self.0.turns
+    }
+
+    pub(super) fn left_out(&self) -> &LeftOut {
+        &self.0.left_out
+    }
+
+    /// Where attributes are.
+    pub(super) fn records(&self) -> &Records {
+        &self.0.records
+    }
+
+    /// Where the streams are.
+    pub(super) fn streams(&self) -> &OwnedFd {
+        &self.0.streams
+    }
+
+    /// The names that are remembered of large folders.
+    pub(super) fn known(&self) -> &KnownNames {
+        &self.0.known
+    }
+
+    /// Where temporary things may be.
+    pub(super) fn hidden(&self) -> &OwnedFd {
+        &self.0.hidden
+    }
+
+    /// Where short-lived files go.
+    pub(super) fn graveyard(&self) -> &Graveyard {
+        &self.0.graveyard
+    }
+
+    /// The root as it is in the file system.
+    pub(super) fn root_fd(&self) -> &OwnedFd {
+        &self.0.root
+    }
+}
+
+/// Opens the folder that a share's configuration names.
+pub(super) fn open_root(path: &Path) -> Result<OwnedFd> {
+    Ok(openat(CWD, path, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?)
+}

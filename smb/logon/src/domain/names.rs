@@ -1,0 +1,323 @@
+//! Names for SIDs and SIDs for names: well-known ones, users of the file, users that have shown a ticket, and accounts of the directory.
+//!
+//! They are shown to people. No access check uses a name.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use futures::future::BoxFuture;
+use parking_lot::MutexGuard;
+use rpc::NearNames;
+
+use super::controller::Controller;
+use super::{Domain, winbind};
+use crate::auth::kerberos::{Accepted, Member};
+use crate::auth::{USER_NAME_CHARS_MAX, upper};
+use crate::{Accounts, Sid};
+
+/// How long the node does not ask the directory about an account again.
+const FRESH_FOR: Duration = Duration::from_secs(60);
+/// How long a lookup waits for the directory, and how long the node leaves it alone after a failure.
+pub(super) const PATIENCE: Duration = Duration::from_secs(15);
+/// Queries of one lookup that go to the directory.
+const ASKED_MAX: usize = 2000;
+/// Entries at which the cache begins anew.
+const CACHED_MAX: usize = 200_000;
+
+/// SID, domain and name (MS-LSAT 3.1.1.1.1).
+const WELL_KNOWN: [(&str, &str, &str); 17] = [
+    ("S-1-1-0", "", "Everyone"),
+    ("S-1-3-0", "", "CREATOR OWNER"),
+    ("S-1-3-1", "", "CREATOR GROUP"),
+    ("S-1-3-4", "", "OWNER RIGHTS"),
+    ("S-1-5-2", "NT AUTHORITY", "NETWORK"),
+    ("S-1-5-4", "NT AUTHORITY", "INTERACTIVE"),
+    ("S-1-5-7", "NT AUTHORITY", "ANONYMOUS LOGON"),
+    ("S-1-5-11", "NT AUTHORITY", "Authenticated Users"),
+    ("S-1-5-18", "NT AUTHORITY", "SYSTEM"),
+    ("S-1-5-19", "NT AUTHORITY", "LOCAL SERVICE"),
+    ("S-1-5-20", "NT AUTHORITY", "NETWORK SERVICE"),
+    ("S-1-5-32", "BUILTIN", ""),
+    ("S-1-5-32-544", "BUILTIN", "Administrators"),
+    ("S-1-5-32-545", "BUILTIN", "Users"),
+    ("S-1-5-32-546", "BUILTIN", "Guests"),
+    ("S-1-5-32-547", "BUILTIN", "Power Users"),
+    ("S-1-5-32-551", "BUILTIN", "Backup Operators"),
+];
+
+/// SID_NAME_USE (MS-LSAT 2.2.13).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SidType {
+    /// A user.
+    User = 1,
+    /// A group of a domain.
+    Group = 2,
+    /// A domain.
+    Domain = 3,
+    /// A local group.
+    Alias = 4,
+    /// A group such as Everyone.
+    WellKnownGroup = 5,
+    /// The lookup has found nothing.
+    Unknown = 8,
+}
+
+/// A user or a group.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Named {
+    /// Its SID.
+    pub sid: Sid,
+    /// The short name of its domain.
+    pub domain: String,
+    /// Its name in that domain.
+    pub name: String,
+    /// Its kind.
+    pub kind: SidType,
+}
+
+/// What a client looks up.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Query {
+    /// The name for this SID.
+    Sid(Sid),
+    /// The SID for this name.
+    Name {
+        /// In capitals. It may be empty.
+        domain: String,
+        /// In capitals.
+        name: String,
+    },
+}
+
+impl Query {
+    /// Reads `alice`, `EXAMPLE\alice` or `alice@example.net`.
+    pub fn of_name(text: &str) -> Query {
+        let (domain, name) =
+            text.split_once('\\').or_else(|| text.rsplit_once('@').map(|(name, domain)| (domain, name))).unwrap_or(("", text));
+        Query::Name { domain: upper(domain), name: upper(name) }
+    }
+}
+
+impl Named {
+    /// A domain with the queries that find it: its SID, and each name with and without a backslash behind it (MS-LSAT 3.1.4.5).
+    fn of_domain(sid: Sid, short_name: &str, dns_name: Option<&str>) -> (Named, Vec<Query>) {
+        let names = dns_name.into_iter().chain([short_name]).flat_map(|name| [name.to_owned(), format!("{name}\\")]);
+        let queries = names.map(|name| Query::of_name(&name)).chain([Query::Sid(sid.clone())]).collect();
+        (Named { sid, domain: short_name.to_owned(), name: String::new(), kind: SidType::Domain }, queries)
+    }
+
+    /// The queries that find it: by SID, under its domain, and under each of these.
+    fn queries(&self, domains: &[&str]) -> Vec<Query> {
+        let by_name = |domain: &str| Query::Name { domain: upper(domain), name: upper(&self.name) };
+        domains.iter().copied().map(by_name).chain([by_name(&self.domain), Query::Sid(self.sid.clone())]).collect()
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Cache {
+    /// None for a query that the directory has not found.
+    found: BTreeMap<Query, (Option<Named>, Instant)>,
+    /// The short name and the SID of the server's own domain, once a ticket has shown them.
+    own: Option<(String, Sid)>,
+}
+
+impl Cache {
+    fn get(&self, query: &Query) -> Option<Named> {
+        self.found.get(query)?.0.clone()
+    }
+
+    /// Notes that the directory has answered these queries, before its accounts are added. A name may have gone to another account, which a SID never does.
+    fn note_asked(&mut self, queries: &[&Query]) {
+        for query in queries {
+            self.add(self.get(query).filter(|_| matches!(query, Query::Sid(_))).as_ref(), vec![(*query).clone()]);
+        }
+    }
+
+    /// Takes the domain's name and SID from one of its accounts, unless they are known.
+    fn learn_own(&mut self, account: &Query) {
+        if self.own.is_none() {
+            self.own = self.get(account).and_then(|named| Some((named.domain, named.sid.split()?.0)));
+        }
+    }
+
+    fn add(&mut self, named: Option<&Named>, queries: Vec<Query>) {
+        if self.found.len() >= CACHED_MAX {
+            self.found.clear();
+        }
+        self.found.extend(queries.into_iter().map(|query| (query, (named.cloned(), Instant::now()))));
+    }
+}
+
+/// The SID of the domain that has the server's own name.
+pub fn account_domain(accounts: Accounts<'_>) -> Option<Sid> {
+    Some(Sid::of_name(&format!("server:{}", accounts.names.netbios())).split()?.0)
+}
+
+/// Answers each query. An anonymous client learns only well-known names.
+pub async fn look_up(accounts: Accounts<'_>, queries: &[Query], anonymous: bool) -> Vec<Option<Named>> {
+    let named = |sid: &str, domain: &str, name: &str, kind| {
+        Some(Named { sid: sid.parse().ok()?, domain: domain.to_owned(), name: name.to_owned(), kind })
+    };
+    let users = queries.iter().filter(|_| !anonymous).filter_map(|query| match query {
+        Query::Sid(sid) => accounts.users.account_of(sid),
+        Query::Name { name, .. } => accounts.users.account_named(name),
+    });
+    let users = users.filter_map(|user| named(&user.sid, accounts.names.netbios(), &user.name, SidType::User));
+    let kind = |domain, name| match (domain, name) {
+        (_, "") => SidType::Domain,
+        ("BUILTIN", _) => SidType::Alias,
+        _ => SidType::WellKnownGroup,
+    };
+    let mut local = Cache::default();
+    if let Some(sid) = account_domain(accounts).filter(|_| !anonymous) {
+        let (named, queries) = Named::of_domain(sid, accounts.names.netbios(), None);
+        local.add(Some(&named), queries);
+    }
+    for named in users.chain(WELL_KNOWN.into_iter().filter_map(|(sid, domain, name)| named(sid, domain, name, kind(domain, name))))
+    {
+        local.add(Some(&named), named.queries(&[""]));
+    }
+    // Clients ask for the domain BUILTIN by its own name, and by the empty name.
+    local.add(local.get(&Query::of_name("")).as_ref(), vec![Query::of_name("BUILTIN")]);
+    let mut found: Vec<Option<Named>> = queries.iter().map(|query| local.get(query)).collect();
+    if let Some(domain) = accounts.domain.filter(|_| !anonymous) {
+        let open: Vec<_> = queries.iter().zip(&mut found).filter(|(_, found)| found.is_none()).collect();
+        domain.look_up(open).await;
+    }
+    found
+}
+
+impl Domain {
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        self.0.names.lock()
+    }
+
+    /// The domain's short name and its SID. Before the first ticket, the name is the first label of the realm.
+    pub fn identity(&self) -> (String, Option<Sid>) {
+        let (name, sid) = self.cache().own.clone().unzip();
+        (name.unwrap_or_else(|| self.realm().split('.').next().unwrap_or_default().to_owned()), sid)
+    }
+
+    /// The domain itself and the queries that find it, once its SID is known.
+    fn own_domain(&self) -> Option<(Named, Vec<Query>)> {
+        let (name, sid) = self.identity();
+        Some(Named::of_domain(sid?, &name, Some(&self.realm())))
+    }
+
+    pub(super) fn remember(&self, Accepted { member: Member { sid, domain, name, .. }, realm, .. }: &Accepted) {
+        let named = Named { sid: sid.clone(), domain: domain.clone(), name: name.clone(), kind: SidType::User };
+        let (mut domains, mut cache) = (Vec::new(), self.cache());
+        if realm.eq_ignore_ascii_case(&self.realm()) {
+            cache.own = sid.split().map(|(sid, _)| (domain.clone(), sid));
+            domains.push("");
+        }
+        cache.add(Some(&named), named.queries(&domains));
+    }
+
+    /// Fills in the answers. A SID that the map gives to one account of the domain has that account's name.
+    async fn look_up(&self, open: Vec<(&Query, &mut Option<Named>)>) {
+        let files = self.files();
+        let moved: BTreeMap<Query, &Sid> =
+            files.sid_map.iter().flat_map(|(new, old)| old.iter().map(move |old| (Query::Sid(old.clone()), new))).collect();
+        let queries: Vec<Query> = open
+            .iter()
+            .map(|(query, _)| moved.get(query).map_or_else(|| (*query).clone(), |new| Query::Sid((*new).clone())))
+            .collect();
+        // Until a ticket has shown the domain's SID, the SID of the computer account tells it.
+        let (account, known) = (Query::of_name(&self.account()), self.own_domain());
+        let mut wanted: Vec<Query> = (known.is_none() && !queries.is_empty()).then(|| account.clone()).into_iter().collect();
+        wanted.extend(queries.iter().filter(|query| known.as_ref().is_none_or(|(_, own)| !own.contains(query))).cloned());
+        if !self.due(&wanted).is_empty() {
+            // Without an answer, older entries are shown.
+            tokio::time::timeout(PATIENCE, self.ask_in_turn(self.refresh(&wanted))).await.ok();
+        }
+        self.cache().learn_own(&account);
+        let (own, cache) = (self.own_domain(), self.cache());
+        for ((asked, answer), query) in open.into_iter().zip(&queries) {
+            *answer =
+                own.as_ref().filter(|(_, own)| own.contains(query)).map(|(named, _)| named.clone()).or_else(|| cache.get(query));
+            if let (Some(named), Query::Sid(sid)) = (answer, asked) {
+                named.sid = sid.clone();
+            }
+        }
+    }
+
+    fn due<'q>(&self, queries: &'q [Query]) -> Vec<&'q Query> {
+        let cache = self.cache();
+        let is_short =
+            |query: &&Query| !matches!(query, Query::Name { domain, name } if domain.len() + name.len() > USER_NAME_CHARS_MAX);
+        queries
+            .iter()
+            .filter(is_short)
+            .filter(|query| cache.found.get(query).is_none_or(|(_, at)| at.elapsed() > FRESH_FOR))
+            .take(ASKED_MAX)
+            .collect()
+    }
+
+    /// Runs one request to the directory at a time, and none soon after a failure.
+    pub(super) async fn ask_in_turn(&self, request: impl Future<Output = Result<(), String>>) {
+        let mut failed = self.0.asking.lock().await;
+        if failed.is_none_or(|at| at.elapsed() > PATIENCE)
+            && let Err(error) = request.await
+        {
+            tracing::warn!(error, "the node cannot look names up, so clients see SIDs; run tenure domain check");
+            *failed = Some(Instant::now());
+        }
+    }
+
+    async fn refresh(&self, queries: &[Query]) -> Result<(), String> {
+        // The lookup before this one may have found them.
+        let due = self.due(queries);
+        if due.is_empty() { Ok(()) } else { self.ask_directory(&due).await }
+    }
+
+    async fn ask_directory(&self, queries: &[&Query]) -> Result<(), String> {
+        if self.0.config.winbind {
+            for query in queries {
+                match winbind::look_up(query).await? {
+                    Some(named) => self.cache().add(Some(&named), vec![(*query).clone()]),
+                    None => self.cache().note_asked(&[query]),
+                }
+            }
+            return Ok(());
+        }
+        let mut outcome = Ok(());
+        for host in &self.0.config.controllers {
+            outcome = self.ask_controller(host, queries).await;
+            if outcome.is_ok() {
+                break;
+            }
+        }
+        outcome
+    }
+
+    async fn ask_controller(&self, host: &str, queries: &[&Query]) -> Result<(), String> {
+        let found = Controller::new(self, host)?.log_on().await?.look_up(queries).await?;
+        let (realm, mut cache) = (self.realm(), self.cache());
+        cache.note_asked(queries);
+        for (named, _) in &found {
+            let implied = named.queries(&[&realm]).into_iter().filter(|query| queries.contains(&query));
+            cache.add(Some(named), implied.chain(named.queries(&[""])).collect());
+        }
+        // One account's userPrincipalName goes before another's name with the realm.
+        for (named, principal) in &found {
+            cache.add(Some(named), principal.as_deref().map(Query::of_name).into_iter().collect());
+        }
+        Ok(())
+    }
+}
+
+impl NearNames for Domain {
+    fn names(&self, sids: Vec<String>) -> BoxFuture<'_, Vec<String>> {
+        Box::pin(async move {
+            let queries: Vec<Option<Query>> = sids.iter().map(|sid| sid.parse().ok().map(Query::Sid)).collect();
+            let mut found = vec![None; sids.len()];
+            let open = queries.iter().zip(&mut found).filter_map(|(query, found)| Some((query.as_ref()?, found))).collect();
+            self.look_up(open).await;
+            found
+                .into_iter()
+                .map(|named| named.map(|Named { domain, name, .. }| format!("{domain}\\{name}")).unwrap_or_default())
+                .collect()
+        })
+    }
+}

@@ -1,0 +1,25 @@
+//! Who a client is: logons with NTLM and Kerberos, the file of users, the domain, and SIDs.
+//!
+//! Programs use this crate through `smb::auth` and `smb::domain`, whose paths are stable.
+
+pub mod auth;
+pub mod domain;
+#[doc(hidden)]
+pub mod fuzz;
+pub mod ndr;
+pub mod sid;
+mod token;
+
+pub use sid::Sid;
+pub use token::Token;
+
+/// The accounts that a server knows.
+#[derive(Debug, Clone, Copy)]
+pub struct Accounts<'a> {
+    /// The names of the server, which is the domain of the users in the file.
+    pub names: &'a auth::ServerNames,
+    /// The users in the file.
+    pub users: &'a auth::Users,
+    /// The domain that the server is a member of.
+    pub domain: Option<&'a domain::Domain>,
+}

@@ -1,0 +1,7 @@
+//! The messages of SMB 2 and 3, their signing and encryption, and the validation of what a client sends. This crate does no I/O.
+//!
+//! Programs use it through the crate `smb`, whose paths are stable.
+
+pub mod crypto;
+pub mod inbound;
+pub mod wire;
