@@ -4,17 +4,18 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use smb_pool::Pool;
+use smb_service::budget::{self, Descriptors};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::budget::{self, Descriptors};
+use crate::admission::ConnectionCounts;
 use crate::config::Config;
+use crate::dispatch;
 use crate::life::Life;
 use crate::limits::Refusals;
-use crate::places::Places;
-use crate::pool::Pool;
 
 /// The pause after the host has failed to hand over a connection.
 const RETRY: Duration = Duration::from_millis(500);
@@ -25,7 +26,7 @@ pub(crate) struct Acceptor {
     /// Where the server's own listener is.
     pub(crate) address: SocketAddr,
     pub(crate) config: Arc<Config>,
-    pub(crate) places: Arc<Places>,
+    pub(crate) counts: Arc<ConnectionCounts>,
     pub(crate) refusals: Arc<Refusals>,
     pub(crate) pool: Arc<Pool>,
     pub(crate) life: watch::Receiver<Option<Arc<Life>>>,
@@ -47,8 +48,8 @@ impl Acceptor {
                     continue;
                 }
             };
-            let place = match self.places.take(peer.ip(), &self.config.limits) {
-                Ok(place) => place,
+            let admitted = match self.counts.take(peer.ip(), &self.config.limits) {
+                Ok(admitted) => admitted,
                 Err(refusal) => {
                     self.refusals.note(refusal, &peer, "too many connections");
                     continue;
@@ -59,10 +60,15 @@ impl Acceptor {
             if let Some(life) = self.life.borrow().clone() {
                 let (pool, closing) = (Arc::clone(&self.pool), self.closing.clone());
                 self.connections.spawn(async move {
-                    if let Err(error) = pool.serve(stream, life, closing).await {
+                    let service = Arc::clone(&life.service);
+                    let serve = |stream, leaving| async {
+                        let sender = dispatch::serve(stream, life, leaving).await;
+                        move || sender.shut_down()
+                    };
+                    if let Err(error) = pool.serve(stream, &service, closing, serve).await {
                         tracing::debug!(%peer, %error, "a connection could not be served");
                     }
-                    drop((place, descriptors));
+                    drop((admitted, descriptors));
                 });
             }
         }

@@ -1,12 +1,8 @@
 //! One connection of one client: what it negotiated, which message ids it may use, and which of its requests are being carried out.
 
-mod chain;
-mod find;
 mod outstanding;
-mod protect;
 mod room;
-mod serve;
-mod tcp;
+mod write;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::IoSlice;
@@ -14,24 +10,22 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-pub(crate) use chain::Context;
 use lease::{ClientGuid, ConnectionId, SessionId};
-use outstanding::Outstanding;
 use parking_lot::{Mutex, MutexGuard};
-use room::{Held, Room};
-pub(crate) use serve::serve;
 use smb_logon::auth::Acceptor;
-pub(crate) use tcp::SendQueues;
-use tcp::Sender;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-pub(crate) use self::tcp::probe;
+use self::outstanding::Outstanding;
+pub(crate) use self::room::Reserved;
+use self::room::Room;
+use crate::buffers::Buffers;
+use crate::config::Config;
 use crate::crypto::{Cipher, PreauthHash, Signer, SigningAlgorithm};
 use crate::inbound::{Inbound, Phase};
-use crate::life::Life;
-use crate::limits::Refusal;
+use crate::limits::{Refusal, Refusals};
+use crate::tcp::{self, Sender};
 use crate::wire::frame;
 use crate::wire::negotiate::{Capabilities, Dialect};
 
@@ -46,7 +40,9 @@ const PAST_SESSIONS_MAX: usize = 16;
 #[derive(Debug)]
 pub(crate) struct Connection {
     pub(crate) id: ConnectionId,
-    pub(crate) life: Arc<Life>,
+    pub(crate) config: Arc<Config>,
+    refusals: Arc<Refusals>,
+    buffers: Arc<Buffers>,
     /// The address of this node that the client came to.
     pub(crate) local: IpAddr,
     /// The client's own, for the log.
@@ -59,12 +55,14 @@ pub(crate) struct Connection {
     pub(crate) setups: Mutex<BTreeMap<SessionId, Setup>>,
     /// What the sessions that have ended here last signed with: that they have ended is said under their signature.
     past: Mutex<VecDeque<(SessionId, Arc<Signer>)>>,
-    inbound: Inbound,
-    room: Room,
+    pub(crate) inbound: Inbound,
+    pub(crate) room: Room,
+    /// Takes the frames that wait for slow storage, so that they leave `room` to other shares.
+    slow_room: Room,
     /// Since when it is without a session, if it is.
     alone_since: Mutex<Instant>,
-    /// Ends when the last request that changes names is done or waits.
-    names: Mutex<Option<CancellationToken>>,
+    /// By session and tree connect: ends when the last request that changes names is done or waits.
+    names: Mutex<BTreeMap<(u64, u32), CancellationToken>>,
     /// Each ends when a frame is answered, or waits.
     unanswered: Mutex<Vec<CancellationToken>>,
     outstanding: Mutex<Outstanding>,
@@ -102,11 +100,11 @@ pub(crate) struct Setup {
 
 /// A frame that waits for the socket, and the room that it takes until it is sent.
 #[derive(Debug)]
-struct Outgoing {
+pub(crate) struct Outgoing {
     frame: Vec<u8>,
     /// How much of it was sent already.
     sent: usize,
-    _held: Option<Held>,
+    _held: Option<Reserved>,
 }
 
 impl Outgoing {
@@ -116,11 +114,19 @@ impl Outgoing {
 }
 
 impl Connection {
-    fn new(life: &Arc<Life>, (local, peer): (IpAddr, &str), outgoing: mpsc::Sender<Outgoing>, sender: Arc<Sender>) -> Connection {
-        let limits = &life.config.limits;
-        Connection {
-            id: life.next_connection(),
-            life: Arc::clone(life),
+    /// Also returns the queue for [`write_frames`](Connection::write_frames).
+    pub(crate) fn new(
+        id: ConnectionId,
+        (config, refusals, buffers): (&Arc<Config>, &Arc<Refusals>, &Arc<Buffers>),
+        (local, peer): (IpAddr, &str),
+        sender: Arc<Sender>,
+    ) -> (Connection, mpsc::Receiver<Outgoing>) {
+        let (limits, (outgoing, queue)) = (&config.limits, mpsc::channel(OUTGOING_MAX));
+        let connection = Connection {
+            id,
+            config: Arc::clone(config),
+            refusals: Arc::clone(refusals),
+            buffers: Arc::clone(buffers),
             local,
             peer: peer.to_owned(),
             pipes: Arc::new(tokio::sync::Semaphore::new(crate::dcerpc::PIPES_PER_CONNECTION_MAX)),
@@ -130,6 +136,7 @@ impl Connection {
             past: Mutex::default(),
             inbound: Inbound::new(limits.credits_max),
             room: Room::new(limits.in_flight_bytes_max),
+            slow_room: Room::new(limits.in_flight_bytes_max),
             alone_since: Mutex::new(Instant::now()),
             names: Mutex::default(),
             unanswered: Mutex::default(),
@@ -140,7 +147,8 @@ impl Connection {
             sender,
             ended: CancellationToken::new(),
             unacknowledged: AtomicBool::new(false),
-        }
+        };
+        (connection, queue)
     }
 
     /// What was negotiated, if it was.
@@ -155,12 +163,16 @@ impl Connection {
 
     /// Whether the client may have more than one connection a session.
     pub(crate) fn has_channels(&self) -> bool {
-        let said = self.negotiated().map_or(0, |negotiated| negotiated.capabilities);
-        self.is_3x() && Capabilities::from_bits_retain(said).contains(Capabilities::MULTI_CHANNEL)
+        self.is_3x() && self.has_capability(Capabilities::MULTI_CHANNEL)
+    }
+
+    /// True if the server has offered this in its NEGOTIATE response.
+    pub(crate) fn has_capability(&self, capability: Capabilities) -> bool {
+        self.negotiated().is_some_and(|negotiated| Capabilities::from_bits_retain(negotiated.capabilities).contains(capability))
     }
 
     /// How far it has come.
-    fn phase(&self) -> Phase {
+    pub(crate) fn phase(&self) -> Phase {
         match self.negotiated() {
             None => Phase::First,
             Some(negotiated) => {
@@ -175,13 +187,13 @@ impl Connection {
         *self.alone_since.lock() = Instant::now();
     }
 
-    fn alone_since(&self) -> Instant {
+    pub(crate) fn alone_since(&self) -> Instant {
         *self.alone_since.lock()
     }
 
     /// Counts what the client was refused.
     pub(crate) fn refuse(&self, refusal: Refusal, why: &str) {
-        self.life.refusals.note(refusal, &self.peer, why);
+        self.refusals.note(refusal, &self.peer, why);
     }
 
     /// Notes what was negotiated; false if something was before.
@@ -231,7 +243,7 @@ impl Connection {
     }
 
     /// Sends a message: at once, as far as the socket takes it and nothing waits for that, and the rest behind what waits.
-    fn send_frame(&self, message: Vec<u8>, held: Option<Held>) -> Result<(), Undelivered> {
+    pub(crate) fn send_frame(&self, message: Vec<u8>, held: Option<Reserved>) -> Result<(), Undelivered> {
         let prefix = frame::prefix(message.len()).map_err(|_| Undelivered)?;
         let mut queued = self.queued();
         let mut sent = 0;
@@ -242,7 +254,7 @@ impl Connection {
             })?;
         }
         if sent == prefix.len() + message.len() {
-            self.life.buffers.give_back(message);
+            self.buffers.give_back(message);
             return Ok(());
         }
         let rest = match sent.checked_sub(prefix.len()) {
@@ -252,7 +264,7 @@ impl Connection {
         self.queue_behind(&mut queued, rest, held)
     }
 
-    fn queued(&self) -> MutexGuard<'_, usize> {
+    pub(crate) fn queued(&self) -> MutexGuard<'_, usize> {
         self.queued.lock()
     }
 
@@ -262,7 +274,7 @@ impl Connection {
     }
 
     /// Puts a frame, of which so many bytes were sent already, behind what waits for the socket. A client that has not read so many ends here.
-    fn queue_behind(&self, queued: &mut usize, (frame, sent): (Vec<u8>, usize), held: Option<Held>) -> Result<(), Undelivered> {
+    fn queue_behind(&self, queued: &mut usize, (frame, sent): (Vec<u8>, usize), held: Option<Reserved>) -> Result<(), Undelivered> {
         let sent = self.outgoing.try_send(Outgoing { frame, sent, _held: held });
         *queued += usize::from(sent.is_ok());
         if let Err(error) = &sent {
@@ -286,26 +298,33 @@ impl Connection {
         past.push_front((id, signer));
     }
 
-    fn past_signer(&self, id: SessionId) -> Option<Arc<Signer>> {
+    pub(crate) fn past_signer(&self, id: SessionId) -> Option<Arc<Signer>> {
         let past = self.past.lock();
         past.iter().find(|(past, _)| *past == id).map(|(_, signer)| Arc::clone(signer))
     }
 
-    fn grant_credits(&self, asked: u16) -> u16 {
+    pub(crate) fn grant_credits(&self, asked: u16) -> u16 {
         self.inbound.grant(asked)
     }
 
-    /// What a request has to wait for, and what those behind it wait for: a request that changes names holds up what comes behind it until it is
-    /// done or waits itself, so that a client finds names as it has left them.
-    fn order(&self, changes_names: bool, held: Held) -> (Option<CancellationToken>, Underway) {
+    /// What a request has to wait for, and what those behind it wait for. A request that changes names holds up the later ones of its tree connect until
+    /// it is done or waits itself, so that a client finds names as it has left them.
+    pub(crate) fn order(&self, tree: (u64, u32), changes_names: bool, held: Reserved) -> (Option<CancellationToken>, Underway) {
         let mut names = self.names.lock();
-        let before = names.clone();
-        let own = changes_names.then(|| names.insert(CancellationToken::new()).clone().drop_guard());
-        (before, Underway { held, names: own, unanswered: None })
+        names.retain(|_, last| !last.is_cancelled());
+        let before = names.get(&tree).cloned();
+        let own = changes_names.then(CancellationToken::new).inspect(|own| drop(names.insert(tree, own.clone())));
+        (before, Underway { held, is_slow: false, names: own.map(CancellationToken::drop_guard), unanswered: None })
+    }
+
+    /// Moves a frame to those that wait for slow storage. False if there are too many of them.
+    pub(crate) fn note_slow(&self, underway: &mut Underway) -> bool {
+        underway.is_slow = underway.is_slow || self.slow_room.take_over(&mut underway.held);
+        underway.is_slow
     }
 
     /// Notes that a frame begins to be carried out: what waits for its turn can have broken nothing yet (smb2.lease.rename_wait).
-    fn note_begun(&self, underway: &mut Underway) {
+    pub(crate) fn note_begun(&self, underway: &mut Underway) {
         let unanswered = CancellationToken::new();
         self.unanswered().push(unanswered.clone());
         underway.unanswered = Some(unanswered.drop_guard());
@@ -340,15 +359,17 @@ impl Unanswered {
 
 /// What others are held up by while a frame is neither answered nor waiting.
 #[derive(Debug)]
-struct Underway {
+pub(crate) struct Underway {
     /// What the frame takes of the connection's room.
-    held: Held,
+    pub(crate) held: Reserved,
+    /// That is a part of the room for slow storage.
+    is_slow: bool,
     /// Held while it changes names: what comes behind it waits for that.
-    names: Option<DropGuard>,
+    pub(crate) names: Option<DropGuard>,
     /// Held until it is answered or waits: breaks wait for that.
-    unanswered: Option<DropGuard>,
+    pub(crate) unanswered: Option<DropGuard>,
 }
 
 /// The client is gone, or does not read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Undelivered;
+pub(crate) struct Undelivered;

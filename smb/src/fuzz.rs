@@ -1,15 +1,8 @@
-//! The fuzz targets for the parsers that run before a logon. They are in the crate because those parsers are private. This is no stable API.
-
-use std::sync::{Arc, LazyLock};
+//! The fuzz targets for the parsers that run before a logon. Those parsers are private. This is no stable API.
 
 pub use smb_logon::fuzz::{kerberos, spnego};
 
-use crate::config::Config;
 pub use crate::dcerpc::fuzz::dcerpc;
-
-/// A server in a domain that knows no user of a file.
-pub(crate) static IN_DOMAIN: LazyLock<Arc<Config>> =
-    LazyLock::new(|| Arc::new(Config { domain: Some(smb_logon::fuzz::domain()), ..Config::new(([127, 0, 0, 1], 0).into()) }));
 
 #[cfg(test)]
 mod tests {

@@ -1,4 +1,4 @@
-//! What is done for each request, one file each (MS-SMB2 3.3.5).
+//! One file for each request (MS-SMB2 3.3.5). A handler decodes it, calls the file service, and encodes the result.
 
 mod acknowledge;
 mod change_notify;
@@ -9,7 +9,6 @@ mod ioctl;
 mod lock;
 mod names;
 pub(crate) mod negotiate;
-mod operate;
 mod pipe;
 mod query_directory;
 mod query_info;
@@ -18,10 +17,9 @@ mod session_setup;
 mod set_info;
 mod transfer;
 mod tree;
-mod wait;
 mod write;
 
-use crate::connection::Context;
+use crate::request::Context;
 use crate::session::Target;
 use crate::wire::simple::Empty;
 use crate::wire::{Command, NtStatus, WireError};

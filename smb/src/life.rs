@@ -1,9 +1,7 @@
-//! One life of this node's SMB server: what its clients have here, and the handle to the lease table. When the life ends, all of it goes, and the
-//! next begins with nothing.
+//! One life of this node's SMB server: its connections and sessions in one incarnation of the file service. When the life ends, all of them end, and
+//! the next begins with nothing.
 
 mod channels;
-mod custody;
-mod looks;
 mod notices;
 mod opening;
 mod sessions;
@@ -11,102 +9,47 @@ pub(crate) mod users;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Instant;
 
-use lease::{ClientGuid, Command, ConnectionId, CreateGuid, FileKey, Generation, LeaseKey, OpenId, Operation, SessionId};
+use lease::{ClientGuid, ConnectionId, CreateGuid, Generation, LeaseKey, OpenId, SessionId};
 use parking_lot::{Mutex, MutexGuard};
-use rpc::client::{Attached, ClientError, Notices, Server, ServerOptions};
-use smb_files::SmbPath;
-use tokio::sync::{Semaphore, watch};
-use tokio_util::task::TaskTracker;
+use smb_service::{Open, Service};
 
 use self::channels::Subject;
-pub(crate) use self::custody::EARLY_ANSWER_HOLDS;
 pub(crate) use self::opening::OpeningGuard;
 use crate::buffers::Buffers;
 use crate::config::Config;
-use crate::connection::{Connection, SendQueues};
+use crate::connection::Connection;
 use crate::identity::Identity;
 use crate::limits::Refusals;
-use crate::open::Open;
 use crate::session::{Channel, Session};
-use crate::share::{Share, blocking};
-use crate::shares::Shares;
+use crate::tcp::SendQueues;
 use crate::wire::NtStatus;
-
-/// Deleted files that the table is being told of at most; for one more the client waits.
-const REPORTS_MAX: usize = 256;
 
 /// One life of this node's SMB server.
 #[derive(Debug)]
 pub(crate) struct Life {
-    /// The lease table.
-    pub(crate) table: Server,
+    pub(crate) service: Arc<Service>,
     pub(crate) config: Arc<Config>,
     pub(crate) identity: Identity,
     pub(crate) refusals: Arc<Refusals>,
-    pub(crate) shares: Arc<Shares>,
     connections: Mutex<BTreeMap<ConnectionId, Arc<Connection>>>,
     sessions: Mutex<sessions::Sessions>,
     /// The break of each lease that was last told from here, to be named by its acknowledgement.
     told: Mutex<BTreeMap<(ClientGuid, LeaseKey), Generation>>,
     unacknowledged: channels::Unacknowledged,
     opening: opening::Opening,
-    looks: looks::Looks,
-    /// Which node the server is attached to.
-    attachment: watch::Receiver<Option<Attached>>,
-    held: notices::Held,
-    reports: Arc<Semaphore>,
-    connection_last: AtomicU64,
+    held: notices::HeldBreaks,
     /// The send queues of the connections to clients.
     pub(crate) queues: Arc<SendQueues>,
     /// Memory for large messages.
     pub(crate) buffers: Arc<Buffers>,
-    /// Changes of files that are under way, each until the table has heard that it is made.
-    pub(crate) changes: TaskTracker,
-    /// Nothing is changed any more.
-    stops: AtomicBool,
 }
 
 impl Life {
-    /// Begins a life: enters it in the log, and has its notices carried out until it ends.
-    pub(crate) async fn begin(
-        config: &Arc<Config>,
-        shares: &Arc<Shares>,
-        refusals: &Arc<Refusals>,
-        options: ServerOptions,
-    ) -> Result<(Arc<Life>, Notices), ClientError> {
-        let (table, notices) = Server::start(options).await?;
-        if let Some(custodian) = config.custodian() {
-            table.set_custodian(custodian);
-        }
-        let seed = match &config.near {
-            Some(near) => near.seed().await.map_err(|why| ClientError::Unavailable(why.to_string()))?,
-            None => None,
-        };
-        let life = Life {
-            identity: Identity::new(config.guid, seed),
-            attachment: table.attachment(),
-            looks: looks::Looks::default(),
-            table,
-            config: Arc::clone(config),
-            refusals: Arc::clone(refusals),
-            shares: Arc::clone(shares),
-            connections: Mutex::default(),
-            sessions: Mutex::default(),
-            told: Mutex::default(),
-            unacknowledged: channels::Unacknowledged::default(),
-            opening: opening::Opening::default(),
-            held: notices::Held::default(),
-            reports: Arc::new(Semaphore::new(REPORTS_MAX)),
-            connection_last: AtomicU64::new(0),
-            queues: Arc::default(),
-            buffers: Arc::default(),
-            changes: TaskTracker::new(),
-            stops: AtomicBool::new(false),
-        };
-        Ok((Arc::new(life), notices))
+    pub(crate) fn new(service: Arc<Service>, config: Arc<Config>, refusals: Arc<Refusals>) -> Life {
+        let identity = Identity::new(config.guid, service.seed());
+        let (connections, sessions, told, unacknowledged, opening, held, queues, buffers) = Default::default();
+        Life { service, config, identity, refusals, connections, sessions, told, unacknowledged, opening, held, queues, buffers }
     }
 
     fn sessions(&self) -> MutexGuard<'_, sessions::Sessions> {
@@ -129,23 +72,11 @@ impl Life {
         (sessions.len(), sessions.all().map(|session| session.open_count()).sum())
     }
 
-    /// Whether clients may cache now. Asked right before what cannot be taken back.
-    pub(crate) fn allows(&self) -> bool {
-        !self.stops.load(Ordering::SeqCst) && self.table.fence().borrow().allows(Instant::now())
-    }
-
-    /// Ends the life in order: once nothing is changed any more, for others may cache files from then on.
+    /// Ends the life in order.
     pub(crate) async fn stop(&self) {
-        self.stops.store(true, Ordering::SeqCst);
+        let stopping = self.service.stop();
         self.drop_connections();
-        self.changes.close();
-        self.changes.wait().await;
-        self.table.clone().stop().await;
-    }
-
-    /// A number for a connection that no other has in this life.
-    pub(crate) fn next_connection(&self) -> ConnectionId {
-        ConnectionId::new(self.connection_last.fetch_add(1, Ordering::Relaxed) + 1)
+        stopping.await;
     }
 
     pub(crate) fn add_connection(&self, connection: &Arc<Connection>) {
@@ -175,33 +106,9 @@ impl Life {
             self.forget_gone(session.client);
         }
         for home in homes {
-            self.report_lost(home).await;
+            self.service.disconnect(home).await;
         }
         self.tell_again(id);
-    }
-
-    /// Has the table know that a connection is gone.
-    async fn report_lost(&self, id: ConnectionId) {
-        if let Err(error) = self.table.disconnect(id).await {
-            // The SDK repeats it until the life ends, and then the table knows anyway.
-            tracing::debug!(connection = %id, %error, "the cluster has not confirmed a disconnect; the SDK retries");
-        }
-    }
-
-    /// Has the table know that a file was deleted. Nobody finds it any more, so no client has to wait until the table does.
-    pub(crate) async fn report_gone(self: &Arc<Self>, file: FileKey) {
-        if self.table.answer_early(|| Command::Deleted { file: file.clone() }).is_some() {
-            return;
-        }
-        let Ok(room) = Arc::clone(&self.reports).acquire_owned().await else { return };
-        let life = Arc::clone(self);
-        tokio::spawn(async move {
-            if let Err(error) = life.table.report_deleted(file).await {
-                // Another server is told to delete it, and finds it gone.
-                tracing::debug!(%error, "cannot report a deletion to the cluster; another server may be asked to repeat it");
-            }
-            drop(room);
-        });
     }
 
     /// Drops every connection of every client.
@@ -211,24 +118,12 @@ impl Life {
         }
     }
 
-    /// Drops the connections of the clients that use a share, so that they go on through another node.
-    pub(crate) fn drop_clients_of(&self, share: &Arc<Share>) {
+    /// Drops the connections of the clients that use a withdrawn share, so that they go on through another node.
+    fn drop_clients_of_withdrawn_shares(&self) {
         let channels: Vec<Channel> =
-            self.sessions().all().filter(|session| session.uses(share)).flat_map(|session| session.channels()).collect();
+            self.sessions().all().filter(|session| session.uses_withdrawn_share()).flat_map(|session| session.channels()).collect();
         for channel in channels {
             channel.connection.end();
-        }
-    }
-
-    /// Lets an open find its file again after a rename through another node. This node's mount may not know the new name, but the table does.
-    pub(crate) async fn follow_rename(&self, open: &Open) {
-        let Some(near) = self.config.near.as_ref().filter(|_| open.share.volume.mount().is_remote()) else { return };
-        let (looked_for, handle) = (Arc::clone(&open.handle), Arc::clone(&open.handle));
-        if blocking(move || Ok(looked_for.is_lost())).await == Ok(true)
-            && let Some(path) = near.path_of(&open.key).await
-        {
-            // If the file is not there either, the request that needs its name says so.
-            blocking(move || handle.is_at(&SmbPath::parse(&path)?)).await.ok();
         }
     }
 
@@ -267,8 +162,7 @@ impl Life {
     pub(crate) async fn tell_use(&self, client: ClientGuid, guid: CreateGuid) {
         let used = self.sessions().of_client(client).find_map(|session| Some((session.id, session.used_as(guid)?)));
         if let Some((session, open)) = used {
-            // If it is not there any more, the table knows more than this server.
-            self.table.operate(session, open, &Operation::Use { position: None }).await.ok();
+            self.service.report_use(session, open).await;
         }
     }
 

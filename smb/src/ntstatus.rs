@@ -1,23 +1,31 @@
-//! What the lease table and the files say, as NTSTATUS. Exhaustive: a new answer has to be given its place here.
+//! The errors of the file service, as NTSTATUS. Exhaustive: a new error has to be given its place here.
 
 use lease::Rejection;
-use rpc::client::CallError;
-use smb_files::Error;
+use smb_service::{Error as ServiceError, FileError as Error};
 
 use crate::wire::NtStatus;
 
-/// What a client is told when the table was not asked in vain.
-pub(crate) fn of_call(error: &CallError) -> NtStatus {
+/// What a client is told when the service has not carried out its request.
+pub(crate) fn status(error: ServiceError) -> NtStatus {
     match error {
-        CallError::Rejected(rejection) => of_rejection(*rejection),
+        ServiceError::File(error) => of_file(error),
+        ServiceError::Rejected(rejection) => of_rejection(rejection),
         // Nothing is granted on a guess: the client tries again, here or on another node.
-        CallError::Unavailable(_) | CallError::Fenced => NtStatus::FILE_NOT_AVAILABLE,
-        CallError::Invalid(_) => NtStatus::INVALID_PARAMETER,
+        ServiceError::Unavailable => NtStatus::FILE_NOT_AVAILABLE,
+        ServiceError::CannotDelete => NtStatus::CANNOT_DELETE,
+        ServiceError::NotPrivileged => NtStatus::PRIVILEGE_NOT_HELD,
+        ServiceError::InvalidOwner => NtStatus::INVALID_OWNER,
+        ServiceError::InvalidDescriptor => NtStatus::INVALID_SECURITY_DESCR,
+        ServiceError::NoData => NtStatus::INVALID_DEVICE_REQUEST,
+        ServiceError::BeyondSource => NtStatus::INVALID_VIEW_SIZE,
+        ServiceError::NoMatch => NtStatus::NO_SUCH_FILE,
+        ServiceError::NoMoreEntries => NtStatus::NO_MORE_FILES,
+        ServiceError::PageTooSmall => NtStatus::INFO_LENGTH_MISMATCH,
     }
 }
 
 /// What a client is told when the table says no (docs/protocol.md has the table).
-pub(crate) fn of_rejection(rejection: Rejection) -> NtStatus {
+fn of_rejection(rejection: Rejection) -> NtStatus {
     match rejection {
         Rejection::StaleIncarnation { .. } | Rejection::Forgotten | Rejection::FileNotAvailable | Rejection::Grace => {
             NtStatus::FILE_NOT_AVAILABLE

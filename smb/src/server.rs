@@ -6,9 +6,11 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rpc::client::{Admin, ClientError, Notices, ServerOptions};
+use rpc::client::{Admin, ServerOptions};
 use rpc::{NearPool as _, NearTable, Ready};
 use smb_files as files;
+use smb_pool::{Listeners, Pool};
+use smb_service::{CONTENDED_PAUSE, OwnNode, Service, Shares};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -19,10 +21,6 @@ use crate::config::Config;
 use crate::dcerpc::{self, MAPPER_PORT, Witness};
 use crate::life::{Life, users};
 use crate::limits::{Refusal, Refusals};
-use crate::own_node::OwnNode;
-use crate::pool::{self, Pool};
-use crate::share::Share;
-use crate::shares::Shares;
 
 /// How long to wait before another life is tried, when the cluster did not take the last one.
 const RETRY: Duration = Duration::from_millis(500);
@@ -64,6 +62,7 @@ pub enum StartError {
 #[derive(Debug)]
 pub struct SmbServer {
     acceptor: Acceptor,
+    service: watch::Receiver<Option<Arc<Service>>>,
     stop: CancellationToken,
     tasks: TaskTracker,
 }
@@ -85,10 +84,7 @@ impl SmbServer {
     /// Listens, and begins lives of this server until it is stopped. Clients are taken only while there is one: nothing is granted on a guess.
     pub async fn start(config: Config, options: ServerOptions) -> Result<SmbServer, StartError> {
         let shares = Shares::new(&config.shares);
-        for slot in shares.iter() {
-            let opened = Share::open_alone(slot.config.clone());
-            slot.serve_alone(opened.map_err(|error| StartError::Share { name: slot.config.name.clone(), error })?);
-        }
+        shares.serve_alone().map_err(|(name, error)| StartError::Share { name, error })?;
         let pool = Pool::new(Vec::new(), options.server, watch::channel(Ready::Yes).1);
         SmbServer::listen(config, options, (Arc::new(shares), Arc::new(pool))).await
     }
@@ -133,11 +129,16 @@ impl SmbServer {
     }
 
     fn supervise(&self, (shares, pool): Served, near: NearTable, others: Admin) {
-        let (acceptor, life, cluster) = (self.acceptor.clone(), self.acceptor.life.clone(), (near.clone(), others.clone()));
-        let shares = async move { shares.supervise(cluster.0, cluster.1, life).await };
-        let pool = async move { tokio::join!(pool::hold(&pool, &near, &acceptor), pool::report_connections(&pool, &near, others)) };
+        let (acceptor, service) = (self.acceptor.clone(), self.service.clone());
+        let (address, users, cluster) = (acceptor.address, acceptor.config.users.clone(), (near.clone(), others.clone()));
+        let listeners = Listeners {
+            address,
+            accept: Arc::new(move |listener| Box::pin(acceptor.clone().run(listener))),
+            service: service.clone(),
+        };
+        let shares = async move { shares.supervise(cluster.0, cluster.1, users, service).await };
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(shares));
-        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(pool));
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(pool.run(near, others, listeners)));
     }
 
     async fn listen(config: Config, options: ServerOptions, served: Served) -> Result<SmbServer, StartError> {
@@ -146,7 +147,8 @@ impl SmbServer {
         let listener = TcpListener::bind(address).await.map_err(listen)?;
         let address = listener.local_addr().map_err(listen)?;
         tracing::info!(%address, "serving SMB");
-        Ok(SmbServer::serve((listener, address), Arc::new(config), served, options))
+        // From here on, `served` has the only list of shares.
+        Ok(SmbServer::serve((listener, address), Arc::new(Config { shares: Vec::new(), ..config }), served, options))
     }
 
     /// Starts the tasks.
@@ -157,16 +159,16 @@ impl SmbServer {
         options: ServerOptions,
     ) -> SmbServer {
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
-        let (alive, life) = watch::channel(None);
-        let (places, refusals, closing, connections) = Default::default();
+        let ((alive, life), (registered, service)) = (watch::channel(None), watch::channel(None));
+        let (counts, refusals, closing, connections) = Default::default();
         let served = (Arc::clone(&config), shares, Arc::clone(&refusals));
         let own = options.endpoints.first().filter(|_| config.near.is_some());
         let own = own.map(|endpoint| OwnNode { endpoint: endpoint.clone(), ready: pool.ready.clone() });
-        tasks.spawn(live(served, (options, own), alive, stop.clone(), tasks.clone()));
+        tasks.spawn(live(served, (options, own), (alive, registered), stop.clone(), tasks.clone()));
         tasks.spawn(users::follow(config.users.clone(), life.clone(), stop.clone()));
-        let acceptor = Acceptor { address, config, places, refusals, pool, life, closing, connections };
+        let acceptor = Acceptor { address, config, counts, refusals, pool, life, closing, connections };
         tasks.spawn(acceptor.closing.clone().run_until_cancelled_owned(acceptor.clone().run(listener)));
-        SmbServer { acceptor, stop, tasks }
+        SmbServer { acceptor, service, stop, tasks }
     }
 
     /// Where it listens.
@@ -178,7 +180,7 @@ impl SmbServer {
     pub fn figures(&self) -> Figures {
         let (sessions, opens) = self.acceptor.life.borrow().as_ref().map_or((0, 0), |life| life.counts());
         let refused = Refusal::ALL.map(|refusal| (refusal, self.acceptor.refusals.count(refusal)));
-        Figures { connections: self.acceptor.places.count(), sessions, opens, refused: BTreeMap::from(refused) }
+        Figures { connections: self.acceptor.counts.count(), sessions, opens, refused: BTreeMap::from(refused) }
     }
 
     /// Gives its addresses away, then ends every connection and the server's life in order: durable opens wait for their clients. A cluster that can not be told finds out
@@ -198,24 +200,29 @@ impl SmbServer {
     }
 }
 
+/// Publishes what belongs to the present life. None between two lives.
+type Present<T> = watch::Sender<Option<Arc<T>>>;
+
 /// Begins one life after the other.
 async fn live(
     (config, shares, refusals): (Arc<Config>, Arc<Shares>, Arc<Refusals>),
     (options, mut own): (ServerOptions, Option<OwnNode>),
-    alive: watch::Sender<Option<Arc<Life>>>,
+    (alive, registered): (Present<Life>, Present<Service>),
     stop: CancellationToken,
     tasks: TaskTracker,
 ) {
     if let Some(near) = &config.near {
         stop.run_until_cancelled(near.await_first_raise()).await;
     }
+    // Under Samba's tests the server never pauses, so that folders keep moving between the nodes.
+    let pause = if config.test_runner.is_some() { Duration::ZERO } else { CONTENDED_PAUSE };
     let mut trying_since = Instant::now();
     while !stop.is_cancelled() {
-        let begun: Result<(Arc<Life>, Notices), ClientError> = tokio::select! {
-            begun = Life::begin(&config, &shares, &refusals, options.clone()) => begun,
+        let begun = tokio::select! {
+            begun = Service::start(Arc::clone(&shares), config.near.clone(), options.clone(), pause) => begun,
             () = stop.cancelled() => break,
         };
-        let (life, notices) = match begun {
+        let (service, notices) = match begun {
             Ok(begun) => begun,
             Err(error) => {
                 if trying_since.elapsed() >= QUIET_FOR {
@@ -225,6 +232,8 @@ async fn live(
                 continue;
             }
         };
+        let life = Arc::new(Life::new(Arc::clone(&service), Arc::clone(&config), Arc::clone(&refusals)));
+        registered.send_replace(Some(service));
         alive.send_replace(Some(Arc::clone(&life)));
         let heeding = tasks.spawn(Arc::clone(&life).heed(notices));
         tokio::select! {
@@ -232,10 +241,11 @@ async fn live(
                 tracing::error!(%error, "the task that handles breaks and other notices failed; dropping all SMB connections");
             },
             // This never matches, so it only runs beside the other two.
-            Some(()) = async { own.as_mut()?.keep_attached(&life.table).await } => {}
+            Some(()) = async { own.as_mut()?.keep_attached(&life.service).await } => {}
             () = stop.cancelled() => {}
         }
         alive.send_replace(None);
+        registered.send_replace(None);
         trying_since = Instant::now();
         if stop.is_cancelled() {
             life.stop().await;

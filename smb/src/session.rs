@@ -6,15 +6,15 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use lease::{ClientGuid, ConnectionId, CreateGuid, LeaseKey, OpenId, SessionId};
 use parking_lot::Mutex;
+use smb_logon::Token;
 use smb_logon::auth::Acceptor;
+use smb_service::Share;
 use tokio_util::sync::CancellationToken;
 
 use crate::connection::Connection;
 use crate::crypto::{Cipher, Opener, Sealer, Signer, SigningAlgorithm};
 use crate::dcerpc::Pipes;
 use crate::open::Open;
-use crate::security::Token;
-use crate::share::Share;
 use crate::wire::NtStatus;
 use crate::wire::negotiate::Dialect;
 
@@ -240,10 +240,10 @@ impl Session {
         self.trees.lock().get(&id).cloned().ok_or(NtStatus::NETWORK_NAME_DELETED)
     }
 
-    /// True if the session has a tree connect to this share.
-    pub(crate) fn uses(&self, share: &Arc<Share>) -> bool {
+    /// True if the session has a tree connect to a share that the node has stopped serving.
+    pub(crate) fn uses_withdrawn_share(&self) -> bool {
         let trees = self.trees.lock();
-        trees.values().any(|tree| tree.share().is_ok_and(|used| Arc::ptr_eq(used, share)))
+        trees.values().any(|tree| tree.share().is_ok_and(|share| share.is_withdrawn()))
     }
 
     /// Forgets a tree connect; what is open on it is returned, to be closed.
@@ -268,7 +268,8 @@ impl Session {
         if !trees.contains_key(&open.tree) {
             return Err(NtStatus::NETWORK_NAME_DELETED);
         }
-        opens.insert(open.id, open);
+        // A replayed CREATE finds its open here already.
+        opens.entry(open.id).or_insert(open);
         Ok(())
     }
 

@@ -8,14 +8,19 @@ use serde_json::Value;
 use super::tree::root;
 
 /// The members of the workspace that each member may use outside its tests.
-const ALLOWED: [(&str, &[&str]); 9] = [
+const ALLOWED: [(&str, &[&str]); 14] = [
     ("fuzz-input", &[]),
     ("lease", &[]),
     ("raft", &["lease"]),
     ("tenure-sdk", &["lease"]),
     ("rpc", &["lease", "raft", "tenure-sdk"]),
     ("tenure-client", &["lease", "tenure-sdk"]),
-    ("smb", &["lease", "rpc"]),
+    ("smb-wire", &["lease"]),
+    ("smb-files", &["lease"]),
+    ("smb-logon", &["lease", "rpc", "smb-wire"]),
+    ("smb-service", &["lease", "rpc", "tenure-sdk", "smb-wire", "smb-files", "smb-logon"]),
+    ("smb-pool", &["lease", "rpc", "smb-service"]),
+    ("smb", &["lease", "rpc", "smb-wire", "smb-files", "smb-logon", "smb-service", "smb-pool"]),
     ("tenure", &["lease", "raft", "rpc", "smb"]),
     ("cluster-tests", &["lease", "raft", "rpc", "smb", "tenure"]),
 ];

@@ -2,6 +2,7 @@
 //!
 //! A local disk can hang too. So half of the workers stay free, and a watchdog thread reports a worker that is stuck.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Once;
 use std::time::{Duration, Instant};
@@ -19,6 +20,10 @@ pub const STUCK_AFTER: Duration = Duration::from_millis(200);
 static CALLS: Mutex<Calls> = Mutex::new(Calls { last: 0, begun: BTreeMap::new() });
 static STUCK: Notify = Notify::const_new();
 
+thread_local! {
+    static IS_INSIDE: Cell<bool> = const { Cell::new(false) };
+}
+
 /// The work that workers do at this moment.
 struct Calls {
     last: u64,
@@ -28,13 +33,17 @@ struct Calls {
 
 /// The permission for this thread to wait for a volume, until it is dropped.
 #[derive(Debug)]
-pub struct InlineCall(u64);
+pub struct InlineCall(Option<u64>);
 
 impl InlineCall {
     /// None if the volume is remote or slow, or if half of the runtime's workers wait for disks already.
     pub fn begin(volume: &Volume) -> Option<InlineCall> {
         static WATCHDOG: Once = Once::new();
         let runtime = runtime_of_this_thread().filter(|_| volume.answers_at_once())?;
+        if IS_INSIDE.get() {
+            // The permission of the outer call covers this one.
+            return Some(InlineCall(None));
+        }
         WATCHDOG.call_once(|| {
             if let Err(error) = std::thread::Builder::new().name("files-watchdog".to_owned()).spawn(watch) {
                 tracing::warn!(%error, "cannot start a thread; a local disk that hangs may delay clients of other shares");
@@ -47,14 +56,18 @@ impl InlineCall {
         calls.last += 1;
         let number = calls.last;
         calls.begun.insert(number, (Instant::now(), Some(volume.clone())));
-        Some(InlineCall(number))
+        IS_INSIDE.set(true);
+        Some(InlineCall(Some(number)))
     }
 }
 
 impl Drop for InlineCall {
     fn drop(&mut self) {
-        // The last reference to a volume is not dropped under the lock.
-        let _call = CALLS.lock().begun.remove(&self.0);
+        if let Some(number) = self.0 {
+            IS_INSIDE.set(false);
+            // The last reference to a volume is not dropped under the lock.
+            let _call = CALLS.lock().begun.remove(&number);
+        }
     }
 }
 

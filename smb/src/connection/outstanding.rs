@@ -33,13 +33,8 @@ struct InFlight {
 }
 
 impl Connection {
-    /// Whether anything is being carried out.
-    pub(super) fn has_requests(&self) -> bool {
-        !self.outstanding.lock().requests.is_empty()
-    }
-
     /// Notes a request that begins; what ends it early.
-    pub(super) fn begin_request(&self, message_id: u64, bytes: usize) -> CancellationToken {
+    pub(crate) fn begin_request(&self, message_id: u64, bytes: usize) -> CancellationToken {
         let cancel = CancellationToken::new();
         let request = InFlight { cancel: cancel.clone(), waiting: false, async_id: None, kept: None, bytes };
         self.outstanding.lock().requests.insert(message_id, request);
@@ -47,8 +42,8 @@ impl Connection {
     }
 
     /// Counts a request among those that wait; false if as many do as may (MS-SMB2 3.3.4.2).
-    pub(super) fn count_waiting(&self, message_id: u64) -> bool {
-        let limits = &self.life.config.limits;
+    pub(crate) fn count_waiting(&self, message_id: u64) -> bool {
+        let limits = &self.config.limits;
         let bytes_max = usize::try_from(limits.in_flight_bytes_max).unwrap_or(usize::MAX);
         let mut outstanding = self.outstanding.lock();
         let (waiting, waiting_bytes) = (outstanding.waiting, outstanding.waiting_bytes);
@@ -67,7 +62,7 @@ impl Connection {
     }
 
     /// Gives a request a number of its own, for its interim response.
-    pub(super) fn make_async(&self, message_id: u64) -> u64 {
+    pub(crate) fn make_async(&self, message_id: u64) -> u64 {
         let async_id = self.async_last.fetch_add(1, Ordering::Relaxed) + 1;
         let mut outstanding = self.outstanding.lock();
         if let Some(request) = outstanding.requests.get_mut(&message_id) {
@@ -76,7 +71,7 @@ impl Connection {
         async_id
     }
 
-    pub(super) fn keep_request(&self, message_id: u64, session: SessionId) {
+    pub(crate) fn keep_request(&self, message_id: u64, session: SessionId) {
         let mut outstanding = self.outstanding.lock();
         if let Some(request) = outstanding.requests.get_mut(&message_id) {
             request.kept = Some(session);
@@ -89,7 +84,7 @@ impl Connection {
         requests.into_values().map(|request| (request.cancel, request.kept)).collect()
     }
 
-    pub(super) fn end_request(&self, message_id: u64) {
+    pub(crate) fn end_request(&self, message_id: u64) {
         let mut outstanding = self.outstanding.lock();
         if let Some(request) = outstanding.requests.remove(&message_id).filter(|request| request.waiting) {
             outstanding.waiting -= 1;
@@ -98,7 +93,7 @@ impl Connection {
     }
 
     /// CANCEL (MS-SMB2 3.3.5.16): the request is found by its AsyncId, or by its message id.
-    pub(super) fn cancel_request(&self, async_id: Option<u64>, message_id: u64) {
+    pub(crate) fn cancel_request(&self, async_id: Option<u64>, message_id: u64) {
         let outstanding = self.outstanding.lock();
         let request = match async_id {
             Some(id) => outstanding.requests.values().find(|request| request.async_id == Some(id)),

@@ -10,14 +10,14 @@ const UNIT: usize = 1 << 10;
 
 /// The room of one connection.
 #[derive(Debug)]
-pub(super) struct Room {
+pub(crate) struct Room {
     all: u32,
     free: Arc<Semaphore>,
 }
 
 /// A part of it, given back when this goes.
 #[derive(Debug)]
-pub(super) struct Held {
+pub(crate) struct Reserved {
     units: u32,
     permit: OwnedSemaphorePermit,
 }
@@ -29,18 +29,23 @@ impl Room {
     }
 
     /// Waits for room for so many bytes. Whoever wants more than there is gets all.
-    pub(super) async fn take(&self, bytes: usize) -> Held {
+    pub(crate) async fn take(&self, bytes: usize) -> Reserved {
         let units = units(bytes).min(self.all);
         let permit = Arc::clone(&self.free).acquire_many_owned(units).await.expect("nobody closes the semaphore");
-        Held { units, permit }
+        Reserved { units, permit }
     }
 
     /// Waits for room for so many bytes more, or for what there is beside what is held already.
-    pub(super) async fn take_more(&self, held: &mut Held, bytes: usize) {
+    pub(crate) async fn take_more(&self, held: &mut Reserved, bytes: usize) {
         let units = units(bytes).min(self.all - held.units);
         let permit = Arc::clone(&self.free).acquire_many_owned(units).await.expect("nobody closes the semaphore");
         held.units += units;
         held.permit.merge(permit);
+    }
+
+    /// Moves what is held of another room into this one. False if this one is too full.
+    pub(super) fn take_over(&self, held: &mut Reserved) -> bool {
+        Arc::clone(&self.free).try_acquire_many_owned(held.units).map(|permit| held.permit = permit).is_ok()
     }
 }
 

@@ -1,19 +1,22 @@
 //! The fuzz target for PDUs and the arguments of calls. It leaves out `srvsvc`, which needs a running server.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use bytes::BytesMut;
 use futures::FutureExt as _;
-use smb_logon::fuzz as issue;
 use smb_logon::fuzz::parts;
 use smb_logon::ndr::{Handle, Reader};
+use smb_logon::{Token, fuzz as issue};
 
 use super::association::{Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
 use super::lsa::Policies;
 use super::witness::Registered;
 use super::{Answer, Fault, Interface, Witness, pdu, tcp, workstation};
-use crate::fuzz::IN_DOMAIN;
-use crate::security::Token;
+use crate::config::Config;
+
+/// A server in a domain that knows no user of a file.
+pub(super) static IN_DOMAIN: LazyLock<Arc<Config>> =
+    LazyLock::new(|| Arc::new(Config { domain: Some(issue::domain()), ..Config::new(([127, 0, 0, 1], 0).into()) }));
 
 const INTERFACES: &[Interface] =
     &[Interface::Mapper, Interface::Management, Interface::Witness, Interface::Lsa, Interface::Wkssvc, Interface::Dssetup];

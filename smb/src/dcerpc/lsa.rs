@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use smb_logon::Token;
 use smb_logon::domain::{Named, Query, SidType, account_domain, look_up};
 use smb_logon::ndr::Field::{Counted, NoGuid, Null, Number};
 use smb_logon::ndr::{Field, Handle, Reader, Writer};
 
 use super::{Answer, Fault, workstation};
 use crate::config::Config;
-use crate::security::Token;
 use crate::wire::NtStatus;
 
 const CLOSE: u16 = 0;

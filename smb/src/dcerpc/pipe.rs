@@ -6,15 +6,15 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use lease::OpenId;
 use parking_lot::{Mutex, MutexGuard};
+use smb_logon::Token;
 use smb_logon::ndr::Reader;
-use tokio::sync::{OwnedSemaphorePermit, watch};
+use smb_service::Shares;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 use super::association::{ARGUMENT_BYTES_MAX, Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
 use super::lsa::Policies;
 use super::{Answer, Fault, Interface, pdu, srvsvc, workstation};
-use crate::connection::Connection;
-use crate::life::Life;
-use crate::security::Token;
+use crate::config::Config;
 use crate::wire::NtStatus;
 
 pub(crate) const PIPES_PER_CONNECTION_MAX: usize = 32;
@@ -46,12 +46,16 @@ impl Pipes {
         self.0.lock()
     }
 
-    pub(crate) fn open(&self, name: &str, connection: &Connection, token: Arc<Token>) -> Result<OpenId, NtStatus> {
+    pub(crate) fn open(
+        &self,
+        name: &str,
+        (config, peer, room): (&Arc<Config>, &str, &Arc<Semaphore>),
+        token: Arc<Token>,
+    ) -> Result<OpenId, NtStatus> {
         let interfaces = interfaces_of(name).ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)?;
-        let place = Arc::clone(&connection.pipes).try_acquire_owned().map_err(|_| NtStatus::INSUFFICIENT_RESOURCES)?;
+        let place = Arc::clone(room).try_acquire_owned().map_err(|_| NtStatus::INSUFFICIENT_RESOURCES)?;
         let bytes_max = if token.is_anonymous() { SMALL_ARGUMENT_BYTES_MAX } else { ARGUMENT_BYTES_MAX };
-        let association =
-            Some(Association::new(Arc::clone(&connection.life.config), connection.peer.clone(), interfaces, bytes_max));
+        let association = Some(Association::new(Arc::clone(config), peer.to_owned(), interfaces, bytes_max));
         let (policies, input, output, written) = Default::default();
         let id = OpenId::new(rand::random::<u64>() >> 1);
         self.all().insert(id, Arc::new(Pipe { association, token, policies, input, output, written, _place: place }.into()));
@@ -93,7 +97,7 @@ impl Pipe {
     }
 
     /// Takes bytes, and carries out each call that they complete.
-    pub(crate) async fn write(&mut self, life: &Life, bytes: &[u8]) -> Result<(), NtStatus> {
+    pub(crate) async fn write(&mut self, server: (&Config, &Shares), bytes: &[u8]) -> Result<(), NtStatus> {
         self.written.send_replace(());
         let mut association = self
             .association
@@ -106,7 +110,7 @@ impl Pipe {
                 Received::Nothing => {}
                 Received::Reply(reply) => self.output.push_back(reply),
                 Received::Call(call) => {
-                    let answer = self.answer(life, &call).await;
+                    let answer = self.answer(server, &call).await;
                     self.output.extend(association.respond(&call, answer));
                 }
             }
@@ -129,14 +133,14 @@ impl Pipe {
         Ok((NtStatus::BUFFER_OVERFLOW, message))
     }
 
-    async fn answer(&mut self, life: &Life, call: &Call) -> Answer {
+    async fn answer(&mut self, server: (&Config, &Shares), call: &Call) -> Answer {
         let (operation, arguments) = (call.operation, &mut Reader::new(&call.arguments));
         match call.interface {
-            Some(Interface::Srvsvc) => srvsvc::answer(life, &self.token, operation, arguments).await,
-            Some(Interface::Lsa) => self.policies.answer(&life.config, &self.token, operation, arguments).await,
+            Some(Interface::Srvsvc) => srvsvc::answer(server, &self.token, operation, arguments).await,
+            Some(Interface::Lsa) => self.policies.answer(server.0, &self.token, operation, arguments).await,
             Some(Interface::Wkssvc | Interface::Dssetup) if operation != 0 => Err(Fault::UnknownOperation),
-            Some(Interface::Wkssvc) => workstation::names(&life.config, arguments).ok_or(Fault::BadArguments),
-            Some(Interface::Dssetup) => workstation::role(&life.config, arguments).await.ok_or(Fault::BadArguments),
+            Some(Interface::Wkssvc) => workstation::names(server.0, arguments).ok_or(Fault::BadArguments),
+            Some(Interface::Dssetup) => workstation::role(server.0, arguments).await.ok_or(Fault::BadArguments),
             Some(Interface::Mapper | Interface::Management | Interface::Witness) | None => Err(Fault::UnknownInterface),
         }
     }

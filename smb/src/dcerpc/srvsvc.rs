@@ -3,18 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use smb_files::SmbPath;
+use smb_logon::Token;
 use smb_logon::ndr::Field::{Null, Number, Text};
 use smb_logon::ndr::{Field, Reader, Writer};
+use smb_service::{PIPES, Shares, Slot};
 use tokio::time::{Instant, timeout_at};
 
 use super::workstation::{PLATFORM, VERSION};
 use super::{Answer, Fault, win32};
-use crate::config::PIPES;
-use crate::life::Life;
-use crate::security::{self, Token};
-use crate::shares::Slot;
-use crate::wire::create::AccessMask;
+use crate::config::Config;
 
 const SHARE_ENUM: u16 = 15;
 const SHARE_GET_INFO: u16 = 16;
@@ -28,27 +25,32 @@ const SERVER_TYPE: u32 = 0x9003;
 /// A share whose access list is not read by then is left out.
 const ACCESS_CHECKS_WITHIN: Duration = Duration::from_secs(5);
 
-pub(super) async fn answer(life: &Life, token: &Arc<Token>, operation: u16, arguments: &mut Reader<'_>) -> Answer {
+pub(super) async fn answer(
+    (config, shares): (&Config, &Shares),
+    token: &Arc<Token>,
+    operation: u16,
+    arguments: &mut Reader<'_>,
+) -> Answer {
     let _server = arguments.optional_text().ok_or(Fault::BadArguments)?;
     let answer = match operation {
-        SHARE_ENUM | SHARE_ENUM_STICKY => list(life, token, operation, arguments).await,
-        SHARE_GET_INFO => one(life, token, arguments).await,
-        SHARE_CHECK if token.is_administrator() => arguments.text().map(|path| check(life, &path)),
-        SERVER_GET_INFO => arguments.u32().map(|level| Writer::information(level, server(life, level))),
+        SHARE_ENUM | SHARE_ENUM_STICKY => list(shares, token, operation, arguments).await,
+        SHARE_GET_INFO => one(shares, token, arguments).await,
+        SHARE_CHECK if token.is_administrator() => arguments.text().map(|path| check(shares, &path)),
+        SERVER_GET_INFO => arguments.u32().map(|level| Writer::information(level, server(config, level))),
         _ => return Err(Fault::UnknownOperation),
     };
     answer.ok_or(Fault::BadArguments)
 }
 
 /// All shares come in one answer, whatever size the client prefers. Those that end in `$` are left out, because not all clients hide them.
-async fn list(life: &Life, token: &Arc<Token>, operation: u16, arguments: &mut Reader<'_>) -> Option<Writer> {
+async fn list(shares: &Shares, token: &Arc<Token>, operation: u16, arguments: &mut Reader<'_>) -> Option<Writer> {
     let (level, _switch) = (arguments.u32()?, arguments.u32()?);
     if arguments.pointer()? && arguments.counted_header()? {
         arguments.u32()?;
     }
     let (_preferred_bytes, resumes) = (arguments.u32()?, arguments.pointer()?);
     let (mut names, deadline) = (Vec::new(), Instant::now() + ACCESS_CHECKS_WITHIN);
-    for slot in life.shares.iter() {
+    for slot in shares.iter() {
         if !slot.config.name.ends_with('$') && is_shown(slot, token, deadline).await {
             names.push(slot.config.name.as_str());
         }
@@ -63,9 +65,9 @@ async fn list(life: &Life, token: &Arc<Token>, operation: u16, arguments: &mut R
     Some(if resumes { out.pointer() } else { out }.u32(0).u32(result))
 }
 
-async fn one(life: &Life, token: &Arc<Token>, arguments: &mut Reader<'_>) -> Option<Writer> {
+async fn one(shares: &Shares, token: &Arc<Token>, arguments: &mut Reader<'_>) -> Option<Writer> {
     let (name, level) = (arguments.text()?, arguments.u32()?);
-    let slot = life.shares.iter().find(|slot| lease::case::same(&slot.config.name, &name));
+    let slot = shares.named(&name);
     let fields = match slot {
         Some(slot) if is_shown(slot, token, Instant::now() + ACCESS_CHECKS_WITHIN).await => share(&slot.config.name, level, token),
         None if name.eq_ignore_ascii_case(PIPES) => share(PIPES, level, token),
@@ -75,8 +77,8 @@ async fn one(life: &Life, token: &Arc<Token>, arguments: &mut Reader<'_>) -> Opt
 }
 
 /// Says whether a path that [`share`] has made up is shared, and as which type.
-fn check(life: &Life, path: &str) -> Writer {
-    let is_share = |name: &str| life.shares.iter().any(|slot| lease::case::same(&slot.config.name, name));
+fn check(shares: &Shares, path: &str) -> Writer {
+    let is_share = |name: &str| shares.named(name).is_some();
     let shared = path.is_empty() || path.strip_prefix("C:\\").is_some_and(is_share);
     Writer::default().u32(if path.is_empty() { PIPES_TYPE } else { 0 }).u32(if shared {
         win32::SUCCESS
@@ -86,16 +88,7 @@ fn check(life: &Life, path: &str) -> Writer {
 }
 
 async fn is_shown(slot: &Slot, token: &Arc<Token>, deadline: Instant) -> bool {
-    if token.is_anonymous() && !slot.config.anonymous {
-        return false;
-    } else if !slot.config.hide_if_denied {
-        return true;
-    }
-    let (Some(share), token) = (slot.served_now().filter(|_| slot.is_working()), Arc::clone(token)) else { return false };
-    let allowed = tokio::task::spawn_blocking(move || {
-        security::allowed(&share.config, &token, &share.volume.open_existing(&SmbPath::parse("")?)?, &[])
-    });
-    matches!(timeout_at(deadline, allowed).await, Ok(Ok(Ok(allowed))) if allowed.contains(AccessMask::READ_DATA))
+    timeout_at(deadline, slot.is_shown_to(token)).await == Ok(true)
 }
 
 /// SHARE_INFO of a level (MS-SRVS 2.2.4.22 and following). The path is made up, since that of the host is of no use to a client.
@@ -128,8 +121,8 @@ fn share(name: &str, level: u32, token: &Token) -> Result<Vec<Field>, u32> {
 }
 
 /// SERVER_INFO of a level (MS-DTYP 2.3.11, 2.3.12).
-fn server(life: &Life, level: u32) -> Result<Vec<Field>, u32> {
-    let name = [PLATFORM, Text(life.config.names.netbios().to_owned())];
+fn server(config: &Config, level: u32) -> Result<Vec<Field>, u32> {
+    let name = [PLATFORM, Text(config.names.netbios().to_owned())];
     match level {
         100 => Ok(name.to_vec()),
         101 => Ok([name, VERSION, [Number(SERVER_TYPE), Text("Tenure".to_owned())]].concat()),

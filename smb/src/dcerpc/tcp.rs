@@ -7,6 +7,7 @@ use bytes::BytesMut;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use smb_logon::ndr::Reader;
+use smb_service::budget::Descriptors;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -15,9 +16,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::association::{Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
 use super::witness::Registered;
 use super::{Answer, Fault, Interface, Witness, management, mapper, pdu};
-use crate::budget::Descriptors;
+use crate::admission::ConnectionCounts;
 use crate::config::Config;
-use crate::places::Places;
 
 pub(crate) const MAPPER_PORT: u16 = 135;
 /// Calls of one connection that are under way.
@@ -27,7 +27,7 @@ const RETRY: Duration = Duration::from_millis(500);
 
 /// Serves a port, within the limits that SMB connections have, until it is dropped.
 pub(crate) async fn serve(listener: TcpListener, config: Arc<Config>, witness: Arc<Witness>) {
-    let (places, mut connections) = (Arc::new(Places::default()), JoinSet::new());
+    let (places, mut connections) = (Arc::new(ConnectionCounts::default()), JoinSet::new());
     loop {
         let Ok((stream, peer)) = listener.accept().await else {
             sleep(RETRY).await;
@@ -48,7 +48,7 @@ pub(crate) async fn serve(listener: TcpListener, config: Arc<Config>, witness: A
 
 /// Returns when the connection has ended.
 async fn converse(mut stream: TcpStream, config: &Arc<Config>, witness: &Witness) -> Option<()> {
-    crate::connection::probe(&stream, config.limits.unreachable_max).ok()?;
+    crate::tcp::probe(&stream, config.limits.unreachable_max).ok()?;
     let mut association = Association::new(
         Arc::clone(config),
         stream.peer_addr().ok()?.to_string(),

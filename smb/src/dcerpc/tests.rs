@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use smb_logon::auth::{Acceptor, Users};
 use smb_logon::domain::{Query, SidType, look_up};
-use smb_logon::fuzz as issue;
 use smb_logon::ndr::{Field, Reader, Writer};
+use smb_logon::{Sid, Token, fuzz as issue};
 
 use super::association::{ARGUMENT_BYTES_MAX, Association, NDR, Received};
 use super::lsa::Policies;
 use super::{Fault, Interface, management, pdu, uuid};
 use crate::config::Config;
-use crate::security::{Sid, Token};
 use crate::wire::NtStatus;
 
 fn config() -> Arc<Config> {
@@ -94,7 +93,7 @@ fn a_fault_says_that_the_call_was_not_carried_out() {
 #[test]
 fn a_bind_may_have_its_token_in_pieces() {
     let mut association =
-        Association::new(Arc::clone(&crate::fuzz::IN_DOMAIN), String::new(), &[Interface::Lsa], ARGUMENT_BYTES_MAX);
+        Association::new(Arc::clone(&super::fuzz::IN_DOMAIN), String::new(), &[Interface::Lsa], ARGUMENT_BYTES_MAX);
     let token = issue::in_init(&hex_literal::hex!("06092a864882f712010202"), &issue::token(1, 0, true));
     let body = [&bind()[pdu::HEADER_BYTES..], &[9, 5, 0, 0, 0, 0, 0, 0]].concat();
     for (kind, piece) in [(pdu::BIND, &token[..100]), (pdu::ALTER_CONTEXT, &token[100..])] {

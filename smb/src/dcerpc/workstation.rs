@@ -1,11 +1,11 @@
 //! The calls by which a client learns which domain a server is in.
 
+use smb_logon::Sid;
 use smb_logon::ndr::Field::{NoGuid, Null, Number, Text};
 use smb_logon::ndr::{Field, Reader, Writer};
 
 use super::win32;
 use crate::config::Config;
-use crate::security::Sid;
 
 /// PLATFORM_ID_NT, and the version of the first Windows with SMB 3.1.1.
 pub(super) const PLATFORM: Field = Number(500);

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use lease::LeaseKey;
 
 use super::{Answer, malformed};
-use crate::connection::Context;
-use crate::ntstatus::of_call;
+use crate::ntstatus::status;
+use crate::request::Context;
 use crate::wire::NtStatus;
 use crate::wire::oplock_break::{Acknowledgement, LeaseAck, OplockBreak};
 
@@ -20,11 +20,11 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
 /// Of a lease: it may have been told of by another node, and then counts for whichever break runs.
 async fn of_lease(context: &Context, ack: LeaseAck, out: &mut Vec<u8>) -> Answer {
     let session = context.session()?;
-    let life = &context.connection.life;
+    let life = &context.life;
     let key: LeaseKey = ack.key;
     let generation = life.told(session.client, key);
-    let state = life.table.acknowledge_bits(session.client, key, ack.state, generation).await;
-    let state = state.map_err(|error| of_call(&error))?;
+    let state = life.service.acknowledge((session.client, key), ack.state, generation).await;
+    let state = state.map_err(status)?;
     LeaseAck { key, state: state.bits() }.encode(out);
     Ok(NtStatus::SUCCESS)
 }
@@ -32,15 +32,15 @@ async fn of_lease(context: &Context, ack: LeaseAck, out: &mut Vec<u8>) -> Answer
 async fn of_oplock(context: &mut Context, ack: OplockBreak, out: &mut Vec<u8>) -> Answer {
     let session = Arc::clone(context.session()?);
     let open = context.open(ack.file_id)?;
-    context.connection.life.forget_oplock_break(open.id);
-    let told = open.told();
+    context.life.forget_oplock_break(open.id);
+    let told = *open.last_break.lock();
     if told.is_some_and(|told| !told.ack_required) {
         // smb2.oplock.levelii500: Windows answers so who acknowledges what needs no acknowledgement, and may know nothing of it any more.
         return Err(NtStatus::INVALID_OPLOCK_PROTOCOL);
     }
     let generation = told.map(|told| told.generation);
-    let level = context.connection.life.table.acknowledge_oplock(session.id, open.id, ack.level, generation).await;
-    let level = level.map_err(|error| of_call(&error))?;
+    let level = context.life.service.acknowledge_oplock((session.id, open.id), ack.level, generation).await;
+    let level = level.map_err(status)?;
     OplockBreak { level: level.to_byte(), file_id: ack.file_id }.encode(out);
     Ok(NtStatus::SUCCESS)
 }

@@ -7,15 +7,12 @@ mod ranges;
 mod testing;
 mod validate;
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use smb_files::Kind;
-
 use super::{Answer, malformed, transfer};
-use crate::connection::Context;
-use crate::ntstatus::of_call;
+use crate::ntstatus::status;
 use crate::open::Open;
+use crate::request::Context;
 use crate::wire::ioctl::{IS_FSCTL, IoctlRequest, IoctlResponse, ResiliencyRequest, codes};
 use crate::wire::negotiate::Dialect;
 use crate::wire::{FileId, NtStatus};
@@ -74,8 +71,7 @@ impl From<Vec<u8>> for Output {
 }
 
 /// Carries out a control of an open.
-async fn of_open(context: &mut Context, open: &Arc<Open>, request: &IoctlRequest<'_>) -> Result<Output, NtStatus> {
-    context.expect_disk();
+async fn of_open(context: &mut Context, open: &Open, request: &IoctlRequest<'_>) -> Result<Output, NtStatus> {
     let bytes = match request.code {
         codes::SRV_COPYCHUNK | codes::SRV_COPYCHUNK_WRITE => return copy::copy(context, open, request).await,
         codes::QUERY_ALLOCATED_RANGES => return ranges::allocated(context, open, request).await,
@@ -97,18 +93,14 @@ async fn of_open(context: &mut Context, open: &Arc<Open>, request: &IoctlRequest
 }
 
 /// FSCTL_LMR_REQUEST_RESILIENCY: the open is kept without a connection, whatever it caches (MS-SMB2 3.3.5.15.9).
-async fn make_resilient(context: &Context, open: &Open, input: &[u8]) -> Result<Vec<u8>, NtStatus> {
+async fn make_resilient(context: &mut Context, open: &Open, input: &[u8]) -> Result<Vec<u8>, NtStatus> {
     if context.connection.negotiated().is_none_or(|negotiated| negotiated.dialect == Dialect::SMB_2_0_2) {
         return Err(NtStatus::INVALID_DEVICE_REQUEST);
     }
     let asked = ResiliencyRequest::decode(input).map_err(malformed)?;
     let timeout = Duration::from_millis(asked.timeout.into());
-    let session = context.session()?.id;
     // The table refuses what is longer than it keeps anything.
-    let id = context.connection.life.known(session, open).await.map_err(|error| of_call(&error))?;
-    let kept = context.connection.life.table.make_resilient(session, id, timeout).await;
-    kept.map_err(|error| of_call(&error))?;
-    open.keep();
+    open.make_resilient(&mut context.caller()?, timeout).await.map_err(status)?;
     Ok(Vec::new())
 }
 
@@ -127,9 +119,4 @@ fn object_id(context: &Context, open: &Open, max_output: u32) -> Result<Vec<u8>,
 fn set_compression(input: &[u8]) -> Result<Vec<u8>, NtStatus> {
     let format = input.first_chunk().ok_or(NtStatus::INVALID_PARAMETER)?;
     if u16::from_le_bytes(*format) == UNCOMPRESSED { Ok(Vec::new()) } else { Err(NtStatus::NOT_SUPPORTED) }
-}
-
-/// Whether a control that is about data makes sense here.
-fn has_data(open: &Open) -> Result<(), NtStatus> {
-    if open.handle.kind() == Kind::Directory { Err(NtStatus::INVALID_PARAMETER) } else { Ok(()) }
 }

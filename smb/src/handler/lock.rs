@@ -1,18 +1,12 @@
 //! LOCK (MS-SMB2 3.3.5.14).
 
-use std::sync::Arc;
+use lease::{ByteRange, LockSequence, RangeLock};
 
-use lease::{ByteRange, Lock, LockSequence, RangeLock, Unlock};
-use smb_files::Kind;
-
-use super::wait::answer_to;
 use super::{Answer, malformed};
-use crate::connection::Context;
-use crate::ntstatus::{of_call, of_file};
+use crate::ntstatus::status;
 use crate::open::Open;
-use crate::share::shortly;
+use crate::request::Context;
 use crate::wire::NtStatus;
-use crate::wire::create::AccessMask;
 use crate::wire::lock::{LockElement, LockFlags, LockRequest};
 use crate::wire::negotiate::Dialect;
 use crate::wire::simple::Empty;
@@ -21,16 +15,17 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let request = LockRequest::decode(message).map_err(malformed)?;
     let open = context.open(request.file_id)?;
     let asked = Asked::read(&request.locks)?;
-    if open.handle.kind() == Kind::Directory {
-        return Err(NtStatus::INVALID_PARAMETER);
-    }
-    if !open.access.intersects(AccessMask::READ_DATA | AccessMask::WRITE_DATA) {
-        return Err(NtStatus::ACCESS_DENIED);
-    }
     let sequence = sequence(context, &open, &request);
+    let caller = &mut context.caller()?;
     match asked {
-        Asked::Locks { locks, wait } => lock(context, &open, (locks, wait), sequence).await?,
-        Asked::Unlocks { ranges, whole } => unlock(context, &open, ranges, whole, sequence).await?,
+        Asked::Locks { locks, wait } => open.lock(caller, locks, wait, sequence).await.map_err(status)?,
+        Asked::Unlocks { ranges, whole } => {
+            // A request that ends in an error is not one that was carried out.
+            open.unlock(caller, ranges, sequence.filter(|_| whole)).await.map_err(status)?;
+            if !whole {
+                return Err(NtStatus::INVALID_PARAMETER);
+            }
+        }
     }
     Empty::default().encode(out);
     Ok(NtStatus::SUCCESS)
@@ -97,37 +92,6 @@ fn sequence(context: &Context, open: &Open, request: &LockRequest) -> Option<Loc
         return None;
     }
     LockSequence::new(request.sequence_index, request.sequence_number)
-}
-
-/// Locks, and waits for it where that was asked for, with the client being told so.
-async fn lock(
-    context: &mut Context,
-    open: &Arc<Open>,
-    (locks, wait): (Vec<RangeLock>, bool),
-    sequence: Option<LockSequence>,
-) -> Result<(), NtStatus> {
-    let session = context.session()?.id;
-    let handle = Arc::clone(&open.handle);
-    let stat = shortly(&open.share.volume, move || handle.stat()).await.map_err(of_file)?;
-    // A host that has not given the data its place yet, or needs none for it, says less than there is.
-    let allocation = stat.allocated.max(stat.size);
-    let lock = Lock { session, open: open.id, locks, wait, sequence, allocation };
-    let pending = context.connection.life.table.begin_lock(&lock);
-    answer_to(context, pending).await.map_err(|error| of_call(&error))
-}
-
-async fn unlock(
-    context: &Context,
-    open: &Open,
-    ranges: Vec<ByteRange>,
-    whole: bool,
-    sequence: Option<LockSequence>,
-) -> Result<(), NtStatus> {
-    // A request that ends in an error is not one that was carried out.
-    let sequence = sequence.filter(|_| whole);
-    let unlock = Unlock { session: context.session()?.id, open: open.id, ranges, sequence };
-    context.connection.life.table.unlock(unlock).await.map_err(|error| of_call(&error))?;
-    if whole { Ok(()) } else { Err(NtStatus::INVALID_PARAMETER) }
 }
 
 #[cfg(test)]

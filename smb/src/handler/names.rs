@@ -1,6 +1,6 @@
 //! Paths as clients write them, taken as Samba takes them (MS-FSCC 2.1.5.1).
 
-use smb_files::SmbPath;
+use smb_service::SmbPath;
 
 use crate::ntstatus::of_file;
 use crate::wire::NtStatus;

@@ -10,8 +10,10 @@ use rand::RngExt as _;
 use super::{Answer, malformed};
 use crate::auth;
 use crate::config::Config;
-use crate::connection::{Connection, Context, Negotiated};
+use crate::connection::{Connection, Negotiated};
 use crate::crypto::{Cipher, SigningAlgorithm};
+use crate::life::Life;
+use crate::request::Context;
 use crate::wire::header::HEADER_LENGTH;
 use crate::wire::negotiate::{
     Capabilities, Dialect, HashAlgorithm, NegotiateContext, NegotiateRequest, NegotiateResponse, SecurityMode, contexts,
@@ -45,11 +47,11 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     let is_nameless = dialect == Dialect::SMB_2_0_2 && request.client_guid == ClientGuid::default();
     let client = if is_nameless { nameless() } else { request.client_guid };
     let mut capabilities = capabilities(dialect, request.capabilities, cipher);
-    if connection.life.config.shares.iter().all(|share| share.early_answers) {
+    if context.life.service.shares.iter().all(|slot| slot.config.early_answers) {
         // No share would grant a directory lease, and Linux would ask for one in vain before each read of a folder.
         capabilities = capabilities.difference(Capabilities::DIRECTORY_LEASING);
     }
-    let body = response(&connection, dialect, capabilities, contexts);
+    let body = response(&context.life, dialect, capabilities, contexts);
     let negotiated = Negotiated {
         dialect,
         client,
@@ -162,13 +164,8 @@ fn capabilities(dialect: Dialect, client: Capabilities, cipher: Option<Cipher>) 
     capabilities
 }
 
-fn response(
-    connection: &Connection,
-    dialect: Dialect,
-    capabilities: Capabilities,
-    contexts: Vec<NegotiateContext>,
-) -> NegotiateResponse {
-    let config = &connection.life.config;
+fn response(life: &Life, dialect: Dialect, capabilities: Capabilities, contexts: Vec<NegotiateContext>) -> NegotiateResponse {
+    let config = &life.config;
     let transfer = if capabilities.contains(Capabilities::LARGE_MTU) {
         config.transfer_bytes_max
     } else {
@@ -177,7 +174,7 @@ fn response(
     NegotiateResponse {
         security_mode: security_mode(config),
         dialect,
-        server_guid: connection.life.identity.guid,
+        server_guid: life.identity.guid,
         capabilities,
         max_transact_size: transfer,
         max_read_size: transfer,
@@ -191,7 +188,7 @@ fn response(
 
 /// The answer to a NEGOTIATE of SMB 1 that offers SMB 2 too (MS-SMB2 3.3.5.3.1): 2.0.2, or whatever a second NEGOTIATE comes to.
 /// None if the client offers only SMB 1.
-pub(crate) fn answer_smb1(connection: &Arc<Connection>, frame: &[u8]) -> Result<Option<Vec<u8>>, WireError> {
+pub(crate) fn answer_smb1(life: &Life, connection: &Connection, frame: &[u8]) -> Result<Option<Vec<u8>>, WireError> {
     let offered = Smb1Negotiate::decode(frame)?;
     let dialect = if offered.smb_2_wildcard {
         Dialect::WILDCARD
@@ -226,6 +223,6 @@ pub(crate) fn answer_smb1(connection: &Arc<Connection>, frame: &[u8]) -> Result<
     };
     let mut message = Vec::with_capacity(HEADER_LENGTH);
     header.encode(&mut message);
-    response(connection, dialect, Capabilities::empty(), Vec::new()).encode(&mut message);
+    response(life, dialect, Capabilities::empty(), Vec::new()).encode(&mut message);
     Ok(Some(message))
 }

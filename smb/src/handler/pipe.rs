@@ -1,10 +1,11 @@
 //! Requests about named pipes, which come on a tree connect to IPC$.
 
+use smb_service::Waiter as _;
 use tokio::sync::OwnedMutexGuard;
 
 use super::{Answer, ioctl, malformed, transfer};
-use crate::connection::Context;
 use crate::dcerpc::{Pipe, Pipes};
+use crate::request::Context;
 use crate::wire::buffer::BufferResponse;
 use crate::wire::close::{CloseRequest, CloseResponse};
 use crate::wire::create::{CreateAction, CreateRequest, CreateResponse, FileAttributes, ResponseContexts};
@@ -44,7 +45,7 @@ pub(super) async fn answer(context: &mut Context, pipes: &Pipes, message: &[u8],
         Command::Write => {
             let WriteRequest { file_id, data, .. } = WriteRequest::decode(message).map_err(malformed)?;
             let count = u32::try_from(data.len()).unwrap_or(u32::MAX);
-            find(context, pipes, file_id, count).await?.write(&context.connection.life, data).await?;
+            find(context, pipes, file_id, count).await?.write((&context.life.config, &context.life.service.shares), data).await?;
             WriteResponse { count }.encode(out);
         }
         Command::Read => {
@@ -73,7 +74,7 @@ pub(super) async fn answer(context: &mut Context, pipes: &Pipes, message: &[u8],
 async fn find(context: &mut Context, pipes: &Pipes, id: FileId, bytes: u32) -> Result<OwnedMutexGuard<Pipe>, NtStatus> {
     transfer::check(context, bytes)?;
     // A lookup may wait for a domain controller.
-    context.let_breaks_pass();
+    context.note_parked();
     Ok(pipes.get(context.open_id(id)?)?.lock_owned().await)
 }
 
@@ -118,7 +119,7 @@ async fn transceive(context: &mut Context, pipes: &Pipes, message: &[u8], out: &
         return ioctl::answer(context, message, out).await;
     }
     let mut pipe = find(context, pipes, file_id, max_output).await?;
-    pipe.write(&context.connection.life, input).await?;
+    pipe.write((&context.life.config, &context.life.service.shares), input).await?;
     let (status, output) = read(context, pipes, file_id, pipe, max_output).await?;
     IoctlResponse { code, file_id, output: &output }.encode(out);
     Ok(status)
@@ -126,7 +127,8 @@ async fn transceive(context: &mut Context, pipes: &Pipes, message: &[u8], out: &
 
 fn create(context: &mut Context, pipes: &Pipes, message: &[u8]) -> Result<CreateResponse, NtStatus> {
     let name = CreateRequest::decode(message).map_err(malformed)?.name;
-    let opened = pipes.open(&name, &context.connection, context.session()?.token());
+    let opened =
+        pipes.open(&name, (&context.life.config, &context.connection.peer, &context.connection.pipes), context.session()?.token());
     context.relate(opened);
     Ok(CreateResponse {
         oplock_level: 0,

@@ -2,12 +2,10 @@
 
 mod file;
 mod filesystem;
-mod security;
-
-use std::sync::Arc;
 
 use super::{Answer, malformed, transfer};
-use crate::connection::Context;
+use crate::ntstatus::status;
+use crate::request::Context;
 use crate::wire::NtStatus;
 use crate::wire::buffer::BufferResponse;
 use crate::wire::error::ErrorResponse;
@@ -32,11 +30,12 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let newest = dialect == Some(Dialect::SMB_3_1_1);
     let serial = context.identity().serial_number(open.share.config.volume);
     let information = match InfoType::from_code(request.info_type).ok_or(NtStatus::INVALID_PARAMETER)? {
-        InfoType::File => file::query(&open, request.class, serial, newest, budget).await?,
-        InfoType::FileSystem => filesystem::query(Arc::clone(&open.share), request.class, serial).await?,
+        InfoType::File => file::query(&mut context.caller()?, &open, request.class, serial, newest, budget).await?,
+        InfoType::FileSystem => filesystem::query(&mut context.caller()?, &open.share, request.class, serial).await?,
         InfoType::Security => {
             let asked = SecurityInformation::from_bits_retain(request.additional);
-            return Ok(send_security(&security::query(&open, asked).await?, budget, newest, out));
+            let descriptor = open.security(&mut context.caller()?, asked).await.map_err(status)?;
+            return Ok(send_security(&descriptor, budget, newest, out));
         }
         InfoType::Quota => return Err(NtStatus::NOT_SUPPORTED),
     };

@@ -10,11 +10,12 @@ use rand::RngExt as _;
 use smb_logon::auth::{Acceptor, AuthError, Identity, Step};
 
 use super::{Answer, malformed};
-use crate::connection::{Connection, Context, Negotiated, SETUPS_MAX, Setup};
+use crate::connection::{Connection, Negotiated, SETUPS_MAX, Setup};
 use crate::crypto::{KeySchedule, Opener, Sealer, SessionKeys, Signer};
 use crate::life::Life;
 use crate::limits::Refusal;
-use crate::ntstatus::of_call;
+use crate::ntstatus::status;
+use crate::request::Context;
 use crate::session::{ANONYMOUS, Encryption, Keys, Session, Settled};
 use crate::wire::NtStatus;
 use crate::wire::negotiate::{Dialect, SecurityMode};
@@ -29,21 +30,21 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         return bind::answer(context, message, &request, out).await;
     }
     if context.header.session_id == 0 {
-        context.header.session_id = begin(&connection)?.get();
-    } else if session_of(&connection, SessionId::new(context.header.session_id))?.is_some() {
+        context.header.session_id = begin(context)?.get();
+    } else if session_of(context, SessionId::new(context.header.session_id))?.is_some() {
         // A session that logs on again keeps its keys, and for the table it stays who it was.
-        begin_again(&connection, SessionId::new(context.header.session_id))?;
+        begin_again(context, SessionId::new(context.header.session_id))?;
     }
     let id = SessionId::new(context.header.session_id);
     let mut setup = take(&connection, id).ok_or(NtStatus::USER_SESSION_DELETED)?;
     setup.preauth.update(message);
-    let step = match setup.acceptor.step_and_log(&connection.peer, request.security_buffer, &connection.life.config.users) {
+    let step = match setup.acceptor.step_and_log(&connection.peer, request.security_buffer, &connection.config.users) {
         Ok(step) => step,
         Err(error) => {
             // A session whose client can not say again who it is ends, on all of its connections (MS-SMB2 3.3.5.5.3).
             // A wrong clock casts no doubt on the user.
-            if session_of(&connection, id)?.is_some() && !setup.acceptor.has_met_skew() {
-                end(&connection.life, id).await?;
+            if session_of(context, id)?.is_some() && !setup.acceptor.has_met_skew() {
+                end(&context.life, id).await?;
             }
             return Err(refused(error));
         }
@@ -57,12 +58,12 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         Step::Done { token, identity, session_key } => (token, identity, session_key),
     };
     let mut flags = SessionFlags::empty();
-    let security_context = setup.acceptor.token(&identity, &connection.life.config.users);
-    if let Some(session) = session_of(&connection, id)? {
+    let security_context = setup.acceptor.token(&identity, &connection.config.users);
+    if let Some(session) = session_of(context, id)? {
         if matches!(&identity, Identity::User(name) if **name != *session.user) {
             // He would act under the keys of the first, and without any under those of nobody: whoever passes on what another says could.
             tracing::warn!(client = connection.peer, session = %id, "ending a session that reauthenticated as another user");
-            end(&connection.life, id).await?;
+            end(&context.life, id).await?;
             return Err(NtStatus::ACCESS_DENIED);
         }
         session.set_token(security_context);
@@ -73,17 +74,17 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     } else {
         let anonymous = identity == Identity::Anonymous;
         let keys = keys(negotiated, id, &session_key, &setup);
-        let required = connection.life.config.signing_required || request.security_mode.contains(SecurityMode::SIGNING_REQUIRED);
+        let required = connection.config.signing_required || request.security_mode.contains(SecurityMode::SIGNING_REQUIRED);
         let user = if let Identity::User(name) = &identity { name.as_str() } else { ANONYMOUS };
         let previous = Some(SessionId::new(request.previous_session_id)).filter(|previous| previous.get() != 0 && *previous != id);
-        enter(&connection, negotiated, id, user, previous).await?;
+        enter(context, negotiated, id, user, previous).await?;
         let (user, client) = (Arc::from(user), (negotiated.client, settled(negotiated)));
         let session = Arc::new(Session::new(id, client, &connection, (user, security_context), keys, required && !anonymous));
         session.note_logon(&setup.acceptor);
-        connection.life.add_session(&session);
+        context.life.add_session(&session);
         if connection.has_ended() {
             // The loss was noted before the session was there.
-            connection.life.lose_connection(connection.id).await;
+            context.life.lose_connection(connection.id).await;
             return Err(NtStatus::USER_SESSION_DELETED);
         }
         if anonymous {
@@ -113,30 +114,31 @@ fn settled(negotiated: &Negotiated) -> Settled {
 }
 
 /// Begins a logon under an id that nobody guesses: a client may name the session of another as its own previous one.
-fn begin(connection: &Connection) -> Result<SessionId, NtStatus> {
+fn begin(context: &Context) -> Result<SessionId, NtStatus> {
     let id = SessionId::new(SessionId::CHOSEN_MIN.get() | rand::rng().random::<u64>());
-    begin_again(connection, id)?;
+    begin_again(context, id)?;
     Ok(id)
 }
 
 /// Begins a logon, unless it has begun.
-fn begin_again(connection: &Connection, id: SessionId) -> Result<(), NtStatus> {
+fn begin_again(context: &Context, id: SessionId) -> Result<(), NtStatus> {
+    let connection = &context.connection;
     let preauth = connection.preauth.lock().clone();
-    let sessions = connection.life.session_count(connection.id);
+    let sessions = context.life.session_count(connection.id);
     let mut setups = connection.setups.lock();
-    let sessions_max = connection.life.config.limits.sessions_per_connection_max;
+    let sessions_max = connection.config.limits.sessions_per_connection_max;
     if setups.len() >= SETUPS_MAX.min(sessions_max.saturating_sub(sessions)) {
         // Logons that were given up after a KRB-ERROR must not keep other users of the client out.
         setups.retain(|other, setup| *other == id || !setup.acceptor.has_refused_ticket());
     }
-    if sessions + setups.len() >= sessions_max && connection.life.session(id).is_none() {
+    if sessions + setups.len() >= sessions_max && context.life.session(id).is_none() {
         connection.refuse(Refusal::SessionsPerConnection, "too many sessions");
         return Err(NtStatus::INSUFFICIENT_RESOURCES);
     }
     if setups.len() >= SETUPS_MAX && !setups.contains_key(&id) {
         return Err(NtStatus::INSUFFICIENT_RESOURCES);
     }
-    setups.entry(id).or_insert_with(|| Setup { acceptor: Acceptor::of(connection.life.config.accounts()), preauth });
+    setups.entry(id).or_insert_with(|| Setup { acceptor: Acceptor::of(connection.config.accounts()), preauth });
     Ok(())
 }
 
@@ -162,18 +164,18 @@ fn keys(negotiated: &Negotiated, id: SessionId, session_key: &[u8; 16], Setup { 
 
 /// Enters the session in the table, in place of the one that the client gives up.
 async fn enter(
-    connection: &Connection,
+    context: &Context,
     negotiated: &Negotiated,
     id: SessionId,
     user: &str,
     previous: Option<SessionId>,
 ) -> Result<(), NtStatus> {
-    let life = &connection.life;
-    if let Some(previous) = previous {
-        life.await_records_of(previous).await;
+    let (life, connection) = (&context.life, &context.connection);
+    if previous.is_some_and(|previous| life.session(previous).is_none()) {
+        life.service.await_early_answers_elsewhere().await;
     }
-    let entered = life.table.start_session_as(negotiated.client, connection.id, user, previous, Some(id)).await;
-    entered.map_err(|error| of_call(&error))?;
+    let entered = life.service.start_session((negotiated.client, connection.id), user, previous, Some(id)).await;
+    entered.map_err(status)?;
     // What it takes the place of may have been here: the table has closed its opens already, if it is the same user's.
     let own = previous.and_then(|previous| life.session(previous)).filter(|previous| &*previous.user == user);
     if let Some(previous) = own.and_then(|own| life.remove_session(own.id)) {
@@ -183,9 +185,9 @@ async fn enter(
 }
 
 /// A session of this connection, if it has logged on. One that it is not bound to is none of its business (MS-SMB2 3.3.5.5).
-fn session_of(connection: &Connection, id: SessionId) -> Result<Option<Arc<Session>>, NtStatus> {
-    match connection.life.session(id) {
-        Some(session) if session.channel(connection.id).is_none() => Err(NtStatus::USER_SESSION_DELETED),
+fn session_of(context: &Context, id: SessionId) -> Result<Option<Arc<Session>>, NtStatus> {
+    match context.life.session(id) {
+        Some(session) if session.channel(context.connection.id).is_none() => Err(NtStatus::USER_SESSION_DELETED),
         session => Ok(session),
     }
 }
@@ -193,7 +195,7 @@ fn session_of(connection: &Connection, id: SessionId) -> Result<Option<Arc<Sessi
 /// LOGOFF: the table closes what is open, but for what is kept for the client.
 pub(super) async fn log_off(context: &mut Context, out: &mut Vec<u8>) -> Answer {
     let id = context.session()?.id;
-    end(&Arc::clone(&context.connection.life), id).await?;
+    end(&Arc::clone(&context.life), id).await?;
     Empty::default().encode(out);
     Ok(NtStatus::SUCCESS)
 }
@@ -202,5 +204,5 @@ pub(super) async fn log_off(context: &mut Context, out: &mut Vec<u8>) -> Answer 
 async fn end(life: &Life, id: SessionId) -> Result<(), NtStatus> {
     let Some(session) = life.remove_session(id) else { return Ok(()) };
     session.take_opens();
-    life.table.end_session(id).await.map_err(|error| of_call(&error))
+    life.service.end_session(id).await.map_err(status)
 }

@@ -1,25 +1,17 @@
 //! SET_INFO (MS-SMB2 3.3.5.21): what a client changes about a file other than its data.
 
 mod basic;
-mod disposition;
-mod link;
 mod rename;
-mod security;
-mod size;
-mod stream;
 
-use std::sync::Arc;
+use smb_service::Caller;
 
-use lease::Operation;
-
-use super::{Answer, extended, malformed, operate, transfer};
-use crate::connection::Context;
-use crate::notify::Event;
+use super::{Answer, extended, malformed, transfer};
+use crate::ntstatus::status;
 use crate::open::Open;
-use crate::wire::change_notify::CompletionFilter;
+use crate::request::Context;
 use crate::wire::create::{AccessMask, CreateOptions};
 use crate::wire::info::file::{Mode, Position};
-use crate::wire::info::set::{Allocation, Disposition, DispositionEx, EndOfFile, Rename};
+use crate::wire::info::set::{Allocation, Disposition, DispositionEx, DispositionFlags, EndOfFile, Rename};
 use crate::wire::info::{FileClass, InfoType};
 use crate::wire::query_info::SecurityInformation;
 use crate::wire::set_info::{SetInfoRequest, SetInfoResponse};
@@ -30,10 +22,10 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     transfer::check(context, u32::try_from(request.data.len()).unwrap_or(u32::MAX))?;
     let open = context.open(request.file_id)?;
     match InfoType::from_code(request.info_type).ok_or(NtStatus::INVALID_PARAMETER)? {
-        InfoType::File => file(context, &open, request.class, request.data).await?,
+        InfoType::File => file(&mut context.caller()?, &open, request.class, request.data).await?,
         InfoType::Security => {
             let parts = SecurityInformation::from_bits_retain(request.additional);
-            security::set(context, &open, parts, request.data).await?;
+            open.set_security(&mut context.caller()?, parts, request.data).await.map_err(status)?;
         }
         // Neither labels nor quotas are kept.
         InfoType::FileSystem | InfoType::Quota => return Err(NtStatus::NOT_SUPPORTED),
@@ -43,40 +35,41 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
 }
 
 /// Sets one class of information about a file (MS-SMB2 3.3.5.21.1).
-async fn file(context: &mut Context, open: &Arc<Open>, class: u8, data: &[u8]) -> Result<(), NtStatus> {
+async fn file(caller: &mut Caller<'_>, open: &Open, class: u8, data: &[u8]) -> Result<(), NtStatus> {
     let class = FileClass::from_code(class).ok_or(NtStatus::INVALID_INFO_CLASS)?;
+    // A missing right is reported before a wrong buffer (MS-SMB2 3.3.5.21.1).
+    let needs = |access| open.require(access).map_err(status);
     match class {
         FileClass::Basic => {
-            needs(open, AccessMask::WRITE_ATTRIBUTES)?;
-            basic::set(context, open, read(crate::wire::info::file::Basic::decode(data))?).await
+            needs(AccessMask::WRITE_ATTRIBUTES)?;
+            basic::set(caller, open, read(crate::wire::info::file::Basic::decode(data))?).await
         }
         FileClass::Rename | FileClass::RenameEx => {
-            needs(open, AccessMask::DELETE)?;
-            rename::rename(context, open, &read(Rename::decode(data))?).await
+            needs(AccessMask::DELETE)?;
+            rename::rename(caller, open, &read(Rename::decode(data))?).await
         }
-        FileClass::Link => link::link(context, open, &read(Rename::decode(data))?).await,
+        FileClass::Link => rename::link(caller, open, &read(Rename::decode(data))?).await,
         FileClass::Disposition => {
-            needs(open, AccessMask::DELETE)?;
-            let Disposition { delete_pending } = read(Disposition::decode(data))?;
-            disposition::set(context, open, delete_pending, false).await
+            needs(AccessMask::DELETE)?;
+            open.set_disposition(caller, read(Disposition::decode(data))?.delete_pending, false).await.map_err(status)
         }
         FileClass::DispositionEx => {
-            needs(open, AccessMask::DELETE)?;
-            disposition::set_by_flags(context, open, read(DispositionEx::decode(data))?.flags).await
+            needs(AccessMask::DELETE)?;
+            set_disposition(caller, open, read(DispositionEx::decode(data))?.flags).await
         }
         FileClass::EndOfFile => {
-            needs(open, AccessMask::WRITE_DATA)?;
-            size::set_end(context, open, read(EndOfFile::decode(data))?.end_of_file).await
+            needs(AccessMask::WRITE_DATA)?;
+            open.set_end(caller, read(EndOfFile::decode(data))?.end_of_file).await.map_err(status)
         }
         FileClass::Allocation => {
-            needs(open, AccessMask::WRITE_DATA)?;
-            size::set_allocation(context, open, read(Allocation::decode(data))?.allocation_size).await
+            needs(AccessMask::WRITE_DATA)?;
+            open.set_allocation(caller, read(Allocation::decode(data))?.allocation_size).await.map_err(status)
         }
-        FileClass::Position => set_position(context, open, read(Position::decode(data))?.current_byte_offset).await,
+        FileClass::Position => open.set_position(caller, read(Position::decode(data))?.current_byte_offset).await.map_err(status),
         FileClass::Mode => set_mode(open, read(Mode::decode(data))?.mode),
         FileClass::FullEa => {
-            needs(open, AccessMask::WRITE_EA)?;
-            set_extended(context, open, data).await
+            needs(AccessMask::WRITE_EA)?;
+            open.set_extended(caller, extended::parse(data)?).await.map_err(status)
         }
         FileClass::ValidDataLength | FileClass::ShortName | FileClass::Pipe | FileClass::Quota => Err(NtStatus::NOT_SUPPORTED),
         // What is only ever asked for, and what directories are listed as.
@@ -118,33 +111,15 @@ fn read<T>(decoded: Result<T, WireError>) -> Result<T, NtStatus> {
     })
 }
 
-fn needs(open: &Open, access: AccessMask) -> Result<(), NtStatus> {
-    if open.access.contains(access) { Ok(()) } else { Err(NtStatus::ACCESS_DENIED) }
-}
-
-/// Sets extended attributes (MS-FSA 2.1.5.15.6).
-async fn set_extended(context: &mut Context, open: &Arc<Open>, data: &[u8]) -> Result<(), NtStatus> {
-    let attributes = extended::parse(data)?;
-    let changed = operate::change(context, open, &Operation::SetAttributes, |handle| {
-        extended::set(handle, attributes)?;
-        handle.set_archive()
-    });
-    changed.await?;
-    open.share.changes.tell(&[Event::modified(&open.handle, CompletionFilter::EA)]);
-    Ok(())
-}
-
-/// FilePositionInformation (MS-FSA 2.1.5.15.9).
-async fn set_position(context: &mut Context, open: &Arc<Open>, position: u64) -> Result<(), NtStatus> {
-    if position > i64::MAX.unsigned_abs() {
-        return Err(NtStatus::INVALID_PARAMETER);
+/// FileDispositionInformationEx (MS-FSA 2.1.5.15.4).
+async fn set_disposition(caller: &mut Caller<'_>, open: &Open, flags: DispositionFlags) -> Result<(), NtStatus> {
+    // A name that goes while others have the file open, and deletion that depends on how this open was made, are not known here: clients
+    // then ask by the older class.
+    if flags.intersects(DispositionFlags::POSIX_SEMANTICS | DispositionFlags::ON_CLOSE) {
+        return Err(NtStatus::NOT_SUPPORTED);
     }
-    open.set_position(position);
-    if open.is_kept() {
-        // Its client may go on with it through another node.
-        operate::ask(context, open, &Operation::Use { position: Some(position) }).await?;
-    }
-    Ok(())
+    let even_read_only = flags.contains(DispositionFlags::IGNORE_READONLY_ATTRIBUTE);
+    open.set_disposition(caller, flags.contains(DispositionFlags::DELETE), even_read_only).await.map_err(status)
 }
 
 /// What FileModeInformation may set (MS-FSA 2.1.5.15.10): whether writes go through, and how the client's own side waits.

@@ -1,26 +1,24 @@
 //! How much one request may move (MS-SMB2 3.3.5.2.5).
 
-use crate::connection::{Connection, Context};
+use crate::connection::Connection;
+use crate::request::Context;
 use crate::wire::NtStatus;
 use crate::wire::negotiate::Capabilities;
 
-/// The host reads or writes no more than this in a moment, if it has the file in memory. In bytes.
-pub(super) const SHORT_MAX: usize = 64 << 10;
 /// Bytes that one credit pays for.
 const BYTES_PER_CREDIT: u32 = 64 << 10;
 
 impl Connection {
     /// The most bytes that one read, write or transaction moves here: MaxReadSize, MaxWriteSize and MaxTransactSize (MS-SMB2 3.3.1.7).
     pub(crate) fn transfer_bytes_max(&self) -> u32 {
-        let max = self.life.config.transfer_bytes_max;
+        let max = self.config.transfer_bytes_max;
         if pays_by_size(self) { max } else { max.min(BYTES_PER_CREDIT) }
     }
 }
 
 /// Whether requests cost credits by how much they move.
 fn pays_by_size(connection: &Connection) -> bool {
-    let large = |capabilities| Capabilities::from_bits_retain(capabilities).contains(Capabilities::LARGE_MTU);
-    connection.negotiated().is_some_and(|negotiated| large(negotiated.capabilities))
+    connection.has_capability(Capabilities::LARGE_MTU)
 }
 
 /// Checks that a request moves no more bytes in either direction than the server moves at once, and than the client has paid for.

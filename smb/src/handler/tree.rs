@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use lease::case;
+use smb_service::PIPES;
 
-use super::{Answer, close, malformed};
-use crate::config::PIPES;
-use crate::connection::Context;
+use super::{Answer, malformed};
 use crate::dcerpc::Pipes;
 use crate::limits::Refusal;
+use crate::ntstatus::status;
+use crate::request::Context;
 use crate::session::Target;
 use crate::wire::negotiate::Dialect;
 use crate::wire::simple::Empty;
@@ -29,23 +29,23 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
         context.connection.end();
         return Err(NtStatus::ACCESS_DENIED);
     }
-    let shares = &context.connection.life.shares;
+    let shares = &context.life.service.shares;
     let (target, body) = if name.eq_ignore_ascii_case(PIPES) {
         (Target::Pipes(Pipes::default()), response(ShareType::Pipe, ShareCapabilities::empty(), PIPES_ALLOW))
     } else {
-        let slot = shares.iter().find(|slot| case::same(&slot.config.name, name)).ok_or(NtStatus::BAD_NETWORK_NAME)?;
-        if session.token().is_anonymous() && !slot.config.anonymous {
+        let slot = shares.named(name).ok_or(NtStatus::BAD_NETWORK_NAME)?;
+        if !slot.admits(&session.token()) {
             return Err(NtStatus::ACCESS_DENIED);
         }
         let share = slot.served().await.ok_or(NtStatus::BAD_NETWORK_NAME)?;
         let mut capabilities = ShareCapabilities::empty();
         capabilities.set(ShareCapabilities::CONTINUOUS_AVAILABILITY, share.config.continuously_available);
         capabilities.set(ShareCapabilities::SCALEOUT, share.config.scale_out);
-        let has_witness = context.connection.life.config.witness.is_some() && context.connection.is_3x();
+        let has_witness = context.life.config.witness.is_some() && context.connection.is_3x();
         capabilities.set(ShareCapabilities::CLUSTER, has_witness && share.config.continuously_available);
         (Target::Disk(Arc::clone(&share)), response(ShareType::Disk, capabilities, share.config.allows().bits()))
     };
-    let connected = session.connect_tree(target, context.connection.life.config.limits.trees_per_session_max);
+    let connected = session.connect_tree(target, context.life.config.limits.trees_per_session_max);
     let tree = connected.inspect_err(|_| context.connection.refuse(Refusal::TreesPerSession, "too many tree connects"))?;
     if let Addressed::Sync { tree_id, .. } = &mut context.header.target {
         *tree_id = tree.id;
@@ -65,9 +65,9 @@ pub(super) async fn disconnect(context: &mut Context, out: &mut Vec<u8>) -> Answ
     let mut closed = Ok(());
     for open in session.disconnect_tree(tree.id) {
         // Nobody could close the others any more.
-        closed = closed.and(close::close(&context.connection.life, &session, &open).await);
+        closed = closed.and(open.into_file().release(&mut context.caller()?).await);
     }
-    closed?;
+    closed.map_err(status)?;
     Empty::default().encode(out);
     Ok(NtStatus::SUCCESS)
 }

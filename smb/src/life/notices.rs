@@ -1,21 +1,20 @@
-//! What the lease table tells this server unasked: breaks to send, files to delete, connections to drop.
+//! What the lease table tells this server unasked: breaks to send and connections to drop.
 
 use std::collections::VecDeque;
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{Break, Command, ConnectionId, OplockBreak};
+use lease::{Break, ConnectionId, OplockBreak};
 use parking_lot::Mutex;
-use rpc::client::{Deletion, Notice, Notices};
+use smb_service::{Notice, Notices};
 use tokio::time::timeout;
 
 use super::Life;
 use super::channels::Subject;
 use super::opening::Lease;
 use crate::connection::Unanswered;
-use crate::open::{Open, Told};
-use crate::shares::Slot;
+use crate::open::{Open, SentBreak};
 use crate::wire::header::Header;
 use crate::wire::oplock_break::{self as wire, LeaseBreakFlags};
 
@@ -24,11 +23,9 @@ const RESPONSE_FIRST: Duration = Duration::from_millis(50);
 /// How long it waits for the response of a CREATE that the table has granted, and that the host is still busy with, if the client has the lease from
 /// before: it goes on caching meanwhile.
 const HOST_WITHIN: Duration = Duration::from_secs(5);
-/// How often the server looks again for a node that serves the share of a file that it has to delete.
-const UNSERVED_RETRY: Duration = Duration::from_millis(500);
 
 /// Breaks that are held back for responses.
-pub(super) type Held = Mutex<BTreeMap<Line, VecDeque<HeldBreak>>>;
+pub(super) type HeldBreaks = Mutex<BTreeMap<Line, VecDeque<HeldBreak>>>;
 
 /// Breaks that stay in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,32 +51,18 @@ impl Life {
     pub(crate) async fn heed(self: Arc<Self>, mut notices: Notices) {
         while let Some(notice) = notices.recv().await {
             match notice {
-                Notice::Break { notice, index } => self.tell_break(notice, index),
-                Notice::OplockBreak { notice, .. } => self.tell_oplock_break(notice),
-                Notice::Delete { deletion, .. } => {
-                    tokio::spawn(Arc::clone(&self).delete(deletion));
-                }
-                // An early open is lost. The session of the server's own locks has no socket, and its other locks have to stay.
-                Notice::Evicted { evicted, index: 0 } => {
-                    self.connections_of(evicted.connection).iter().for_each(|connection| connection.end());
-                }
-                Notice::Evicted { evicted, .. } => {
-                    tracing::info!(connection = %evicted.connection, client = %evicted.client, "evicted");
-                    self.end_connection(evicted.connection);
-                }
-                Notice::Revoked { revoked, index } => {
-                    self.opening.note_lease((revoked.client, revoked.key), index);
-                    self.told(revoked.client, revoked.key);
+                Notice::Break(notice, index) => self.tell_break(notice, index),
+                Notice::OplockBreak(notice) => self.tell_oplock_break(notice),
+                // The session of the service's own locks has no socket, and its other locks have to stay.
+                Notice::EarlyOpenLost(connection) => self.connections_of(connection).iter().for_each(|connection| connection.end()),
+                Notice::Evicted(connection) => self.end_connection(connection),
+                Notice::LeaseRevoked(lease, index) => {
+                    self.opening.note_lease(lease, index);
+                    self.told(lease.0, lease.1);
                 }
                 // No client is told: an acknowledgement that comes late is refused.
-                Notice::OplockRevoked { revoked, index } => self.opening.note_oplock(revoked.session, revoked.open, index),
-                Notice::Fenced => break,
-                // There are no delegations here.
-                Notice::Recall { .. }
-                | Notice::DelegationRevoked { .. }
-                | Notice::Answer(_)
-                | Notice::Attached(_)
-                | Notice::Detached { .. } => {}
+                Notice::OplockRevoked((session, open), index) => self.opening.note_oplock(session, open, index),
+                Notice::ShareWithdrawn => self.drop_clients_of_withdrawn_shares(),
             }
         }
         self.drop_connections();
@@ -190,14 +173,8 @@ impl Life {
         wire::LeaseBreak { epoch: notice.epoch.unwrap_or_default(), flags, key: notice.key, current, new }.encode(&mut message);
         let acknowledged = notice.ack_by.is_some().then_some(Subject::Lease(notice.client, notice.key));
         if !self.tell(notice.to.connection, message, acknowledged) {
-            let (life, connection) = (Arc::clone(self), notice.to.connection);
-            let (client, key, generation) = (notice.client, notice.key, notice.generation);
-            tokio::spawn(async move {
-                let told = life.table.undeliverable(connection, client, key, generation).await;
-                if let Err(error) = told {
-                    tracing::debug!(%connection, %error, "cannot report an unsent lease break to the cluster; it may time out");
-                }
-            });
+            let (service, notice) = (Arc::clone(&self.service), notice.clone());
+            tokio::spawn(async move { service.report_undeliverable(&notice).await });
         }
     }
 
@@ -227,7 +204,7 @@ impl Life {
 
     fn send_oplock_break(self: &Arc<Self>, notice: &OplockBreak) {
         if let Some(open) = self.broken(notice) {
-            open.note_break(Told { generation: notice.generation, ack_required: notice.ack_by.is_some() });
+            *open.last_break.lock() = Some(SentBreak { generation: notice.generation, ack_required: notice.ack_by.is_some() });
         }
         let mut message = Vec::new();
         Header::unsolicited_break().encode(&mut message);
@@ -248,27 +225,7 @@ impl Life {
         }
         if connections.is_empty() {
             let life = Arc::clone(self);
-            tokio::spawn(async move { life.report_lost(id).await });
-        }
-    }
-
-    /// Deletes a file that has lost its last open otherwise than by CLOSE. If only other nodes serve its share, the table is asked to pass it on.
-    async fn delete(self: Arc<Self>, deletion: Deletion) {
-        let volume = deletion.file.volume;
-        let slot = self.shares.iter().find(|slot| slot.config.volume == volume);
-        if slot.is_none() {
-            tracing::warn!(name = %deletion.name, "cannot delete a file for the cluster: no share of this node has its volume");
-        }
-        let decline = Command::DeclineDeletion { file: deletion.file.clone() };
-        while self.allows() {
-            if let Some(share) = slot.and_then(Slot::served_now) {
-                return share.delete(&self, deletion.file, &deletion.name).await;
-            }
-            tokio::time::sleep(UNSERVED_RETRY).await;
-            // Below rule level 5 the cluster refuses it.
-            if self.shares.is_served_elsewhere(volume) && self.table.call(&decline).await.is_ok() {
-                return;
-            }
+            tokio::spawn(async move { life.service.disconnect(id).await });
         }
     }
 }

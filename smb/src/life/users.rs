@@ -49,7 +49,7 @@ impl Life {
             if let Some(session) = self.remove_session(session.id) {
                 session.take_opens();
             }
-            if let Err(error) = self.table.end_session(session.id).await {
+            if let Err(error) = self.service.end_session(session.id).await {
                 // The SDK repeats it until the life ends, and then the table knows anyway.
                 tracing::debug!(session = %session.id, %error, "the cluster has not confirmed a logoff; the SDK retries");
             }

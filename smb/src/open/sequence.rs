@@ -28,7 +28,7 @@ struct Counts {
 /// A request that is being carried out through an open, until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Outstanding {
-    of: Arc<super::Open>,
+    of: Arc<ChannelSequence>,
     sequence: u16,
 }
 
@@ -73,14 +73,14 @@ impl ChannelSequence {
 
 impl Outstanding {
     /// Counts a request in, and says whether it may change anything.
-    pub(crate) fn new(open: &Arc<super::Open>, sequence: u16, replay: bool) -> (Outstanding, Result<(), Stale>) {
+    pub(crate) fn new(open: &super::Open, sequence: u16, replay: bool) -> (Outstanding, Result<(), Stale>) {
         let allowed = open.channel.enter(sequence, replay);
-        (Outstanding { of: Arc::clone(open), sequence }, allowed)
+        (Outstanding { of: Arc::clone(&open.channel), sequence }, allowed)
     }
 }
 
 impl Drop for Outstanding {
     fn drop(&mut self) {
-        self.of.channel.leave(self.sequence);
+        self.of.leave(self.sequence);
     }
 }

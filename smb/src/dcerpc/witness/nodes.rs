@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use lease::ServerId;
 use rpc::{NearTable, Ready};
+use smb_pool::Pool;
+use smb_service::Shares;
 
 use super::Witness;
-use crate::pool::Pool;
-use crate::shares::Shares;
 
 /// How often the witness looks at the table.
 const LOOK_EVERY: Duration = Duration::from_millis(100);

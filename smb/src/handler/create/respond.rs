@@ -1,35 +1,17 @@
 //! The response to a CREATE (MS-SMB2 2.2.14).
 
-use lease::{OPLOCK_LEVEL_LEASE, VolumeId};
-use smb_files::index_number;
+use lease::OPLOCK_LEVEL_LEASE;
+use smb_service::{Created, index_number};
 
-use super::Created;
 use crate::identity::Identity;
-use crate::share::Share;
 use crate::wire::create::contexts::DurableFlags;
 use crate::wire::create::response::{DurableResponseV2, MaximalAccess, OnDiskId};
-use crate::wire::create::{CreateRequest, CreateResponse, FileAttributes, ResponseContexts};
+use crate::wire::create::{CreateContexts, CreateResponse, FileAttributes, ResponseContexts};
 use crate::wire::lease_context::LeaseContext;
 use crate::wire::{FileTime, NtStatus};
 
-/// What the client wants to know besides.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Asked {
-    maximal_access: bool,
-    on_disk_id: Option<VolumeId>,
-}
-
-impl Asked {
-    pub(super) fn of(request: &CreateRequest<'_>, share: &Share) -> Asked {
-        Asked {
-            maximal_access: request.contexts.maximal_access.is_some(),
-            on_disk_id: request.contexts.on_disk_id.then_some(share.config.volume),
-        }
-    }
-}
-
-pub(super) fn response(created: &Created, asked: Asked, identity: Identity) -> CreateResponse {
-    let Created { open, action, lease, oplock, durable, file, stat, maximal } = created;
+pub(super) fn response(created: &Created, asked: &CreateContexts<'_>, identity: Identity) -> CreateResponse {
+    let Created { open, action, lease, oplock, durable, stat, maximal } = created;
     let contexts = ResponseContexts {
         lease: lease.as_ref().map(LeaseContext::response),
         durable: durable.is_some_and(|durable| !durable.v2),
@@ -37,8 +19,10 @@ pub(super) fn response(created: &Created, asked: Asked, identity: Identity) -> C
             timeout: u32::try_from(durable.timeout.as_millis()).unwrap_or(u32::MAX),
             flags: if durable.persistent { DurableFlags::PERSISTENT } else { DurableFlags::empty() },
         }),
-        maximal_access: asked.maximal_access.then_some(MaximalAccess { status: NtStatus::SUCCESS, access: *maximal }),
-        on_disk_id: asked.on_disk_id.map(|volume| OnDiskId { file: index_number(*file), volume: identity.serial_number(volume) }),
+        maximal_access: asked.maximal_access.is_some().then_some(MaximalAccess { status: NtStatus::SUCCESS, access: *maximal }),
+        on_disk_id: asked
+            .on_disk_id
+            .then(|| OnDiskId { file: index_number(open.key.file), volume: identity.serial_number(open.key.volume) }),
     };
     CreateResponse {
         oplock_level: if lease.is_some() { OPLOCK_LEVEL_LEASE } else { oplock.to_byte() },
@@ -51,7 +35,7 @@ pub(super) fn response(created: &Created, asked: Asked, identity: Identity) -> C
         allocation_size: stat.allocated,
         end_of_file: stat.size,
         attributes: FileAttributes::from_bits_retain(stat.attributes.bits()),
-        file_id: identity.file_id(*open),
+        file_id: identity.file_id(open.id),
         contexts,
     }
 }

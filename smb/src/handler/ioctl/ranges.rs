@@ -1,20 +1,11 @@
 //! Controls about what lies where in a file: FSCTL_SET_ZERO_DATA, FSCTL_SET_SPARSE and FSCTL_QUERY_ALLOCATED_RANGES (MS-FSA 2.1.5.10.39,
 //! 2.1.5.10.36, 2.1.5.10.23).
 
-use std::sync::Arc;
-
-use lease::{ByteRange, Operation};
-
-use super::{Output, has_data};
-use crate::connection::Context;
-use crate::handler::operate;
-use crate::notify::Event;
-use crate::ntstatus::of_file;
+use super::Output;
+use crate::ntstatus::status;
 use crate::open::Open;
-use crate::share::blocking;
+use crate::request::Context;
 use crate::wire::NtStatus;
-use crate::wire::change_notify::CompletionFilter;
-use crate::wire::create::AccessMask;
 use crate::wire::ioctl::IoctlRequest;
 
 /// FILE_ALLOCATED_RANGE_BUFFER, in bytes (MS-FSCC 2.3.52).
@@ -29,50 +20,23 @@ fn pair(input: &[u8]) -> Result<(u64, u64), NtStatus> {
 }
 
 /// FSCTL_SET_ZERO_DATA: from the one offset up to the other all bytes are zero. The file gets no longer by it.
-pub(super) async fn zero(context: &mut Context, open: &Arc<Open>, input: &[u8]) -> Result<Vec<u8>, NtStatus> {
+pub(super) async fn zero(context: &mut Context, open: &Open, input: &[u8]) -> Result<Vec<u8>, NtStatus> {
     let (from, to) = pair(input)?;
-    has_data(open)?;
-    if !open.access.contains(AccessMask::WRITE_DATA) {
-        return Err(NtStatus::ACCESS_DENIED);
-    }
-    if from > to {
-        return Err(NtStatus::INVALID_PARAMETER);
-    }
-    let mut at = from;
-    while at < to {
-        // What takes long is done in pieces: each is asked for, and none is written after the end of this server's life.
-        let operation = Operation::Write { range: Some(ByteRange::new(at, to - at)) };
-        at = operate::change(context, open, &operation, move |handle| handle.zero(at, to)).await?;
-    }
-    if from < to {
-        open.share.changes.tell(&[Event::written(&open.handle)]);
-    }
+    open.zero(&mut context.caller()?, from, to).await.map_err(status)?;
     Ok(Vec::new())
 }
 
 /// FSCTL_SET_SPARSE: whether the file may have holes; without a word it may (MS-FSA 2.1.5.10.36).
-pub(super) async fn set_sparse(context: &mut Context, open: &Arc<Open>, input: &[u8]) -> Result<Vec<u8>, NtStatus> {
-    has_data(open)?;
-    if !open.access.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA | AccessMask::WRITE_ATTRIBUTES) {
-        return Err(NtStatus::ACCESS_DENIED);
-    }
-    let sparse = input.first().is_none_or(|flag| *flag != 0);
-    operate::change(context, open, &Operation::SetAttributes, move |handle| handle.set_sparse(sparse)).await?;
-    open.share.changes.tell(&[Event::modified(&open.handle, CompletionFilter::ATTRIBUTES)]);
+pub(super) async fn set_sparse(context: &mut Context, open: &Open, input: &[u8]) -> Result<Vec<u8>, NtStatus> {
+    open.set_sparse(&mut context.caller()?, input.first().is_none_or(|flag| *flag != 0)).await.map_err(status)?;
     Ok(Vec::new())
 }
 
 /// FSCTL_QUERY_ALLOCATED_RANGES: which parts of a range may hold something else than zeroes. As many as there is room for are told.
-pub(super) async fn allocated(context: &mut Context, open: &Arc<Open>, request: &IoctlRequest<'_>) -> Result<Output, NtStatus> {
+pub(super) async fn allocated(context: &mut Context, open: &Open, request: &IoctlRequest<'_>) -> Result<Output, NtStatus> {
     let (from, length) = pair(request.input)?;
-    has_data(open)?;
-    if !open.access.contains(AccessMask::READ_DATA) {
-        return Err(NtStatus::ACCESS_DENIED);
-    }
-    let end = from.checked_add(length).filter(|end| i64::try_from(*end).is_ok()).ok_or(NtStatus::INVALID_PARAMETER)?;
-    operate::ask(context, open, &Operation::Read { range: None }).await?;
-    let (handle, room) = (Arc::clone(&open.handle), usize::try_from(request.max_output).unwrap_or(usize::MAX) / RANGE_BYTES);
-    let found = blocking(move || handle.allocated_ranges(from, end, room.saturating_add(1))).await.map_err(of_file)?;
+    let room = request.max_output as usize / RANGE_BYTES;
+    let found = open.allocated_ranges(&mut context.caller()?, from, length, room + 1).await.map_err(status)?;
     if room == 0 && !found.is_empty() {
         return Err(NtStatus::BUFFER_TOO_SMALL);
     }

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 
-use crate::connection::Context;
+use crate::request::Context;
 use crate::wire::NtStatus;
 use crate::wire::ioctl::{IoctlRequest, codes};
 
 /// From here on whatever is told on this connection unasked counts as never acknowledged by the client's machine.
 pub(super) fn lose_unacknowledged(context: &Context) -> Result<(), NtStatus> {
-    if !context.connection.life.config.test_controls {
+    if !context.life.config.test_controls {
         return Err(NtStatus::INVALID_DEVICE_REQUEST);
     }
     context.connection.lose_unacknowledged();
@@ -21,10 +21,10 @@ pub(super) fn lose_unacknowledged(context: &Context) -> Result<(), NtStatus> {
 
 /// Which node this is; to stop one, or to start it again. Who runs the tests does it: no process can kill itself as a power cut would.
 pub(super) async fn nodes(context: &Context, request: &IoctlRequest<'_>) -> Result<Vec<u8>, NtStatus> {
-    let life = &context.connection.life;
+    let life = &context.life;
     let runner = life.config.test_runner.as_ref().filter(|_| life.config.test_controls).ok_or(NtStatus::INVALID_DEVICE_REQUEST)?;
     if request.code == codes::TEST_GET_NODE {
-        return u8::try_from(life.table.id().get()).map(|node| vec![node]).map_err(|_| NtStatus::NOT_SUPPORTED);
+        return u8::try_from(life.service.id().get()).map(|node| vec![node]).map_err(|_| NtStatus::NOT_SUPPORTED);
     }
     let &[node] = request.input else { return Err(NtStatus::INVALID_PARAMETER) };
     let failed = |error| {

@@ -2,8 +2,9 @@
 
 use lease::ClientGuid;
 
-use crate::connection::{Context, Negotiated};
+use crate::connection::Negotiated;
 use crate::handler::negotiate;
+use crate::request::Context;
 use crate::wire::NtStatus;
 use crate::wire::ioctl::{IoctlRequest, ValidateNegotiateRequest, ValidateNegotiateResponse};
 use crate::wire::negotiate::{Capabilities, Dialect};
@@ -22,8 +23,8 @@ pub(super) fn answer(context: &Context, request: &IoctlRequest<'_>) -> Result<Ve
     }
     let response = ValidateNegotiateResponse {
         capabilities: Capabilities::from_bits_retain(negotiated.capabilities),
-        server_guid: connection.life.identity.guid,
-        security_mode: negotiate::security_mode(&connection.life.config),
+        server_guid: context.life.identity.guid,
+        security_mode: negotiate::security_mode(&connection.config),
         dialect: negotiated.dialect,
     };
     let mut output = Vec::with_capacity(ValidateNegotiateResponse::LENGTH);

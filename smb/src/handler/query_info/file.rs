@@ -1,14 +1,10 @@
 //! What is known of one file (MS-SMB2 3.3.5.20.1, MS-FSA 2.1.5.12).
 
-use std::sync::Arc;
-
-use smb_files::{Handle, Kind, Stat, StreamInfo, index_number, short_name};
+use smb_service::{Caller, Details, Kind, SmbPath, Stat, StreamInfo, index_number, short_name};
 
 use super::Information;
-use crate::handler::extended;
-use crate::ntstatus::of_file;
+use crate::ntstatus::status;
 use crate::open::Open;
-use crate::share::shortly;
 use crate::wire::create::{AccessMask, FileAttributes};
 use crate::wire::info::FileClass;
 use crate::wire::info::all::{All, Name};
@@ -26,45 +22,28 @@ const NAME_AT_LEAST: usize = 8;
 /// An entry of FileStreamInformation, after alignment.
 const STREAM_AT_LEAST: usize = 32;
 
-/// What of a file is a list, as far as it is asked for.
-struct Lists {
-    streams: Vec<StreamInfo>,
-    attributes: Vec<FullEa>,
-}
-
 /// Answers one class of information.
-pub(super) async fn query(open: &Arc<Open>, class: u8, serial: u64, newest: bool, budget: usize) -> Result<Information, NtStatus> {
+pub(super) async fn query(
+    caller: &mut Caller<'_>,
+    open: &Open,
+    class: u8,
+    serial: u64,
+    newest: bool,
+    budget: usize,
+) -> Result<Information, NtStatus> {
     let class = FileClass::from_code(class).ok_or(NtStatus::INVALID_INFO_CLASS)?;
-    allowed(open, class)?;
-    let open = Arc::clone(open);
-    let share = Arc::clone(&open.share);
-    let known = shortly(&share.volume, move || {
-        let stat = open.handle.stat()?;
-        let streams = if class == FileClass::Stream { open.handle.streams()? } else { Vec::new() };
-        let attributes = if class == FileClass::FullEa { extended::of(&open.handle)? } else { Vec::new() };
-        Ok((open, stat, Lists { streams, attributes }))
-    });
-    let (open, stat, lists) = known.await.map_err(of_file)?;
-    of_class(&open, class, &stat, &lists, serial, newest, budget)
-}
-
-/// What the open has to be allowed for it (MS-SMB2 3.3.5.20.1).
-fn allowed(open: &Open, class: FileClass) -> Result<(), NtStatus> {
-    let needed = if matches!(class, FileClass::Basic | FileClass::All | FileClass::NetworkOpen | FileClass::AttributeTag) {
-        AccessMask::READ_ATTRIBUTES
-    } else if class == FileClass::FullEa {
-        AccessMask::READ_EA
-    } else {
-        AccessMask::empty()
-    };
-    if open.access.contains(needed) { Ok(()) } else { Err(NtStatus::ACCESS_DENIED) }
+    // MS-SMB2 3.3.5.20.1.
+    if matches!(class, FileClass::Basic | FileClass::All | FileClass::NetworkOpen | FileClass::AttributeTag) {
+        open.require(AccessMask::READ_ATTRIBUTES).map_err(status)?;
+    }
+    let details = open.details(caller, class == FileClass::Stream, class == FileClass::FullEa).await.map_err(status)?;
+    of_class(open, class, &details, serial, newest, budget)
 }
 
 fn of_class(
     open: &Open,
     class: FileClass,
-    stat: &Stat,
-    lists: &Lists,
+    Details { stat, streams, extended }: &Details,
     serial: u64,
     newest: bool,
     budget: usize,
@@ -84,26 +63,26 @@ fn of_class(
         FileClass::NetworkOpen => network_open(stat).encode(out),
         FileClass::AttributeTag => AttributeTag { attributes: attributes(stat), reparse_tag: 0 }.encode(out),
         FileClass::Compression => Compression { compressed_size: stat.size, ..Compression::default() }.encode(out),
-        FileClass::Id => Id { volume: serial, file: smb_files::id_for_clients(open.key.file) }.encode(out),
+        FileClass::Id => Id { volume: serial, file: smb_service::id_for_clients(open.key.file) }.encode(out),
         FileClass::All => {
             all(open, stat).encode(out);
             at_least = Some(ALL_AT_LEAST.min(out.len()));
         }
         FileClass::NormalizedName if newest => {
-            Name { name: open.handle.path().to_string() }.encode(out);
+            Name { name: open.path().to_string() }.encode(out);
             at_least = Some(NAME_AT_LEAST.min(out.len()));
         }
         FileClass::Stream => {
-            let streams = listed(&lists.streams);
+            let streams = listed(streams);
             let (all, _) = encode_streams(&streams, usize::MAX);
             let at_least = STREAM_AT_LEAST.min(all.len());
             return Ok(Information { at_least, bytes: whole(all, budget, |budget| encode_streams(&streams, budget)) });
         }
         FileClass::AlternateName => {
-            Name { name: alternate_name(&open.handle)? }.encode(out);
+            Name { name: alternate_name(&open.path())? }.encode(out);
             at_least = Some(NAME_AT_LEAST.min(out.len()));
         }
-        FileClass::FullEa => return all_extended(&lists.attributes, budget),
+        FileClass::FullEa => return all_extended(extended, budget),
         FileClass::NormalizedName
         | FileClass::Pipe
         | FileClass::PipeLocal
@@ -154,8 +133,7 @@ fn all_extended(attributes: &[FullEa], budget: usize) -> Result<Information, NtS
 }
 
 /// The name of eight and three characters. What has one already has no other.
-fn alternate_name(handle: &Handle) -> Result<String, NtStatus> {
-    let path = handle.path();
+fn alternate_name(path: &SmbPath) -> Result<String, NtStatus> {
     let name = path.file_name().ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)?.as_str();
     Ok(short_name(name).unwrap_or_else(|| name.to_owned()))
 }
@@ -226,6 +204,6 @@ fn all(open: &Open, stat: &Stat) -> All {
         position: Position { current_byte_offset: open.position() },
         mode: Mode { mode: open.mode() },
         alignment: Alignment::default(),
-        name: Name { name: format!("\\{}", open.handle.path()) },
+        name: Name { name: format!("\\{}", open.path()) },
     }
 }

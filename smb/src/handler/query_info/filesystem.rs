@@ -1,12 +1,9 @@
 //! What is known of a share's file system (MS-SMB2 3.3.5.20.2, MS-FSA 2.1.5.13).
 
-use std::sync::Arc;
-
-use smb_files::{SmbPath, Space, Stat};
+use smb_service::{Caller, Share, Space, Stat};
 
 use super::Information;
-use crate::ntstatus::of_file;
-use crate::share::{Share, shortly};
+use crate::ntstatus::status;
 use crate::wire::info::FileSystemClass;
 use crate::wire::info::filesystem::{
     Attribute, Device, DeviceCharacteristics, FileSystemAttributes, FullSize, ObjectId, SectorSize, Size, Volume,
@@ -26,16 +23,10 @@ const VOLUME_AT_LEAST: usize = 24;
 const ATTRIBUTE_AT_LEAST: usize = 16;
 
 /// Answers one class of information.
-pub(super) async fn query(share: Arc<Share>, class: u8, serial: u64) -> Result<Information, NtStatus> {
+pub(super) async fn query(caller: &mut Caller<'_>, share: &Share, class: u8, serial: u64) -> Result<Information, NtStatus> {
     let class = FileSystemClass::from_code(class).ok_or(NtStatus::INVALID_INFO_CLASS)?;
-    let volume = share.volume.clone();
-    let known = shortly(&volume, move || {
-        let space = share.volume.space()?;
-        let root = share.volume.open_existing(&SmbPath::default())?.stat()?;
-        Ok((share, space, root))
-    });
-    let (share, space, root) = known.await.map_err(of_file)?;
-    of_class(&share, class, serial, space, &root)
+    let (space, root) = share.space(caller).await.map_err(status)?;
+    of_class(share, class, serial, space, &root)
 }
 
 fn of_class(share: &Share, class: FileSystemClass, serial: u64, space: Space, root: &Stat) -> Result<Information, NtStatus> {

@@ -6,9 +6,9 @@ use lease::SessionId;
 use smb_logon::auth::{Identity, Step};
 
 use super::{begin_again, keys, refused, settled, take};
-use crate::connection::Context;
 use crate::crypto::SigningAlgorithm;
 use crate::handler::Answer;
+use crate::request::Context;
 use crate::session::{Channel, Settled};
 use crate::wire::NtStatus;
 use crate::wire::session_setup::{SessionFlags, SessionSetupRequest, SessionSetupResponse};
@@ -23,7 +23,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], request: &Sess
     if id.get() == 0 {
         return Err(NtStatus::INVALID_PARAMETER);
     }
-    let session = connection.life.session(id).ok_or(NtStatus::USER_SESSION_DELETED)?;
+    let session = context.life.session(id).ok_or(NtStatus::USER_SESSION_DELETED)?;
     check(session.settled, settled(negotiated), context.is_signed())?;
     if session.channel(connection.id).is_some() {
         return Err(NtStatus::REQUEST_NOT_ACCEPTED);
@@ -31,10 +31,10 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], request: &Sess
     if session.is_anonymous() {
         return Err(NtStatus::NOT_SUPPORTED);
     }
-    begin_again(&connection, id)?;
+    begin_again(context, id)?;
     let mut setup = take(&connection, id).ok_or(NtStatus::USER_SESSION_DELETED)?;
     setup.preauth.update(message);
-    let step = setup.acceptor.step_and_log(&connection.peer, request.security_buffer, &connection.life.config.users);
+    let step = setup.acceptor.step_and_log(&connection.peer, request.security_buffer, &connection.config.users);
     let (token, identity, session_key) = match step.map_err(refused)? {
         Step::Continue { token } => {
             connection.add_setup(id, setup);
@@ -49,10 +49,10 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], request: &Sess
     // Only what a channel signs with is its own (MS-SMB2 3.3.5.5.3).
     let signer = keys(negotiated, id, &session_key, &setup).signer;
     let channel = Channel { connection: Arc::clone(&connection), signer: Arc::clone(&signer) };
-    connection.life.bind_session(&session, channel)?;
+    context.life.bind_session(&session, channel)?;
     if connection.has_ended() {
         // The loss may have been noted before the channel was there.
-        connection.life.lose_connection(connection.id).await;
+        context.life.lose_connection(connection.id).await;
         return Err(NtStatus::USER_SESSION_DELETED);
     }
     context.sign(signer);

@@ -1,22 +1,16 @@
 //! FileBasicInformation: times and attributes (MS-FSA 2.1.5.15.2).
 
-use std::sync::Arc;
 use std::time::SystemTime;
 
-use lease::Operation;
-use smb_files::{Attributes, Kind, Times};
+use smb_service::{Attributes, Caller, Kind, Open, Times};
 
-use crate::connection::Context;
-use crate::handler::operate;
-use crate::notify::Event;
-use crate::open::Open;
-use crate::wire::change_notify::CompletionFilter;
+use crate::ntstatus::status;
 use crate::wire::create::FileAttributes;
 use crate::wire::info::file::Basic;
 use crate::wire::{FileTime, NtStatus};
 
-pub(super) async fn set(context: &mut Context, open: &Arc<Open>, asked: Basic) -> Result<(), NtStatus> {
-    let directory = open.handle.kind() == Kind::Directory;
+pub(super) async fn set(caller: &mut Caller<'_>, open: &Open, asked: Basic) -> Result<(), NtStatus> {
+    let directory = open.kind() == Kind::Directory;
     let attributes = attributes(asked.attributes, directory)?;
     let times = Times {
         created: time(asked.creation_time)?,
@@ -24,28 +18,12 @@ pub(super) async fn set(context: &mut Context, open: &Arc<Open>, asked: Basic) -
         written: time(asked.last_write_time)?,
         changed: time(asked.change_time)?,
     };
-    match asked.last_write_time {
-        FileTime::FREEZE => open.handle.keep_written(true),
-        FileTime::THAW => open.handle.keep_written(false),
-        _ => {}
-    }
-    if attributes.is_none() && times == Times::default() {
-        return Ok(());
-    }
-    let changed = operate::change(context, open, &Operation::SetAttributes, move |handle| {
-        if let Some(attributes) = attributes {
-            handle.set_attributes(attributes)?;
-        }
-        handle.set_times(times)
-    });
-    changed.await?;
-    let mut filter = CompletionFilter::empty();
-    filter.set(CompletionFilter::ATTRIBUTES, attributes.is_some());
-    filter.set(CompletionFilter::CREATION, times.created.is_some());
-    filter.set(CompletionFilter::LAST_ACCESS, times.accessed.is_some());
-    filter.set(CompletionFilter::LAST_WRITE, times.written.is_some());
-    open.share.changes.tell(&[Event::modified(&open.handle, filter)]);
-    Ok(())
+    let keep_written = match asked.last_write_time {
+        FileTime::FREEZE => Some(true),
+        FileTime::THAW => Some(false),
+        _ => None,
+    };
+    open.set_attributes(caller, attributes, times, keep_written).await.map_err(status)
 }
 
 /// The attributes to set; none of them says "leave them as they are".

@@ -30,7 +30,7 @@ flags! {
 ///
 /// ```
 /// use lease::{Caching, Epoch, Grant, GrantV2, LeaseKey};
-/// use smb::wire::lease_context::{LeaseContext, LeaseContextV2, LeaseFlags, V1_LENGTH, V2_LENGTH};
+/// use smb_wire::wire::lease_context::{LeaseContext, LeaseContextV2, LeaseFlags, V1_LENGTH, V2_LENGTH};
 ///
 /// // Version 2: RWH under a key, of a file in a directory whose lease has another key.
 /// let (key, parent) = (LeaseKey::from_u128(0x11), LeaseKey::from_u128(0x22));
@@ -54,7 +54,7 @@ flags! {
 /// asked.encode(&mut data);
 /// assert_eq!(data.len(), V1_LENGTH);
 /// assert_eq!(LeaseContext::decode(&data)?.request().v2, None);
-/// # Ok::<(), smb::wire::WireError>(())
+/// # Ok::<(), smb_wire::wire::WireError>(())
 /// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeaseContext {

@@ -27,8 +27,8 @@ flags! {
 ///
 /// ```
 /// use lease::OplockLevel;
-/// use smb::wire::oplock_break::{Acknowledgement, BreakNotification, OplockBreak};
-/// use smb::wire::{FileId, Header};
+/// use smb_wire::wire::oplock_break::{Acknowledgement, BreakNotification, OplockBreak};
+/// use smb_wire::wire::{FileId, Header};
 ///
 /// // The server: down to level II. The client answers with the same form, and is answered with it.
 /// let file_id = FileId { persistent: 0x1111, volatile: 0x2222 };
@@ -39,7 +39,7 @@ flags! {
 ///
 /// assert_eq!(BreakNotification::decode(&message)?, BreakNotification::Oplock(notice));
 /// assert_eq!(Acknowledgement::decode(&message)?, Acknowledgement::Oplock(notice));
-/// # Ok::<(), smb::wire::WireError>(())
+/// # Ok::<(), smb_wire::wire::WireError>(())
 /// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, BinRead, BinWrite)]
 #[brw(little, magic = 24u16)]
@@ -67,8 +67,8 @@ impl OplockBreak {
 ///
 /// ```
 /// use lease::{Caching, Epoch, LeaseKey};
-/// use smb::wire::Header;
-/// use smb::wire::oplock_break::{BreakNotification, LeaseBreak, LeaseBreakFlags};
+/// use smb_wire::wire::Header;
+/// use smb_wire::wire::oplock_break::{BreakNotification, LeaseBreak, LeaseBreakFlags};
 ///
 /// let notice = LeaseBreak {
 ///     epoch: Epoch::new(5),
@@ -82,7 +82,7 @@ impl OplockBreak {
 /// notice.encode(&mut message);
 /// assert_eq!(message.len(), 64 + 44);
 /// assert_eq!(BreakNotification::decode(&message)?, BreakNotification::Lease(notice));
-/// # Ok::<(), smb::wire::WireError>(())
+/// # Ok::<(), smb_wire::wire::WireError>(())
 /// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeaseBreak {
@@ -144,8 +144,8 @@ impl LeaseBreak {
 ///
 /// ```
 /// use lease::{Caching, LeaseKey};
-/// use smb::wire::oplock_break::{Acknowledgement, LeaseAck};
-/// use smb::wire::{Command, Header, HeaderFlags};
+/// use smb_wire::wire::oplock_break::{Acknowledgement, LeaseAck};
+/// use smb_wire::wire::{Command, Header, HeaderFlags};
 ///
 /// let ack = LeaseAck { key: LeaseKey::from_u128(0x11), state: Caching::RH.bits() };
 /// let mut message = Vec::new();
@@ -154,7 +154,7 @@ impl LeaseBreak {
 /// ack.encode(&mut message);
 /// assert_eq!(Header::decode(&message)?.command, Command::OplockBreak);
 /// assert_eq!(Acknowledgement::decode(&message)?, Acknowledgement::Lease(ack));
-/// # Ok::<(), smb::wire::WireError>(())
+/// # Ok::<(), smb_wire::wire::WireError>(())
 /// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeaseAck {

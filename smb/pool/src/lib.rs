@@ -1,0 +1,166 @@
+//! The address pool: addresses that the lease table lends to this node's SMB server, and that go to another node with their clients.
+//!
+//! A client must not notice the loss of its connection before the next node answers for the address. Its first SYN would be lost or refused, and it would
+//! wait one to three seconds for the next. So the old node closes nothing, and the new node resets the connection.
+//!
+//! Programs use this crate through `smb::pool`, whose paths are stable.
+
+mod address;
+mod announce;
+mod clients;
+mod holder;
+mod netlink;
+mod network;
+mod owned;
+mod reports;
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use lease::{Incarnation, NodeId, ServerId};
+use parking_lot::{Mutex, MutexGuard};
+use rpc::client::Admin;
+use rpc::proto::v1 as pb;
+use rpc::{NearPool, NearTable, Ready};
+use smb_service::Service;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+
+pub use self::address::PoolAddress;
+use self::clients::Handover;
+pub use self::clients::{Client, reset};
+pub use self::netlink::remove;
+pub use self::network::check;
+
+/// How long the next node has to reset the connections of an address. Then the old node does.
+pub const RESET_AFTER: Duration = Duration::from_millis(250);
+/// The longest that a connection stays open without being served. Its client goes on reading from its cache until then.
+pub const RESET_WITHIN: Duration = Duration::from_secs(1);
+/// How long a node that is drained or stops waits until it has given its addresses away.
+const DRAIN_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// The local and the client's end of each connection, by the node that has reported it.
+type Reported = BTreeMap<NodeId, Vec<(SocketAddr, SocketAddr)>>;
+
+/// The pool of one node. It may have no addresses.
+#[derive(Debug)]
+pub struct Pool {
+    /// The addresses that any node may take.
+    pub addresses: Vec<PoolAddress>,
+    /// The SMB server of this node.
+    pub server: ServerId,
+    /// Whether the node follows the log.
+    pub ready: watch::Receiver<Ready>,
+    drained: watch::Sender<bool>,
+    /// The table may lend addresses to this server.
+    offering: watch::Sender<bool>,
+    problems: watch::Sender<BTreeMap<IpAddr, String>>,
+    holdings: watch::Sender<Holdings>,
+    reported: Mutex<Reported>,
+}
+
+// Programs may rely on this. The list of reported connections is only a hint.
+impl std::panic::UnwindSafe for Pool {}
+impl std::panic::RefUnwindSafe for Pool {}
+
+/// How a front end takes the connections to an address.
+#[derive(Clone)]
+pub struct Listeners {
+    /// The address of its own listener. The pool listens on the same port, unless that listener covers the pool's addresses.
+    pub address: SocketAddr,
+    /// Takes connections until the future is dropped, and passes each to [`Pool::serve`].
+    pub accept: Arc<dyn Fn(TcpListener) -> BoxFuture<'static, ()> + Send + Sync>,
+    /// The present incarnation of the node's file service.
+    pub service: watch::Receiver<Option<Arc<Service>>>,
+}
+
+/// All that another process has to know to clean up after the node's death.
+#[derive(Debug, Default)]
+pub struct Holdings {
+    /// The newest life of the SMB server.
+    pub life: Option<Incarnation>,
+    /// Connections to pool addresses, each under a number that is used once.
+    pub clients: BTreeMap<u64, Arc<Client>>,
+    held: BTreeMap<IpAddr, (PoolAddress, Handover)>,
+    client_last: u64,
+}
+
+impl Holdings {
+    /// The addresses that are on the machine.
+    pub fn addresses(&self) -> impl Iterator<Item = &PoolAddress> {
+        self.held.values().map(|(address, _)| address)
+    }
+}
+
+impl Pool {
+    /// The pool of an SMB server, whose node says through `ready` whether it follows the log.
+    pub fn new(addresses: Vec<PoolAddress>, server: ServerId, ready: watch::Receiver<Ready>) -> Pool {
+        let (drained, offering, problems, holdings, reported) = Default::default();
+        Pool { addresses, server, ready, drained, offering, problems, holdings, reported }
+    }
+
+    /// Removes the addresses that an earlier process has left, before a client can connect to one that is about to expire.
+    pub fn remove_leftovers(&self) {
+        for address in &self.addresses {
+            // A node that may not do this says so when it looks at its interfaces.
+            remove(address).ok();
+        }
+    }
+
+    /// Holds the addresses that the table lends to this node, and tells the other nodes of their connections. It runs until it is dropped.
+    pub fn run(self: Arc<Self>, near: NearTable, others: Admin, listeners: Listeners) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            tokio::join!(holder::hold(&self, &near, &listeners), reports::report_connections(&self, &near, others));
+        })
+    }
+
+    /// The holdings, now and later.
+    pub fn holdings(&self) -> watch::Receiver<Holdings> {
+        self.holdings.subscribe()
+    }
+
+    /// True while the node takes no addresses.
+    pub fn is_drained(&self) -> bool {
+        *self.drained.borrow()
+    }
+
+    fn reported(&self) -> MutexGuard<'_, Reported> {
+        self.reported.lock()
+    }
+}
+
+impl NearPool for Pool {
+    fn statuses(&self) -> Vec<pb::AddressStatus> {
+        let (holdings, problems) = (self.holdings.borrow(), self.problems.borrow());
+        let status = |PoolAddress { ip, interface, .. }: &PoolAddress| pb::AddressStatus {
+            address: ip.to_string(),
+            interface: interface.clone(),
+            server: self.server.get(),
+            held: holdings.held.contains_key(ip),
+            connections: holdings.clients.values().filter(|client| client.local.ip() == *ip).count() as u64,
+            problem: problems.get(ip).cloned().unwrap_or_default(),
+        };
+        self.addresses.iter().map(status).collect()
+    }
+
+    fn note_connections(&self, node: NodeId, mut connections: Vec<(SocketAddr, SocketAddr)>) {
+        connections.retain(|(local, _)| self.addresses.iter().any(|address| address.ip == local.ip()));
+        let mut reported = self.reported();
+        if connections.is_empty() {
+            reported.remove(&node);
+        } else {
+            reported.insert(node, connections);
+        }
+    }
+
+    fn drain(&self, drained: bool) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.drained.send_replace(drained);
+            // Without a quorum the addresses expire.
+            tokio::time::timeout(DRAIN_WAIT_MAX, self.offering.subscribe().wait_for(|offering| !drained || !offering)).await.ok();
+        })
+    }
+}

@@ -1,0 +1,143 @@
+//! Who makes a request, and how that client waits for the lease table and for storage.
+
+use std::fmt::Debug;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use lease::{Limit, OpenId, Rejection, SessionId};
+use smb_logon::Token;
+use tenure_sdk::PendingRequest;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use crate::error::{Error, Result};
+use crate::open::Open;
+use crate::service::Service;
+use crate::share::{Cost, Share};
+
+/// How long a parked request waits before the front end learns that it will take long. Most clients answer a break sooner.
+const LONG_WAIT_AFTER: Duration = Duration::from_millis(20);
+
+/// One request of one client.
+#[derive(Debug)]
+pub struct Caller<'a> {
+    /// The incarnation that the session belongs to.
+    pub service: Arc<Service>,
+    /// The client's session in the lease table.
+    pub session: SessionId,
+    /// The user, for access checks.
+    pub token: Arc<Token>,
+    /// The front end's side of the request.
+    pub waiter: &'a mut dyn Waiter,
+}
+
+/// The client has as many requests waiting as it may.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TooManyWaiting;
+
+/// The front end's side of a request. The service reports its progress here, since protocols differ in what they tell a waiting client.
+pub trait Waiter: Debug + Send + Sync {
+    /// Ends a wait for other clients early.
+    fn cancellation(&self) -> CancellationToken {
+        CancellationToken::new()
+    }
+
+    /// True if the client can no longer get the answer.
+    fn has_gone(&self) -> bool {
+        false
+    }
+
+    /// The client's session has an open that the client will not learn of. Only the end of the session closes it.
+    fn disconnect(&self) {}
+
+    /// The table has parked the request behind other clients.
+    fn note_parked(&mut self) {}
+
+    /// The request is still parked after a moment. With an error, the service takes it back if it can.
+    fn note_long_wait(&mut self) -> std::result::Result<(), TooManyWaiting> {
+        Ok(())
+    }
+
+    /// The share's file system has not answered for [`Share::SLOW_AFTER`].
+    fn note_slow_storage(&mut self) {}
+
+    /// The table has granted this open at this log index, so breaks of its lease may follow. None if the service asks again.
+    fn note_granted(&self, _granted: Option<(OpenId, u64)>) {}
+
+    /// The service closes this open.
+    fn note_closing(&self, _open: &Open) {}
+
+    /// The open of the session with this id, for a request that is replayed.
+    fn open(&self, _id: OpenId) -> Option<Arc<Open>> {
+        None
+    }
+}
+
+/// A client that waits as long as it takes, and needs no report.
+#[derive(Debug, Clone, Copy)]
+pub struct SilentWaiter;
+
+impl Waiter for SilentWaiter {}
+
+impl Caller<'_> {
+    /// [`Share::run`] for this client.
+    pub(crate) async fn run<T: Send + 'static>(
+        &mut self,
+        share: &Share,
+        cost: Cost,
+        work: impl FnOnce() -> smb_files::Result<T> + Send + 'static,
+    ) -> smb_files::Result<T> {
+        self.wait_for_storage(share.run(cost, work)).await
+    }
+
+    pub(crate) async fn wait_for_storage<T>(&mut self, work: impl Future<Output = T>) -> T {
+        let mut work = pin!(work);
+        if let Ok(done) = timeout(Share::SLOW_AFTER, &mut work).await {
+            return done;
+        }
+        self.waiter.note_slow_storage();
+        work.await
+    }
+
+    /// Waits for the table's answer. The client may cancel the request.
+    pub(crate) async fn answer_to<T>(&mut self, mut pending: PendingRequest<T>) -> Result<T> {
+        if !pending.parked().await {
+            return Ok(pending.finish().await?);
+        }
+        let cancel = self.waiter.cancellation();
+        let why = tokio::select! {
+            answered = self.answer_to_parked(&mut pending) => match answered {
+                Ok(answer) => return answer,
+                Err(TooManyWaiting) => Rejection::LimitReached(Limit::ParkedPerClient),
+            },
+            () = cancel.cancelled() => Rejection::Cancelled,
+        };
+        if self.waiter.has_gone() {
+            // Dropping the request takes it back, and undoes what it has done by then. What is kept for the client stays.
+            return Err(Error::Rejected(why));
+        }
+        // It may have been carried out just now. Then the client has to hear of it, or nobody could ever close what it has opened.
+        pending.cancel().await?.ok_or(Error::Rejected(why))
+    }
+
+    /// Waits for the table's answer about a change that is made already. The client cannot cancel that.
+    pub(crate) async fn answer_after_change<T>(&mut self, mut pending: PendingRequest<T>) -> Result<T> {
+        if !pending.parked().await {
+            return Ok(pending.finish().await?);
+        }
+        match self.answer_to_parked(&mut pending).await {
+            Ok(answer) => answer,
+            Err(TooManyWaiting) => Ok(pending.answer().await?),
+        }
+    }
+
+    async fn answer_to_parked<T>(&mut self, pending: &mut PendingRequest<T>) -> std::result::Result<Result<T>, TooManyWaiting> {
+        self.waiter.note_parked();
+        if let Ok(answer) = timeout(LONG_WAIT_AFTER, pending.answer()).await {
+            return Ok(answer.map_err(Error::from));
+        }
+        self.waiter.note_long_wait()?;
+        Ok(pending.answer().await.map_err(Error::from))
+    }
+}

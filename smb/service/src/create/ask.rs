@@ -1,0 +1,100 @@
+//! Asks the lease table for an open.
+
+use std::sync::Arc;
+
+use lease::{Access, Disposition, FileId, FileKey, LeaseRequest, Open, Rejection, Share as ShareMode};
+use smb_files::Kind;
+use tenure_sdk::{CallError, Opened};
+
+use super::Wanted;
+use super::target::Target;
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::share::{Cost, Share};
+use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
+
+/// Asks the table, and waits for the clients that are in the way.
+pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Result<Opened> {
+    let Target { handle, made, linked, rights, .. } = target;
+    let asked = asked(caller, share, wanted, handle.kind() == Kind::Directory);
+    let open = Open {
+        file: handle.key(),
+        name: handle.table_path(),
+        access: Access(rights.granted.bits()),
+        disposition: match (*made || !wanted.overwrites(), wanted.disposition == CreateDisposition::Supersede) {
+            (true, _) => Disposition::Keep,
+            (false, true) => Disposition::Supersede,
+            (false, false) => Disposition::Overwrite,
+        },
+        parent: Some(handle.parent()),
+        created: *made,
+        // The table knows files, not their names: of several, the close deletes the one that is meant.
+        delete_on_close: asked.delete_on_close && !linked,
+        ..asked
+    };
+    caller.waiter.note_granted(None);
+    let (service, parent) = (Arc::clone(&caller.service), open.parent);
+    // Another name of the file may lie in a folder that this node does not have.
+    let early = if share.config.early_answers && !linked { service.open_early(&open).await } else { None };
+    let is_early = early.is_some();
+    let opened = match early {
+        Some(opened) => opened,
+        None => caller.answer_to(service.table.begin_open(open)).await?,
+    };
+    caller.waiter.note_granted(Some((opened.open, opened.index)));
+    if share.config.early_answers {
+        // Custody protects a file by its folder. If the file has moved since it was looked up, the open has named the wrong one.
+        let handle = Arc::clone(handle);
+        if caller.run(share, Cost::Short, move || Ok(handle.stays_in(parent, is_early))).await != Ok(true) {
+            let recalled = service.recall_folders(share.config.volume).await;
+            let confirmed = if is_early { service.confirm(caller.session, opened.open).await } else { Ok(()) };
+            // Nobody could close the open if its client does not get it.
+            recalled.map_err(Error::from).and(confirmed).inspect_err(|_| caller.waiter.disconnect())?;
+        }
+    }
+    Ok(opened)
+}
+
+/// Asks the table whether a request was carried out already, before the file is looked at. None if it was not, or is no replay.
+pub(super) async fn ask_replay(caller: &Caller<'_>, share: &Share, wanted: &Wanted) -> Result<Option<Opened>> {
+    if !wanted.replay || wanted.create_guid().is_none() {
+        return Ok(None);
+    }
+    let open = Open {
+        // Any file will do.
+        file: FileKey { volume: share.config.volume, file: FileId::from_u128(0), stream: None },
+        name: Arc::from("replay"),
+        access: Access(wanted.desired.difference(AccessMask::MAXIMUM_ALLOWED).bits()),
+        only_replay: true,
+        ..asked(caller, share, wanted, wanted.options.contains(CreateOptions::DIRECTORY_FILE))
+    };
+    match caller.service.table.open(open).await {
+        Ok(opened) => {
+            caller.waiter.note_granted(Some((opened.open, opened.index)));
+            Ok(Some(opened))
+        }
+        Err(CallError::Rejected(Rejection::NoSuchDurableOpen)) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// What an open asks for, whatever file it is of.
+fn asked(caller: &Caller<'_>, share: &Share, wanted: &Wanted, directory: bool) -> Open {
+    // A client that cannot cache folders gets no lease on one, but may still not name a key that is another file's.
+    // A share with early answers grants none either: the table lends no folder that a client caches.
+    let leased = !directory || wanted.directory_leases && !share.config.early_answers;
+    Open {
+        session: caller.session,
+        directory,
+        share: ShareMode(u8::try_from(wanted.share_access.bits()).unwrap_or(u8::MAX)),
+        delete_on_close: wanted.options.contains(CreateOptions::DELETE_ON_CLOSE),
+        lease: wanted.lease.map(|lease| LeaseRequest { v2: lease.v2.filter(|_| leased), ..lease }),
+        oplock: wanted.oplock,
+        share_id: share.config.share,
+        options: wanted.options.bits(),
+        durable: wanted.durable,
+        replay: wanted.replay,
+        app: wanted.app,
+        ..Open::default()
+    }
+}

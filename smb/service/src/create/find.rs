@@ -1,0 +1,113 @@
+//! The file that a request means: the one that is there, or a new one.
+
+use std::sync::Arc;
+
+use smb_files::{self as files, Attributes, Error, Extra, Handle, Kind, SmbPath};
+use smb_logon::Token;
+
+use super::target::Target;
+use super::{Wanted, rights};
+use crate::caller::Caller;
+use crate::error::{Error as ServiceError, Result};
+use crate::notify::Event;
+use crate::share::{Cost, Share};
+use crate::terms::{CreateDisposition, CreateOptions};
+
+/// Opens the file that is there, or makes it: before the table is asked, since that knows files by their ids. None if it came or went in between.
+pub(super) async fn find(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &Arc<Wanted>) -> Result<Option<Target>> {
+    let (of_share, token, wanted) = (Arc::clone(share), Arc::clone(&caller.token), Arc::clone(wanted));
+    caller.run(share, Cost::Short, move || Ok(find_now(&of_share, &token, &wanted))).await?
+}
+
+fn find_now(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>> {
+    let volume = &share.volume;
+    let existing = match volume.open_existing(&wanted.path) {
+        Ok(handle) => Some(handle),
+        Err(Error::NotFound) => None,
+        Err(error) => return Err(error.into()),
+    };
+    if let Some(handle) = existing {
+        if wanted.replay && !share.config.read_only && is_made_by(&handle, wanted)? {
+            // Its node was lost before the table knew of it.
+            let rights = rights::of_new(share, token, wanted, &handle)?;
+            return Ok(Some(Target::new(handle, rights, true, None)));
+        }
+        if wanted.disposition == CreateDisposition::Create {
+            return Err(Error::Exists.into());
+        }
+        let stat = match handle.stat() {
+            // Another node has deleted it, and the file server has forgotten it.
+            Err(Error::NotFound) => return Ok(None),
+            stat => stat?,
+        };
+        wanted.allowed_on(&stat)?;
+        let rights = match rights::of_existing(share, token, wanted, &handle, &stat) {
+            Err(ServiceError::File(Error::NotFound)) => return Ok(None),
+            rights => rights?,
+        };
+        let linked = handle.stream_name().is_none() && stat.links > 1;
+        let mut target = Target::new(handle, rights, false, None);
+        (target.linked, target.stat) = (linked, Some(stat));
+        return Ok(Some(target));
+    }
+    if matches!(wanted.disposition, CreateDisposition::Open | CreateDisposition::Overwrite) {
+        return Err(Error::NotFound.into());
+    }
+    make(share, token, wanted)
+}
+
+/// Whether this very request has made the file, and was not granted.
+fn is_made_by(handle: &Handle, wanted: &Wanted) -> files::Result<bool> {
+    let Some(guid) = wanted.persistent().filter(|_| handle.stream_name().is_none()) else { return Ok(false) };
+    Ok(handle.extra(Extra::Maker)? == guid.to_bytes())
+}
+
+fn make(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>> {
+    let directory = wanted.options.contains(CreateOptions::DIRECTORY_FILE);
+    if share.config.read_only {
+        return Err(Error::AccessDenied.into());
+    }
+    if directory && wanted.overwrites() {
+        return Err(Error::InvalidParameter.into());
+    }
+    if wanted.attributes.contains(Attributes::READONLY) && wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) {
+        return Err(ServiceError::CannotDelete);
+    }
+    let path: &SmbPath = &wanted.path;
+    share.volume.check_length(path)?;
+    let (mut base, mut of_stream) = (None, None);
+    let descriptor = |kind| move |folders: &[Vec<u8>]| rights::descriptor_of_new(share, token, wanted, (folders, kind));
+    let (kind, attributes) = match (directory, path.stream_name()) {
+        (true, _) => (Kind::Directory, wanted.attributes),
+        (false, None) => (Kind::File, wanted.attributes),
+        (false, Some(_)) => {
+            // A stream makes its file with it (MS-FSA 2.1.5.1.1).
+            match share.volume.create_with(&path.base(), Kind::File, wanted.attributes, descriptor(Kind::File)) {
+                Ok(file) => {
+                    share.changes.tell(&[Event::added(&file)]);
+                    base = Some(Arc::new(file));
+                }
+                Err(Error::Exists) => match rights::of_new_stream(share, token, wanted)? {
+                    Some(rights) => of_stream = Some(rights),
+                    None => return Ok(None),
+                },
+                Err(error) => return Err(error.into()),
+            }
+            (Kind::File, wanted.attributes)
+        }
+    };
+    match share.volume.create_with(path, kind, attributes, descriptor(kind)) {
+        Ok(handle) => {
+            if let Some(guid) = wanted.persistent().filter(|_| path.stream_name().is_none())
+                && let Err(error) = handle.set_extra(Extra::Maker, &guid.to_bytes())
+            {
+                tracing::debug!(%path, %error, "cannot store the CreateGuid; a replay after failover may say the file existed");
+            }
+            let rights = of_stream.map_or_else(|| rights::of_new(share, token, wanted, &handle), Ok)?;
+            Ok(Some(Target::new(handle, rights, true, base)))
+        }
+        // Another client was quicker, or the file of the stream has gone.
+        Err(Error::Exists | Error::NotFound) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}

@@ -1,0 +1,50 @@
+//! Opens a file for a client that only looks at attributes, or sets them. The lease table has nothing to say about that.
+
+use std::sync::Arc;
+
+use lease::{Access, Operation, OplockLevel};
+
+use super::target::Target;
+use super::{Created, Wanted};
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::notify::Event;
+use crate::open::Open;
+use crate::share::Share;
+use crate::terms::{AccessMask, CreateAction, CreateOptions};
+
+/// Whether a request that gets these rights asks for no more than that.
+fn only_looks(wanted: &Wanted, access: AccessMask) -> bool {
+    let plain = wanted.lease.is_none() && wanted.oplock == OplockLevel::None && wanted.durable.is_none() && wanted.app.is_none();
+    let changes = wanted.overwrites() || wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) || wanted.replay;
+    plain && !changes && wanted.allocation.is_none() && Access(access.bits()).is_stat_beside_oplocks()
+}
+
+/// Opens the file without the table, if that is enough. A new one is told to its folder. None if the table has to be asked.
+pub(super) async fn open(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &Wanted, target: &Target) -> Result<Option<Created>> {
+    if !only_looks(wanted, target.rights.granted) || target.made && !wanted.extended.is_empty() {
+        return Ok(None);
+    }
+    // If the file is being deleted, the table says how.
+    if caller.service.deletes(&target.handle.key()).await != Some(false) {
+        return Ok(None);
+    }
+    let mut open = Open::new(caller.service.next_look(), share, Arc::clone(&target.handle), target.rights.granted, wanted.options);
+    (open.look, open.linked) = (Some(tokio::sync::OnceCell::new()), target.linked);
+    let stat = match target.stat {
+        Some(stat) => stat,
+        None => open.stat(caller).await?,
+    };
+    if stat.links == 0 {
+        return Ok(None);
+    }
+    if target.made {
+        // Who caches the folder does not know of it.
+        open.report_foreign(caller, &Operation::SetAttributes).await?;
+        share.changes.tell(&[Event::added(&target.handle)]);
+    }
+    let open = Arc::new(open);
+    caller.service.add_look(caller.session, &open);
+    let action = if target.made { CreateAction::Created } else { CreateAction::Opened };
+    Ok(Some(Created { open, action, lease: None, oplock: OplockLevel::None, durable: None, stat, maximal: target.rights.maximal }))
+}

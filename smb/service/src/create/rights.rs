@@ -1,0 +1,98 @@
+//! What an open is granted, by the security descriptors of the file and its folder (MS-FSA 2.1.5.1.1, 2.1.5.1.2.1).
+
+use smb_files::{self as files, Attributes, Error, Handle, Kind, Stat};
+
+use super::Wanted;
+use crate::error::Result;
+use crate::security::{self, Descriptor, Token};
+use crate::share::Share;
+use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
+
+/// The rights that MAXIMUM_ALLOWED leaves out for a file that is READONLY (MS-FSA 2.1.5.1.2.1).
+const NOT_OF_READONLY: AccessMask = AccessMask::WRITE_DATA.union(AccessMask::APPEND_DATA).union(AccessMask::DELETE_CHILD);
+
+/// What somebody may do with a file.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Rights {
+    /// What the open gets.
+    pub(super) granted: AccessMask,
+    /// What he could get at most.
+    pub(super) maximal: AccessMask,
+}
+
+/// All that somebody may do with a file below these folders, of what its share allows.
+pub(super) fn maximal(share: &Share, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> files::Result<AccessMask> {
+    Ok(security::allowed(&share.config, token, handle, above)? & share.config.allows())
+}
+
+/// Checks what is wanted of a file that is there.
+pub(super) fn of_existing(share: &Share, token: &Token, wanted: &Wanted, handle: &Handle, stat: &Stat) -> Result<Rights> {
+    let mut needed = AccessMask::empty();
+    needed.set(AccessMask::WRITE_DATA, wanted.overwrites());
+    needed.set(AccessMask::DELETE, wanted.disposition == CreateDisposition::Supersede);
+    within(share, token, wanted, (handle, stat), needed)
+}
+
+/// Grants what is wanted of a file as far as it allows that, and what is needed besides.
+fn within(share: &Share, token: &Token, wanted: &Wanted, (handle, stat): (&Handle, &Stat), needed: AccessMask) -> Result<Rights> {
+    let mut maximal = maximal(share, token, handle, handle.above())?;
+    if privileged(token, wanted) {
+        maximal = share.config.allows();
+    }
+    if handle.is_through_symlink() {
+        maximal.remove(AccessMask::DELETE);
+    }
+    if !maximal.contains(needed | wanted.desired.difference(AccessMask::MAXIMUM_ALLOWED | AccessMask::ACCESS_SYSTEM_SECURITY)) {
+        return Err(Error::AccessDenied.into());
+    }
+    let mut granted = wanted.desired.difference(AccessMask::MAXIMUM_ALLOWED);
+    if wanted.desired.contains(AccessMask::MAXIMUM_ALLOWED) {
+        let read_only = stat.kind == Kind::File && stat.attributes.contains(Attributes::READONLY);
+        granted |= if read_only { maximal.difference(NOT_OF_READONLY) } else { maximal };
+    }
+    if granted.is_empty() || wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) && !granted.contains(AccessMask::DELETE) {
+        return Err(Error::AccessDenied.into());
+    }
+    Ok(Rights { granted, maximal })
+}
+
+/// Who makes a file gets all that he wants of it, whatever the file inherits.
+pub(super) fn of_new(share: &Share, token: &Token, wanted: &Wanted, handle: &Handle) -> Result<Rights> {
+    let mut granted = wanted.desired.difference(AccessMask::MAXIMUM_ALLOWED);
+    if wanted.desired.contains(AccessMask::MAXIMUM_ALLOWED) {
+        granted |= share.config.allows();
+    }
+    let maximal = if wanted.tells_maximal { maximal(share, token, handle, handle.above())? } else { granted };
+    Ok(Rights { granted, maximal })
+}
+
+/// The security descriptor of a file that is about to be made below these folders, if he may make it there.
+pub(super) fn descriptor_of_new(
+    share: &Share,
+    token: &Token,
+    wanted: &Wanted,
+    (folders, kind): (&[Vec<u8>], Kind),
+) -> files::Result<Vec<u8>> {
+    if !security::may_add(&share.config, token, folders, kind) && !privileged(token, wanted) {
+        return Err(Error::AccessDenied);
+    }
+    Ok(security::of_new(token, folders, kind, wanted.security.as_deref().and_then(Descriptor::asked).as_ref()).to_keep())
+}
+
+/// Checks what is wanted of a new stream of a file that is there: it is data of the file, and what is not data (who may do what with it, its times)
+/// is the file's own. None if that has gone, and with it the place for the stream.
+pub(super) fn of_new_stream(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Rights>> {
+    match share.volume.open_existing(&wanted.path.base()) {
+        Ok(file) => {
+            let stat = file.stat()?;
+            within(share, token, wanted, (&file, &stat), AccessMask::WRITE_DATA).map(Some)
+        }
+        Err(Error::NotFound) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Whether lists do not count, by SeBackupPrivilege and SeRestorePrivilege.
+fn privileged(token: &Token, wanted: &Wanted) -> bool {
+    wanted.options.contains(CreateOptions::OPEN_FOR_BACKUP_INTENT) && token.is_administrator()
+}

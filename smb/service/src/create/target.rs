@@ -1,0 +1,85 @@
+//! The file that a request opens, and how a new one is taken back if the request fails.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use lease::{Access, Operation, Share as ShareMode};
+use smb_files::{Handle, Kind, Stat};
+
+use super::rights::Rights;
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::open::Open;
+use crate::share::{Cost, Share};
+use crate::terms::{AccessMask, CreateOptions};
+
+/// The file or the stream that a request opens.
+#[derive(Debug, Clone)]
+pub(super) struct Target {
+    pub(super) handle: Arc<Handle>,
+    pub(super) rights: Rights,
+    /// Whether it was made just now.
+    pub(super) made: bool,
+    /// Whether the file has other names too.
+    pub(super) linked: bool,
+    /// What the host says of it, if it was there.
+    pub(super) stat: Option<Stat>,
+    /// The file that was made with it, if it is a stream of a new one.
+    base: Option<Arc<Handle>>,
+}
+
+impl Target {
+    pub(super) fn new(mut handle: Handle, rights: Rights, made: bool, base: Option<Arc<Handle>>) -> Target {
+        handle.forget_above();
+        Target { handle: Arc::new(handle), rights, made, linked: false, stat: None, base }
+    }
+
+    /// Takes back what was made for an open that came to nothing.
+    pub(super) async fn take_back(self, caller: &mut Caller<'_>, share: &Arc<Share>) {
+        let made = self.made.then_some(self.handle);
+        for handle in made.into_iter().chain(self.base) {
+            let path = handle.path();
+            // Boxed, so that requests that succeed do not carry its size.
+            if let Err(error) = Box::pin(take_back(caller, share, handle)).await {
+                tracing::debug!(%path, %error, "cannot remove the file that a failed open made; the file remains");
+            }
+        }
+    }
+}
+
+/// Deletes a file or a stream if nobody else has it open: it could be found as soon as it was there.
+async fn take_back(caller: &mut Caller<'_>, share: &Arc<Share>, handle: Arc<Handle>) -> Result<()> {
+    let alone = lease::Open {
+        session: caller.session,
+        file: handle.key(),
+        name: handle.table_path(),
+        directory: handle.kind() == Kind::Directory,
+        access: Access(AccessMask::DELETE.bits()),
+        share: ShareMode(0),
+        share_id: share.config.share,
+        parent: Some(handle.parent()),
+        ..lease::Open::default()
+    };
+    let mut pending = caller.service.table.begin_open(alone);
+    let id = if pending.parked().await {
+        // Unless it waits for a lent folder, somebody has the file open. Dropping the request takes it back.
+        let patience = if share.config.early_answers { lease::limits::CUSTODY * 2 } else { Duration::ZERO };
+        let Ok(opened) = tokio::time::timeout(patience, pending.answer()).await else { return Ok(()) };
+        opened?.open
+    } else {
+        pending.finish().await?.open
+    };
+    let open = Arc::new(Open::new(id, share, handle, AccessMask::DELETE, CreateOptions::empty()));
+    // Somebody may have had it open meanwhile, and written to it; or have given it a stream, and have that open.
+    let used = |handle: &Handle| {
+        let written = handle.stat()?.size > 0;
+        Ok(written || handle.stream_name().is_none() && handle.streams()?.iter().any(|stream| stream.name.is_some()))
+    };
+    let mut disposed = Ok(());
+    if open.run(caller, Cost::Long, used).await == Ok(false) {
+        disposed = caller.service.table.operate(caller.session, id, &Operation::Dispose { delete: true }).await;
+        open.set_deleting(disposed.is_ok());
+    }
+    open.release(caller).await.ok();
+    Ok(disposed?)
+}

@@ -1,0 +1,98 @@
+//! Extended attributes (MS-FSCC 2.4.16, MS-FSA 2.1.5.15.6, 2.1.5.12.11).
+
+mod kept;
+
+use smb_files as files;
+use smb_files::{Extra, Handle};
+
+use crate::terms::FullEa;
+
+/// What a file has.
+pub(crate) fn of(handle: &Handle) -> files::Result<Vec<FullEa>> {
+    Ok(kept::decode(&handle.extra(Extra::ExtendedAttributes)?))
+}
+
+/// Sets attributes beside those that are there; one without a value goes. Names that differ in case only are the same, and the first stays, as with
+/// Samba. One that is all in capitals may have lost its case: it gets that of the new one.
+pub(crate) fn set(handle: &Handle, attributes: Vec<FullEa>) -> files::Result<()> {
+    handle.change_extra(Extra::ExtendedAttributes, |bytes| {
+        let mut all = kept::decode(&bytes);
+        for mut attribute in attributes {
+            if let Some(at) = all.iter().position(|other| other.name.eq_ignore_ascii_case(&attribute.name)) {
+                let FullEa { name, .. } = all.remove(at);
+                if name.iter().any(u8::is_ascii_lowercase) {
+                    attribute.name = name;
+                }
+            }
+            if !attribute.value.is_empty() {
+                all.push(attribute);
+            }
+        }
+        kept::encode(&all).ok_or(files::Error::AttributesTooLarge)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use smb_files::{Attributes, Kind, SmbPath, Volume};
+
+    use super::*;
+    use crate::terms::EXTRA_BYTES_MAX;
+    use crate::terms::ea_format::encode_attributes;
+
+    fn attribute(name: &str, value: &str) -> FullEa {
+        FullEa { flags: 0, name: name.into(), value: value.into() }
+    }
+
+    #[test]
+    fn an_attribute_replaces_its_like_and_goes_without_a_value() {
+        let host = tempfile::tempdir().expect("a directory for the test");
+        let volume = Volume::open(host.path(), lease::VolumeId::new(1)).expect("a volume");
+        let path = SmbPath::parse("f").expect("a path");
+        let file = volume.create_new(&path, Kind::File, Attributes::default()).expect("a new file");
+        set(&file, vec![attribute("A", "1"), attribute("B", "2")]).expect("set");
+        set(&file, vec![attribute("A", "3"), attribute("C", "")]).expect("set");
+        assert_eq!(of(&file).expect("read"), [attribute("B", "2"), attribute("A", "3")]);
+        set(&file, vec![attribute("A", ""), attribute("B", "")]).expect("set");
+        assert_eq!(of(&file).expect("read"), []);
+        assert_eq!(file.stat().expect("a stat").ea_bytes, 0);
+    }
+
+    #[test]
+    fn names_keep_their_case_and_are_found_in_any() {
+        let host = tempfile::tempdir().expect("a directory for the test");
+        let volume = Volume::open(host.path(), lease::VolumeId::new(1)).expect("a volume");
+        let path = SmbPath::parse("f").expect("a path");
+        let file = volume.create_new(&path, Kind::File, Attributes::default()).expect("a new file");
+        set(&file, vec![attribute("user.Colour", "red"), attribute("b", "2")]).expect("set");
+        assert_eq!(of(&file).expect("read"), [attribute("user.Colour", "red"), attribute("b", "2")]);
+        set(&file, vec![attribute("USER.COLOUR", "blue"), attribute("B", "")]).expect("set");
+        assert_eq!(of(&file).expect("read"), [attribute("user.Colour", "blue")]);
+        // As they were stored before names kept their case.
+        let (old, _) = encode_attributes(&[attribute("USER.COLOUR", "red"), attribute("B", "2")], EXTRA_BYTES_MAX);
+        file.set_extra(Extra::ExtendedAttributes, &old).expect("kept");
+        assert_eq!(of(&file).expect("read"), [attribute("USER.COLOUR", "red"), attribute("B", "2")]);
+        set(&file, vec![attribute("user.colour", "red")]).expect("set");
+        assert_eq!(of(&file).expect("read"), [attribute("B", "2"), attribute("user.colour", "red")]);
+    }
+
+    #[test]
+    fn what_two_set_at_once_is_there() {
+        const COUNT: usize = 60;
+        let host = tempfile::tempdir().expect("a directory for the test");
+        let volume = Volume::open(host.path(), lease::VolumeId::new(1)).expect("a volume");
+        let path = SmbPath::parse("f").expect("a path");
+        let file = volume.create_new(&path, Kind::File, Attributes::default()).expect("a new file");
+        let add = |prefix: &str| {
+            let own = volume.open_existing(&path).expect("opened");
+            for number in 0..COUNT {
+                set(&own, vec![attribute(&format!("{prefix}{number}"), "1")]).expect("set");
+            }
+        };
+        std::thread::scope(|scope| {
+            scope.spawn(|| add("A"));
+            add("B");
+        });
+        assert_eq!(of(&file).expect("read").len(), 2 * COUNT);
+    }
+}

@@ -1,0 +1,38 @@
+//! The file service: shares, opens, access checks, change events and every question to the lease table. It knows no protocol.
+//!
+//! A front end decodes a request, calls this crate, and encodes the result or the [`Error`]:
+//!
+//! | step | with |
+//! | --- | --- |
+//! | list the node's shares, and compare their folders with the other nodes | [`Shares`] |
+//! | register with the lease table, start sessions, receive breaks | [`Service`], [`Notices`] |
+//! | say who asks, and how that client waits | [`Caller`], [`Waiter`] |
+//! | open or create a file | [`Share::open`] |
+//! | read, write, rename, lock, list and close | [`Open`] |
+//!
+//! The rules are those of MS-FSA. Programs use the crate `smb`; this one is no stable API.
+
+pub mod budget;
+mod caller;
+mod config;
+mod create;
+mod error;
+mod extended;
+mod notify;
+mod open;
+mod security;
+mod service;
+mod share;
+mod shares;
+mod terms;
+
+pub use caller::{Caller, SilentWaiter, TooManyWaiting, Waiter};
+pub use config::{PIPES, ShareConfig};
+pub use create::{Created, Reconnecting, Wanted};
+pub use error::{Error, Result};
+pub use notify::{Notification, Watch};
+pub use open::{Copied, Details, Extent, FILE_BYTES_MAX, ListRequest, Open, WriteAt};
+pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
+pub use share::Share;
+pub use shares::{Member, Shares, Slot};
+pub use terms::*;

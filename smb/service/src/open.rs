@@ -1,0 +1,205 @@
+//! An open file or folder of a client (MS-FSA 2.1.1.6). Each module below has one kind of request on it.
+
+mod attributes;
+mod close;
+mod copy;
+mod disposition;
+mod list;
+mod lock;
+mod operate;
+mod query;
+mod read;
+mod rename;
+mod security;
+mod size;
+mod write;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use lease::{CreateGuid, FileKey, LeaseKey, OpenId, Operation};
+use smb_files::{self as files, Handle, Kind, Listing, SmbPath};
+use tokio::sync::{Mutex, OnceCell, OwnedSemaphorePermit};
+use tokio_util::sync::CancellationToken;
+
+pub use self::copy::{Copied, Extent};
+pub use self::list::ListRequest;
+pub use self::query::Details;
+pub use self::write::{FILE_BYTES_MAX, WriteAt};
+use crate::budget::Descriptors;
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::notify::Watch;
+use crate::share::{Cost, Share};
+use crate::terms::{AccessMask, CreateOptions, FileError};
+
+/// A local disk reads or writes no more than this in a moment, if it has the file in memory. In bytes.
+const SHORT_BYTES_MAX: usize = 64 << 10;
+
+/// An open of a file, a folder or a named stream.
+#[derive(Debug)]
+pub struct Open {
+    /// Its id in the lease table. An open for attributes only has an id of this node.
+    pub id: OpenId,
+    /// The share that it was opened through.
+    pub share: Arc<Share>,
+    /// Which file it is.
+    pub key: FileKey,
+    /// What it may be used for.
+    pub access: AccessMask,
+    /// The options that it was opened with.
+    pub options: CreateOptions,
+    /// The lease that it is under.
+    pub lease: Option<LeaseKey>,
+    /// What its client calls it, if the request that opened it may be replayed.
+    pub create_guid: Option<CreateGuid>,
+    /// Cancelled once no request can name it any more.
+    pub closed: CancellationToken,
+    pub(crate) handle: Arc<Handle>,
+    /// Whether its file had other names too (hard links) when it was opened.
+    pub(crate) linked: bool,
+    /// Of one that only looks at attributes: what the table calls it, once it knows it.
+    pub(crate) look: Option<OnceCell<OpenId>>,
+    kept: AtomicBool,
+    position: AtomicU64,
+    deleting: AtomicBool,
+    used: AtomicBool,
+    /// Where it is in listing its directory, and the room that this takes in the share.
+    listing: Mutex<Option<(Listing, Option<OwnedSemaphorePermit>)>>,
+    /// What it wants to hear of its directory.
+    watch: OnceCell<Arc<Watch>>,
+    /// One for the file, and one for a named stream.
+    _descriptors: Descriptors,
+}
+
+impl Open {
+    pub(crate) fn new(id: OpenId, share: &Arc<Share>, handle: Arc<Handle>, access: AccessMask, options: CreateOptions) -> Open {
+        let (share, key) = (Arc::clone(share), handle.key());
+        let (lease, create_guid, closed, linked, look, kept, position, deleting, used, listing, watch) = Default::default();
+        let _descriptors = Descriptors::in_use(1 + u64::from(key.stream.is_some()));
+        Open {
+            id,
+            share,
+            key,
+            access,
+            options,
+            lease,
+            create_guid,
+            closed,
+            handle,
+            linked,
+            look,
+            kept,
+            position,
+            deleting,
+            used,
+            listing,
+            watch,
+            _descriptors,
+        }
+    }
+
+    /// File or folder. A named stream is a file.
+    pub fn kind(&self) -> Kind {
+        self.handle.kind()
+    }
+
+    /// The path that the file had when this node last looked for it.
+    pub fn path(&self) -> SmbPath {
+        self.handle.path()
+    }
+
+    /// Fails unless the open has all of these rights.
+    pub fn require(&self, access: AccessMask) -> Result<()> {
+        if self.access.contains(access) { Ok(()) } else { Err(FileError::AccessDenied.into()) }
+    }
+
+    /// Fails unless the open has one of these rights.
+    fn require_any(&self, access: AccessMask) -> Result<()> {
+        if self.access.intersects(access) { Ok(()) } else { Err(FileError::AccessDenied.into()) }
+    }
+
+    fn require_kind(&self, kind: Kind) -> Result<()> {
+        if self.kind() == kind { Ok(()) } else { Err(FileError::InvalidParameter.into()) }
+    }
+
+    /// [`Share::run`] on this open's file.
+    pub(crate) fn run<'a, T: Send + 'static>(
+        &'a self,
+        caller: &'a mut Caller<'_>,
+        cost: Cost,
+        work: impl FnOnce(&Handle) -> files::Result<T> + Send + 'static,
+    ) -> impl Future<Output = files::Result<T>> {
+        let handle = Arc::clone(&self.handle);
+        caller.run(&self.share, cost, move || work(&handle))
+    }
+
+    /// Has the table keep the open for this long without a connection, whatever it caches.
+    pub async fn make_resilient(&self, caller: &mut Caller<'_>, timeout: Duration) -> Result<()> {
+        let id = caller.service.known(caller.session, self).await?;
+        caller.service.table.make_resilient(caller.session, id, timeout).await?;
+        self.keep();
+        Ok(())
+    }
+
+    pub(crate) fn keep(&self) {
+        self.kept.store(true, Ordering::Relaxed);
+    }
+
+    /// True if it outlives its connection: it is durable, resilient or persistent.
+    pub fn is_kept(&self) -> bool {
+        self.kept.load(Ordering::Relaxed)
+    }
+
+    /// Notes that its client uses it, and so has had the answer to the request that opened it.
+    pub fn note_use(&self) {
+        self.used.store(true, Ordering::Relaxed);
+    }
+
+    /// True if its client has used it. See [`Service::report_use`](crate::Service::report_use).
+    pub fn is_used(&self) -> bool {
+        self.used.load(Ordering::Relaxed)
+    }
+
+    /// Where the last read or write ended, or where the client has set it. In bytes.
+    pub fn position(&self) -> u64 {
+        self.position.load(Ordering::Relaxed)
+    }
+
+    /// Notes where a read or a write has ended.
+    pub fn note_position(&self, bytes: u64) {
+        self.position.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Sets the position (MS-FSA 2.1.5.15.9).
+    pub async fn set_position(&self, caller: &mut Caller<'_>, position: u64) -> Result<()> {
+        i64::try_from(position).map_err(|_| FileError::InvalidParameter)?;
+        self.note_position(position);
+        if self.is_kept() {
+            // Its client may go on with it through another node.
+            self.ask(caller, &Operation::Use { position: Some(position) }).await?;
+        }
+        Ok(())
+    }
+
+    /// True if its file was marked for deletion through it.
+    pub fn is_deleting(&self) -> bool {
+        self.deleting.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_deleting(&self, deleting: bool) {
+        self.deleting.store(deleting, Ordering::Relaxed);
+    }
+
+    /// Finds the file again after a rename through another node. This node's mount may not know the new name, but the table does.
+    async fn follow_rename(&self, caller: &mut Caller<'_>) {
+        let Some(near) = caller.service.near.clone().filter(|_| self.share.volume.mount().is_remote()) else { return };
+        if self.run(caller, Cost::Long, |handle| Ok(handle.is_lost())).await == Ok(true)
+            && let Some(path) = near.path_of(&self.key).await
+        {
+            // If the file is not there either, the request that needs its name says so.
+            self.run(caller, Cost::Long, move |handle| handle.is_at(&SmbPath::parse(&path)?)).await.ok();
+        }
+    }
+}

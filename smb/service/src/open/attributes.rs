@@ -1,0 +1,66 @@
+//! Sets times, attributes and extended attributes (MS-FSA 2.1.5.15.2, 2.1.5.15.6, 2.1.5.10.36).
+
+use lease::Operation;
+use smb_files::{self as files, Attributes, Handle, Kind, Times};
+
+use super::Open;
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::extended;
+use crate::notify::Event;
+use crate::share::Cost;
+use crate::terms::{AccessMask, CompletionFilter, FullEa};
+
+impl Open {
+    /// Sets the attributes and the times that are given. `keep_written` says whether later writes through this open leave the last write time alone.
+    pub async fn set_attributes(
+        &self,
+        caller: &mut Caller<'_>,
+        attributes: Option<Attributes>,
+        times: Times,
+        keep_written: Option<bool>,
+    ) -> Result<()> {
+        self.require(AccessMask::WRITE_ATTRIBUTES)?;
+        if let Some(keep) = keep_written {
+            self.handle.keep_written(keep);
+        }
+        if attributes.is_none() && times == Times::default() {
+            return Ok(());
+        }
+        let mut filter = CompletionFilter::empty();
+        filter.set(CompletionFilter::ATTRIBUTES, attributes.is_some());
+        filter.set(CompletionFilter::CREATION, times.created.is_some());
+        filter.set(CompletionFilter::LAST_ACCESS, times.accessed.is_some());
+        filter.set(CompletionFilter::LAST_WRITE, times.written.is_some());
+        let set = move |handle: &Handle| {
+            attributes.map_or(Ok(()), |attributes| handle.set_attributes(attributes))?;
+            handle.set_times(times)
+        };
+        self.modify(caller, filter, set).await
+    }
+
+    /// Sets extended attributes beside those that the file has. One without a value is removed.
+    pub async fn set_extended(&self, caller: &mut Caller<'_>, attributes: Vec<FullEa>) -> Result<()> {
+        self.require(AccessMask::WRITE_EA)?;
+        self.modify(caller, CompletionFilter::EA, |handle| extended::set(handle, attributes).and_then(|()| handle.set_archive()))
+            .await
+    }
+
+    /// Says whether the file may have holes.
+    pub async fn set_sparse(&self, caller: &mut Caller<'_>, sparse: bool) -> Result<()> {
+        self.require_kind(Kind::File)?;
+        self.require_any(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA | AccessMask::WRITE_ATTRIBUTES)?;
+        self.modify(caller, CompletionFilter::ATTRIBUTES, move |handle| handle.set_sparse(sparse)).await
+    }
+
+    async fn modify(
+        &self,
+        caller: &mut Caller<'_>,
+        filter: CompletionFilter,
+        change: impl FnOnce(&Handle) -> files::Result<()> + Send + 'static,
+    ) -> Result<()> {
+        self.change(caller, (&Operation::SetAttributes, Cost::Long), change).await?;
+        self.share.changes.tell(&[Event::modified(&self.handle, filter)]);
+        Ok(())
+    }
+}

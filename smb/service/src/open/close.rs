@@ -1,0 +1,164 @@
+//! Closes an open, and deletes its file if that was the last open of one marked for deletion (MS-FSA 2.1.5.5).
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use lease::Operation;
+use smb_files::{self as files, Handle};
+
+use super::Open;
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::notify::Event;
+use crate::share::Cost;
+use crate::terms::CreateOptions;
+
+impl Open {
+    /// Closes the open at its client's request. If this is the last reference, the descriptor is closed on return.
+    ///
+    /// The open ends even if the file system reports that a write has failed. The client then gets that error.
+    pub async fn close(self: Arc<Self>, caller: &mut Caller<'_>) -> Result<()> {
+        if self.options.contains(CreateOptions::DELETE_ON_CLOSE) && !caller.service.table.writes_freely(self.id) {
+            // Clients that cache a handle of the file close it, or learn of it, before this client hears that it is gone (smb2.lease.unlink).
+            // Whether the file goes is then the close's to find out.
+            self.ask(caller, &Operation::Dispose { delete: true }).await.ok();
+        }
+        self.release(caller).await
+    }
+
+    /// The same without waiting for other clients, for an open that its client has left behind or never got.
+    pub async fn release(self: Arc<Self>, caller: &mut Caller<'_>) -> Result<()> {
+        self.closed.cancel();
+        let ended = self.end(caller).await;
+        let (share, handle, deletes) = (Arc::clone(&self.share), Arc::clone(&self.handle), self.deletes());
+        drop(self);
+        let check = handle.may_fail_at_close() && !deletes;
+        // The client may count on the space of a deleted file. A remote mount also keeps a hidden name for it until it is closed.
+        if check || !share.volume.answers_at_once() || deletes && !handle.closes_quickly() {
+            let (file, close) = (handle.key(), move || if check { handle.check_close() } else { Ok(()) });
+            caller.run(&share, Cost::Long, close).await.inspect_err(|error| {
+                tracing::error!(%file, %error, "the file system reports at the close of a file that a write has failed");
+            })?;
+        }
+        ended
+    }
+
+    /// True if the name by which it was opened is to go with it.
+    fn deletes(&self) -> bool {
+        self.is_deleting() || self.options.contains(CreateOptions::DELETE_ON_CLOSE)
+    }
+
+    /// True if the service deletes that name itself where the file has others. It does not if the table was told that the file goes with this open.
+    fn deletes_one_name(&self) -> bool {
+        if self.options.contains(CreateOptions::DELETE_ON_CLOSE) { self.linked } else { self.is_deleting() }
+    }
+
+    async fn end(&self, caller: &mut Caller<'_>) -> Result<()> {
+        caller.waiter.note_closing(self);
+        let Some(id) = caller.service.end_look(self) else { return Ok(()) };
+        if self.deletes() {
+            self.follow_rename(caller).await;
+            // Whoever looks at the file keeps it until he has closed it.
+            caller.service.tell_looks_at(&self.key).await;
+        }
+        let mut unlinked = Ok(false);
+        if self.deletes_one_name() {
+            unlinked = self.delete_one_name(caller).await;
+            let told: &[Operation] = match (unlinked == Ok(true), self.linked) {
+                // The file stays, and its directory has changed.
+                (true, _) => &[Operation::Dispose { delete: false }, Operation::SetAttributes],
+                // It has no other name any more: who deleted that took back what was said here.
+                (false, true) => &[Operation::Dispose { delete: true }],
+                (false, false) => &[],
+            };
+            for operation in told {
+                // If the table can not be told, the close fails too.
+                caller.service.table.operate(caller.session, id, operation).await.ok();
+            }
+        }
+        let (delete, early_until) = caller.service.close(caller.session, id).await?;
+        if !delete {
+            if self.options.contains(CreateOptions::DELETE_ON_CLOSE) {
+                // It goes with the opens that others have.
+                self.share.changes.tell_deletion(self.key.file);
+            }
+            return unlinked.map(drop);
+        }
+        if self.share.config.read_only {
+            // The open that asked for the deletion is older than this setting, so the file stays.
+            return Ok(caller.service.table.report_deleted(self.key.clone()).await?);
+        }
+        self.delete_file(caller, early_until).await
+    }
+
+    /// Deletes the file whose last open is closed. An early answer allows that only until a time: a node that was paused may have lost the folder.
+    async fn delete_file(&self, caller: &mut Caller<'_>, early_until: Option<Instant>) -> Result<()> {
+        let (service, meant) = (Arc::clone(&caller.service), self.deletes());
+        let fence = Arc::clone(&service);
+        // The file is open here, so the host does not free its blocks yet.
+        let unlink = move |handle: &Handle| fence.allows().then(|| unlink_last(handle, meant, early_until)).transpose();
+        match self.run(caller, Cost::Short, unlink).await {
+            // An incarnation that has ended owes nothing any more. The table tells another node to delete the file.
+            Ok(None) => return Err(Error::Unavailable),
+            Ok(Some(false)) if early_until.is_some() => {
+                // The table orders the deletion only if it has recorded the close. The service does not know that, so the close fails.
+                service.confirm(caller.session, self.id).await.ok();
+                service.table.fetch_owed();
+                return Err(Error::Unavailable);
+            }
+            Ok(Some(false)) => {
+                // Another machine has renamed it. The table knows how it is called, and says so to whom it still has to delete it.
+                service.table.fetch_owed();
+                return Ok(());
+            }
+            Ok(Some(true)) => {
+                self.share.changes.tell(&[Event::removed(&self.handle)]);
+                service.report_gone(self.key.clone()).await;
+                return Ok(());
+            }
+            // A directory in which something was made meanwhile stays, and who wanted it gone is not told (MS-FSA 2.1.5.5).
+            Err(files::Error::NotFound | files::Error::NotEmpty) => {}
+            Err(error) => {
+                tracing::warn!(file = %self.key, %error, "cannot delete a file at its last close; the file remains");
+                service.table.report_deleted(self.key.clone()).await.ok();
+                return Err(error.into());
+            }
+        }
+        Ok(service.table.report_deleted(self.key.clone()).await?)
+    }
+
+    /// Deletes the name by which the file was opened, if it has others. Returns whether it did.
+    async fn delete_one_name(&self, caller: &mut Caller<'_>) -> Result<bool> {
+        let fence = Arc::clone(&caller.service);
+        let deleted = self.run(caller, Cost::Long, move |handle| {
+            let one = handle.has_other_names()? && fence.allows();
+            if one { handle.unlink().inspect(|()| handle.note_names_changed()).map(|()| true) } else { Ok(false) }
+        });
+        match deleted.await {
+            Ok(deleted) => {
+                if deleted {
+                    self.share.changes.tell(&[Event::removed(&self.handle)]);
+                }
+                Ok(deleted)
+            }
+            Err(files::Error::NotFound) => Ok(false),
+            Err(error) => {
+                tracing::warn!(file = %self.key, %error, "cannot delete a hard link on close; the link remains");
+                Err(error.into())
+            }
+        }
+    }
+}
+
+/// Removes the name of a file. False if the early answer has run out, or if the file has another name by now.
+fn unlink_last(handle: &Handle, meant: bool, early_until: Option<Instant>) -> files::Result<bool> {
+    if !meant && handle.has_other_names()? {
+        // Who wanted one name of several gone is not here any more to say which.
+        return Err(files::Error::NotFound);
+    }
+    match handle.unlink_until(early_until) {
+        Err(files::Error::Unavailable) if early_until.is_some() => Ok(false),
+        Err(files::Error::NotFound) if handle.stream_name().is_none() && handle.stat()?.links > 0 => Ok(false),
+        unlinked => unlinked.map(|()| true),
+    }
+}

@@ -1,0 +1,41 @@
+//! Marks a file for deletion at its last close, or takes that back (MS-FSA 2.1.5.15.3).
+
+use lease::Operation;
+use smb_files::{Attributes, Kind};
+
+use super::Open;
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::share::Cost;
+use crate::terms::{AccessMask, FileError};
+
+impl Open {
+    /// Sets whether the file is deleted at its last close. A read-only file is refused, unless `even_read_only`.
+    pub async fn set_disposition(&self, caller: &mut Caller<'_>, delete: bool, even_read_only: bool) -> Result<()> {
+        self.require(AccessMask::DELETE)?;
+        if delete {
+            self.check_deletable(caller, even_read_only).await?;
+            caller.service.tell_looks_at(&self.key).await;
+        }
+        self.ask(caller, &Operation::Dispose { delete }).await?;
+        self.set_deleting(delete);
+        if delete && self.kind() == Kind::Directory {
+            self.share.changes.tell_deletion(self.key.file);
+        }
+        Ok(())
+    }
+
+    async fn check_deletable(&self, caller: &mut Caller<'_>, even_read_only: bool) -> Result<()> {
+        // A directory has to be read, and may be large.
+        let known = self.run(caller, Cost::short_if(self.kind() == Kind::File), |handle| {
+            let stat = handle.stat()?;
+            let empty = handle.kind() == Kind::File || handle.is_empty()?;
+            Ok((stat.attributes.contains(Attributes::READONLY), empty, handle.path().is_root() && handle.stream_name().is_none()))
+        });
+        let (read_only, empty, root) = known.await?;
+        if root || read_only && !even_read_only {
+            return Err(Error::CannotDelete);
+        }
+        if empty { Ok(()) } else { Err(FileError::NotEmpty.into()) }
+    }
+}

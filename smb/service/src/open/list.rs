@@ -1,0 +1,103 @@
+//! Lists a folder (MS-FSA 2.1.5.6.3), and watches it for changes (2.1.5.11).
+
+use std::sync::Arc;
+
+use smb_files::{Entry, Handle, Kind, Listing, Pattern};
+
+use super::Open;
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::notify::Watch;
+use crate::share::Cost;
+use crate::terms::{AccessMask, CompletionFilter};
+
+/// What is listed where the client names no pattern.
+const EVERYTHING: &str = "*";
+
+/// Which entries of a folder a client wants next.
+#[derive(Debug, Clone, Default)]
+pub struct ListRequest {
+    /// Counts only where the listing begins. Empty for all entries.
+    pub pattern: String,
+    /// Begins a new listing, as if the folder was opened just now.
+    pub reopen: bool,
+    /// Begins again. Without a pattern, the one from before stays.
+    pub restart: bool,
+    /// One entry at most.
+    pub single: bool,
+}
+
+impl Open {
+    /// Fails unless this is a folder that may be listed.
+    pub fn check_listing(&self) -> Result<()> {
+        self.require_kind(Kind::Directory)?;
+        // FILE_LIST_DIRECTORY has the bit of FILE_READ_DATA.
+        self.require(AccessMask::READ_DATA)
+    }
+
+    /// Fills a page with the next entries. `push` returns false for an entry that does not fit, and the next page begins with that one.
+    pub async fn list<P: Send + 'static>(
+        &self,
+        caller: &mut Caller<'_>,
+        request: &ListRequest,
+        mut page: P,
+        push: fn(&mut P, Entry) -> bool,
+    ) -> Result<P> {
+        self.check_listing()?;
+        let mut kept = caller.wait_for_storage(self.listing.lock()).await;
+        let (mut listing, first) = begin(kept.take().map(|(listing, _)| listing), request)?;
+        // Any request but one for a single name, or one behind the end, may read a large folder.
+        let (cost, single) = (Cost::short_if(listing.has_ended() || !listing.pattern().has_wildcards()), request.single);
+        let listed = self.run(caller, cost, move |handle| {
+            let filled = fill(handle, &mut listing, single, |entry| push(&mut page, entry));
+            Ok((listing, page, filled))
+        });
+        let (mut listing, page, filled) = listed.await?;
+        let room =
+            u32::try_from(listing.held()).ok().and_then(|names| Arc::clone(&self.share.listed).try_acquire_many_owned(names).ok());
+        if room.is_none() {
+            listing.forget();
+        }
+        *kept = Some((listing, room));
+        match filled? {
+            0 if first => Err(Error::NoMatch),
+            0 => Err(Error::NoMoreEntries),
+            _ => Ok(page),
+        }
+    }
+
+    /// The watch of this folder. The first call decides what it hears, and how many bytes of changes it keeps, as on Windows.
+    pub async fn watch(&self, caller: &mut Caller<'_>, tree: bool, filter: CompletionFilter, budget: usize) -> Result<Arc<Watch>> {
+        self.check_listing()?;
+        let begin = async || self.share.changes.watch((self.key.file, &self.path()), tree, filter, budget).await;
+        Ok(Arc::clone(caller.wait_for_storage(self.watch.get_or_init(begin)).await))
+    }
+}
+
+/// The listing to go on with, and whether this is its first request.
+fn begin(kept: Option<Listing>, request: &ListRequest) -> Result<(Listing, bool)> {
+    let asked = (!request.pattern.is_empty()).then_some(request.pattern.as_str());
+    match kept.filter(|_| !request.reopen) {
+        Some(listing) if request.restart => {
+            Ok((Listing::new(asked.map_or_else(|| Ok(listing.pattern().clone()), Pattern::parse)?), false))
+        }
+        Some(listing) => Ok((listing, false)),
+        None => Ok((Listing::new(Pattern::parse(asked.unwrap_or(EVERYTHING))?), true)),
+    }
+}
+
+/// Returns the number of entries that `push` has taken.
+fn fill(folder: &Handle, listing: &mut Listing, single: bool, mut push: impl FnMut(Entry) -> bool) -> Result<usize> {
+    let mut count = 0;
+    while let Some(entry) = listing.next_entry(folder)? {
+        if !push(entry) {
+            listing.unread();
+            return if count == 0 { Err(Error::PageTooSmall) } else { Ok(count) };
+        }
+        count += 1;
+        if single {
+            break;
+        }
+    }
+    Ok(count)
+}

@@ -1,0 +1,37 @@
+//! Byte-range locks (MS-FSA 2.1.5.8, 2.1.5.9). The lease table holds them.
+
+use lease::{ByteRange, Lock, LockSequence, RangeLock, Unlock};
+
+use super::Open;
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::terms::{AccessMask, Kind};
+
+impl Open {
+    /// Locks all of the ranges or none. With `wait` it waits for other clients' locks. The table recognises a replay by its `sequence`.
+    pub async fn lock(
+        &self,
+        caller: &mut Caller<'_>,
+        locks: Vec<RangeLock>,
+        wait: bool,
+        sequence: Option<LockSequence>,
+    ) -> Result<()> {
+        self.check_locking()?;
+        let stat = self.stat(caller).await?;
+        // A host that has not given the data its place yet, or needs none for it, says less than there is.
+        let lock =
+            Lock { session: caller.session, open: self.id, locks, wait, sequence, allocation: stat.allocated.max(stat.size) };
+        caller.answer_to(caller.service.table.begin_lock(&lock)).await
+    }
+
+    /// Unlocks ranges in order, up to the first that is not locked.
+    pub async fn unlock(&self, caller: &mut Caller<'_>, ranges: Vec<ByteRange>, sequence: Option<LockSequence>) -> Result<()> {
+        self.check_locking()?;
+        Ok(caller.service.table.unlock(Unlock { session: caller.session, open: self.id, ranges, sequence }).await?)
+    }
+
+    fn check_locking(&self) -> Result<()> {
+        self.require_kind(Kind::File)?;
+        self.require_any(AccessMask::READ_DATA | AccessMask::WRITE_DATA)
+    }
+}

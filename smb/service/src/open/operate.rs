@@ -1,0 +1,184 @@
+//! The steps that keep a file coherent: ask the lease table, check the fence, change the file, ask again (MS-FSA 2.1.4.12, docs/rules.md).
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use lease::{Folder, ForeignAccess, Operation, Rejection};
+use smb_files::{self as files, Handle, Kind};
+
+use super::Open;
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::share::Cost;
+
+/// How long after the table was asked a file may be changed on the strength of its answer. A process that was stopped in between does not know it;
+/// meanwhile its client may have gone on through another node, and others may have written. No client gives a node up that soon.
+const ANSWER_HOLDS: Duration = Duration::from_millis(500);
+
+impl Open {
+    /// Waits until no other client is in the way of an operation. Returns since when that answer holds.
+    ///
+    /// What the service may do without asking holds since it has last heard from the cluster.
+    pub(crate) async fn ask(&self, caller: &mut Caller<'_>, operation: &Operation) -> Result<Instant> {
+        self.note_use();
+        if let Some(since) = caller.service.table.uses_freely(self.id, operation) {
+            return Ok(since);
+        }
+        let asked = Instant::now();
+        let id = caller.service.known(caller.session, self).await?;
+        caller.answer_to(caller.service.table.begin_operation(caller.session, id, operation)).await?;
+        Ok(asked)
+    }
+
+    /// Changes a file between two questions to the table. The first breaks the leases that are in the way, the second those granted meanwhile.
+    pub(crate) async fn change<T: Send + 'static>(
+        &self,
+        caller: &mut Caller<'_>,
+        (operation, cost): (&Operation, Cost),
+        change: impl FnOnce(&Handle) -> files::Result<T> + Send + 'static,
+    ) -> Result<T> {
+        // No client caches the right to attributes. Only the folder hears of them, when they are set.
+        let asked = if *operation == Operation::SetAttributes { Instant::now() } else { self.ask(caller, operation).await? };
+        self.make(caller, (operation, cost), asked, change).await
+    }
+
+    /// The second half of [`change`](Open::change), for a caller that has asked the table at this time.
+    pub(crate) async fn make<T: Send + 'static>(
+        &self,
+        caller: &mut Caller<'_>,
+        (operation, cost): (&Operation, Cost),
+        asked: Instant,
+        change: impl FnOnce(&Handle) -> files::Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let _underway = caller.service.changes.token();
+        let changed = self.attempt(caller, (operation, cost), asked, change).await?;
+        // A change that failed may have been made in part.
+        let settled = self.settle(caller, operation).await;
+        let changed = changed?;
+        settled.map(|()| changed)
+    }
+
+    /// The same without the second question, for the only client that caches the file.
+    pub(crate) async fn make_alone<T: Send + 'static>(
+        &self,
+        caller: &mut Caller<'_>,
+        (operation, cost): (&Operation, Cost),
+        asked: Instant,
+        change: impl FnOnce(&Handle) -> files::Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let _underway = caller.service.changes.token();
+        self.attempt(caller, (operation, cost), asked, change).await?
+    }
+
+    /// Changes the file, and first asks again if the table's answer is too old. The outer error means that the file was not touched.
+    async fn attempt<T: Send + 'static>(
+        &self,
+        caller: &mut Caller<'_>,
+        (operation, cost): (&Operation, Cost),
+        mut asked: Instant,
+        mut change: impl FnOnce(&Handle) -> files::Result<T> + Send + 'static,
+    ) -> Result<Result<T>> {
+        if self.share.config.read_only {
+            return Err(files::Error::AccessDenied.into());
+        }
+        let archive = Archive::after(operation, self.handle.file_kind());
+        let mut holds = ANSWER_HOLDS;
+        loop {
+            let service = Arc::clone(&caller.service);
+            // Both are checked where nothing can come between them and the change but the host itself.
+            let attempt = move |handle: &Handle| {
+                if asked.elapsed() > holds {
+                    Ok(Attempt::TooLate(change))
+                } else if service.allows() {
+                    archive.set(handle, change(handle)).map(Attempt::Made)
+                } else {
+                    Ok(Attempt::Fenced)
+                }
+            };
+            match self.run(caller, cost, attempt).await {
+                Ok(Attempt::TooLate(again)) => change = again,
+                Ok(Attempt::Made(made)) => return Ok(Ok(made)),
+                Ok(Attempt::Fenced) => return Ok(Err(Error::Unavailable)),
+                Err(error) => return Ok(Err(error.into())),
+            }
+            // Twice as long, so that a node that is slow all the time comes to an end too; the fence holds whatever this is.
+            holds *= 2;
+            asked = self.ask(caller, operation).await?;
+        }
+    }
+
+    /// Asks again after a change, to break the leases that were granted in between. There are none if the service may still do it without asking.
+    pub(super) async fn settle(&self, caller: &mut Caller<'_>, operation: &Operation) -> Result<()> {
+        if caller.service.table.uses_freely(self.id, operation).is_some() {
+            return Ok(());
+        }
+        if self.look.as_ref().is_some_and(|look| !look.initialized()) {
+            return self.report_foreign(caller, operation).await;
+        }
+        let id = caller.service.known(caller.session, self).await?;
+        match caller.answer_after_change(caller.service.table.begin_operation(caller.session, id, operation)).await {
+            // Whoever has locked it since has locked it as it is now, and whoever has opened what a rename leads to knows the new name.
+            Err(Error::Rejected(Rejection::FileLockConflict | Rejection::SharingViolation | Rejection::AccessDenied)) => Ok(()),
+            Err(Error::Rejected(Rejection::NoSuchOpen | Rejection::NoSuchSession | Rejection::Cancelled)) => {
+                // The open has ended meanwhile, but not what others may believe of its file.
+                self.report_foreign(caller, operation).await
+            }
+            answer => answer,
+        }
+    }
+
+    /// Reports what was done through an open that the table does not know, or not any more.
+    pub(crate) async fn report_foreign(&self, caller: &Caller<'_>, operation: &Operation) -> Result<()> {
+        let parent = self.handle.parent();
+        if self.share.config.early_answers && *operation == Operation::SetAttributes {
+            caller.service.borrow_folder(Folder::beside(&self.key, parent)).await;
+        }
+        let access = ForeignAccess { file: self.key.clone(), parent: Some(parent), operation: operation.clone() };
+        Ok(caller.service.table.foreign_access(&access).await?)
+    }
+}
+
+/// The effect of an operation on its file's archive attribute.
+#[derive(Clone, Copy)]
+enum Archive {
+    Unchanged,
+    /// MS-FSA 2.1.5.4. A write that fails may have changed a part of the data.
+    Written,
+    /// MS-FSA 2.1.5.15.1, 2.1.5.15.5, 2.1.5.17.
+    Changed,
+    /// MS-FSA 2.1.5.15.7, 2.1.5.15.12.
+    Named,
+}
+
+impl Archive {
+    fn after(operation: &Operation, kind: Kind) -> Archive {
+        match (operation, kind) {
+            (Operation::Write { .. }, _) => Archive::Written,
+            (Operation::Resize { .. }, _) | (Operation::SetSecurity, Kind::File) => Archive::Changed,
+            (Operation::Rename { .. } | Operation::Link { .. }, Kind::File) => Archive::Named,
+            _ => Archive::Unchanged,
+        }
+    }
+
+    /// Sets the attribute after a change with this result. The error of the change comes first.
+    fn set<T>(self, handle: &Handle, changed: files::Result<T>) -> files::Result<T> {
+        let set = match (self, &changed) {
+            (Archive::Written, _) | (Archive::Changed, Ok(_)) => handle.set_archive(),
+            (Archive::Named, Ok(_)) => {
+                handle.note_names_changed();
+                Ok(())
+            }
+            (Archive::Unchanged, _) | (_, Err(_)) => Ok(()),
+        };
+        changed.and_then(|changed| set.map(|()| changed))
+    }
+}
+
+/// What came of trying to change a file.
+enum Attempt<T, C> {
+    Made(T),
+    /// Clients of this server may not cache any more, and others may have been told so.
+    Fenced,
+    /// The table was asked too long ago: here is the change again.
+    TooLate(C),
+}

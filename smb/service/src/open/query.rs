@@ -1,0 +1,43 @@
+//! Reads the attributes of an open file (MS-FSA 2.1.5.12).
+
+use smb_files::{Handle, Stat, StreamInfo};
+
+use super::Open;
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::extended;
+use crate::share::Cost;
+use crate::terms::{AccessMask, FullEa};
+
+/// The attributes of a file, with the lists that were asked for.
+#[derive(Debug, Clone)]
+pub struct Details {
+    /// Sizes, times and attributes.
+    pub stat: Stat,
+    /// Its streams.
+    pub streams: Vec<StreamInfo>,
+    /// Its extended attributes.
+    pub extended: Vec<FullEa>,
+}
+
+impl Open {
+    /// Sizes, times and attributes, with all changes through other nodes. It needs no right, since the answer to an open shows the same.
+    pub async fn stat(&self, caller: &mut Caller<'_>) -> Result<Stat> {
+        Ok(self.run(caller, Cost::Short, Handle::stat).await?)
+    }
+
+    /// The same with the `streams` or the `extended` attributes.
+    pub async fn details(&self, caller: &mut Caller<'_>, streams: bool, extended: bool) -> Result<Details> {
+        if extended {
+            self.require(AccessMask::READ_EA)?;
+        }
+        let details = self.run(caller, Cost::Short, move |handle| {
+            Ok(Details {
+                stat: handle.stat()?,
+                streams: if streams { handle.streams()? } else { Vec::new() },
+                extended: if extended { extended::of(handle)? } else { Vec::new() },
+            })
+        });
+        Ok(details.await?)
+    }
+}

@@ -1,0 +1,58 @@
+//! Reads data (MS-FSA 2.1.5.3), and finds the ranges that hold any (MS-FSA 2.1.5.10.23).
+
+use lease::{ByteRange, Operation};
+
+use super::{Open, SHORT_BYTES_MAX};
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::share::Cost;
+use crate::terms::{AccessMask, FileError, Kind};
+
+impl Open {
+    /// Appends up to `length` bytes to a buffer. Returns the buffer and their number, which is lower at the end of the file.
+    ///
+    /// The service calls `buffer` once no other client is in the way, so that a waiting read takes no memory.
+    pub async fn read(
+        &self,
+        caller: &mut Caller<'_>,
+        offset: u64,
+        length: usize,
+        buffer: impl FnOnce() -> Vec<u8>,
+    ) -> Result<(Vec<u8>, usize)> {
+        if self.kind() == Kind::Directory {
+            return Err(Error::NoData);
+        }
+        self.require_any(AccessMask::READ_DATA | AccessMask::EXECUTE)?;
+        end_of(offset, length as u64)?;
+        if length == 0 {
+            return Ok((buffer(), 0));
+        }
+        self.ask(caller, &Operation::Read { range: Some(ByteRange::new(offset, length as u64)) }).await?;
+        let mut buffer = buffer();
+        let read = self.run(caller, Cost::short_if(length <= SHORT_BYTES_MAX), move |handle| {
+            let count = handle.read_into(&mut buffer, length, offset)?;
+            Ok((buffer, count))
+        });
+        Ok(read.await?)
+    }
+
+    /// The offsets and lengths of the first parts of a range that may hold something else than zeroes.
+    pub async fn allocated_ranges(
+        &self,
+        caller: &mut Caller<'_>,
+        from: u64,
+        length: u64,
+        count_max: usize,
+    ) -> Result<Vec<(u64, u64)>> {
+        self.require_kind(Kind::File)?;
+        self.require(AccessMask::READ_DATA)?;
+        let end = end_of(from, length)?;
+        self.ask(caller, &Operation::Read { range: None }).await?;
+        Ok(self.run(caller, Cost::Long, move |handle| handle.allocated_ranges(from, end, count_max)).await?)
+    }
+}
+
+/// The end of a range. Offsets are signed where files are kept.
+fn end_of(offset: u64, length: u64) -> Result<u64> {
+    Ok(offset.checked_add(length).filter(|end| i64::try_from(*end).is_ok()).ok_or(FileError::InvalidParameter)?)
+}

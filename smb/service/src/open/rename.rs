@@ -1,0 +1,174 @@
+//! Gives a file or a stream another name, or one more (MS-FSA 2.1.5.15.12, 2.1.5.15.7).
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use lease::{FileId, FileKey, Folder, Operation};
+use smb_files::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmpty};
+use smb_files::{self as files, Attributes, Handle, Kind, Name, SmbPath};
+use smb_logon::Token;
+
+use super::Open;
+use crate::caller::Caller;
+use crate::config::ShareConfig;
+use crate::error::Result;
+use crate::notify::Event;
+use crate::security;
+use crate::share::Cost;
+use crate::terms::AccessMask;
+
+/// Where a new name will be.
+struct Destination {
+    /// The folder that it will lie in.
+    parent: FileId,
+    /// The file that has the name now, and gives way.
+    replaces: Option<FileId>,
+}
+
+impl Open {
+    /// True if this is an open of a named stream.
+    pub fn is_stream(&self) -> bool {
+        self.key.stream.is_some()
+    }
+
+    /// Moves the file or folder to this path. With `replace`, a file that has the name is deleted.
+    pub async fn rename(&self, caller: &mut Caller<'_>, path: SmbPath, replace: bool) -> Result<()> {
+        self.require(AccessMask::DELETE)?;
+        if self.is_stream() {
+            return Err(InvalidParameter.into());
+        }
+        let Destination { parent, replaces } = self.destination(caller, &path, replace).await?;
+        let operation = Operation::Rename { name: Arc::from(path.to_string()), parent: Some(parent), replaces };
+        let (new, left, kind) = (path.clone(), self.handle.parent(), self.kind());
+        if let Some(file) = replaces {
+            caller.service.tell_looks_at(&FileKey { file, stream: None, ..self.key.clone() }).await;
+        }
+        if kind == Kind::Directory {
+            caller.service.tell_looks_in(self.key.volume).await;
+        }
+        caller.service.prepare_rename(self.id, Folder::beside(&self.key, parent), replaces).await;
+        let asked = Instant::now();
+        self.ask(caller, &operation).await?;
+        let rename = move |handle: &Handle| {
+            let old = handle.path();
+            if handle.parent() != parent {
+                security::take_along(handle)?;
+            }
+            handle.rename(&path, replaces)?;
+            Ok(old)
+        };
+        let old = match self.make(caller, (&operation, Cost::Long), asked, rename).await {
+            Ok(old) => old,
+            Err(error) => {
+                // The table has it under the new name already: it hears what it is called now.
+                let back = Operation::Rename { name: self.handle.table_path(), parent: Some(self.handle.parent()), replaces: None };
+                self.ask(caller, &back).await.ok();
+                return Err(error);
+            }
+        };
+        if left != parent {
+            // For the table it lies in the new directory since the first question. Who was shown it in the old one since then hears of it so.
+            self.settle(caller, &Operation::Link { parent: Some(left) }).await?;
+        }
+        if kind == Kind::Directory {
+            self.share.changes.moved(old.clone(), new.clone());
+        }
+        self.share.changes.tell(&Event::renamed(kind, old, new));
+        Ok(())
+    }
+
+    /// Gives the stream another name in its file. With `replace`, a stream of that name loses it, and its opens go on without one.
+    pub async fn rename_stream(&self, caller: &mut Caller<'_>, name: Name, replace: bool) -> Result<()> {
+        self.require(AccessMask::DELETE)?;
+        let rename = move |handle: &Handle| {
+            let old = handle.path();
+            handle.rename_stream(&name, replace)?;
+            handle.note_names_changed();
+            Ok((old, handle.path()))
+        };
+        // In the directory nothing has another name. The table goes by what the stream is, and need not know what it is called.
+        let (old, new) = self.change(caller, (&Operation::SetAttributes, Cost::Long), rename).await?;
+        self.share.changes.tell(&Event::stream_renamed(old, new));
+        Ok(())
+    }
+
+    /// Fails unless the file may get one more name.
+    pub fn check_linking(&self) -> Result<()> {
+        if self.kind() == Kind::Directory {
+            return Err(IsDirectory.into());
+        }
+        if self.share.config.read_only { Err(AccessDenied.into()) } else { Ok(()) }
+    }
+
+    /// Makes a hard link. It replaces no file, and `replace` only decides which error says so.
+    pub async fn link(&self, caller: &mut Caller<'_>, path: SmbPath, replace: bool) -> Result<()> {
+        self.check_linking()?;
+        // Only a rename can ask the clients that have the other file open.
+        let Destination { parent, replaces: None } = self.destination(caller, &path, replace).await? else {
+            return Err(AccessDenied.into());
+        };
+        let new = path.clone();
+        let link = move |handle: &Handle| {
+            if handle.parent() != parent {
+                security::take_along(handle)?;
+            }
+            handle.hard_link(&path, None)
+        };
+        self.change(caller, (&Operation::Link { parent: Some(parent) }, Cost::Long), link).await?;
+        self.share.changes.tell(&[Event::linked(new)]);
+        Ok(())
+    }
+
+    /// Looks at the new name. The client has to be allowed to make such a file there, and to delete the file that has the name.
+    async fn destination(&self, caller: &mut Caller<'_>, path: &SmbPath, replace: bool) -> Result<Destination> {
+        if path.stream().is_some() || path.is_root() {
+            return Err(InvalidParameter.into());
+        }
+        self.follow_rename(caller).await;
+        let (share, token, path) = (Arc::clone(&self.share), Arc::clone(&caller.token), path.clone());
+        // A directory is searched for paths that would become too long.
+        let looked = self.run(caller, Cost::short_if(self.kind() == Kind::File), move |handle| {
+            let looked = share.volume.lookup(&path)?;
+            may_put(&share.config, &token, handle, (&path, &looked), replace)?;
+            handle.check_move(&path)?;
+            Ok(looked)
+        });
+        let looked = looked.await?;
+        let replaces = match looked.found {
+            None => None,
+            // Another name, or another case of its own: nothing of anybody's goes.
+            Some(found) if found.id == self.key.file => None,
+            Some(_) if !replace => return Err(Exists.into()),
+            // A directory gives way to nobody, and neither does a read-only file.
+            Some(found) if found.stat.kind == Kind::Directory || found.stat.attributes.contains(Attributes::READONLY) => {
+                return Err(AccessDenied.into());
+            }
+            Some(found) => Some(found.id),
+        };
+        Ok(Destination { parent: looked.parent, replaces })
+    }
+}
+
+/// Checks whether the client may put the file there: access lists have to allow it, and a folder that gives way has to be empty. If it is not, the
+/// client is told so, as by Samba: after "access denied" people would look for an access list.
+fn may_put(
+    share: &ShareConfig,
+    token: &Token,
+    file: &Handle,
+    (path, looked): (&SmbPath, &files::Lookup),
+    replace: bool,
+) -> files::Result<()> {
+    if !security::may_add(share, token, &looked.folders, file.kind()) {
+        return Err(AccessDenied);
+    }
+    if replace && looked.found.as_ref().is_some_and(|found| found.id != file.id()) {
+        let target = file.volume().open_existing(path)?;
+        if target.is_through_symlink() || !security::allowed(share, token, &target, target.above())?.contains(AccessMask::DELETE) {
+            return Err(AccessDenied);
+        }
+        if (file.kind(), target.kind()) == (Kind::Directory, Kind::Directory) && !target.is_empty()? {
+            return Err(NotEmpty);
+        }
+    }
+    Ok(())
+}

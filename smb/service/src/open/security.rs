@@ -1,0 +1,66 @@
+//! Reads and sets the security descriptor of an open file (MS-FSA 2.1.5.14, 2.1.5.17).
+
+use std::sync::Arc;
+
+use lease::Operation;
+use smb_files::{self as files, Extra, Handle};
+
+use super::Open;
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::notify::Event;
+use crate::security::{self, Descriptor};
+use crate::share::Cost;
+use crate::terms::{AccessMask, CompletionFilter, SecurityInformation};
+
+/// The parts that WRITE_OWNER allows to set.
+const OF_OWNER: SecurityInformation =
+    SecurityInformation::OWNER.union(SecurityInformation::GROUP).union(SecurityInformation::LABEL);
+
+impl Open {
+    /// These parts of the file's descriptor, in the self-relative form of MS-DTYP 2.4.6.
+    pub async fn security(&self, caller: &mut Caller<'_>, parts: SecurityInformation) -> Result<Vec<u8>> {
+        let mut needed = AccessMask::empty();
+        needed.set(AccessMask::READ_CONTROL, parts.intersects(OF_OWNER | SecurityInformation::DACL));
+        needed.set(AccessMask::ACCESS_SYSTEM_SECURITY, parts.contains(SecurityInformation::SACL));
+        self.require(needed)?;
+        let share = Arc::clone(&self.share);
+        Ok(self.run(caller, Cost::Long, move |handle| security::keeps(&share.config, handle)).await?.encode(parts))
+    }
+
+    /// Sets these parts of the descriptor. It holds for what is opened from then on.
+    pub async fn set_security(&self, caller: &mut Caller<'_>, parts: SecurityInformation, descriptor: &[u8]) -> Result<()> {
+        let mut needed = AccessMask::empty();
+        needed.set(AccessMask::WRITE_OWNER, parts.intersects(OF_OWNER));
+        needed.set(AccessMask::WRITE_DAC, parts.contains(SecurityInformation::DACL));
+        needed.set(AccessMask::ACCESS_SYSTEM_SECURITY, parts.contains(SecurityInformation::SACL));
+        self.require(needed)?;
+        let new = Descriptor::asked(descriptor).ok_or(Error::InvalidDescriptor)?;
+        let stays = if parts.contains(SecurityInformation::OWNER) { self.owner_that_stays(caller, &new).await? } else { None };
+        let set = move |handle: &Handle| {
+            handle.change_extra(Extra::SecurityDescriptor, |kept| {
+                let mut kept = Descriptor::kept(&kept);
+                if stays.is_some_and(|owner| !kept.is_owned_by(&owner)) {
+                    // Another user has become the owner meanwhile.
+                    return Err(files::Error::AccessDenied);
+                }
+                kept.set(parts, new).ok_or(files::Error::DescriptorTooLarge)?;
+                Ok(kept.to_keep())
+            })
+        };
+        self.change(caller, (&Operation::SetSecurity, Cost::Long), set).await?;
+        self.share.changes.tell(&[Event::modified(&self.handle, CompletionFilter::SECURITY)]);
+        Ok(())
+    }
+
+    /// Looks at the owner who is set. Tools that change a list send the owner of the file back with it: one to whom the client could not give the file
+    /// may only stay, and is returned.
+    async fn owner_that_stays(&self, caller: &mut Caller<'_>, new: &Descriptor) -> Result<Option<Vec<u8>>> {
+        let owner = new.owner().ok_or(Error::InvalidOwner)?;
+        if caller.token.may_assign(owner) {
+            return Ok(None);
+        }
+        let kept = self.run(caller, Cost::Short, |handle| handle.extra(Extra::SecurityDescriptor)).await?;
+        if Descriptor::kept(&kept).is_owned_by(owner) { Ok(Some(owner.to_vec())) } else { Err(Error::InvalidOwner) }
+    }
+}

@@ -1,0 +1,39 @@
+//! Sets the end and the allocation size of a file (MS-FSA 2.1.5.15.5, 2.1.5.15.1).
+
+use lease::Operation;
+use smb_files::{self as files, Handle, Kind};
+
+use super::Open;
+use super::write::{FILE_BYTES_MAX, check_room};
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::notify::Event;
+use crate::share::Cost;
+use crate::terms::AccessMask;
+
+/// What the host keeps for a file comes in pieces of so many bytes, as far as locks are concerned.
+const UNIT_BYTES: u64 = 4096;
+
+impl Open {
+    /// Cuts the file off, or extends it with zeroes.
+    pub async fn set_end(&self, caller: &mut Caller<'_>, bytes: u64) -> Result<()> {
+        self.resize(caller, bytes, |handle, bytes| check_room(handle, bytes, 0).and_then(|()| handle.set_len(bytes))).await
+    }
+
+    /// Reserves space for the file. Less than its size cuts it off.
+    pub async fn set_allocation(&self, caller: &mut Caller<'_>, bytes: u64) -> Result<()> {
+        self.resize(caller, bytes, Handle::allocate).await
+    }
+
+    async fn resize(&self, caller: &mut Caller<'_>, bytes: u64, change: fn(&Handle, u64) -> files::Result<()>) -> Result<()> {
+        self.require(AccessMask::WRITE_DATA)?;
+        self.require_kind(Kind::File)?;
+        if bytes > FILE_BYTES_MAX {
+            return Err(files::Error::InvalidParameter.into());
+        }
+        let operation = Operation::Resize { allocation: Some(bytes.next_multiple_of(UNIT_BYTES)) };
+        self.change(caller, (&operation, Cost::Long), move |handle| change(handle, bytes)).await?;
+        self.share.changes.tell(&[Event::written(&self.handle)]);
+        Ok(())
+    }
+}

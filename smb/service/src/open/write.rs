@@ -1,0 +1,135 @@
+//! Writes data (MS-FSA 2.1.5.4) or zeroes (2.1.5.10.39), and flushes them to disk (2.1.5.7).
+
+use bytes::Bytes;
+use lease::{ByteRange, Operation};
+use smb_files::{self as files, Attributes, Handle, Kind, Stat, SyncMark};
+
+use super::{Open, SHORT_BYTES_MAX};
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::notify::Event;
+use crate::share::Cost;
+use crate::terms::{AccessMask, CreateOptions};
+
+/// The most bytes that a file can have, as on a volume of Windows with clusters of 4 KiB: clients are made for that.
+pub const FILE_BYTES_MAX: u64 = (1 << 44) - (64 << 10);
+
+/// Where a write goes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WriteAt {
+    /// To this offset, even through an open that may only append. Windows does the same (smb2.rw.append).
+    Offset(u64),
+    /// To wherever the file ends. Only an open that may do nothing but append can say so.
+    End,
+}
+
+impl Open {
+    /// Writes all of the data. Every node reads it once this returns. With `through` it is on disk by then.
+    pub async fn write(&self, caller: &mut Caller<'_>, at: WriteAt, data: Bytes, through: bool) -> Result<()> {
+        let length = data.len() as u64;
+        self.check_write(at, length)?;
+        if data.is_empty() {
+            return Ok(());
+        }
+        let (through, available) = (through || self.writes_through(), self.share.config.continuously_available);
+        let cost = Cost::short_if(!through && data.len() <= SHORT_BYTES_MAX);
+        // Where the end is shows when it is written: until then it may be anywhere.
+        let range = if let WriteAt::Offset(offset) = at { Some(ByteRange::new(offset, length)) } else { None };
+        let write = move |handle: &Handle| {
+            let mark = handle.sync_mark();
+            let offset = match at {
+                WriteAt::End => handle.append(&data)?,
+                WriteAt::Offset(offset) => {
+                    check_room(handle, offset, length)?;
+                    handle.write_at(&data, offset)?;
+                    offset
+                }
+            };
+            if available && handle.has_new_name() {
+                handle.flush_with_names()?;
+            } else if through {
+                handle.flush()?;
+            }
+            // The sync of another request may have received the error of this write.
+            handle.check_syncs_since(mark)?;
+            Ok(offset.saturating_add(length))
+        };
+        self.note_position(self.change(caller, (&Operation::Write { range }, cost), write).await?);
+        self.share.changes.tell(&[Event::written(&self.handle)]);
+        Ok(())
+    }
+
+    fn check_write(&self, at: WriteAt, length: u64) -> Result<()> {
+        if self.kind() == Kind::Directory {
+            return Err(Error::NoData);
+        }
+        self.require_any(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA)?;
+        let end_max = if length == 0 { i64::MAX.unsigned_abs() } else { FILE_BYTES_MAX };
+        let valid = match at {
+            WriteAt::End => !self.access.contains(AccessMask::WRITE_DATA),
+            WriteAt::Offset(offset) => offset.checked_add(length).is_some_and(|end| end <= end_max),
+        };
+        if valid { Ok(()) } else { Err(files::Error::InvalidParameter.into()) }
+    }
+
+    /// True if each write has to be on disk before its answer: the open says so, or its share is to survive its node (LS-186).
+    pub(super) fn writes_through(&self) -> bool {
+        self.options.contains(CreateOptions::WRITE_THROUGH) || self.share.config.continuously_available
+    }
+
+    /// Makes all bytes from one offset up to the other zero. The file gets no longer.
+    pub async fn zero(&self, caller: &mut Caller<'_>, from: u64, to: u64) -> Result<()> {
+        self.require_kind(Kind::File)?;
+        self.require(AccessMask::WRITE_DATA)?;
+        if from > to {
+            return Err(files::Error::InvalidParameter.into());
+        }
+        let mut at = from;
+        while at < to {
+            // What takes long is done in pieces: each is asked for, and none is written after the end of this incarnation.
+            let operation = Operation::Write { range: Some(ByteRange::new(at, to - at)) };
+            at = self.change(caller, (&operation, Cost::Long), move |handle| handle.zero(at, to)).await?;
+        }
+        if from < to {
+            self.share.changes.tell(&[Event::written(&self.handle)]);
+        }
+        Ok(())
+    }
+
+    /// Waits for the writes that other clients have cached, and puts the file on disk.
+    pub async fn flush(&self, caller: &mut Caller<'_>) -> Result<()> {
+        // The rights to add a file or a directory have the same bits.
+        self.require_any(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA)?;
+        if self.kind() == Kind::File {
+            self.ask(caller, &Operation::Read { range: None }).await?;
+        }
+        let available = self.share.config.continuously_available;
+        if available {
+            self.follow_rename(caller).await;
+        }
+        // After a failed sync the host may have discarded answered writes, unless each of them was synced before its answer.
+        let mark = if self.writes_through() { self.handle.sync_mark() } else { SyncMark::default() };
+        let flush = move |handle: &Handle| {
+            if available { handle.flush_with_names() } else { handle.flush() }?;
+            handle.check_syncs_since(mark)
+        };
+        Ok(self.run(caller, Cost::Long, flush).await?)
+    }
+}
+
+/// Checks whether there is room for data behind the end of a file, and for what would lie in between. The host would leave a hole there; clients
+/// know files that take the room that they say they have, unless they are sparse.
+pub(super) fn check_room(handle: &Handle, offset: u64, length: u64) -> files::Result<()> {
+    if offset <= handle.size()? {
+        return Ok(());
+    }
+    let Stat { size, attributes, .. } = handle.stat()?;
+    if attributes.contains(Attributes::SPARSE) {
+        return Ok(());
+    }
+    let end = offset.checked_add(length).ok_or(files::Error::InvalidParameter)?;
+    let space = handle.volume().space()?;
+    let available = space.available_units.saturating_mul(space.unit_bytes);
+    // Another node may have made the file longer than this node's mount knew.
+    if end.saturating_sub(size) > available { Err(files::Error::DiskFull) } else { Ok(()) }
+}

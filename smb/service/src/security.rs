@@ -1,0 +1,17 @@
+//! Who may do what with a file: security descriptors (MS-DTYP 2.4.6), what a new file inherits, and the access check.
+//!
+//! A file keeps who made it. It keeps a list of who may do what from the day on which somebody sets one, or if the folder that it is made in has
+//! one to hand down. Until then it has what the folders above it hand down now, and where nobody has ever set a list, everyone may do everything
+//! that the share allows. So a list on an old folder holds for all that lies in it, and a new file is never open for longer than its folder.
+
+mod access;
+mod descriptor;
+mod file;
+mod inherit;
+mod list;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use descriptor::Descriptor;
+pub(crate) use file::{allowed, keeps, may_add, of_new, take_along};
+pub(crate) use smb_logon::Token;

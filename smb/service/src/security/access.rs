@@ -1,0 +1,44 @@
+//! The access check (MS-DTYP 2.5.3.2).
+
+use smb_logon::sid::OWNER_RIGHTS;
+
+use super::Token;
+use super::descriptor::Descriptor;
+use super::list::{ALLOWED, DENIED, DENIED_CALLBACK, INHERIT_ONLY, entries};
+use crate::terms::AccessMask;
+
+/// What an owner may do whatever the list says, unless it speaks of owners.
+const OWNERS: AccessMask = AccessMask::READ_CONTROL.union(AccessMask::WRITE_DAC);
+
+impl Descriptor {
+    /// All that he may do. Of two entries that speak of a right the first counts, so whoever wants several rights is allowed them if each is
+    /// among these.
+    pub(super) fn allows(&self, token: &Token) -> AccessMask {
+        let owns = token.is(&self.owner);
+        let mut granted = AccessMask::empty();
+        let mut denied = AccessMask::empty();
+        if self.list.is_empty() {
+            granted = AccessMask::FILE_ALL;
+        }
+        if owns && !entries(&self.list).any(|entry| entry.flags & INHERIT_ONLY == 0 && entry.sid == OWNER_RIGHTS) {
+            granted |= OWNERS;
+        }
+        for entry in entries(&self.list) {
+            let about = token.is(entry.sid) || owns && entry.sid == OWNER_RIGHTS;
+            if entry.flags & INHERIT_ONLY != 0 || !about {
+                continue;
+            }
+            match entry.kind {
+                ALLOWED => granted |= entry.mask.difference(denied),
+                DENIED | DENIED_CALLBACK => denied |= entry.mask.difference(granted),
+                // What is logged, and what is allowed on a condition that is not known here.
+                _ => {}
+            }
+        }
+        if token.is_administrator() {
+            // SeTakeOwnershipPrivilege.
+            granted |= AccessMask::WRITE_OWNER;
+        }
+        granted & AccessMask::FILE_ALL
+    }
+}

@@ -1,0 +1,142 @@
+//! Which descriptor holds for a file, and what it comes to together with that of its folder (MS-FSA 2.1.5.1.2.1).
+
+use smb_files::{self as files, Extra, Handle, Kind};
+use smb_logon::Token;
+use smb_logon::sid::{ADMINISTRATORS, ANONYMOUS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, USERS};
+
+use super::descriptor::{DACL_PRESENT, Descriptor};
+use super::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT};
+use crate::config::ShareConfig;
+use crate::terms::AccessMask;
+
+/// All that he may do with an open file below these folders.
+pub(crate) fn allowed(share: &ShareConfig, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> files::Result<AccessMask> {
+    let own = Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?);
+    let mut allowed = own.completed(share, above, handle.file_kind()).allows(token);
+    if !above.is_empty() && !allowed.contains(AccessMask::DELETE | AccessMask::READ_ATTRIBUTES) {
+        // Who may delete what is in the folder may delete the file, and who may list it sees its attributes anyhow.
+        let folder = allowed_in(share, token, above);
+        allowed.set(AccessMask::DELETE, allowed.contains(AccessMask::DELETE) || folder.contains(AccessMask::DELETE_CHILD));
+        let sees = allowed.contains(AccessMask::READ_ATTRIBUTES) || folder.contains(AccessMask::READ_DATA);
+        allowed.set(AccessMask::READ_ATTRIBUTES, sees);
+    }
+    Ok(allowed)
+}
+
+/// All that he may do with the last of these folders: what each keeps, from the root of the share on.
+pub(crate) fn allowed_in(share: &ShareConfig, token: &Token, folders: &[Vec<u8>]) -> AccessMask {
+    let (own, above) = folders.split_last().map_or((Descriptor::default(), folders), |(own, above)| (Descriptor::kept(own), above));
+    own.completed(share, above, Kind::Directory).allows(token)
+}
+
+/// Whether he may make such a file in the last of these folders, or put one there: FILE_ADD_FILE and FILE_ADD_SUBDIRECTORY.
+pub(crate) fn may_add(share: &ShareConfig, token: &Token, folders: &[Vec<u8>], kind: Kind) -> bool {
+    let needed = if kind == Kind::Directory { AccessMask::APPEND_DATA } else { AccessMask::WRITE_DATA };
+    allowed_in(share, token, folders).contains(needed)
+}
+
+/// The whole descriptor that holds for an open file.
+pub(crate) fn keeps(share: &ShareConfig, handle: &Handle) -> files::Result<Descriptor> {
+    let own = Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?);
+    // The folders may have been told something else since it was opened, and it may lie in others.
+    let above = if own.has_list() { Vec::new() } else { handle.above_now()? };
+    Ok(own.completed(share, &above, handle.file_kind()))
+}
+
+/// Has a file without a list of its own keep what its folders hand down to it, before it gets a name in another folder: as on Windows, who may do
+/// what with it does not depend on where it is put.
+pub(crate) fn take_along(handle: &Handle) -> files::Result<()> {
+    if Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?).has_list() {
+        return Ok(());
+    }
+    let Some(folder) = said(&handle.above_now()?) else { return Ok(()) };
+    handle.change_extra(Extra::SecurityDescriptor, |kept| {
+        let mut own = Descriptor::kept(&kept);
+        let inherited = folder.handed_down(handle.file_kind(), own.owner_or_default(), own.group_or_default());
+        let Some(inherited) = inherited.filter(|_| !own.has_list()) else { return Ok(kept) };
+        own.control |= inherited.control;
+        own.list = inherited.list;
+        Ok(own.to_keep())
+    })
+}
+
+/// What a new file keeps (MS-DTYP 2.5.3.4): what its maker asks for, and a list if its folder has one to hand down.
+pub(crate) fn of_new(token: &Token, folders: &[Vec<u8>], kind: Kind, asked: Option<&Descriptor>) -> Descriptor {
+    let mut new = asked.cloned().unwrap_or_default();
+    if new.owner.is_empty() {
+        new.owner = token.user().as_bytes().to_vec();
+    }
+    if let Some(folder) = said(folders).filter(|_| !new.has_list()) {
+        let group = if new.group.is_empty() { &USERS[..] } else { &new.group };
+        let inherited = folder.handed_down(kind, &new.owner, group).unwrap_or_else(|| Descriptor {
+            // Token.DefaultDACL.
+            control: DACL_PRESENT,
+            list: list_of([Entry::allowed(&new.owner, AccessMask::FILE_ALL, 0)]),
+            ..Descriptor::default()
+        });
+        new.control |= inherited.control;
+        new.list = inherited.list;
+    }
+    new
+}
+
+/// What has been said of the last of these folders; none if nobody has ever set a list that reaches it.
+fn said(folders: &[Vec<u8>]) -> Option<Descriptor> {
+    // Not by recursion: a path may have 2,047 folders.
+    folders.iter().fold(None, |above: Option<Descriptor>, own| {
+        let own = Descriptor::kept(own);
+        if own.has_list() {
+            return Some(own);
+        }
+        above?.handed_down(Kind::Directory, own.owner_or_default(), own.group_or_default())
+    })
+}
+
+impl Descriptor {
+    /// The SID of the file's owner.
+    pub(super) fn owner_or_default(&self) -> &[u8] {
+        if self.owner.is_empty() { &ADMINISTRATORS } else { &self.owner }
+    }
+
+    fn group_or_default(&self) -> &[u8] {
+        if self.group.is_empty() { &USERS } else { &self.group }
+    }
+
+    /// With all that it does not say itself: from the folders above, or as it is where nobody has said anything.
+    fn completed(mut self, share: &ShareConfig, above: &[Vec<u8>], kind: Kind) -> Descriptor {
+        self.owner = self.owner_or_default().to_vec();
+        self.group = self.group_or_default().to_vec();
+        if !self.has_list() {
+            let inherited = said(above).and_then(|folder| folder.handed_down(kind, &self.owner, &self.group));
+            let Descriptor { control, list, .. } = inherited.unwrap_or_else(|| open(share, kind, (&self.owner, &self.group)));
+            self.control |= control;
+            self.list = list;
+        }
+        self
+    }
+}
+
+/// Where nobody has set a list, everyone whom the share lets in may do everything that it allows.
+///
+/// Owner and group have entries of their own, as with Samba, though they are part of everyone: a Linux client that makes a mode of the list (`cifsacl`)
+/// looks for each of the three, and lets nobody do for whom it finds nothing. What is made in a folder gets the same, should a client set the list
+/// that it was shown.
+fn open(share: &ShareConfig, kind: Kind, (owner, group): (&[u8], &[u8])) -> Descriptor {
+    let all = |sid, flags| Entry::allowed(sid, AccessMask::FILE_ALL, flags);
+    let below = OBJECT_INHERIT | CONTAINER_INHERIT;
+    let anonymous = share.anonymous.then_some(&ANONYMOUS[..]);
+    let everyone = [&EVERYONE[..]].into_iter().chain(anonymous);
+    let list = match kind {
+        Kind::File => list_of([owner, group].into_iter().chain(everyone).map(|sid| all(sid, 0))),
+        Kind::Directory => {
+            let creators = [&CREATOR_OWNER[..], &CREATOR_GROUP].map(|sid| all(sid, below | INHERIT_ONLY));
+            let own = [owner, group].map(|sid| all(sid, 0)).into_iter().chain(creators);
+            list_of(own.chain(everyone.map(|sid| all(sid, below))))
+        }
+    };
+    Descriptor { control: DACL_PRESENT, list, ..Descriptor::default() }
+}
+
+fn list_of<'a>(entries: impl IntoIterator<Item = Entry<'a>>) -> Vec<u8> {
+    list::encode(entries).unwrap_or_else(|| list::NOBODY.to_vec())
+}

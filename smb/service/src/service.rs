@@ -1,0 +1,116 @@
+//! One incarnation of a node's file service in the lease table: its registration, its fence and its sessions.
+//!
+//! When the incarnation ends, all of its sessions and opens end. The next one begins with nothing.
+
+mod custody;
+mod deletion;
+mod looks;
+mod notices;
+mod own_node;
+mod sessions;
+
+use std::num::NonZeroU64;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use lease::{AddressOffer, Command, Custodian, Incarnation, ServerId};
+use rpc::NearTable;
+use tenure_sdk::{Attached, ClientError, Fence, Server, ServerOptions};
+use tokio::sync::{Semaphore, watch};
+use tokio_util::task::TaskTracker;
+
+pub use self::custody::CONTENDED_PAUSE;
+pub(crate) use self::custody::EARLY_ANSWER_HOLDS;
+pub use self::notices::{Notice, Notices};
+pub use self::own_node::OwnNode;
+use crate::error::Result;
+use crate::shares::Shares;
+
+/// Deletions that the table is being told of at most. For one more, the client waits.
+const REPORTS_MAX: usize = 256;
+
+/// One incarnation of a node's file service.
+#[derive(Debug)]
+pub struct Service {
+    /// The node's shares. They outlast the incarnation.
+    pub shares: Arc<Shares>,
+    pub(crate) table: Server,
+    /// The copy of the table in this process, if there is one.
+    pub(crate) near: Option<NearTable>,
+    /// Changes of files that are under way, each until the table has heard that it is made.
+    pub(crate) changes: TaskTracker,
+    seed: Option<NonZeroU64>,
+    looks: looks::Looks,
+    /// Which node the service is attached to.
+    attachment: watch::Receiver<Option<Attached>>,
+    reports: Arc<Semaphore>,
+    connection_last: AtomicU64,
+    /// Nothing is changed any more.
+    stops: AtomicBool,
+}
+
+impl Service {
+    /// Registers a new incarnation. The caller has to receive its notices until they end.
+    ///
+    /// `contended_pause` is how long the service does not borrow a folder that other nodes keep asking for; see [`CONTENDED_PAUSE`].
+    pub async fn start(
+        shares: Arc<Shares>,
+        near: Option<NearTable>,
+        options: ServerOptions,
+        contended_pause: Duration,
+    ) -> std::result::Result<(Arc<Service>, Notices), ClientError> {
+        let (table, notices) = Server::start(options).await?;
+        if shares.have_early_answers() {
+            table.set_custodian(Custodian::new(contended_pause));
+        }
+        let seed = match &near {
+            Some(near) => near.seed().await.map_err(|why| ClientError::Unavailable(why.to_string()))?,
+            None => None,
+        };
+        let (attachment, reports) = (table.attachment(), Arc::new(Semaphore::new(REPORTS_MAX)));
+        let (changes, looks, connection_last, stops) = Default::default();
+        let service = Arc::new(Service { shares, table, near, changes, seed, looks, attachment, reports, connection_last, stops });
+        Ok((Arc::clone(&service), Notices::new(service, notices)))
+    }
+
+    /// The id of this node's server in the table.
+    pub fn id(&self) -> ServerId {
+        self.table.id()
+    }
+
+    /// The number of this incarnation.
+    pub fn incarnation(&self) -> Incarnation {
+        self.table.incarnation()
+    }
+
+    /// The [seed](lease::State::seed) of the cluster's table.
+    pub fn seed(&self) -> Option<NonZeroU64> {
+        self.seed
+    }
+
+    /// Until when the cluster counts this incarnation as alive.
+    pub fn fence(&self) -> watch::Receiver<Fence> {
+        self.table.fence()
+    }
+
+    /// True while the service may change files and its clients may cache. Asked right before each step that cannot be undone.
+    pub fn allows(&self) -> bool {
+        !self.stops.load(Ordering::SeqCst) && self.table.fence().borrow().allows(Instant::now())
+    }
+
+    /// Tells the table which addresses of the pool this node can take. Returns the log index of the entry.
+    pub async fn offer_addresses(&self, offer: AddressOffer) -> Result<u64> {
+        Ok(self.table.call(&Command::OfferAddresses(offer)).await?.0)
+    }
+
+    /// Refuses further changes at once. The future ends the incarnation after the changes under way, since others may cache files from then on.
+    pub fn stop(&self) -> impl Future<Output = ()> {
+        self.stops.store(true, Ordering::SeqCst);
+        self.changes.close();
+        async {
+            self.changes.wait().await;
+            self.table.clone().stop().await;
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! What the lease table and the shares tell a front end unasked.
+
+use std::sync::Arc;
+
+use lease::{Break, ClientGuid, ConnectionId, LeaseKey, OpenId, OplockBreak, SessionId};
+use tenure_sdk::Notice as OfTable;
+use tokio::sync::watch;
+
+use super::Service;
+
+/// Something that a front end has to pass on to a client, or do.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Notice {
+    /// A client has to break its lease. The number is the log index.
+    Break(Break, u64),
+    /// A client has to break its oplock.
+    OplockBreak(OplockBreak),
+    /// A client has not acknowledged a break in time, and has lost its lease at this log index.
+    LeaseRevoked((ClientGuid, LeaseKey), u64),
+    /// The same for an oplock.
+    OplockRevoked((SessionId, OpenId), u64),
+    /// The table has not recorded an early open of this connection. The front end drops the connection if it has it.
+    EarlyOpenLost(ConnectionId),
+    /// A session has ended. The front end drops its connection, and calls [`Service::disconnect`].
+    Evicted(ConnectionId),
+    /// The front end drops the clients of each share that [is withdrawn](crate::Share::is_withdrawn).
+    ShareWithdrawn,
+}
+
+/// The notices of one incarnation, in order.
+#[derive(Debug)]
+pub struct Notices {
+    service: Arc<Service>,
+    of_table: tenure_sdk::Notices,
+    withdrawals: watch::Receiver<()>,
+}
+
+impl Notices {
+    pub(super) fn new(service: Arc<Service>, of_table: tenure_sdk::Notices) -> Notices {
+        Notices { withdrawals: service.shares.withdrawals(), service, of_table }
+    }
+
+    /// The next notice. None once the incarnation has ended: then the front end drops all its clients. Cancel safe.
+    pub async fn recv(&mut self) -> Option<Notice> {
+        loop {
+            let notice = tokio::select! {
+                notice = self.of_table.recv() => notice?,
+                Ok(()) = self.withdrawals.changed() => return Some(Notice::ShareWithdrawn),
+            };
+            return Some(match notice {
+                OfTable::Break { notice, index } => Notice::Break(notice, index),
+                OfTable::OplockBreak { notice, .. } => Notice::OplockBreak(notice),
+                OfTable::Revoked { revoked, index } => Notice::LeaseRevoked((revoked.client, revoked.key), index),
+                OfTable::OplockRevoked { revoked, index } => Notice::OplockRevoked((revoked.session, revoked.open), index),
+                OfTable::Evicted { evicted, index: 0 } => Notice::EarlyOpenLost(evicted.connection),
+                OfTable::Evicted { evicted, .. } => {
+                    tracing::info!(connection = %evicted.connection, client = %evicted.client, "evicted");
+                    Notice::Evicted(evicted.connection)
+                }
+                OfTable::Delete { deletion, .. } => {
+                    tokio::spawn(Arc::clone(&self.service).delete_for_table(deletion));
+                    continue;
+                }
+                OfTable::Fenced => return None,
+                // The service asks for no delegations.
+                OfTable::Recall { .. }
+                | OfTable::DelegationRevoked { .. }
+                | OfTable::Answer(_)
+                | OfTable::Attached(_)
+                | OfTable::Detached { .. }
+                | _ => continue,
+            });
+        }
+    }
+}

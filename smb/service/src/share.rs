@@ -1,0 +1,122 @@
+//! A share that is served: its settings, its files, and the one way in which work reaches them.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use smb_files::{self as files, Abilities, InlineCall, Journal, Setting, SmbPath, Space, Stat, Volume};
+use smb_logon::Token;
+use tokio::sync::Semaphore;
+
+use crate::budget::{self, Descriptors};
+use crate::caller::Caller;
+use crate::config::ShareConfig;
+use crate::error::Result;
+use crate::notify::Changes;
+use crate::security;
+use crate::terms::AccessMask;
+
+/// Names that listings hold at a time in all: of 255 characters each they have half a gigabyte.
+const LISTED_MAX: usize = 1 << 20;
+
+/// A share that is served.
+#[derive(Debug)]
+pub struct Share {
+    /// Its settings.
+    pub config: ShareConfig,
+    pub(crate) volume: Volume,
+    /// Who wants to hear what changes in it.
+    pub(crate) changes: Changes,
+    /// Room for names of directories that clients are in the midst of listing. Who has none reads the directory again for each request.
+    pub(crate) listed: Arc<Semaphore>,
+    withdrawn: AtomicBool,
+    _descriptors: Descriptors,
+}
+
+/// How long a piece of file work takes on a healthy local disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cost {
+    /// The host mostly answers from memory.
+    Short,
+    /// It waits for the disk, or grows with the size of a file or folder.
+    Long,
+}
+
+impl Cost {
+    pub(crate) fn short_if(short: bool) -> Cost {
+        if short { Cost::Short } else { Cost::Long }
+    }
+}
+
+impl Share {
+    /// A file system that has not answered for so long is slow.
+    pub const SLOW_AFTER: Duration = Duration::from_secs(1);
+    /// One that has not answered for so long hangs.
+    pub const HANGS_AFTER: Duration = Duration::from_secs(10);
+
+    /// Opens a share that only processes of this machine serve.
+    pub(crate) fn open_alone(config: ShareConfig) -> files::Result<Share> {
+        let mount = Arc::new(Abilities::of(&config.path)?.mount());
+        let setting = Setting { mount, cluster: None, follow_symlinks: config.follow_symlinks };
+        let volume = Volume::open_in(&config.path, config.volume, setting)?;
+        let journal = volume.journal();
+        Ok(Share::new(config, volume, journal))
+    }
+
+    /// Called within the runtime.
+    pub(crate) fn new(config: ShareConfig, volume: Volume, journal: files::Result<Journal>) -> Share {
+        let changes = match journal {
+            Ok(journal) => Changes::shared(journal, volume.threads()),
+            Err(error) => {
+                tracing::warn!(share = config.name, %error, "cannot open the change journal; clients miss other nodes' changes");
+                Changes::default()
+            }
+        };
+        let (listed, _descriptors) = (Arc::new(Semaphore::new(LISTED_MAX)), Descriptors::in_use(budget::OF_SHARE));
+        Share { config, volume, changes, listed, withdrawn: false.into(), _descriptors }
+    }
+
+    /// Runs file work on the share's own threads. Short work on a local disk that answers quickly stays on this thread.
+    pub(crate) async fn run<T: Send + 'static>(
+        &self,
+        cost: Cost,
+        work: impl FnOnce() -> files::Result<T> + Send + 'static,
+    ) -> files::Result<T> {
+        if cost == Cost::Long {
+            return self.volume.threads().run(work).await;
+        }
+        if let Some(_inline) = InlineCall::begin(&self.volume) {
+            return self.volume.time(work);
+        }
+        let volume = self.volume.clone();
+        self.volume.threads().run(move || volume.time(work)).await
+    }
+
+    /// How long the file system has had work without finishing any.
+    pub fn stalled_for(&self) -> Duration {
+        self.volume.threads().stalled_for()
+    }
+
+    /// True once the node has stopped serving the share. Its clients should go on through another node.
+    pub fn is_withdrawn(&self) -> bool {
+        self.withdrawn.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn withdraw(&self) {
+        self.withdrawn.store(true, Ordering::SeqCst);
+    }
+
+    /// The size of the file system, and the attributes of the share's top folder.
+    pub async fn space(&self, caller: &mut Caller<'_>) -> Result<(Space, Stat)> {
+        let volume = self.volume.clone();
+        let look = move || Ok((volume.space()?, volume.open_existing(&SmbPath::default())?.stat()?));
+        Ok(caller.run(self, Cost::Short, look).await?)
+    }
+
+    /// True if this user may list the top folder.
+    pub(crate) async fn may_list(self: Arc<Self>, token: Arc<Token>) -> bool {
+        let share = Arc::clone(&self);
+        let allowed = move || security::allowed(&share.config, &token, &share.volume.open_existing(&SmbPath::default())?, &[]);
+        self.run(Cost::Long, allowed).await.is_ok_and(|allowed| allowed.contains(AccessMask::READ_DATA))
+    }
+}

@@ -1,0 +1,278 @@
+//! The list of a node's shares, each served or not. No other part of the server keeps one.
+//!
+//! A node of a cluster serves a share only while its folder is the one that the other nodes have. `members` asks the other nodes what they serve,
+//! `supervisor` probes one folder with them, and `verdict` decides.
+
+mod answer;
+mod describe;
+mod find;
+mod folder;
+mod ids;
+mod locks;
+mod members;
+mod supervisor;
+mod users;
+mod verdict;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use futures::future::{BoxFuture, join_all};
+use lease::{ShareId, VolumeId};
+use parking_lot::Mutex;
+use rpc::proto::v1 as pb;
+use rpc::{NearShares, NearTable};
+use smb_files::{self as files, Threads, fold};
+use smb_logon::Token;
+use smb_logon::auth::Users;
+use tenure_sdk::Admin;
+use tokio::sync::{Semaphore, watch};
+
+pub use self::members::Member;
+use crate::config::ShareConfig;
+use crate::service::Service;
+use crate::share::Share;
+
+/// How long a client that connects waits for a node that is still comparing its folder.
+const COMPARISON_WAIT_MAX: Duration = Duration::from_secs(5);
+/// How long another node may take to compare its users. `tenure doctor` waits three seconds for the result.
+const USERS_WITHIN: Duration = Duration::from_secs(2);
+/// Probes of one share that a node answers at a time. On a file system that hangs each keeps a thread.
+const PROBES_MAX: usize = 8;
+
+/// The shares in a node's configuration.
+#[derive(Debug)]
+pub struct Shares {
+    slots: Vec<Slot>,
+    /// The position of the first slot with each folded name, id and volume.
+    by_name: BTreeMap<String, usize>,
+    by_id: BTreeMap<u64, usize>,
+    by_volume: BTreeMap<VolumeId, usize>,
+    members: watch::Sender<members::Members>,
+    /// Changes whenever a share is withdrawn.
+    withdrawals: watch::Sender<()>,
+    running: OnceLock<Running>,
+}
+
+// Programs may rely on this. Each change of a share's state is one step.
+impl std::panic::UnwindSafe for Shares {}
+impl std::panic::RefUnwindSafe for Shares {}
+
+/// What the shares know once their node runs.
+#[derive(Debug)]
+struct Running {
+    node: String,
+    others: Admin,
+    users: Users,
+    service: watch::Receiver<Option<Arc<Service>>>,
+}
+
+/// One of them.
+#[derive(Debug)]
+pub struct Slot {
+    /// Its settings.
+    pub config: ShareConfig,
+    state: watch::Sender<State>,
+    probes: Threads,
+    findings: Arc<Mutex<answer::Findings>>,
+    /// See [`Shares::with_settings`].
+    further_settings: Vec<(&'static str, String)>,
+}
+
+/// See [`pb::ShareStatus`].
+#[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are the fields of the status")]
+struct State {
+    served: Option<Arc<Share>>,
+    /// The share is not served only because answers of other nodes are missing.
+    undecided: bool,
+    /// The share is served, but its file system does not answer.
+    hangs: bool,
+    confirmed: bool,
+    established: bool,
+    problems: Vec<String>,
+    file_system: String,
+    space: Option<pb::ShareSpace>,
+}
+
+impl Shares {
+    /// None of them is served yet.
+    pub fn new(configs: &[ShareConfig]) -> Shares {
+        let state =
+            State { undecided: true, problems: vec!["the node has not looked at its folder yet".to_owned()], ..State::default() };
+        let slot = |config: &ShareConfig| Slot {
+            config: config.clone(),
+            state: watch::Sender::new(state.clone()),
+            probes: Threads::new(PROBES_MAX),
+            findings: Arc::default(),
+            further_settings: Vec::new(),
+        };
+        let positions = || configs.iter().enumerate().rev();
+        Shares {
+            slots: configs.iter().map(slot).collect(),
+            by_name: positions().map(|(position, config)| (fold(&config.name), position)).collect(),
+            by_id: positions().map(|(position, config)| (config.share.get(), position)).collect(),
+            by_volume: positions().map(|(position, config)| (config.volume, position)).collect(),
+            members: watch::Sender::default(),
+            withdrawals: watch::Sender::default(),
+            running: OnceLock::new(),
+        }
+    }
+
+    /// Serves all shares without asking any other node. The error has the name of the share that cannot be opened.
+    pub fn serve_alone(&self) -> Result<(), (String, files::Error)> {
+        for slot in self.iter() {
+            let share = Share::open_alone(slot.config.clone()).map_err(|error| (slot.config.name.clone(), error))?;
+            slot.state.send_replace(State { served: Some(Arc::new(share)), established: true, ..State::default() });
+        }
+        Ok(())
+    }
+
+    /// Adds keys and values of each share's configuration that the SMB server does not use, so that `tenure doctor` compares them too.
+    #[must_use]
+    pub fn with_settings(mut self, settings: impl Fn(ShareId) -> Vec<(&'static str, String)>) -> Shares {
+        for slot in &mut self.slots {
+            slot.further_settings = settings(slot.config.share);
+        }
+        self
+    }
+
+    fn slot(&self, id: u64) -> Result<&Slot, &'static str> {
+        self.by_id.get(&id).map(|position| &self.slots[*position]).ok_or("the node has no such share")
+    }
+
+    /// The share that clients call so, in whatever case.
+    pub fn named(&self, name: &str) -> Option<&Slot> {
+        self.by_name.get(&fold(name)).map(|position| &self.slots[*position])
+    }
+
+    pub(crate) fn of_volume(&self, volume: VolumeId) -> Option<&Slot> {
+        self.by_volume.get(&volume).map(|position| &self.slots[*position])
+    }
+
+    /// All shares, in the order of the configuration.
+    pub fn iter(&self) -> impl Iterator<Item = &Slot> {
+        self.slots.iter()
+    }
+
+    pub(crate) fn have_early_answers(&self) -> bool {
+        self.iter().any(|slot| slot.config.early_answers)
+    }
+
+    pub(crate) fn withdrawals(&self) -> watch::Receiver<()> {
+        self.withdrawals.subscribe()
+    }
+
+    /// The other members, with their last answers. None while this node belongs to no cluster.
+    pub fn members(&self) -> Option<Arc<[Member]>> {
+        self.members.borrow().clone()
+    }
+
+    /// The number of shares that work on another node and not on this one.
+    pub fn lacking(&self) -> usize {
+        self.iter().filter(|slot| !slot.is_working() && self.is_served_elsewhere(slot.config.volume)).count()
+    }
+
+    /// True if another node has lately said that it serves this volume. A node numbers a volume as its share.
+    pub(crate) fn is_served_elsewhere(&self, volume: VolumeId) -> bool {
+        let serves = |member: &Member| member.share(ShareId::new(volume.get())).is_some_and(|share| share.served && !share.hangs);
+        self.members.borrow().as_ref().is_some_and(|members| members.iter().any(serves))
+    }
+
+    /// Serves each share while its folder is the right one. `service` has the node's present incarnation. It never returns.
+    pub fn supervise(
+        &self,
+        near: NearTable,
+        others: Admin,
+        users: Users,
+        service: watch::Receiver<Option<Arc<Service>>>,
+    ) -> BoxFuture<'_, ()> {
+        let locks = locks::ClusterLocks::new(near.clone(), self.members.subscribe(), service.clone());
+        self.running.get_or_init(|| Running {
+            node: near.node().to_string(),
+            others: others.clone().within(USERS_WITHIN),
+            users,
+            service,
+        });
+        Box::pin(async move {
+            let turns = Semaphore::new(supervisor::LOOKS_AT_ONCE);
+            let supervisors = self.iter().map(|slot| supervisor::run(self, slot, &locks, &others, &turns));
+            tokio::join!(members::follow(self, &near, &others), join_all(supervisors));
+        })
+    }
+}
+
+impl Slot {
+    /// True if this user may use the share.
+    pub fn admits(&self, token: &Token) -> bool {
+        self.config.anonymous || !token.is_anonymous()
+    }
+
+    /// True if the list of shares shows it to this user. That may wait for its file system.
+    pub async fn is_shown_to(&self, token: &Arc<Token>) -> bool {
+        if !self.admits(token) || !self.config.hide_if_denied {
+            return self.admits(token);
+        }
+        let Some(share) = self.served_now().filter(|_| self.is_working()) else { return false };
+        share.may_list(Arc::clone(token)).await
+    }
+
+    /// The share, if it is served. It waits for a moment if the node has not decided yet.
+    pub async fn served(&self) -> Option<Arc<Share>> {
+        let mut state = self.state.subscribe();
+        tokio::time::timeout(COMPARISON_WAIT_MAX, state.wait_for(|state| !state.undecided)).await.ok()?.ok()?.served.clone()
+    }
+
+    /// True if the share is served and its file system answers.
+    pub(crate) fn is_working(&self) -> bool {
+        let state = self.state.borrow();
+        state.served.is_some() && !state.hangs
+    }
+
+    /// The share, if it is served at this moment.
+    pub fn served_now(&self) -> Option<Arc<Share>> {
+        self.state.borrow().served.clone()
+    }
+}
+
+impl NearShares for Shares {
+    fn statuses(&self) -> Vec<pb::ShareStatus> {
+        let status = |slot: &Slot| {
+            let State { served, undecided: _, hangs, confirmed, established, problems, file_system, space: _ } =
+                slot.state.borrow().clone();
+            let (id, name) = (slot.config.share.get(), slot.config.name.clone());
+            pb::ShareStatus { id, name, served: served.is_some(), hangs, confirmed, established, problems, file_system }
+        };
+        self.iter().map(status).collect()
+    }
+
+    fn custody(&self) -> lease::CustodyCounts {
+        let service = self.running.get().and_then(|running| running.service.borrow().clone());
+        service.and_then(|service| service.table.with_custodian(|custodian, _| custodian.counts())).unwrap_or_default()
+    }
+
+    fn find(&self, request: pb::FindFileRequest) -> BoxFuture<'_, pb::FindFileResponse> {
+        Box::pin(find::find(self, request))
+    }
+
+    fn all_work(&self) -> bool {
+        self.iter().all(Slot::is_working)
+    }
+
+    fn probe(&self, request: pb::ProbeShareRequest) -> BoxFuture<'_, Result<pb::ProbeShareResponse, String>> {
+        Box::pin(async move { self.slot(request.share)?.answer_probe(request).await })
+    }
+
+    fn take_probe_turn(&self, request: pb::TakeProbeTurnRequest) -> BoxFuture<'_, Result<pb::TakeProbeTurnResponse, String>> {
+        Box::pin(async move { self.slot(request.share)?.take_turn(request).await })
+    }
+
+    fn describe(&self) -> BoxFuture<'_, pb::DescribeSharesResponse> {
+        Box::pin(self.description())
+    }
+
+    fn compare_users(&self, request: pb::CompareUsersRequest) -> BoxFuture<'_, Result<pb::CompareUsersResponse, String>> {
+        Box::pin(async move { Ok(self.user_buckets().await.ok_or("the node's SMB server has not started yet")?.answer(&request)) })
+    }
+}

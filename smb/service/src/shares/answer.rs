@@ -1,0 +1,87 @@
+//! Answers the probes of other nodes.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use parking_lot::MutexGuard;
+use rpc::proto::v1 as pb;
+use smb_files::{self as files, Changed, Declared, Defect, Mount, Probe, ProbeTurns, TURNS};
+
+use super::{PROBES_MAX, Slot};
+
+/// The results of all probes of the mount that a share's path leads to, whichever node began them.
+#[derive(Debug, Default)]
+pub(super) struct Findings {
+    /// The device and inode of the folder, and the settings of its mount. The findings hold until these change.
+    pub(super) cause: Option<((u64, u64), Declared)>,
+    pub(super) mount: Option<Arc<Mount>>,
+    /// A probe can miss stale data by chance, so one that passes does not take these back.
+    pub(super) defects: BTreeSet<Defect>,
+    /// Files that stay open between this node's turns, by the number of their probe.
+    turns: VecDeque<(u64, ProbeTurns)>,
+}
+
+impl Findings {
+    /// True if they are of the folder with this device and inode.
+    pub(super) fn are_of(&self, identity: (u64, u64)) -> bool {
+        self.cause.as_ref().is_some_and(|(known, _)| *known == identity)
+    }
+}
+
+impl Slot {
+    pub(super) fn findings(&self) -> MutexGuard<'_, Findings> {
+        self.findings.lock()
+    }
+
+    /// Carries out `ProbeShare`.
+    pub(super) async fn answer_probe(&self, request: pb::ProbeShareRequest) -> Result<pb::ProbeShareResponse, String> {
+        let path = self.config.path.clone();
+        let changed = self.for_probe(move || Probe::answer(&path, request.probe)).await?;
+        let Some(Changed { written, inode, lock_refused, remote }) = changed else {
+            return Ok(pb::ProbeShareResponse::default());
+        };
+        if let Some(share) = self.state.borrow().served.as_ref().filter(|_| request.remote) {
+            // Before the caller serves, so that both take the same kind of lock.
+            share.volume.mount().note_remote_peer();
+        }
+        Ok(pb::ProbeShareResponse { found: true, written, inode, lock_refused, remote })
+    }
+
+    /// Carries out `TakeProbeTurn`.
+    pub(super) async fn take_turn(&self, request: pb::TakeProbeTurnRequest) -> Result<pb::TakeProbeTurnResponse, String> {
+        let pb::TakeProbeTurnRequest { probe, turn, .. } = request;
+        let mount = self.findings().mount.clone().ok_or("the node has not tried its file system yet")?;
+        if turn >= TURNS {
+            return Err(format!("a probe has {TURNS} turns"));
+        }
+        let (path, findings) = (self.config.path.clone(), Arc::clone(&self.findings));
+        // Descriptors are closed on that thread and outside the lock, since close(2) can wait for the file system.
+        self.for_probe(move || {
+            let lock = || findings.lock();
+            let kept = {
+                let turns = &mut lock().turns;
+                turns.iter().position(|(number, _)| *number == probe).and_then(|index| turns.remove(index))
+            };
+            let turns = kept.map_or_else(|| Probe::join_turns(&path, probe), |(_, turns)| Ok(turns))?;
+            let defects = turns.take(&mount, turn)?;
+            let coherent = defects.is_empty();
+            lock().defects.extend(defects);
+            if coherent && turn + 2 < TURNS {
+                let _abandoned = {
+                    let kept = &mut lock().turns;
+                    kept.push_front((probe, turns));
+                    kept.split_off(kept.len().min(PROBES_MAX))
+                };
+            }
+            Ok(pb::TakeProbeTurnResponse { coherent })
+        })
+        .await
+    }
+
+    async fn for_probe<T: Send + 'static>(&self, work: impl FnOnce() -> files::Result<T> + Send + 'static) -> Result<T, String> {
+        if self.probes.are_all_busy() {
+            return Err("the node's file system does not answer".to_owned());
+        }
+        self.probes.run(work).await.map_err(|error| error.to_string())
+    }
+}

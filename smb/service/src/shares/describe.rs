@@ -1,0 +1,61 @@
+//! Describes a node's shares and users, so that `tenure doctor` can compare the nodes.
+
+use futures::future::join_all;
+use rpc::proto::v1 as pb;
+
+use super::users::UserBuckets;
+use super::{Running, Shares, Slot};
+use crate::config::ShareConfig;
+
+impl Shares {
+    pub(super) async fn description(&self) -> pb::DescribeSharesResponse {
+        let shares = self.iter().map(Slot::description).collect();
+        pb::DescribeSharesResponse { serves_smb: true, shares, user_differences: self.user_differences().await.unwrap_or_default() }
+    }
+
+    /// None until the SMB server has started.
+    pub(super) async fn user_buckets(&self) -> Option<UserBuckets> {
+        let users = self.running.get()?.users.clone();
+        tokio::task::spawn_blocking(move || UserBuckets::of(&users)).await.ok()
+    }
+
+    /// Each pair of nodes is compared once, by the node with the earlier name. A member that does not answer is left out.
+    async fn user_differences(&self) -> Option<Vec<String>> {
+        let (Running { node, others, .. }, members, own) = (self.running.get()?, self.members()?, &self.user_buckets().await?);
+        let compared = members.iter().filter(|member| member.name > *node && member.status.is_some()).map(|member| async move {
+            own.difference(&member.name, &others.compare_users(&member.address, own.request()).await.ok()?)
+        });
+        Some(join_all(compared).await.into_iter().flatten().collect())
+    }
+}
+
+impl Slot {
+    fn description(&self) -> pb::ShareDescription {
+        let ShareConfig {
+            name,
+            path,
+            volume: _,
+            share,
+            anonymous,
+            read_only,
+            follow_symlinks,
+            hide_if_denied,
+            early_answers,
+            continuously_available,
+            scale_out,
+        } = &self.config;
+        let settings = [
+            ("id", share.get().to_string()),
+            ("path", path.display().to_string()),
+            ("anonymous", anonymous.to_string()),
+            ("read_only", read_only.to_string()),
+            ("follow_symlinks", follow_symlinks.to_string()),
+            ("hide_if_denied", hide_if_denied.to_string()),
+            ("early_answers", early_answers.to_string()),
+            ("continuously_available", continuously_available.to_string()),
+            ("scale_out", scale_out.to_string()),
+        ];
+        let settings = settings.into_iter().chain(self.further_settings.clone()).map(|(key, value)| (key.to_owned(), value));
+        pb::ShareDescription { name: name.clone(), settings: settings.collect(), space: self.state.borrow().space }
+    }
+}

@@ -1,0 +1,294 @@
+//! Compares the folder of one share with the other nodes, begins to serve it, and stops when it is not the right one any more.
+
+mod compare;
+
+use std::path::Path;
+use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
+
+use rpc::proto::v1 as pb;
+use smb_files::{self as files, Abilities, Caches, History, Setting, Threads, Volume};
+use tenure_sdk::Admin;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use super::folder::{Folder, QUICK_PROBES_MIN};
+use super::locks::ClusterLocks;
+use super::members::{Member, Members};
+use super::verdict::{self, Relation, Verdict};
+use super::{Shares, Slot, State, ids};
+use crate::share::Share;
+
+/// How often the node looks whether the share's path still leads to its folder.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How long another node may take for a probe. Two mounts of CephFS can wait five seconds for each other.
+const PROBE_WITHIN: Duration = Duration::from_secs(12);
+/// A node that waits for others says so in its log only after this time, since each start has such a moment.
+const QUIET_FOR: Duration = Duration::from_secs(10);
+
+/// Shares that the node looks at at a time. Each look takes a thread, so that all of them at once would take one for each share.
+pub(super) const LOOKS_AT_ONCE: usize = 4;
+/// A look that takes longer lets the next share have its turn, so that a share that hangs delays no other.
+const TURN_MAX: Duration = Duration::from_millis(100);
+
+struct Supervisor<'a> {
+    shares: &'a Shares,
+    slot: &'a Slot,
+    locks: &'a ClusterLocks,
+    others: Admin,
+    /// Not one of the clients' threads, so that a long queue is not taken for a file system that hangs.
+    thread: Threads,
+    /// The problems that the log has last named.
+    logged: Vec<String>,
+    begun: Instant,
+    migrated: bool,
+}
+
+/// Runs until it is dropped.
+pub(super) async fn run(shares: &Shares, slot: &Slot, locks: &ClusterLocks, others: &Admin, turns: &Semaphore) {
+    let (others, thread, mut members) = (others.clone().within(PROBE_WITHIN), Threads::new(1), shares.members.subscribe());
+    let mut supervisor =
+        Supervisor { shares, slot, locks, others, thread, logged: Vec::new(), begun: Instant::now(), migrated: false };
+    loop {
+        match in_turn(turns, || supervisor.begin(members.borrow_and_update().clone())).await {
+            Ok(Some((mut folder, share))) => {
+                let problems = loop {
+                    if let Err(problems) = in_turn(turns, || supervisor.check(&mut folder, &share)).await {
+                        break problems;
+                    }
+                    tokio::time::sleep(LOOK_EVERY).await;
+                };
+                supervisor.report(State { problems, ..State::default() });
+                supervisor.migrated = false;
+                share.withdraw();
+                shares.withdrawals.send_replace(());
+            }
+            Ok(None) => {}
+            Err(error) => {
+                let problem = format!("its folder {} cannot be used: {error}", slot.config.path.display());
+                supervisor.report(State { problems: vec![problem], ..State::default() });
+            }
+        }
+        timeout(LOOK_EVERY, members.changed()).await.ok();
+    }
+}
+
+/// Begins a look once it is this share's turn. The look is boxed, so that an idle share does not keep its memory.
+async fn in_turn<F: Future>(turns: &Semaphore, look: impl FnOnce() -> F) -> F::Output {
+    let turn = turns.acquire().await;
+    let mut look = Box::pin(look());
+    if let Ok(done) = timeout(TURN_MAX, &mut look).await {
+        return done;
+    }
+    drop(turn);
+    look.await
+}
+
+impl Supervisor<'_> {
+    /// Opens the share if the node may serve it. Otherwise it reports why not.
+    async fn begin(&mut self, members: Members) -> files::Result<Option<(Folder, Arc<Share>)>> {
+        let looked = self.on_path(look_at).await;
+        if looked.map_or_else(|error| error == files::Error::NotFound, |(identity, _)| !self.slot.findings().are_of(identity)) {
+            // The file system is unmounted, so the next mount may have other options.
+            self.slot.findings().cause = None;
+        }
+        let (identity, history) = looked?;
+        let established = history.is_established();
+        self.slot.state.send_modify(|state| state.established = established);
+        let unserved = |undecided, problems| State { undecided, established, problems, ..State::default() };
+        let Some(members) = members else {
+            self.report(unserved(true, vec!["the node belongs to no cluster yet".to_owned()]));
+            return Ok(None);
+        };
+        if let Some(conflict) = self.id_conflict(false, &members) {
+            self.report(unserved(false, vec![conflict]));
+            return Ok(None);
+        }
+        let has_share = |member: &&Member| member.share(self.slot.config.share).is_some_and(|share| share.established);
+        let holders: Vec<&str> = members.iter().filter(has_share).map(|member| member.name.as_str()).collect();
+        if !established && !holders.is_empty() {
+            // No probe is needed. Its files could keep a file system from being mounted here.
+            self.report(unserved(false, vec![verdict::differs_from(&holders)]));
+            return Ok(None);
+        }
+        let mut folder = Folder::new(identity, history, self.on_path(Abilities::of).await?);
+        self.recall_findings(&mut folder);
+        let mut refusals = self.refusals(&folder).await?;
+        if established && refusals.is_empty() {
+            refusals.extend(self.served_as_other(&members).await?);
+        }
+        if !refusals.is_empty() {
+            self.report(unserved(false, refusals));
+            return Ok(None);
+        }
+        let relations = self.compare(&mut folder, &members, false).await;
+        let refusals = self.refusals(&folder).await?;
+        let state = match verdict::decide(history, &relations) {
+            Verdict::Wait(why) => unserved(true, vec![why]),
+            Verdict::Refuse(why) => unserved(false, vec![why]),
+            Verdict::Serve if !refusals.is_empty() => unserved(false, refusals),
+            // Something was mounted or unmounted during the probes.
+            Verdict::Serve if self.on_path(look_at).await?.0 != identity => return Ok(None),
+            Verdict::Serve => {
+                let share = self.open(&folder).await?;
+                tracing::info!(share = self.slot.config.name, file_system = folder.describe(), "the share is served");
+                self.report(folder.state(&share, &relations, self.space(&folder).await));
+                return Ok(Some((folder, share)));
+            }
+        };
+        self.report(state);
+        Ok(None)
+    }
+
+    fn id_conflict(&self, serves: bool, members: &[Member]) -> Option<String> {
+        ids::conflict(&self.slot.config.name, self.slot.config.share.get(), serves, members)
+    }
+
+    /// Adds the defects that earlier probes have found, unless the mount has changed since.
+    fn recall_findings(&self, folder: &mut Folder) {
+        let (mut findings, cause) = (self.slot.findings(), Some((folder.identity, folder.abilities.declared.clone())));
+        if findings.cause != cause {
+            findings.cause = cause;
+            findings.defects.clear();
+        }
+        findings.mount = Some(Arc::clone(&folder.mount));
+        folder.defects = folder.abilities.defects.iter().chain(&findings.defects).copied().collect();
+    }
+
+    /// The defects that keep the node from serving the folder, as sentences for operators.
+    async fn refusals(&self, folder: &Folder) -> files::Result<Vec<String>> {
+        let mut refusals = Vec::new();
+        for &defect in &folder.defects {
+            let (history, abilities) = (folder.history, folder.abilities.clone());
+            if !self.on_path(move |path| history.tolerates(path, &abilities, defect)).await? {
+                refusals.push(folder.abilities.explain(defect));
+            }
+        }
+        Ok(refusals)
+    }
+
+    /// Tries the file system again if it was full before, or if the settings of its mount have changed.
+    async fn try_again(&self, folder: &mut Folder) -> files::Result<()> {
+        let changed = folder.abilities.remote && self.on_path(Abilities::declared_at).await? != folder.abilities.declared;
+        if changed || !folder.abilities.tried {
+            folder.abilities = self.on_path(Abilities::of).await?;
+            folder.abilities.apply_to(&folder.mount);
+            self.recall_findings(folder);
+        }
+        if changed {
+            folder.mount.set_caches(None);
+            folder.caches = Caches::default();
+            folder.probes.values_mut().for_each(|probes| (probes.all, probes.quick) = (0, 0));
+        }
+        Ok(())
+    }
+
+    /// None if the file system does not tell.
+    async fn space(&self, folder: &Folder) -> Option<pb::ShareSpace> {
+        let all = self.on_path(|path| Ok(rustix::fs::statvfs(path)?)).await.ok()?;
+        let bytes = |units: u64| units.saturating_mul(all.f_frsize);
+        // CephFS has no limit of inodes. It reports the number of its files, and none or all as free.
+        let inodes = if folder.abilities.declared.lacks_inode_limit { 0 } else { all.f_files };
+        Some(pb::ShareSpace { free_bytes: bytes(all.f_bavail), size_bytes: bytes(all.f_blocks), free_inodes: all.f_ffree, inodes })
+    }
+
+    async fn open(&self, folder: &Folder) -> files::Result<Arc<Share>> {
+        let (config, established) = (self.slot.config.clone(), folder.history.is_established());
+        let (mount, follow_symlinks) = (Arc::clone(&folder.mount), config.follow_symlinks);
+        let setting = Setting { mount, cluster: Some(Arc::new(self.locks.clone())), follow_symlinks };
+        let id = config.volume;
+        let opened = self.on_path(move |path| {
+            if !established {
+                History::note_probed(path)?;
+            }
+            let volume = Volume::open_in(path, id, setting)?;
+            Ok((volume.journal(), volume))
+        });
+        let (journal, volume) = opened.await?;
+        Ok(Arc::new(Share::new(config, volume, journal)))
+    }
+
+    /// Looks at a share that is served. The error says why it must not be served any longer.
+    async fn check(&mut self, folder: &mut Folder, share: &Arc<Share>) -> Result<(), Vec<String>> {
+        let unusable = |error| vec![format!("its folder cannot be used: {error}")];
+        let volume = share.volume.clone();
+        match self.on_path(move |path| volume.is_at(path)).await {
+            Ok(true) => {}
+            Ok(false) | Err(files::Error::NotFound) => return Err(vec!["its path leads to another folder than before".to_owned()]),
+            Err(error) => return Err(unusable(error)),
+        }
+        let members = self.shares.members().unwrap_or_default();
+        if let Some(conflict) = self.id_conflict(true, &members) {
+            return Err(vec![conflict]);
+        }
+        if let Err(error) = self.try_again(folder).await {
+            tracing::debug!(share = self.slot.config.name, %error, "cannot try the file system; the node tries again in a second");
+        }
+        let relations = self.compare(folder, &members, true).await;
+        let refusals = self.refusals(folder).await.map_err(unusable)?;
+        if !refusals.is_empty() {
+            return Err(refusals);
+        }
+        let better = verdict::named(&relations, &[Relation::ServesOther]);
+        if folder.probes.is_empty() && !better.is_empty() {
+            return Err(vec![verdict::differs_from(&better)]);
+        }
+        let is_known = |(name, relation): &(&str, Relation)| {
+            *relation == Relation::Without || folder.probes.get(*name).is_some_and(|probes| probes.quick >= QUICK_PROBES_MIN)
+        };
+        folder.mount.set_caches((!folder.probes.is_empty() && relations.iter().all(is_known)).then_some(folder.caches));
+        self.report(folder.state(share, &relations, self.space(folder).await));
+        if self.locks.is_upgraded_for_good() && !std::mem::replace(&mut self.migrated, true) {
+            // All shares have these few threads, since each needs one at the same moment.
+            static MIGRATIONS: LazyLock<Threads> = LazyLock::new(|| Threads::new(LOOKS_AT_ONCE));
+            let share = Arc::clone(share);
+            MIGRATIONS.run_detached(move || migrate(&share));
+        }
+        Ok(())
+    }
+
+    async fn on_path<T: Send + 'static>(&self, work: impl FnOnce(&Path) -> files::Result<T> + Send + 'static) -> files::Result<T> {
+        let path = self.slot.config.path.clone();
+        self.on_file_system(move || work(&path)).await
+    }
+
+    /// Waits for the file system. If that takes long, operators and the address pool learn that it hangs.
+    async fn on_file_system<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> files::Result<T> + Send + 'static,
+    ) -> files::Result<T> {
+        let mut working = std::pin::pin!(self.thread.run(work));
+        if let Ok(done) = timeout(Share::HANGS_AFTER, &mut working).await {
+            return done;
+        }
+        tracing::warn!(share = self.slot.config.name, "the share's file system does not answer");
+        self.slot
+            .state
+            .send_modify(|state| (state.hangs, state.problems) = (true, vec!["its file system does not answer".to_owned()]));
+        working.await
+    }
+
+    /// Shows the state to clients and operators, and logs each new problem.
+    fn report(&mut self, state: State) {
+        if !state.undecided || self.begun.elapsed() > QUIET_FOR {
+            let how = if state.served.is_some() { "served with a warning" } else { "not served" };
+            for problem in state.problems.iter().filter(|problem| !self.logged.contains(problem)) {
+                tracing::warn!(share = self.slot.config.name, "the share is {how}: {problem}");
+            }
+            self.logged.clone_from(&state.problems);
+        }
+        self.slot.state.send_replace(state);
+    }
+}
+
+/// The device and inode of a folder, and its history.
+fn look_at(path: &Path) -> files::Result<((u64, u64), History)> {
+    let facts = rustix::fs::stat(path)?;
+    Ok(((facts.st_dev, facts.st_ino), History::of(path)?))
+}
+
+fn migrate(share: &Share) {
+    if let Err(error) = share.volume.migrate() {
+        tracing::warn!(share = share.config.name, %error, "not all files with named streams have their ids stored; the node tries again at its next start");
+    }
+}

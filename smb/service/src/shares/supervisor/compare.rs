@@ -1,0 +1,141 @@
+//! Probes a share's folder together with the other nodes.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rpc::proto::v1 as pb;
+use smb_files::{self as files, Caches, Changed, Defect, DropOnThreads, Probe, ProbeTurns, TURNS};
+
+use super::Supervisor;
+use crate::shares::folder::{Folder, Probes};
+use crate::shares::ids;
+use crate::shares::members::Member;
+use crate::shares::verdict::Relation;
+
+/// A cache may run out by itself during a probe that takes longer, so such a probe does not count.
+const QUICK: Duration = Duration::from_millis(300);
+
+impl Supervisor<'_> {
+    /// Finds out how each member's folder relates to this node's, with a probe unless enough are made.
+    pub(super) async fn compare<'m>(&self, folder: &mut Folder, members: &'m [Member], serves: bool) -> Vec<(&'m str, Relation)> {
+        let mut relations = Vec::new();
+        for member in members {
+            let relation = match (&member.status, member.share(self.slot.config.share)) {
+                (None, _) => Relation::Silent,
+                (Some(status), None) if status.reports_shares => Relation::Without,
+                (Some(_), None) => Relation::Incomparable,
+                // A member that does not serve probes by itself.
+                (Some(_), Some(theirs)) if serves && !theirs.served => Relation::Silent,
+                (Some(_), Some(theirs)) => match self.has_same(folder, member).await {
+                    Ok(Some(true)) if theirs.served => Relation::ServesSame,
+                    Ok(Some(true)) => Relation::Same,
+                    Ok(Some(false)) if theirs.served && theirs.confirmed => Relation::ServesOther,
+                    Ok(Some(false)) if theirs.established => Relation::OtherEstablished,
+                    Ok(Some(false)) => Relation::OtherNew,
+                    Ok(None) => Relation::Incomparable,
+                    Err(error) => {
+                        tracing::debug!(share = self.slot.config.name, member = member.name, error, "a probe has failed");
+                        Relation::Silent
+                    }
+                },
+            };
+            relations.push((member.name.as_str(), relation));
+        }
+        folder.defects.extend(&self.slot.findings().defects);
+        relations
+    }
+
+    /// None if the disk has no room for a probe.
+    async fn has_same(&self, folder: &mut Folder, member: &Member) -> Result<Option<bool>, String> {
+        let remote = folder.abilities.remote;
+        if folder.probes.get(&member.name).is_some_and(|probes| !remote || probes.are_enough()) {
+            return Ok(Some(true));
+        }
+        let probe = match self.prepare_probe().await {
+            Err(files::Error::DiskFull) => return Ok(None),
+            probe => probe.map_err(|error| error.to_string())?,
+        };
+        let request = pb::ProbeShareRequest { share: self.slot.config.share.get(), probe: probe.number(), remote };
+        let begun = Instant::now();
+        let answer = self.others.probe_share(&member.address, request).await;
+        let pb::ProbeShareResponse { found, written, inode, lock_refused, remote } = answer.clone().unwrap_or_default();
+        let mount = Arc::clone(&folder.mount);
+        let in_turns = found && (remote || folder.abilities.remote);
+        // Unless turns follow, the probe's files are removed on that thread.
+        let judged = self.on_file_system(move || {
+            let judged = found.then(|| probe.judge(&mount, Changed { written, inode, lock_refused, remote })).transpose()?;
+            Ok((judged, begun.elapsed() < QUICK, in_turns.then_some(probe)))
+        });
+        let (judged, quick, probe) = judged.await.map_err(|error| error.to_string())?;
+        answer.map_err(|error| error.to_string())?;
+        let Some((caches, defects)) = judged else { return Ok(Some(false)) };
+        folder.caches = Caches { data: folder.caches.data.max(caches.data), names: folder.caches.names.max(caches.names) };
+        // Every probe sees other inode numbers, and their cause may be the member's mount. So the node does not remember that defect.
+        self.slot.findings().defects.extend(defects.iter().filter(|defect| **defect != Defect::InodesDiffer));
+        folder.defects.extend(defects);
+        if let Some(probe) = probe
+            && let Err(error) = self.take_turns(folder, member, probe).await
+        {
+            tracing::debug!(share = self.slot.config.name, member = member.name, %error, "the turns of a probe have failed");
+        }
+        let probes = folder.probes.entry(member.name.clone()).or_default();
+        *probes = Probes { all: probes.all + 1, quick: probes.quick + u32::from(quick), lock_refused };
+        Ok(Some(true))
+    }
+
+    /// Takes turns with a member that has answered the probe, and notes the defects that this node sees. The member notes its own.
+    async fn take_turns(&self, folder: &Folder, member: &Member, probe: DropOnThreads<Probe>) -> files::Result<()> {
+        let (share, number) = (self.slot.config.share.get(), probe.number());
+        // The files are closed before the probe removes them.
+        let mut files: (ProbeTurns, DropOnThreads<Probe>) = self.on_file_system(move || Ok((probe.begin_turns()?, probe))).await?;
+        for turn in (0..TURNS).step_by(2) {
+            let (mount, defects);
+            mount = Arc::clone(&folder.mount);
+            (defects, files) = self.on_file_system(move || Ok((files.0.take(&mount, turn)?, files))).await?;
+            self.slot.findings().defects.extend(&defects);
+            if !defects.is_empty() || turn + 1 == TURNS {
+                break;
+            }
+            // A member of an older version does not know the call.
+            let answer =
+                self.others.take_probe_turn(&member.address, pb::TakeProbeTurnRequest { share, probe: number, turn: turn + 1 });
+            if !answer.await.is_ok_and(|answer| answer.coherent) {
+                break;
+            }
+        }
+        self.remove(files).await
+    }
+
+    /// Says so if a member serves this folder under a name and an id that this node does not have.
+    pub(super) async fn served_as_other(&self, members: &[Member]) -> files::Result<Option<String>> {
+        for member in members.iter().filter(|member| member.share(self.slot.config.share).is_none()) {
+            for theirs in member.shares().filter(|theirs| theirs.served && self.shares.slot(theirs.id).is_err()) {
+                let probe = match self.prepare_probe().await {
+                    Err(files::Error::DiskFull) => return Ok(None),
+                    probe => probe?,
+                };
+                let request = pb::ProbeShareRequest { share: theirs.id, probe: probe.number(), remote: false };
+                let answer = self.others.probe_share(&member.address, request).await;
+                self.remove(probe).await?;
+                if answer.is_ok_and(|answer| answer.found) {
+                    return Ok(Some(ids::folder_is_taken(&member.name, theirs)));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// The probe's files are removed on the supervisor's thread even if the node stops meanwhile.
+    async fn prepare_probe(&self) -> files::Result<DropOnThreads<Probe>> {
+        Ok(DropOnThreads::new(self.on_path(Probe::prepare).await?, &self.thread))
+    }
+
+    /// Drops the files of a probe on a thread that may wait for the file system.
+    async fn remove(&self, files: impl Send + 'static) -> files::Result<()> {
+        self.on_file_system(move || {
+            drop(files);
+            Ok(())
+        })
+        .await
+    }
+}

@@ -1,0 +1,112 @@
+//! Passes the requests of a frame to their handlers, one after the other, and sends the answers (MS-SMB2 3.3.5.2, 3.3.4.1).
+
+mod socket;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use rpc::client::TRACE_TARGET;
+use smb_service::Share;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+use tracing::Instrument as _;
+
+use self::socket::Ending;
+pub(crate) use self::socket::serve;
+use crate::connection::{Connection, Reserved};
+use crate::handler;
+use crate::inbound::{Arrival, Requests};
+use crate::life::Life;
+use crate::request::{Compound, Context, check_signature, sealing_session, session_of};
+use crate::wire::header::HEADER_LENGTH;
+use crate::wire::{Command, Header, Target};
+
+/// Requests that have begun: the header of each, where in the frame it lies, and what ends it early.
+type Begun = Vec<(Header, Range<usize>, CancellationToken)>;
+
+/// Takes a frame. Returns the work that answers it, unless that is done.
+async fn receive(
+    life: &Arc<Life>,
+    connection: &Arc<Connection>,
+    frame: Bytes,
+    mut held: Reserved,
+) -> Result<Option<BoxFuture<'static, ()>>, Ending> {
+    let arrived = match connection.inbound.take(frame, connection.phase(), |id| sealing_session(life, connection, id))? {
+        Arrival::Smb1(frame) => return receive_smb1(life, connection, &frame).map(|()| None),
+        Arrival::Requests(arrived) => arrived,
+    };
+    connection.room.take_more(&mut held, arrived.paid()).await;
+    let Requests { frame, sealed, elements } = arrived;
+    let mut requests = Begun::new();
+    for (header, range) in elements {
+        if header.command == Command::Cancel {
+            receive_cancel(life, connection, (&header, &frame[range]), sealed.is_some());
+            // The cancelled request should be answered before the next one (smb2.session.expire2s).
+            tokio::task::yield_now().await;
+        } else {
+            requests.push((header, range, connection.begin_request(header.message_id, frame.len())));
+        }
+    }
+    let Some(&(first, ..)) = requests.first() else { return Ok(None) };
+    let changes_names = requests.iter().any(|(header, ..)| header.command == Command::SetInfo);
+    let (before, mut underway) =
+        connection.order((first.session_id, first.target.tree_id().unwrap_or_default()), changes_names, held);
+    let (life, connection) = (Arc::clone(life), Arc::clone(connection));
+    let chain = Box::pin(async move {
+        // An acknowledgement may be what the other waits for.
+        if let Some(before) = before.filter(|_| !matches!(first.command, Command::OplockBreak | Command::Echo)) {
+            while timeout(Share::SLOW_AFTER, before.cancelled()).await.is_err() {
+                connection.note_slow(&mut underway);
+            }
+        }
+        connection.note_begun(&mut underway);
+        let (mut compound, count) = (Compound::new(sealed, underway), requests.len());
+        for (number, (header, range, cancel)) in requests.into_iter().enumerate() {
+            let mut context = Context::new((&life, &connection), (header, frame.clone(), cancel), compound, number + 1 == count);
+            let response = answer(&mut context, &frame[range]).await;
+            compound = context.finish(response, count == 1);
+        }
+        compound.send(&connection);
+    });
+    // What follows a NEGOTIATE depends on it.
+    if first.command == Command::Negotiate {
+        chain.await;
+        return Ok(None);
+    }
+    Ok(Some(chain))
+}
+
+/// The NEGOTIATE of a client that knows SMB 1 too (MS-SMB2 3.3.5.3.1).
+fn receive_smb1(life: &Life, connection: &Connection, frame: &[u8]) -> Result<(), Ending> {
+    let message = handler::negotiate::answer_smb1(life, connection, frame).map_err(Ending::protocol)?.ok_or(Ending::OnlySmb1)?;
+    connection.grant_credits(1);
+    connection.send_frame(message, None).ok();
+    Ok(())
+}
+
+/// CANCEL (MS-SMB2 3.3.5.16): nothing answers it. One that should be signed and is not is none.
+fn receive_cancel(life: &Life, connection: &Connection, (header, message): (&Header, &[u8]), sealed: bool) {
+    let session = session_of(life, connection, header.session_id);
+    let signer = session.as_ref().and_then(|session| session.channel(connection.id)).map(|channel| channel.signer);
+    let unsigned =
+        session.zip(signer).is_some_and(|(session, signer)| check_signature(&session, &signer, header, message).is_err());
+    if sealed || !unsigned {
+        let async_id = if let Target::Async { async_id } = header.target { Some(async_id) } else { None };
+        connection.cancel_request(async_id, header.message_id);
+    }
+}
+
+/// Carries one request out. Returns its response.
+async fn answer(context: &mut Context, message: &[u8]) -> Vec<u8> {
+    let mut out = vec![0; HEADER_LENGTH];
+    let answered = async {
+        context.find_session(message)?;
+        context.admit().await?;
+        let span = tracing::trace_span!(target: TRACE_TARGET, "command", name = ?context.header.command);
+        handler::answer(context, message, &mut out).instrument(span).await
+    };
+    let answered = answered.await;
+    context.respond(answered, out)
+}

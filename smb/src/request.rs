@@ -1,0 +1,177 @@
+//! One request: its session, tree connect and open, and what its response needs to know (MS-SMB2 3.3.5.2).
+
+mod find;
+mod reply;
+mod waiting;
+
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use lease::{LeaseKey, OpenId};
+use smb_service::Caller;
+use tokio_util::sync::CancellationToken;
+
+pub(crate) use self::find::{check_signature, sealing_session, session_of};
+pub(crate) use self::reply::Compound;
+use crate::connection::Connection;
+use crate::crypto::Signer;
+use crate::life::{Life, OpeningGuard};
+use crate::open::Outstanding;
+use crate::session::{Session, Tree};
+use crate::wire::{Command, Header, HeaderFlags, NtStatus, Target};
+
+/// What a request is about, and what its answer needs to know.
+#[derive(Debug)]
+pub(crate) struct Context {
+    pub(crate) life: Arc<Life>,
+    pub(crate) connection: Arc<Connection>,
+    pub(crate) header: Header,
+    /// The frame that the request came in.
+    frame: Bytes,
+    /// Ends it early: CANCEL, or the end of the connection.
+    pub(crate) cancel: CancellationToken,
+    /// The session that it came in, where one is needed.
+    session: Option<Arc<Session>>,
+    /// What a signed request is answered with: of its channel, or of the session that a channel is being bound to.
+    signer: Option<Arc<Signer>>,
+    tree: Option<Arc<Tree>>,
+    /// What the elements before it have left.
+    compound: Compound,
+    /// It is being carried out through an open.
+    outstanding: OnceLock<Outstanding>,
+    /// Nothing of its compound follows.
+    last: bool,
+    /// Holds up breaks of what a CREATE is granted.
+    opening: Option<OpeningGuard>,
+}
+
+/// What the elements of a compound hand on to those that are related (MS-SMB2 3.3.5.2.7.2).
+#[derive(Debug, Clone, Default)]
+struct Related {
+    session_id: u64,
+    tree_id: u32,
+    open: Option<OpenId>,
+    /// Why the element that should have opened something did not.
+    failed: Option<NtStatus>,
+}
+
+impl Context {
+    pub(crate) fn new(
+        (life, connection): (&Arc<Life>, &Arc<Connection>),
+        (header, frame, cancel): (Header, Bytes, CancellationToken),
+        mut compound: Compound,
+        last: bool,
+    ) -> Context {
+        if !header.flags.contains(HeaderFlags::RELATED) {
+            compound.related = Related::default();
+        }
+        let (life, connection) = (Arc::clone(life), Arc::clone(connection));
+        let (session, signer, tree, outstanding, opening) = Default::default();
+        Context { life, connection, header, frame, cancel, session, signer, tree, compound, outstanding, last, opening }
+    }
+
+    /// The request as the file service sees it.
+    pub(crate) fn caller(&mut self) -> Result<Caller<'_>, NtStatus> {
+        let (session, token) = (self.session()?.id, self.session()?.token());
+        Ok(Caller { service: Arc::clone(&self.life.service), session, token, waiter: self })
+    }
+
+    /// A part of the request that is kept without being copied.
+    pub(crate) fn keep(&self, part: &[u8]) -> Bytes {
+        self.frame.slice_ref(part)
+    }
+
+    fn is_async(&self) -> bool {
+        matches!(self.header.target, Target::Async { .. })
+    }
+
+    /// The session.
+    pub(crate) fn session(&self) -> Result<&Arc<Session>, NtStatus> {
+        self.session.as_ref().ok_or(NtStatus::USER_SESSION_DELETED)
+    }
+
+    /// The tree connect.
+    pub(crate) fn tree(&mut self) -> Result<Arc<Tree>, NtStatus> {
+        if self.tree.is_none() {
+            let id = self.header.target.tree_id().ok_or(NtStatus::NETWORK_NAME_DELETED)?;
+            self.tree = Some(self.session()?.tree(id)?);
+        }
+        self.tree.clone().ok_or(NtStatus::NETWORK_NAME_DELETED)
+    }
+
+    /// Which open a request means. One that is related means that of the element before it, whatever it says itself (MS-SMB2 3.3.5.2.7.2).
+    pub(crate) fn open(&mut self, asked: crate::wire::FileId) -> Result<Arc<crate::open::Open>, NtStatus> {
+        // Before anything else the tree has to be there (MS-SMB2 3.3.5.2.11).
+        let tree = self.header.target.tree_id().map(|id| self.session()?.tree(id)).transpose()?;
+        let id = self.open_id(asked)?;
+        let open = self.session()?.open(id).ok_or(NtStatus::FILE_CLOSED)?;
+        if tree.is_some_and(|tree| tree.id != open.tree) {
+            return Err(NtStatus::FILE_CLOSED);
+        }
+        self.check_channel(&open)?;
+        Ok(open)
+    }
+
+    /// The numbers by which clients know this cluster.
+    pub(crate) fn identity(&self) -> crate::identity::Identity {
+        self.life.identity
+    }
+
+    /// The id of the open or the pipe that a request means.
+    pub(crate) fn open_id(&mut self, asked: crate::wire::FileId) -> Result<OpenId, NtStatus> {
+        // A request that is related to a failed CREATE fails with the same status.
+        if let Some(failed) = self.compound.related.failed {
+            return Err(failed);
+        }
+        let id = self.compound.related.open.or(self.identity().open_id(asked)).ok_or(NtStatus::FILE_CLOSED)?;
+        self.relate(Ok(id));
+        Ok(id)
+    }
+
+    /// Refuses what comes late through a channel that the client has lost, if it would change something (MS-SMB2 3.3.5.2.10).
+    fn check_channel(&self, open: &Arc<crate::open::Open>) -> Result<(), NtStatus> {
+        if !self.connection.is_3x() || self.outstanding.get().is_some() {
+            return Ok(());
+        }
+        let replay = self.header.flags.contains(HeaderFlags::REPLAY);
+        let (outstanding, allowed) = Outstanding::new(open, self.header.channel_sequence(), replay);
+        self.outstanding.set(outstanding).ok();
+        let changes = matches!(self.header.command, Command::Write | Command::SetInfo | Command::Ioctl);
+        if changes && allowed.is_err() { Err(NtStatus::FILE_NOT_AVAILABLE) } else { Ok(()) }
+    }
+
+    /// Which open a request was about, or why a CREATE has opened none: for the elements that are related to it.
+    pub(crate) fn relate(&mut self, opened: Result<OpenId, NtStatus>) {
+        self.compound.related.open = opened.ok();
+        self.compound.related.failed = opened.err();
+    }
+
+    /// Notes that it opens something, under this lease if it asks for one: until the response is among what is sent, breaks of that wait.
+    pub(crate) fn begin_opening(&mut self, lease: Option<LeaseKey>) -> Result<(), NtStatus> {
+        let (session, client) = (self.session()?.id, self.session()?.client);
+        self.opening = Some(self.life.opening(session, lease.map(|key| (client, key))));
+        Ok(())
+    }
+
+    /// What the answer is signed by: the logon is done.
+    pub(crate) fn sign(&mut self, signer: Arc<Signer>) {
+        self.signer = Some(signer);
+        self.header.flags.set(HeaderFlags::SIGNED, true);
+    }
+
+    /// Has the request carried out even if its connection is lost, as long as its session has another.
+    pub(crate) fn outlive_connection(&self) -> Result<(), NtStatus> {
+        self.connection.keep_request(self.header.message_id, self.session()?.id);
+        Ok(())
+    }
+
+    /// Whether the request is certainly the session's: it was sealed, or it is signed and was checked.
+    pub(crate) fn is_protected(&self) -> bool {
+        self.compound.sealed.is_some() || self.header.flags.contains(HeaderFlags::SIGNED)
+    }
+
+    /// Whether it is the last of its compound.
+    pub(crate) fn is_last(&self) -> bool {
+        self.last
+    }
+}
