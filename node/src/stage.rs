@@ -10,10 +10,11 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{ServerId, Settings, ShareId, ShareSettings};
+use parking_lot::{Mutex, MutexGuard};
 use raft::types::NodeId;
 use rustix::process::{Pid, Resource, Rlimit, Signal, kill_process, prlimit};
 use tenure::local::free_addresses;
@@ -335,16 +336,12 @@ impl Drop for Stage {
 
 impl Props {
     fn set(&self) -> MutexGuard<'_, Set> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Kills what runs and removes the folder. Safe to call in a panic, also in one that has the lock.
     fn clear(&self) {
-        let mut set = match self.0.try_lock() {
-            Ok(set) => set,
-            Err(std::sync::TryLockError::Poisoned(set)) => set.into_inner(),
-            Err(std::sync::TryLockError::WouldBlock) => return,
-        };
+        let Some(mut set) = self.0.try_lock() else { return };
         set.nodes.values_mut().for_each(end);
         set.nodes.clear();
         set.folder = None;

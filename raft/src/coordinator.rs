@@ -5,13 +5,14 @@ mod start;
 
 use std::collections::BTreeMap;
 use std::future::Future;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use lease::{Caching, ClientGuid, Command, Incarnation, LeaseKey, Outcome, Rejection, Request, ServerId};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -312,7 +313,7 @@ impl Coordinator {
                 tracing::warn!("timed out waiting for the state machine to stop; the shutdown continues");
             }
             inner.log.end().await;
-            drop(inner.dir.lock().unwrap_or_else(PoisonError::into_inner).take());
+            drop(inner.dir.lock().take());
         }
         .boxed()
     }

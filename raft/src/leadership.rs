@@ -1,13 +1,14 @@
 //! Who leads, as this node sees it.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::{CommittedLeaderIdOf, WatchReceiverOf};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -80,13 +81,13 @@ impl Heard {
     fn lead(&self) {
         if self.last.load(Ordering::Relaxed) > 0 {
             let failover = Failover { took: self.silence(), at: Instant::now() };
-            *self.failover.lock().unwrap_or_else(PoisonError::into_inner) = Some(failover);
+            *self.failover.lock() = Some(failover);
         }
     }
 
     /// The last time that this node took leadership over.
     pub(crate) fn failover(&self) -> Option<Failover> {
-        *self.failover.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.failover.lock()
     }
 
     fn silence(&self) -> Duration {

@@ -1,6 +1,6 @@
 //! What a node answers other nodes.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::StreamExt;
@@ -9,6 +9,7 @@ use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest, VoteRequest};
 use openraft::type_config::alias::InstantOf;
 use openraft::{Instant as _, RaftState, ReadPolicy};
+use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
 use crate::codec::CodecError;
@@ -76,7 +77,7 @@ impl PeerEndpoint {
                 let request = decoded
                     .map_err(|error| {
                         tracing::warn!(%from, %error, "cannot decode an AppendEntries request; closing the stream");
-                        *found.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
+                        *found.lock() = Some(error);
                     })
                     .ok();
                 std::future::ready(request)
@@ -93,7 +94,7 @@ impl PeerEndpoint {
             Err(fatal) => Err(stopping(fatal)),
         });
         let last = futures::stream::once(async move {
-            let error = unreadable.lock().unwrap_or_else(PoisonError::into_inner).take();
+            let error = unreadable.lock().take();
             error.map(|error: CodecError| Err(PeerError::Malformed(error.to_string())))
         });
         results.chain(last.filter_map(std::future::ready)).boxed()

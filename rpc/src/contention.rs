@@ -1,9 +1,10 @@
 //! Which files their clients take from each other most.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use lease::FileKey;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// Files that are remembered. When there are more, the half that was broken least is forgotten.
@@ -29,13 +30,9 @@ pub struct Contended {
 pub struct Contention(Arc<Mutex<HashMap<FileKey, Contended>>>);
 
 impl Contention {
-    fn files(&self) -> MutexGuard<'_, HashMap<FileKey, Contended>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// A client is told of a break.
     pub fn broken(&self, file: &FileKey, name: &Arc<str>) {
-        let (mut files, now) = (self.files(), Instant::now());
+        let (mut files, now) = (self.0.lock(), Instant::now());
         if let Some(known) = files.get_mut(file) {
             known.breaks += 1;
             known.last = now;
@@ -53,14 +50,14 @@ impl Contention {
 
     /// A break was not answered in time.
     pub fn timed_out(&self, file: &FileKey) {
-        if let Some(known) = self.files().get_mut(file) {
+        if let Some(known) = self.0.lock().get_mut(file) {
             known.timeouts += 1;
         }
     }
 
     /// The files with the most breaks, the most first.
     pub fn top(&self, most: usize) -> Vec<Contended> {
-        let mut files: Vec<Contended> = self.files().values().cloned().collect();
+        let mut files: Vec<Contended> = self.0.lock().values().cloned().collect();
         files.sort_by(|one, other| other.breaks.cmp(&one.breaks).then_with(|| one.file.cmp(&other.file)));
         files.truncate(most);
         files
@@ -88,6 +85,6 @@ mod tests {
         let top: Vec<(FileKey, u64, u64)> =
             contention.top(2).into_iter().map(|known| (known.file, known.breaks, known.timeouts)).collect();
         assert_eq!(top, [(file(2), 3, 0), (file(3), 2, 1)]);
-        assert!(contention.files().len() <= FILES_MAX);
+        assert!(contention.0.lock().len() <= FILES_MAX);
     }
 }

@@ -1,9 +1,10 @@
 //! What has happened lately, for operators: the last so many events in memory, and a stream of what comes.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use parking_lot::Mutex;
 use tokio::sync::broadcast;
 
 pub use crate::proto::v1::EventKind;
@@ -44,14 +45,10 @@ impl Default for Events {
 }
 
 impl Events {
-    fn past(&self) -> MutexGuard<'_, VecDeque<Event>> {
-        self.past.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// It happened now.
     pub fn tell(&self, kind: EventKind, text: impl Into<Arc<str>>) {
         let event = Event { at: SystemTime::now(), kind, text: text.into() };
-        let mut past = self.past();
+        let mut past = self.past.lock();
         if past.len() == EVENTS_MAX {
             past.pop_front();
         }
@@ -62,7 +59,7 @@ impl Events {
 
     /// What has happened, oldest first, and what will.
     pub fn watch(&self) -> (Vec<Event>, broadcast::Receiver<Event>) {
-        let past = self.past();
+        let past = self.past.lock();
         (past.iter().cloned().collect(), self.coming.subscribe())
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{FutureExt, Stream, StreamExt};
+use parking_lot::Mutex;
 use raft::types::{ClusterId, Member, NodeId};
 use raft::{Transport, TransportError, Verb};
 use tonic::transport::{Channel, Endpoint};
@@ -90,7 +91,7 @@ impl PeerTransport {
     /// The connection to a node on a lane. A node that moved to another address gets a new one.
     fn client(&self, to: NodeId, member: &Member, lane: Lane) -> Result<PeerServiceClient<Channel>, TransportError> {
         let address = self.options.ways.get(&to).unwrap_or(&member.address);
-        let mut channels = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut channels = self.channels.lock();
         if let Some(cached) = channels.get(&(to, lane))
             && cached.address == *address
         {

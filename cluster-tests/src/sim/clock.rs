@@ -1,8 +1,9 @@
 //! The clock of a machine: it has a rate of its own, jumps, and stands still.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// The clock of a machine. Clones show the same.
@@ -40,14 +41,14 @@ impl Clock {
     }
 
     fn change(&self, change: impl FnOnce(&mut Hands)) {
-        let mut hands = self.hands.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut hands = self.hands.lock();
         hands.set();
         change(&mut hands);
     }
 
     /// What it shows.
     pub fn now(&self) -> Duration {
-        self.hands.lock().unwrap_or_else(PoisonError::into_inner).now()
+        self.hands.lock().now()
     }
 
     /// It jumps forward.

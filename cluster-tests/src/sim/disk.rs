@@ -3,10 +3,11 @@
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use parking_lot::Mutex;
 use raft::store::{Disk, DiskFile, MemoryDisk, Pace};
 use tokio::sync::watch;
 
@@ -130,13 +131,9 @@ impl SimDisk {
         SimDisk { platter, shared: Arc::new(shared) }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.shared.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// How fast it is from now on.
     pub fn set_speed(&self, speed: Speed) {
-        self.state().spoiled |= speed == Speed::Hanging;
+        self.shared.state.lock().spoiled |= speed == Speed::Hanging;
         self.shared.speed.send_replace(speed);
     }
 
@@ -148,41 +145,41 @@ impl SimDisk {
 
     /// Every sync fails from now on.
     pub fn fail(&self) {
-        self.state().spoiled = true;
+        self.shared.state.lock().spoiled = true;
         self.platter.fail_syncs_after(Some(0));
     }
 
     /// There is no room for anything new, or there is again.
     pub fn fill(&self, full: bool) {
-        self.state().spoiled = true;
+        self.shared.state.lock().spoiled = true;
         self.platter.set_capacity(full.then_some(0));
     }
 
     /// After so many more reads one comes back with a wrong bit.
     pub fn misread_after(&self, reads: u64) {
-        self.state().reads_left = Some(reads);
+        self.shared.state.lock().reads_left = Some(reads);
     }
 
     /// The power goes when this moment comes, after so many others like it.
     pub fn cut_power_at(&self, moment: Moment, others: u64) {
-        self.state().cut = Some((moment, others));
+        self.shared.state.lock().cut = Some((moment, others));
     }
 
     /// What was to go wrong later does not.
     pub fn spare(&self) {
-        let mut state = self.state();
+        let mut state = self.shared.state.lock();
         (state.cut, state.reads_left) = (None, None);
     }
 
     /// The power goes now.
     pub fn cut_power(&self) {
-        let mut state = self.state();
+        let mut state = self.shared.state.lock();
         self.die(&mut state);
     }
 
     /// The process dies, and what it has written stays.
     pub fn kill(&self) {
-        let mut state = self.state();
+        let mut state = self.shared.state.lock();
         if state.found.is_none() {
             state.found = Some(self.platter.after_kill());
             (self.shared.on_death)();
@@ -208,17 +205,17 @@ impl SimDisk {
 
     /// Whether the machine is dead.
     pub fn is_dead(&self) -> bool {
-        self.state().found.is_some()
+        self.shared.state.lock().found.is_some()
     }
 
     /// Whether the disk gave the node a reason to stop.
     pub fn is_spoiled(&self) -> bool {
-        self.state().spoiled
+        self.shared.state.lock().spoiled
     }
 
     /// What the next process finds, once this one is dead, and what the disk came across.
     pub fn found(&self) -> (MemoryDisk, Vec<Mark>) {
-        let state = self.state();
+        let state = self.shared.state.lock();
         (state.found.clone().unwrap_or_else(|| self.platter.after_kill()), state.marks.clone())
     }
 
@@ -231,7 +228,7 @@ impl SimDisk {
     async fn wait(self) {
         let mut speed = self.shared.speed.subscribe();
         let (low, high) = self.shared.times;
-        let time = self.state().dice.time(low, high);
+        let time = self.shared.state.lock().dice.time(low, high);
         let now = *speed.borrow_and_update();
         match now {
             Speed::Normal => tokio::time::sleep(time).await,
@@ -244,7 +241,7 @@ impl SimDisk {
 
     /// One step that changes something: it may be the last, or come too late.
     fn step<T>(&self, step: Step, path: &Path, work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-        let mut state = self.state();
+        let mut state = self.shared.state.lock();
         if state.found.is_some() {
             return Err(io::Error::other("the machine is dead"));
         }
@@ -275,7 +272,7 @@ impl SimDisk {
 
     /// One read has a wrong bit, if it is time for it.
     fn misread(&self, read: &mut [u8]) {
-        let mut state = self.state();
+        let mut state = self.shared.state.lock();
         let now = state.reads_left == Some(0);
         state.reads_left = state.reads_left.and_then(|left| left.checked_sub(1));
         if now && !read.is_empty() {

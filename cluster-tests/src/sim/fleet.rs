@@ -4,12 +4,13 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::path::Path;
 use std::process::{Command, Output};
-use std::sync::{Mutex, PoisonError, mpsc};
+use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use lease::mutation::Mutation;
+use parking_lot::Mutex;
 
 use super::marks::Marks;
 use super::run::Report;
@@ -95,7 +96,7 @@ impl Plan {
     /// When a process cannot be started.
     pub fn run(&self, program: &Path) -> Result<Summary> {
         let left = Mutex::new(VecDeque::from(self.seeds.clone()));
-        let next = || left.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
+        let next = || left.lock().pop_front();
         let (tell, told) = mpsc::channel();
         let workers = thread::available_parallelism()?.get().min(self.seeds.len().max(1));
         Ok(thread::scope(|scope| {

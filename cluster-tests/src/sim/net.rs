@@ -3,13 +3,14 @@
 mod wire;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
+use parking_lot::Mutex;
 use raft::{Member, NodeId, PeerEndpoint, PeerError, Transport, TransportError, Verb};
 use tokio::sync::watch;
 
@@ -67,12 +68,8 @@ impl Net {
         Net { shared: Arc::new(Shared { state: Mutex::new(state), changes: watch::Sender::new(0) }) }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.shared.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn change(&self, change: impl FnOnce(&mut State)) {
-        change(&mut self.state());
+        change(&mut self.shared.state.lock());
         self.shared.changes.send_modify(|changes| *changes += 1);
     }
 
@@ -97,12 +94,12 @@ impl Net {
 
     /// Whether this life of a node goes on.
     pub fn lives(&self, (node, life): Life) -> bool {
-        self.state().nodes.get(&node).is_some_and(|(now, _)| *now == life)
+        self.shared.state.lock().nodes.get(&node).is_some_and(|(now, _)| *now == life)
     }
 
     /// Whether a node can be talked to from outside.
     pub fn is_frozen(&self, node: NodeId) -> bool {
-        self.state().frozen.contains(&node)
+        self.shared.state.lock().frozen.contains(&node)
     }
 
     /// Nothing passes in these directions.
@@ -136,11 +133,11 @@ impl Net {
 
     /// How many messages there were.
     pub fn messages(&self) -> u64 {
-        self.state().messages
+        self.shared.state.lock().messages
     }
 
     fn endpoint(&self, from: Life, to: NodeId) -> Result<PeerEndpoint, TransportError> {
-        let state = self.state();
+        let state = self.shared.state.lock();
         if state.nodes.get(&from.0).is_some_and(|(life, _)| *life != from.1) {
             return Err(TransportError::Unreachable(format!("{} is dead", from.0)));
         }
@@ -152,7 +149,7 @@ impl Net {
     async fn pass(&self, from: NodeId, to: NodeId) {
         let mut changes = self.shared.changes.subscribe();
         let wait = {
-            let mut state = self.state();
+            let mut state = self.shared.state.lock();
             state.messages += 1;
             let (low, high) = state.delay;
             state.dice.time(low, high)
@@ -161,7 +158,7 @@ impl Net {
         loop {
             changes.mark_unchanged();
             let open = {
-                let state = self.state();
+                let state = self.shared.state.lock();
                 !state.cut.contains(&(from, to)) && !state.frozen.contains(&from) && !state.frozen.contains(&to)
             };
             if open || changes.changed().await.is_err() {
@@ -171,13 +168,13 @@ impl Net {
     }
 
     fn loses(&self) -> bool {
-        let mut state = self.state();
+        let mut state = self.shared.state.lock();
         let loss = state.loss;
         state.dice.chance(loss)
     }
 
     fn doubles(&self) -> bool {
-        let mut state = self.state();
+        let mut state = self.shared.state.lock();
         let duplicates = state.duplicates;
         state.dice.chance(duplicates)
     }
@@ -294,7 +291,7 @@ impl Transport for Port {
 
 /// What is sent on a stream arrives in order, until one of the two ends is dead or the connection breaks.
 fn carried(net: &Net, from: Life, to: NodeId, sent: BoxStream<'static, Bytes>) -> BoxStream<'static, Bytes> {
-    let there = net.state().nodes.get(&to).map(|(life, _)| (to, *life));
+    let there = net.shared.state.lock().nodes.get(&to).map(|(life, _)| (to, *life));
     let net = net.clone();
     let arrives = move |message: Bytes| {
         let net = net.clone();
@@ -310,7 +307,7 @@ fn carried(net: &Net, from: Life, to: NodeId, sent: BoxStream<'static, Bytes>) -
 impl Net {
     /// Whether a connection breaks with this message. Rarer than the loss of a call, which costs a connection nothing.
     fn breaks(&self) -> bool {
-        let mut state = self.state();
+        let mut state = self.shared.state.lock();
         let loss = state.loss / 10.0;
         state.dice.chance(loss)
     }

@@ -7,11 +7,12 @@ mod life;
 mod notices;
 mod sdk;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use lease::mutation::Mutation;
 use lease::{Break, ClientGuid, Command, ConnectionId, Incarnation, RequestId, ServerId};
+use parking_lot::Mutex;
 use raft::{Answer, Attachment, Coordinator, Reporter};
 use tokio::sync::{Notify, mpsc};
 
@@ -76,13 +77,9 @@ impl Server {
         Arc::new(Server { world: Arc::clone(world), id: ServerId::new(id), clock, life, ready: Notify::new() })
     }
 
-    fn life(&self) -> MutexGuard<'_, Life> {
-        self.life.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Its process dies, and is started again.
     pub fn crash(&self) {
-        let mut life = self.life();
+        let mut life = self.life.lock();
         let was_over = std::mem::replace(&mut life.over, true);
         let incarnation = Incarnation::new(life.incarnation);
         drop(life);
@@ -94,13 +91,13 @@ impl Server {
 
     /// It looks for another node.
     pub fn move_on(&self) {
-        self.life().moving = true;
+        self.life.lock().moving = true;
         self.ready.notify_one();
     }
 
     /// A client connects; it hears from the server through what is returned. None while the server takes nobody.
     pub fn connect(&self) -> Option<(ConnectionId, mpsc::Receiver<Message>)> {
-        let mut life = self.life();
+        let mut life = self.life.lock();
         if life.over || life.fence.is_none_or(|fence| self.clock.now() >= fence) {
             return None;
         }
@@ -113,10 +110,10 @@ impl Server {
 
     /// A client asks something, and gives it a number. What comes through a lost connection is dropped.
     pub fn ask(self: &Arc<Self>, connection: ConnectionId, client: ClientGuid, tag: u64, command: Command) {
-        if !self.life().connections.contains_key(&connection) || self.serve_freely(connection, client, tag, &command) {
+        if !self.life.lock().connections.contains_key(&connection) || self.serve_freely(connection, client, tag, &command) {
             return;
         }
-        let mut life = self.life();
+        let mut life = self.life.lock();
         if life.connections.contains_key(&connection) {
             let id = life.ask(self.id, self.clock.now(), Origin::Client { connection, client, tag }, command);
             drop(life);
@@ -126,7 +123,7 @@ impl Server {
 
     /// A client cancels what it asked under this number.
     pub fn cancel(&self, connection: ConnectionId, tag: u64) {
-        let mut life = self.life();
+        let mut life = self.life.lock();
         let asked = life.pending.iter().find(|(_, pending)| pending.is_of(connection, tag)).map(|(sequence, _)| *sequence);
         if let Some(sequence) = asked {
             let id = life.ask(self.id, self.clock.now(), Origin::Server, Command::Cancel { sequence });
@@ -137,7 +134,7 @@ impl Server {
 
     /// A client is gone.
     pub fn hang_up(&self, connection: ConnectionId) {
-        let mut life = self.life();
+        let mut life = self.life.lock();
         if life.connections.remove(&connection).is_some() {
             let id = life.ask(self.id, self.clock.now(), Origin::Server, Command::Disconnect { connection });
             drop(life);
@@ -161,7 +158,7 @@ impl Server {
             }
             self.world.trace(self.id, || "its life is over".to_owned());
             // Its clients see their connections lost at this moment.
-            self.life().connections.clear();
+            self.life.lock().connections.clear();
             // Some are back before anybody has missed them, and some are not.
             let down = if dice.chance(0.3) { self.world.options.ttl * 2 } else { Duration::from_millis(100) };
             tokio::time::sleep(dice.around(down)).await;
@@ -182,7 +179,7 @@ impl Server {
 
     /// Begins a new life, unless the SDK has. Some of what the last one had asked and got no answer to is still under way.
     fn begin(self: &Arc<Server>, sdk: Option<&rpc::client::Server>, dice: &mut Dice) {
-        let mut life = self.life();
+        let mut life = self.life.lock();
         let next = Life::after(&life, sdk);
         let before = std::mem::replace(&mut *life, next);
         if sdk.is_none() {
@@ -216,7 +213,7 @@ impl Server {
 
     /// Whether this life is over: it was ended, or may have been.
     fn is_over(&self) -> bool {
-        let mut life = self.life();
+        let mut life = self.life.lock();
         let fenced = life.fence.is_some_and(|fence| self.clock.now() >= fence) && !Mutation::FencesNobody.is_on();
         if !life.over && fenced {
             life.over = true;
@@ -227,19 +224,19 @@ impl Server {
 
     async fn attach(self: &Arc<Server>, node: net::Life, coordinator: Coordinator, dice: &mut Dice) {
         let (incarnation, seen) = {
-            let mut life = self.life();
+            let mut life = self.life.lock();
             life.moving = false;
             (Incarnation::new(life.incarnation), life.seen)
         };
         // Its clients are dropped in time, also while no node answers.
-        let patience = SILENCE.min(self.life().fence.map_or(SILENCE, |fence| fence.saturating_sub(self.clock.now())));
+        let patience = SILENCE.min(self.life.lock().fence.map_or(SILENCE, |fence| fence.saturating_sub(self.clock.now())));
         let attached = tokio::time::timeout(patience, coordinator.attach(self.id, incarnation, seen)).await;
         if let Ok(Ok(attachment)) = attached
             && self.world.net.lives(node)
         {
             self.world.trace(self.id, || format!("{incarnation} attached to {}", node.0));
             let seat = Seat { node, coordinator, reporter: attachment.reporter() };
-            self.life().unsend();
+            self.life.lock().unsend();
             self.serve(&seat, &attachment, dice).await;
         }
     }
@@ -249,7 +246,7 @@ impl Server {
         let mut look = tokio::time::interval(LOOK);
         let mut heard = self.world.now();
         let mut delivered = heard;
-        while !self.is_over() && !self.life().moving && self.world.net.lives(seat.node) {
+        while !self.is_over() && !self.life.lock().moving && self.world.net.lives(seat.node) {
             if self.world.net.is_frozen(seat.node.0) {
                 if self.world.now().saturating_sub(heard) > SILENCE {
                     return;
@@ -284,10 +281,10 @@ impl Server {
 
     /// Sends what was not sent to this node yet.
     fn send(&self, seat: &Seat) {
-        let unsent = self.life().unsent();
+        let unsent = self.life.lock().unsent();
         if let Err(error) = seat.coordinator.propose(&seat.reporter, unsent) {
             self.world.trace(self.id, || format!("refused: {error}"));
-            self.life().unsend();
+            self.life.lock().unsend();
         }
     }
 
@@ -295,9 +292,9 @@ impl Server {
     fn look(self: &Arc<Server>, seat: &Seat, dice: &mut Dice) {
         let now = self.clock.now();
         self.accept_use(seat.coordinator.progress().borrow().rule_level);
-        let renewal = self.life().renewal(now, self.world.options.ttl / 5);
-        if renewal || self.life().free.needs_contact(now) {
-            let id = self.life().ask(self.id, now, Origin::Life { sent: now }, Command::RenewServer);
+        let renewal = self.life.lock().renewal(now, self.world.options.ttl / 5);
+        if renewal || self.life.lock().free.needs_contact(now) {
+            let id = self.life.lock().ask(self.id, now, Origin::Life { sent: now }, Command::RenewServer);
             self.sent(id);
             self.check_notices();
         }
@@ -309,7 +306,7 @@ impl Server {
     /// What is under way arrives twice, now and then.
     fn repeat_some(self: &Arc<Server>, dice: &mut Dice) {
         if dice.chance(self.world.options.duplicates)
-            && let Some(pending) = dice.any(&self.life().pending.values().cloned().collect::<Vec<_>>())
+            && let Some(pending) = dice.any(&self.life.lock().pending.values().cloned().collect::<Vec<_>>())
         {
             self.world.mark("requests repeated");
             let server = Arc::clone(self);

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io::Write;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use raft::{Coordinator, NodeId};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -64,13 +65,9 @@ impl World {
         self.begun.elapsed()
     }
 
-    fn judge(&self) -> MutexGuard<'_, Judge> {
-        self.judge.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Tells the checkers something, and raises the alarm if it must not be.
     pub fn tell<T>(&self, tell: impl FnOnce(&mut Judge) -> T) -> T {
-        let mut judge = self.judge();
+        let mut judge = self.judge.lock();
         let told = tell(&mut judge);
         if judge.violation.is_some() {
             self.alarm.notify_one();
@@ -80,7 +77,7 @@ impl World {
 
     /// Something happened that is counted.
     pub fn mark(&self, mark: Mark) {
-        self.judge().marks.add(mark, 1);
+        self.judge.lock().marks.add(mark, 1);
     }
 
     /// Writes down what happens, if anybody wants to read it.
@@ -94,17 +91,17 @@ impl World {
 
     /// A node runs from now on.
     pub fn seat(&self, (node, life): Life, coordinator: Coordinator) {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner).insert(node, (life, coordinator));
+        self.running.lock().insert(node, (life, coordinator));
     }
 
     /// A node does not run any more.
     pub fn unseat(&self, node: NodeId) -> Option<Coordinator> {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner).remove(&node).map(|(_, coordinator)| coordinator)
+        self.running.lock().remove(&node).map(|(_, coordinator)| coordinator)
     }
 
     /// The nodes that run.
     pub fn running(&self) -> Vec<(Life, Coordinator)> {
-        let running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        let running = self.running.lock();
         running.iter().map(|(node, (life, coordinator))| ((*node, *life), coordinator.clone())).collect()
     }
 

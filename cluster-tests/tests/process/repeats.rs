@@ -1,14 +1,15 @@
 //! Clients that repeat every request until it is answered, while nodes die under them: each request is carried out once.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use cluster_tests::caller::{self, Answered, Caller, HANDLE, READ, Via, WRITE, id16};
 use cluster_tests::cluster::{Cluster, Options};
 use lease::Caching;
+use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use rpc::proto::v1;
@@ -50,7 +51,7 @@ struct Book {
 impl Book {
     /// Takes note of an epoch; returns the highest so far.
     fn epoch(&self, client: u64, file: u64, heard: u32) -> u32 {
-        let mut epochs = self.epochs.lock().expect("nobody panicked");
+        let mut epochs = self.epochs.lock();
         let known = epochs.entry((client, file)).or_default();
         *known = heard.max(*known);
         *known

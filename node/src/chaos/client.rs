@@ -1,13 +1,14 @@
 //! One SMB client in one life of its server: it fights for files that all want, and keeps some that nobody else does.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{
     Access, Break, Caching, ClientGuid, Command, Epoch, FileId, FileKey, Grant, LeaseKey, LeaseRequest, LeaseRequestV2, Open,
     OpenId, SessionId, Share, VolumeId,
 };
+use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use rpc::client::{CallError, Server};
@@ -116,10 +117,6 @@ pub(super) fn key(client: u64, file: u64) -> LeaseKey {
 pub(super) struct Over;
 
 impl Client {
-    fn memory(&self) -> MutexGuard<'_, Memory> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Works until no more is to be opened, and leaves only its own files open; or until its server's life ends.
     pub(super) async fn work(self: Arc<Self>, seed: u64) -> Result<(), Over> {
         let [mut keeper, mut fighter, mut sleeper] = [0, 1, 2].map(|part| StdRng::seed_from_u64(seed ^ part << 48));
@@ -138,7 +135,7 @@ impl Client {
         let mut kept = VecDeque::new();
         while !self.workload.over.is_cancelled() {
             let file = {
-                let mut memory = self.memory();
+                let mut memory = self.memory.lock();
                 memory.own += 1;
                 OWN * self.number + memory.own
             };
@@ -184,7 +181,7 @@ impl Client {
     }
 
     async fn open(&self, file: u64, asked: Caching) -> Result<Option<OpenId>, Over> {
-        let epoch = self.memory().epochs.get(&file).copied().unwrap_or_default();
+        let epoch = self.memory.lock().epochs.get(&file).copied().unwrap_or_default();
         let v2 = Some(LeaseRequestV2 { epoch: Epoch::new(epoch), parent: None });
         let request = Open {
             session: self.session,
@@ -211,7 +208,7 @@ impl Client {
                     answered: self.workload.recorder.at(now),
                     index: opened.index,
                 };
-                let mut memory = self.memory();
+                let mut memory = self.memory.lock();
                 memory.opens.insert(file, opened.open);
                 memory.opened = call.answered;
                 memory.learn(file, epoch);
@@ -228,7 +225,7 @@ impl Client {
         let ask = Ask::Close { open: open.get() };
         match self.server.call(&Command::Close { session: self.session, open }).await {
             Ok((index, _)) => {
-                self.memory().opens.remove(&file);
+                self.memory.lock().opens.remove(&file);
                 self.say(file, What::Closed { open: open.get(), call: self.answered(called, index) });
                 Ok(())
             }
@@ -241,7 +238,7 @@ impl Client {
         let file = u64::try_from(u128::from_be_bytes(notice.file.file.to_bytes())).unwrap_or_default();
         let (generation, epoch) = (notice.generation.get(), notice.epoch.map_or(0, Epoch::get));
         let owed = notice.ack_by.is_some();
-        self.memory().learn(file, epoch);
+        self.memory.lock().learn(file, epoch);
         self.say(file, What::Told { generation, into: notice.into, epoch, owed, at: self.workload.recorder.now(), index });
         if !owed || file == SLEEPY {
             return;
@@ -270,7 +267,7 @@ impl Client {
                 Ok(())
             }
             CallError::Fenced | CallError::Unavailable(_) => {
-                self.memory().unanswered.push((file, ask, recorder.at(called)));
+                self.memory.lock().unanswered.push((file, ask, recorder.at(called)));
                 Err(Over)
             }
             CallError::Invalid(why) => panic!("a client sent an invalid request: {why}"),

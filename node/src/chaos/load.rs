@@ -1,9 +1,10 @@
 //! All SMB servers with all their clients.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tenure::history::{Check, Violation};
 use tokio::task::JoinSet;
 

@@ -1,7 +1,8 @@
 //! What is written down of the cluster, beside what its clients see.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use tenure::history::{Event, Moment, Recorder};
 
@@ -87,13 +88,9 @@ impl Happenings {
         Happenings { recorder: Recorder::begin(), list: Arc::default() }
     }
 
-    fn list(&self) -> MutexGuard<'_, Vec<Happening>> {
-        self.list.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Something happened.
     pub(super) fn add(&self, at: Moment, what: Happened) {
-        self.list().push(Happening { at, what });
+        self.list.lock().push(Happening { at, what });
     }
 
     /// Something happens now.
@@ -103,6 +100,6 @@ impl Happenings {
 
     /// Everything so far, with what clients saw.
     pub(super) fn take(&self) -> History {
-        History { events: self.recorder.take(), happenings: std::mem::take(&mut *self.list()) }
+        History { events: self.recorder.take(), happenings: std::mem::take(&mut *self.list.lock()) }
     }
 }

@@ -1,10 +1,11 @@
 //! One SMB server with its clients, from life to life.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{ClientGuid, Command, ConnectionId, Outcome, ServerId};
+use parking_lot::Mutex;
 use rand::RngExt as _;
 use rpc::Dialer;
 use rpc::client::{Fence, Notice, Notices, Server, ServerOptions};
@@ -80,7 +81,7 @@ impl SmbServer {
                 Ended::Fenced(at) => {
                     lost += 1;
                     let memories = self.clients.values();
-                    memories.for_each(|memory| memory.lock().unwrap_or_else(PoisonError::into_inner).lose(at));
+                    memories.for_each(|memory| memory.lock().lose(at));
                 }
             }
         }
@@ -106,7 +107,7 @@ impl SmbServer {
     /// next life has begun.
     fn record_losses(&self, gone: Option<u64>) {
         for (client, memory) in &self.clients {
-            let losses = memory.lock().unwrap_or_else(PoisonError::into_inner).losses(gone);
+            let losses = memory.lock().losses(gone);
             for (file, what) in losses {
                 self.workload.recorder.client(*client, file, what);
             }

@@ -1,8 +1,9 @@
 //! Who leads: every node is asked all the time, past whatever is done to the links between them.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rpc::proto::v1::StatusRequest;
 use rpc::proto::v1::admin_service_client::AdminServiceClient;
 use tokio_util::sync::CancellationToken;
@@ -68,34 +69,30 @@ impl Watch {
                 }
                 heard = now;
                 if answer.leader == Some(answer.node) {
-                    self.reigns().claimed(node, answer.term, now);
+                    self.reigns.lock().claimed(node, answer.term, now);
                 }
             }
             tokio::time::sleep(ASK_EVERY).await;
         }
     }
 
-    fn reigns(&self) -> MutexGuard<'_, Reigns> {
-        self.reigns.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// From this moment on a node can not lead, whatever it says.
     pub(super) fn fell(&self, node: u64, at: Instant) {
-        self.reigns().fell(node, self.happenings.recorder.at(at));
+        self.reigns.lock().fell(node, self.happenings.recorder.at(at));
     }
 
     /// From now on it can again.
     pub(super) fn recovered(&self, node: u64) {
-        self.reigns().recovered(node);
+        self.reigns.lock().recovered(node);
     }
 
     /// Who leads, if anybody does.
     pub(super) fn leader(&self) -> Option<u64> {
-        self.reigns().leader()
+        self.reigns.lock().leader()
     }
 
     /// Who led so far.
     pub(super) fn reigns_so_far(&self) -> Vec<Reign> {
-        self.reigns().all().to_vec()
+        self.reigns.lock().all().to_vec()
     }
 }

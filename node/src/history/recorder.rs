@@ -1,7 +1,9 @@
 //! How a history comes about.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 use super::event::{Event, Moment, What};
 
@@ -18,10 +20,6 @@ impl Recorder {
         Recorder { began: Instant::now(), events: Arc::default() }
     }
 
-    fn events(&self) -> MutexGuard<'_, Vec<Event>> {
-        self.events.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// This moment.
     pub fn now(&self) -> Moment {
         self.at(Instant::now())
@@ -34,11 +32,11 @@ impl Recorder {
 
     /// Something happened to a client on a file.
     pub fn client(&self, client: u64, file: u64, what: What) {
-        self.events().push(Event { client, file, what });
+        self.events.lock().push(Event { client, file, what });
     }
 
     /// Everything so far, which is not kept here any longer: a history can fill much of the memory.
     pub fn take(&self) -> Vec<Event> {
-        std::mem::take(&mut *self.events())
+        std::mem::take(&mut *self.events.lock())
     }
 }

@@ -1,11 +1,12 @@
 //! What a node has seen happen: breaks and how clients answered them, SMB servers that came and went, who led.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use lease::{ClientGuid, Command, Effect, Entry, FileKey, Generation, LeaseKey, LogTime, Outcome, ServerId, State};
+use parking_lot::Mutex;
 use raft::types::NodeId;
 use raft::{Applied, Consistency, Coordinator, MemberStatus, Observer, Times};
 use rpc::{Activity, Contention, EventKind, Events, Readiness, Ready};
@@ -98,11 +99,7 @@ impl Chronicle {
 
     /// How grants went lately, oldest first.
     pub(super) fn samples(&self) -> Vec<Sample> {
-        self.samples.lock().unwrap_or_else(PoisonError::into_inner).iter().copied().collect()
-    }
-
-    fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+        self.samples.lock().iter().copied().collect()
     }
 
     /// Follows what no entry of the log tells, for as long as this is polled.
@@ -165,7 +162,7 @@ impl Chronicle {
         let now = (grants.count(), grants.total());
         let (count, total) = (now.0.saturating_sub(before.0), now.1.saturating_sub(before.1));
         *before = now;
-        let mut samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut samples = self.samples.lock();
         if samples.len() == SAMPLES_MAX {
             samples.pop_front();
         }
@@ -208,7 +205,7 @@ impl Chronicle {
 
     /// A client is told of a break, for the first time or again on another connection: breaks are numbered through.
     fn count_break(&self, generation: Generation, file: &FileKey, name: &Arc<str>) {
-        let mut seen = self.seen();
+        let mut seen = self.seen.lock();
         if generation > seen.newest_break {
             seen.newest_break = generation;
             self.contention.broken(file, name);
@@ -220,7 +217,7 @@ impl Chronicle {
             Effect::Break(notice) => {
                 self.count_break(notice.generation, &notice.file, &notice.name);
                 let Some(ack_by) = notice.ack_by else { return };
-                let breaks = &mut self.seen().breaks;
+                let breaks = &mut self.seen.lock().breaks;
                 if breaks.len() >= TIMED_MAX {
                     // Who closes his file answers nothing.
                     breaks.retain(|_, (_, ack_by)| *ack_by > state.now());
@@ -230,7 +227,7 @@ impl Chronicle {
                 }
             }
             Effect::Revoked { client, key, file, .. } => {
-                self.seen().breaks.remove(&(*client, *key));
+                self.seen.lock().breaks.remove(&(*client, *key));
                 self.time_out(state, "lease", Some(*client), file);
             }
             Effect::OplockRevoked { file, .. } => self.time_out(state, "oplock", None, file),
@@ -249,7 +246,7 @@ impl Chronicle {
 
     /// Tells which SMB servers have begun a life since the last look, and which have ended theirs.
     fn look_at_servers(&self, state: &State) {
-        let mut seen = self.seen();
+        let mut seen = self.seen.lock();
         if seen.looked.is_some_and(|looked| state.now() < looked.after(LOOK_EVERY)) {
             return;
         }
@@ -288,7 +285,7 @@ impl Observer for Chronicle {
         // First: the next stage of a break begins with the answer to the one before.
         if let Command::Acknowledge { client, key, .. } = &entry.command
             && effects.iter().any(acknowledged)
-            && let Some((since, _)) = self.seen().breaks.remove(&(*client, *key))
+            && let Some((since, _)) = self.seen.lock().breaks.remove(&(*client, *key))
         {
             self.answered.record(since.elapsed());
         }
@@ -296,7 +293,7 @@ impl Observer for Chronicle {
             self.effect(effect, state);
         }
         if let (Command::StopServer, Some(request)) = (&entry.command, &entry.request) {
-            self.seen().stopped.insert(request.id.server);
+            self.seen.lock().stopped.insert(request.id.server);
         }
     }
 

@@ -4,10 +4,10 @@
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use parking_lot::{Condvar, Mutex};
 use tracing::Metadata;
 use tracing_subscriber::fmt::MakeWriter;
 
@@ -55,10 +55,6 @@ impl Queue {
     }
 }
 
-fn queue() -> MutexGuard<'static, Queue> {
-    QUEUE.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Starts the thread that writes.
 pub(crate) fn start() -> io::Result<()> {
     thread::Builder::new().name(THREAD.to_owned()).spawn(write_lines).map(drop)
@@ -66,41 +62,37 @@ pub(crate) fn start() -> io::Result<()> {
 
 /// The number of lines that the process has dropped.
 pub(crate) fn dropped() -> u64 {
-    queue().dropped
+    QUEUE.lock().dropped
 }
 
 /// Queues a line even if the queue is full. It is for the reason why a process or a thread ends.
 pub(crate) fn last_line(text: &str) {
     let line = format!("{text}\n");
-    queue().push(line.as_bytes());
+    QUEUE.lock().push(line.as_bytes());
 }
 
 /// Waits until the reader has taken all lines, for a second at most.
 pub(crate) fn flush() {
-    let wait = |queue| {
-        EMPTIED
-            .wait_timeout_while(queue, FLUSH_WITHIN, |queue: &mut Queue| queue.is_busy())
-            .unwrap_or_else(PoisonError::into_inner)
-            .0
-    };
-    let mut queue = wait(queue());
+    let mut queue = QUEUE.lock();
+    EMPTIED.wait_while_for(&mut queue, |queue| queue.is_busy(), FLUSH_WITHIN);
     while queue.lines.len() > LAST_LINES {
         queue.pop();
         queue.dropped += 1;
     }
-    drop(wait(queue));
+    EMPTIED.wait_while_for(&mut queue, |queue| queue.is_busy(), FLUSH_WITHIN);
 }
 
 fn write_lines() {
     let (mut reported, mut reported_at) = (0, Instant::now());
     loop {
-        let mut waiting = FILLED.wait_while(queue(), |queue| queue.lines.is_empty()).unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = QUEUE.lock();
+        FILLED.wait_while(&mut waiting, |queue| queue.lines.is_empty());
         let line = waiting.pop().unwrap_or_default();
         waiting.writing = true;
         drop(waiting);
         let written = write_whole(&line).is_ok();
         let (total, is_empty) = {
-            let mut queue = queue();
+            let mut queue = QUEUE.lock();
             queue.dropped += u64::from(!written);
             (queue.dropped, queue.lines.is_empty())
         };
@@ -112,7 +104,7 @@ fn write_lines() {
             );
             (reported, reported_at) = (total, Instant::now());
         }
-        let mut queue = queue();
+        let mut queue = QUEUE.lock();
         queue.writing = false;
         if !queue.is_busy() {
             EMPTIED.notify_all();
@@ -141,7 +133,7 @@ pub(super) struct Lines {
 impl Write for Lines {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         if self.wanted {
-            let mut queue = queue();
+            let mut queue = QUEUE.lock();
             // The report of dropped lines always fits.
             if queue.bytes + line.len() <= QUEUE_BYTES_MAX || thread::current().name() == Some(THREAD) {
                 queue.push(line);

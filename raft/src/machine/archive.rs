@@ -1,9 +1,10 @@
 //! The newest snapshot, shared by whoever builds one, installs one and sends one.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::thread;
 
 use lease::{Piece, Records, State, StateHash, View};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::records::{Feed, Unusable, check_hash, restore};
@@ -56,7 +57,7 @@ impl Archive {
 
     /// Makes a snapshot the newest, durably, unless there is a newer one already. Returns the newest. Blocks.
     pub(super) fn offer(&self, file: &SnapshotFile) -> Result<SnapshotFile, StoreError> {
-        let _installing = self.shared.installing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _installing = self.shared.installing.lock();
         if let Some(newest) = self.newest()
             && newest.meta().last_log_id > file.meta().last_log_id
         {

@@ -1,9 +1,10 @@
 //! The checkpoint: what changed since the last one, written behind the log.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use lease::{Group, StateHash, View};
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::Machine;
@@ -121,7 +122,7 @@ pub(super) async fn verify(checkpoint: &Checkpoint) -> Result<Option<LogId>, Unu
     let sum = Arc::new(Mutex::new(Ok(StateHash::default())));
     let shared = Arc::clone(&sum);
     let add = move |_: &[u8], packed: &[u8]| {
-        let mut sum = shared.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sum = shared.lock();
         if let Ok(hash) = &mut *sum
             && let Err(unreadable) = unpack(packed, |key, value| hash.add(key, value))
         {
@@ -130,7 +131,7 @@ pub(super) async fn verify(checkpoint: &Checkpoint) -> Result<Option<LogId>, Unu
     };
     let (meta, _) = checkpoint.load(add).await?;
     let Some(meta) = meta else { return Ok(None) };
-    let found = *sum.lock().unwrap_or_else(PoisonError::into_inner);
+    let found = *sum.lock();
     let found = found?;
     check_hash(found, meta.state_hash)?;
     Ok(meta.applied)

@@ -3,10 +3,10 @@
 use std::num::NonZero;
 use std::panic::resume_unwind;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 use lease::{Piece, Records, RestoreError, State, StateHash};
+use parking_lot::Mutex;
 
 use super::packing::Unreadable;
 use crate::store::StoreError;
@@ -105,11 +105,11 @@ pub(super) fn restore(records: Receiver<Records>) -> Result<State, RestoreError>
 
 /// Reads batches until there are no more. After one that is of no use, nobody takes any more of them.
 fn read_piece(records: &Mutex<Option<Receiver<Records>>>) -> Result<Piece, RestoreError> {
-    let next = || records.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?.recv().ok();
+    let next = || records.lock().as_ref()?.recv().ok();
     let mut piece = Piece::default();
     while let Some(batch) = next() {
         if let Err(error) = piece.read(&batch) {
-            drop(records.lock().unwrap_or_else(PoisonError::into_inner).take());
+            drop(records.lock().take());
             return Err(error);
         }
     }

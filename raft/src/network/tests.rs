@@ -1,6 +1,5 @@
-use std::sync::Mutex;
-
 use openraft::vote::RaftLeaderId as _;
+use parking_lot::Mutex;
 
 use super::*;
 use crate::types::LogId;
@@ -26,8 +25,8 @@ impl Transport for Connection {
     }
 
     fn append(&self, _to: NodeId, _member: &Member, requests: Requests) -> BoxFuture<'static, Result<Responses, TransportError>> {
-        self.requests.lock().unwrap().replace(requests);
-        let responses = self.responses.lock().unwrap().take();
+        self.requests.lock().replace(requests);
+        let responses = self.responses.lock().take();
         Box::pin(std::future::ready(responses.ok_or(TransportError::Timeout)))
     }
 
@@ -70,7 +69,7 @@ async fn nobody_is_asked_for_requests_whose_responses_were_given_up() {
     let (mut link, requests) = link(futures::stream::pending().boxed()).await;
     let asked = futures::stream::repeat_with(request);
     let responses = link.stream_append(asked.boxed(), RPCOption::new(SECOND)).await.expect("it is opened");
-    let mut requests = requests.lock().unwrap().take().expect("it was opened");
+    let mut requests = requests.lock().take().expect("it was opened");
     assert!(requests.next().await.is_some());
     assert!(requests.next().await.is_some());
     drop(responses);

@@ -1,9 +1,10 @@
 //! The mailbox of one attached SMB server: bounded, and never in the way of `apply`.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use lease::{Incarnation, RequestId, ServerId};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
 
 use super::delivery::Delivery;
@@ -48,14 +49,9 @@ impl Mailbox {
         Mailbox { content: Mutex::new(content), filled: Notify::new(), effects_max }
     }
 
-    fn content(&self) -> MutexGuard<'_, Content> {
-        // Nothing in a critical section can panic half-way through a change.
-        self.content.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Puts a delivery in; [`wake`](Mailbox::wake) has to follow. `false` if nobody reads this mailbox any more.
     pub(super) fn put(&self, delivery: Delivery) -> bool {
-        let mut content = self.content();
+        let mut content = self.content.lock();
         if content.abandoned || content.ended.is_some() {
             return false;
         }
@@ -70,7 +66,7 @@ impl Mailbox {
 
     /// Replaces effects that were dropped by what the server is owed.
     pub(super) fn refill(&self, owed: Vec<Delivery>) {
-        let mut content = self.content();
+        let mut content = self.content.lock();
         content.overflowed = false;
         content.asked = false;
         content.deliveries.extend(owed);
@@ -80,7 +76,7 @@ impl Mailbox {
 
     /// Whatever was in it is no longer true: the state was replaced.
     pub(super) fn replace(&self, owed: Vec<Delivery>) {
-        let mut content = self.content();
+        let mut content = self.content.lock();
         content.deliveries.retain(|delivery| matches!(delivery, Delivery::Unavailable { .. }));
         drop(content);
         self.refill(owed);
@@ -93,7 +89,7 @@ impl Mailbox {
 
     /// Cuts the reader off. What is queued is not delivered any more: the newer attachment begins with all that is owed.
     pub(super) fn end(&self, why: Detached) {
-        let mut content = self.content();
+        let mut content = self.content.lock();
         content.ended.get_or_insert(why);
         content.deliveries.clear();
         drop(content);
@@ -101,7 +97,7 @@ impl Mailbox {
     }
 
     pub(super) fn is_abandoned(&self) -> bool {
-        self.content().abandoned
+        self.content.lock().abandoned
     }
 }
 
@@ -166,7 +162,7 @@ impl Attachment {
         loop {
             let woken = self.mailbox.filled.notified();
             let ask = {
-                let mut content = self.mailbox.content();
+                let mut content = self.mailbox.content.lock();
                 if let Some(why) = content.ended {
                     return Err(why);
                 }
@@ -178,7 +174,7 @@ impl Attachment {
             if ask {
                 // Until the permit is there, the mailbox stays marked, so that a caller who gives up loses nothing.
                 let Ok(permit) = self.refills.reserve().await else { return Err(Detached::Stopping) };
-                self.mailbox.content().asked = true;
+                self.mailbox.content.lock().asked = true;
                 permit.send(Refill { mailbox: Arc::clone(&self.mailbox), server: self.server, incarnation: self.incarnation });
             }
             woken.await;
@@ -188,7 +184,7 @@ impl Attachment {
 
 impl Drop for Attachment {
     fn drop(&mut self) {
-        let mut content = self.mailbox.content();
+        let mut content = self.mailbox.content.lock();
         content.abandoned = true;
         content.deliveries.clear();
     }

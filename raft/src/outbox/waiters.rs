@@ -4,9 +4,10 @@
 //! requests, and what was answered before anybody listened would be lost.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use lease::{Effect, Incarnation, RequestId, ServerId};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::delivery::Answered;
@@ -83,17 +84,12 @@ impl Waiters {
         Waiters { shared: Arc::new(Shared { table: Mutex::default(), urgent: Notify::new(), waiters_max }) }
     }
 
-    fn table(&self) -> MutexGuard<'_, Table> {
-        // Nothing in a critical section can panic half-way through a change.
-        self.shared.table.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Waits for the answer of a request. To be called before the request is proposed. Several may wait for the same request.
     ///
     /// # Errors
     /// [`Unavailable::Busy`] when the table is full.
     pub fn register(&self, id: RequestId) -> Result<Waiter, Unavailable> {
-        let mut table = self.table();
+        let mut table = self.shared.table.lock();
         if table.entries.len() >= self.shared.waiters_max && !table.entries.contains_key(&id) {
             return Err(Unavailable::Busy);
         }
@@ -107,7 +103,7 @@ impl Waiters {
     /// # Errors
     /// [`Unavailable::Busy`] when the table has no room for all of them; then none is routed.
     pub fn route(&self, ids: &[RequestId]) -> Result<(), Unavailable> {
-        let mut table = self.table();
+        let mut table = self.shared.table.lock();
         if table.entries.len() + ids.len() > self.shared.waiters_max {
             return Err(Unavailable::Busy);
         }
@@ -119,7 +115,7 @@ impl Waiters {
 
     /// The router gives a request up: no completion follows, and whoever waits for it is told why.
     pub fn give_up(&self, id: RequestId, why: &Unavailable) {
-        let mut table = self.table();
+        let mut table = self.shared.table.lock();
         if let Some(entry) = table.entries.remove(&id) {
             finish(entry, &Err(why.clone()));
         }
@@ -128,7 +124,7 @@ impl Waiters {
     /// The completions since the last call. For the router alone. Most of them can wait: that a request has its outcome only has to
     /// be known before it would be repeated.
     pub fn take_completions(&self) -> Vec<Completion> {
-        self.table().completions.drain(..).collect()
+        self.shared.table.lock().completions.drain(..).collect()
     }
 
     /// Waits until completions should be taken soon: requests have to be entered again, or there are many. Cancel safe. For the
@@ -139,7 +135,7 @@ impl Waiters {
 
     /// How many requests somebody cares about.
     pub fn len(&self) -> usize {
-        self.table().entries.len()
+        self.shared.table.lock().entries.len()
     }
 
     /// Whether nobody waits.
@@ -149,7 +145,7 @@ impl Waiters {
 
     /// Tells those concerned what one log entry answered and parked.
     pub(super) fn complete(&self, index: u64, effects: &[Effect]) {
-        let mut table = self.table();
+        let mut table = self.shared.table.lock();
         if table.entries.is_empty() {
             return;
         }
@@ -165,14 +161,14 @@ impl Waiters {
 
     /// The lives of servers that somebody waits for.
     pub(super) fn servers(&self) -> BTreeSet<(ServerId, Incarnation)> {
-        self.table().entries.keys().map(|id| (id.server, id.incarnation)).collect()
+        self.shared.table.lock().entries.keys().map(|id| (id.server, id.incarnation)).collect()
     }
 
     /// A snapshot replaced the state, and what the state still knew of this life has been told with [`complete`](Waiters::complete).
     /// What is left is unknown: the router enters it again. Who waits for a request that was parked is told that the outcome
     /// is unknown, since nobody enters that one again.
     pub(super) fn settle(&self, server: ServerId, incarnation: Incarnation, known: &BTreeSet<RequestId>) {
-        let mut table = self.table();
+        let mut table = self.shared.table.lock();
         let unknown: Vec<RequestId> = table
             .entries
             .keys()
@@ -187,7 +183,7 @@ impl Waiters {
 
     /// This node stops: everybody is told.
     pub(super) fn stop(&self) {
-        let mut table = self.table();
+        let mut table = self.shared.table.lock();
         for (_, entry) in std::mem::take(&mut table.entries) {
             finish(entry, &Err(Unavailable::Stopping));
         }
@@ -202,7 +198,7 @@ impl Waiters {
 
     /// A waiter of this request is being dropped.
     fn leave(&self, id: RequestId) {
-        let mut table = self.table();
+        let mut table = self.shared.table.lock();
         let Some(entry) = table.entries.get_mut(&id) else { return };
         // The one that is being dropped still counts.
         if entry.watch.as_ref().is_some_and(|watch| watch.receiver_count() <= 1) {

@@ -1,7 +1,8 @@
 //! What is handed to the router.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::Handed;
@@ -34,17 +35,12 @@ struct Content {
 }
 
 impl Inbox {
-    fn content(&self) -> MutexGuard<'_, Content> {
-        // Nothing in a critical section can panic half-way through a change.
-        self.shared.content.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Hands something over; wakes the router if it has to do something about it now.
     ///
     /// # Errors
     /// [`Unavailable::Busy`] and [`Unavailable::Stopping`]
     pub(super) fn push(&self, handed: Handed) -> Result<(), Unavailable> {
-        let mut content = self.content();
+        let mut content = self.shared.content.lock();
         if content.closed {
             return Err(Unavailable::Stopping);
         }
@@ -67,12 +63,12 @@ impl Inbox {
 
     /// All that is there.
     pub(super) fn take(&self) -> Vec<Handed> {
-        std::mem::take(&mut self.content().handed)
+        std::mem::take(&mut self.shared.content.lock().handed)
     }
 
     /// Takes nothing more; returns what is left.
     pub(super) fn close(&self) -> Vec<Handed> {
-        let mut content = self.content();
+        let mut content = self.shared.content.lock();
         content.closed = true;
         std::mem::take(&mut content.handed)
     }

@@ -1,13 +1,14 @@
 //! A network between the nodes of one process.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::error::{PeerError, TransportError};
@@ -54,12 +55,12 @@ impl Network {
 
     /// A node answers from now on.
     pub fn connect(&self, node: NodeId, endpoint: PeerEndpoint) {
-        self.state().nodes.insert(node, endpoint);
+        self.shared.state.lock().nodes.insert(node, endpoint);
     }
 
     /// A node is gone.
     pub fn disconnect(&self, node: NodeId) {
-        self.state().nodes.remove(&node);
+        self.shared.state.lock().nodes.remove(&node);
     }
 
     /// Nothing passes from one node to another, in this direction.
@@ -92,26 +93,22 @@ impl Network {
 
     /// Every message takes this long, in each direction.
     pub fn delay(&self, delay: Duration) {
-        self.state().delay = delay;
+        self.shared.state.lock().delay = delay;
     }
 
     /// How many calls of a kind were made.
     pub fn calls(&self, verb: Verb) -> u64 {
-        self.state().messages.get(&verb).copied().unwrap_or(0)
+        self.shared.state.lock().messages.get(&verb).copied().unwrap_or(0)
     }
 
     /// How many batches of requests were sent to leaders.
     pub fn forwards(&self) -> u64 {
-        self.state().forwards
+        self.shared.state.lock().forwards
     }
 
     fn change(&self, change: impl FnOnce(&mut State)) {
-        change(&mut self.state());
+        change(&mut self.shared.state.lock());
         self.shared.changes.send_modify(|changes| *changes += 1);
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.shared.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Passes when the link does, after the delay.
@@ -125,7 +122,7 @@ impl Network {
         loop {
             changes.mark_unchanged();
             let (delay, cut) = {
-                let state = self.state();
+                let state = self.shared.state.lock();
                 (state.delay, held(&state) || state.cut.contains(&(from, to)))
             };
             if !cut {
@@ -141,7 +138,8 @@ impl Network {
     }
 
     fn endpoint(&self, node: NodeId) -> Result<PeerEndpoint, TransportError> {
-        self.state().nodes.get(&node).cloned().ok_or_else(|| TransportError::Unreachable(format!("{node} is not there")))
+        let state = self.shared.state.lock();
+        state.nodes.get(&node).cloned().ok_or_else(|| TransportError::Unreachable(format!("{node} is not there")))
     }
 
     /// Sends a request; the answer comes back over the same link.
@@ -183,7 +181,7 @@ impl Transport for Port {
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let (network, from) = (self.network.clone(), self.from);
-        *network.state().messages.entry(verb).or_default() += 1;
+        *network.shared.state.lock().messages.entry(verb).or_default() += 1;
         async move { network.ask(from, to, timeout, |peer| async move { peer.call(verb, message).await }).await }.boxed()
     }
 
@@ -228,7 +226,7 @@ impl Transport for Port {
             let batches = batches.then(move |batch| {
                 let network = there.clone();
                 async move {
-                    network.state().forwards += 1;
+                    network.shared.state.lock().forwards += 1;
                     network.pass(from, to).await;
                     batch
                 }

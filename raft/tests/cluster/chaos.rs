@@ -2,11 +2,12 @@
 //! carried out twice, and afterwards every node holds the same.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use lease::{Command, Open, Outcome, Rejection, Share};
+use parking_lot::Mutex;
 use raft::testing::{TestCluster, TestServer};
 use raft::{Answered, Coordinator, NodeId};
 use rand::rngs::StdRng;
@@ -46,11 +47,11 @@ impl Worker {
             match answered.answer {
                 Ok(Outcome::Opened { open, .. }) => {
                     self.beliefs.grants.fetch_add(1, Ordering::Relaxed);
-                    let before = self.beliefs.owners.lock().unwrap().insert(file, self.number);
+                    let before = self.beliefs.owners.lock().insert(file, self.number);
                     assert_eq!(before, None, "file {file} was given to {} while another has it", self.number);
                     tokio::time::sleep(Duration::from_millis(self.random.random_range(0..40))).await;
                     // From here on the file may be another's: the close may be carried out before it is answered.
-                    assert_eq!(self.beliefs.owners.lock().unwrap().remove(&file), Some(self.number));
+                    assert_eq!(self.beliefs.owners.lock().remove(&file), Some(self.number));
                     let closed = self.persist(Command::Close { session: self.client.session, open }).await;
                     assert_eq!(closed.answer, Ok(Outcome::Closed { delete: false }), "an open was lost, or closed twice");
                 }

@@ -2,12 +2,13 @@
 
 use std::ffi::c_int;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
 use lease::{Sequence, ServerId};
+use parking_lot::Mutex;
 use prost::Message as _;
 use tenure_sdk::proto::v1 as pb;
 use tenure_sdk::tls::Role;
@@ -88,7 +89,7 @@ impl Attachment {
 
     /// Takes the next event.
     pub(crate) fn next(&self) -> Event {
-        let mut inbox = self.inbox.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut inbox = self.inbox.lock();
         let (kind, bytes) = self.take(&mut inbox);
         inbox.over |= kind == Kind::Fenced;
         inbox.bytes = bytes;

@@ -1,9 +1,10 @@
 //! The custodian of one life of a server, which its handles and its task share.
 
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use lease::Custodian;
+use parking_lot::Mutex;
 
 /// Empty, and free of cost, for a server that borrows no folders.
 #[derive(Debug, Clone, Default)]
@@ -17,6 +18,6 @@ impl SharedCustodian {
     /// Calls `act` with the custodian and the time of its clock.
     pub(crate) fn with<T>(&self, act: impl FnOnce(&mut Custodian, Duration) -> T) -> Option<T> {
         let (origin, custodian) = self.0.get()?;
-        Some(act(&mut custodian.lock().unwrap_or_else(PoisonError::into_inner), origin.elapsed()))
+        Some(act(&mut custodian.lock(), origin.elapsed()))
     }
 }

@@ -1,9 +1,10 @@
 //! The stream to a node: being made, or up.
 
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use futures::StreamExt as _;
+use parking_lot::Mutex;
 
 use super::connect::{Up, Who, connect};
 use crate::near::Responses;
@@ -55,11 +56,11 @@ impl Trouble {
     /// Remembers it.
     pub(super) fn note(&self, problem: String) {
         tracing::debug!(problem, "cannot attach to a node");
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = problem;
+        *self.0.lock() = problem;
     }
 
     /// Says it again.
     pub(super) fn last(&self) -> String {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }

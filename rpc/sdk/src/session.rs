@@ -4,10 +4,11 @@ mod custody;
 mod deliveries;
 mod freely;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::Incarnation;
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::connect::{Up, Who};
@@ -62,7 +63,7 @@ pub(super) struct Sequences(Mutex<u64>);
 impl Sequences {
     /// Takes the next sequence and hands it to `send` before anyone else gets one.
     pub(super) fn with_next<T>(&self, send: impl FnOnce(u64) -> T) -> T {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         *last += 1;
         send(*last)
     }
@@ -198,7 +199,7 @@ impl Session {
         tracing::info!(server = %self.options.server, incarnation = %self.incarnation, ?ended, "the server's life has ended");
         self.fence.send_replace(Fence::Fenced);
         self.attached.send_replace(None);
-        *self.uses() = FreeUses::default();
+        *self.free.lock() = FreeUses::default();
         let error = match ended {
             Ended::Fenced => CallError::Fenced,
             Ended::Stopped => CallError::Unavailable("the client was stopped".to_owned()),

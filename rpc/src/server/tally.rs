@@ -1,7 +1,9 @@
 //! How many there are of each, counted while they live.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// How many there are of each. Clones share it.
 #[derive(Debug, Clone)]
@@ -16,7 +18,7 @@ impl<K> Default for Tally<K> {
 impl<K: Ord + Clone> Tally<K> {
     /// Counts one more until what is returned is dropped; none if there are `most` of them.
     pub(super) fn count(&self, key: K, most: usize) -> Option<Counted<K>> {
-        let mut counts = self.counts();
+        let mut counts = self.0.lock();
         let count = counts.get(&key).copied().unwrap_or(0);
         if count >= most {
             return None;
@@ -27,13 +29,7 @@ impl<K: Ord + Clone> Tally<K> {
 
     /// Those of which there is any.
     pub(super) fn keys(&self) -> Vec<K> {
-        self.counts().keys().cloned().collect()
-    }
-}
-
-impl<K> Tally<K> {
-    fn counts(&self) -> MutexGuard<'_, BTreeMap<K, usize>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().keys().cloned().collect()
     }
 }
 
@@ -46,7 +42,7 @@ pub(crate) struct Counted<K: Ord> {
 
 impl<K: Ord> Drop for Counted<K> {
     fn drop(&mut self) {
-        let mut counts = self.tally.counts();
+        let mut counts = self.tally.0.lock();
         if let Some(count) = counts.get_mut(&self.key) {
             *count -= 1;
             if *count == 0 {

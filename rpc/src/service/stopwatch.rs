@@ -1,8 +1,7 @@
 //! How long a server waits for the answer to an open.
 
-use std::sync::{Mutex, PoisonError};
-
 use lease::{Command, Effect, Request, Sequence};
+use parking_lot::Mutex;
 use raft::Delivery;
 use tokio::time::Instant;
 
@@ -25,7 +24,7 @@ impl Stopwatch {
 
     /// These were asked for now.
     pub(super) fn start(&self, requests: &[(Request, Command)]) {
-        let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut running = self.running.lock();
         let room = TIMED_MAX.saturating_sub(running.len());
         let opens = requests.iter().filter(|(_, command)| matches!(command, Command::Open(_)));
         running.extend(opens.take(room).map(|(request, _)| (request.id.sequence, Instant::now())));
@@ -33,12 +32,12 @@ impl Stopwatch {
 
     /// This one was not taken.
     pub(super) fn forget(&self, sequence: Sequence) {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner).retain(|(running, _)| *running != sequence);
+        self.running.lock().retain(|(running, _)| *running != sequence);
     }
 
     /// This is what the server is told.
     pub(super) fn stop(&self, deliveries: &[Delivery]) {
-        let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut running = self.running.lock();
         for delivery in deliveries {
             if running.is_empty() {
                 return;

@@ -41,12 +41,12 @@ impl Net {
     /// The connections to a node at this address. Once it is gone there are no more, and `serving` is dropped.
     pub fn listen(&self, life: Life, address: String, serving: DropGuard) -> impl Stream<Item = io::Result<DuplexStream>> + use<> {
         let (accepts, accepted) = mpsc::channel(BACKLOG);
-        self.state().listeners.insert(address, Listener { life, accepts, _serving: serving });
+        self.shared.state.lock().listeners.insert(address, Listener { life, accepts, _serving: serving });
         ReceiverStream::new(accepted).map(Ok)
     }
 
     fn listener(&self, address: &str) -> io::Result<(Life, mpsc::Sender<DuplexStream>)> {
-        let state = self.state();
+        let state = self.shared.state.lock();
         let found = state.listeners.get(address).map(|listener| (listener.life, listener.accepts.clone()));
         found.ok_or_else(|| ErrorKind::ConnectionRefused.into())
     }
@@ -82,7 +82,7 @@ impl Net {
             // The sender lives as long as the network does.
             changes.changed().await.ok();
         }
-        let says_so = self.state().dice.chance(0.5);
+        let says_so = self.shared.state.lock().dice.chance(0.5);
         if !says_so {
             std::future::pending::<()>().await;
         }
@@ -107,6 +107,6 @@ impl Net {
     }
 
     fn has_ended(&self, (node, life): Life) -> bool {
-        self.state().ended.get(&node).is_some_and(|last| life <= *last)
+        self.shared.state.lock().ended.get(&node).is_some_and(|last| life <= *last)
     }
 }

@@ -25,7 +25,7 @@ impl Server {
     pub(super) fn deliver(&self, delivery: Delivery) {
         match delivery {
             Delivery::Effect { index, effect } => {
-                let mut life = self.life();
+                let mut life = self.life.lock();
                 life.seen = life.seen.max(index);
                 drop(life);
                 self.heed(index, effect);
@@ -33,7 +33,7 @@ impl Server {
             Delivery::Unavailable { to, why } => {
                 self.world.trace(self.id, || format!("{to} has no answer: {why}"));
                 self.world.mark("requests repeated");
-                let mut life = self.life();
+                let mut life = self.life.lock();
                 // Another node may know more.
                 life.moving = true;
                 if let Some(pending) = life.pending.get_mut(&to.sequence) {
@@ -64,7 +64,7 @@ impl Server {
 
     /// Numbered notices come in ascending order, and again after a new start.
     fn is_new(&self, number: NoticeNumber) -> bool {
-        let mut life = self.life();
+        let mut life = self.life.lock();
         let new = number > life.notices_seen;
         life.notices_seen = life.notices_seen.max(number);
         new
@@ -72,7 +72,7 @@ impl Server {
 
     /// A request waits in the lease table.
     pub(super) fn parked(&self, to: RequestId) {
-        if let Some(pending) = self.life().pending.get_mut(&to.sequence)
+        if let Some(pending) = self.life.lock().pending.get_mut(&to.sequence)
             && !std::mem::replace(&mut pending.parked, true)
         {
             self.world.mark("opens parked");
@@ -83,7 +83,7 @@ impl Server {
     pub(super) fn answered(&self, to: RequestId, index: Option<u64>, answer: Answer) {
         self.world.trace(self.id, || format!("{to} answered at {index:?}: {answer:?}"));
         self.world.tell(|judge| judge.answered(self.world.now(), to, index, &answer));
-        let mut life = self.life();
+        let mut life = self.life.lock();
         if to.incarnation.get() != life.incarnation {
             return;
         }
@@ -111,7 +111,7 @@ impl Server {
                 if let Some(grant) = granted(&answer) {
                     self.release_older(client, &grant);
                 }
-                let life = self.life();
+                let life = self.life.lock();
                 if let Some(client) = life.connections.get(&connection) {
                     // A client that is gone has hung up, or will.
                     client.try_send(Message::Answer { tag, answer }).ok();
@@ -128,7 +128,7 @@ impl Server {
         let counted = |notice: &Break| {
             (notice.client, notice.key) == (client, grant.key) && notice.epoch.is_some_and(|told| !told.is_newer_than(epoch))
         };
-        let mut life = self.life();
+        let mut life = self.life.lock();
         let held = std::mem::take(&mut life.held);
         let (older, later) = held.into_iter().partition(|(_, notice)| counted(notice));
         life.held = later;
@@ -143,11 +143,11 @@ impl Server {
     pub(super) fn broken(&self, notice: Break) {
         let new = match notice.notice {
             Some(number) => self.is_new(number),
-            None => self.life().told.insert((notice.generation, notice.to.connection)),
+            None => self.life.lock().told.insert((notice.generation, notice.to.connection)),
         };
         if new {
             let now = self.clock.now();
-            self.life().held.push_back((now, notice));
+            self.life.lock().held.push_back((now, notice));
             self.release_held();
         }
     }
@@ -156,7 +156,7 @@ impl Server {
     pub(super) fn release_held(&self) {
         loop {
             let now = self.clock.now();
-            let mut life = self.life();
+            let mut life = self.life.lock();
             let Some((since, notice)) = life.held.front() else { return };
             let waits = life.is_opening((notice.client, notice.key)) && now.saturating_sub(*since) < RESPONSE_FIRST;
             if waits {
@@ -170,7 +170,7 @@ impl Server {
 
     fn tell(&self, notice: &Break) {
         self.world.trace(self.id, || format!("tells {notice:?}"));
-        let mut life = self.life();
+        let mut life = self.life.lock();
         let connection = notice.to.connection;
         let told = life.connections.get(&connection).is_some_and(|client| client.try_send(Message::Break(notice.clone())).is_ok());
         if told {

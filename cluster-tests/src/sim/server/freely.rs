@@ -51,7 +51,7 @@ impl Life {
 impl Server {
     /// Says that it knows what free use is, once the rules do.
     pub(super) fn accept_use(&self, rule_level: u32) {
-        let mut life = self.life();
+        let mut life = self.life.lock();
         if rule_level < FREE_USE_SINCE || life.uses_freely || life.fence.is_none() {
             return;
         }
@@ -62,12 +62,12 @@ impl Server {
     }
 
     pub(super) fn free_use(&self, to: Route, session: SessionId, open: OpenId, (file, free): (FileKey, FreeUse)) {
-        self.life().free.begin(open, (to.connection, session), file, free);
+        self.life.lock().free.begin(open, (to.connection, session), file, free);
     }
 
     /// It confirms at once that free use has ended.
     pub(super) fn free_use_ends(&self, file: Option<&FileKey>, notice: NoticeNumber) {
-        let mut life = self.life();
+        let mut life = self.life.lock();
         life.free.end(file);
         let known = life.notices_seen >= notice;
         life.notices_seen = life.notices_seen.max(notice);
@@ -92,7 +92,7 @@ impl Server {
         let Command::Operate { session, open, operation } = command else { return false };
         let (session, open) = (*session, *open);
         let writes = matches!(operation, Operation::Write { .. });
-        let mut life = self.life();
+        let mut life = self.life.lock();
         let Some(within) = life.uses(open, operation, self.clock.now()) else { return false };
         let incarnation = Incarnation::new(life.incarnation);
         drop(life);
@@ -122,7 +122,7 @@ impl Server {
         let (most, part) = if tag.is_multiple_of(4) { (WRITES_WITHIN, tag / 4 % 8) } else { (SPARE, tag % 8) };
         tokio::time::sleep(within.min(most * u32::try_from(part).unwrap_or_default() / 8)).await;
         let operation = Operation::Write { range: None };
-        let mut current = self.life();
+        let mut current = self.life.lock();
         if current.over || current.incarnation != life.get() {
             return;
         }
@@ -150,7 +150,7 @@ impl Server {
 
     /// Tells a client that what it asked for is done.
     pub(super) fn done(&self, connection: ConnectionId, tag: u64) {
-        if let Some(client) = self.life().connections.get(&connection) {
+        if let Some(client) = self.life.lock().connections.get(&connection) {
             // A client that is gone has hung up, or will.
             client.try_send(Message::Answer { tag, answer: Ok(Outcome::Clear) }).ok();
         }

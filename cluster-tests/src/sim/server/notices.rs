@@ -13,9 +13,9 @@ const IN_PIECES: Duration = Duration::from_millis(100);
 impl Server {
     /// Finds a break that runs and is addressed to this life, and that it was not told of, though it was told of what came later in the log.
     pub(super) fn check_notices(&self) {
-        let (now, incarnation) = (self.world.now(), Incarnation::new(self.life().incarnation));
+        let (now, incarnation) = (self.world.now(), Incarnation::new(self.life.lock().incarnation));
         let (end, owed) = self.world.tell(|judge| (judge.replicas.last(), judge.witness.state().outstanding(self.id, incarnation)));
-        let mut life = self.life();
+        let mut life = self.life.lock();
         let mut missing = BTreeMap::new();
         for effect in owed {
             let Effect::Break(Break { generation, to, notice, .. }) = effect else { continue };

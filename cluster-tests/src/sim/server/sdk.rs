@@ -38,8 +38,8 @@ impl Server {
         let (mut calls, mut moves) = (FuturesUnordered::new(), FuturesUnordered::new());
         let mut look = tokio::time::interval(LOOK);
         while !self.is_over() {
-            calls.extend(std::mem::take(&mut self.life().calls).into_iter().map(|call| self.follow(call)));
-            if std::mem::take(&mut self.life().moving) {
+            calls.extend(std::mem::take(&mut self.life.lock().calls).into_iter().map(|call| self.follow(call)));
+            if std::mem::take(&mut self.life.lock().moving) {
                 let (sdk, node) = (sdk.clone(), dice.pick(&endpoints));
                 // A node that is down takes nobody; then it stays where it is, or goes to another.
                 moves.push(async move { sdk.move_to(&node).await.is_ok() });
@@ -57,7 +57,7 @@ impl Server {
                 }
             }
         }
-        self.life().leave_sdk();
+        self.life.lock().leave_sdk();
     }
 
     async fn follow(&self, mut call: PendingCall) -> (RequestId, Answered) {
@@ -83,7 +83,7 @@ impl Server {
             Some(Notice::Break { notice, .. }) => self.broken(notice),
             None | Some(Notice::Fenced) => {
                 self.world.mark("server lives fenced");
-                self.life().over = true;
+                self.life.lock().over = true;
             }
             Some(Notice::Attached(node)) => self.world.trace(self.id, || format!("attached to {}", node.node)),
             Some(Notice::Detached { why }) => self.world.trace(self.id, || format!("attached to no node: {why}")),

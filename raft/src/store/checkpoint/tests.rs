@@ -1,9 +1,10 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use openraft::vote::RaftLeaderId;
+use parking_lot::Mutex;
 use proptest::prelude::*;
 
 use super::{Checkpoint, CheckpointBatch, CheckpointMeta, purge_bound};
@@ -41,12 +42,12 @@ async fn load(checkpoint: &Checkpoint) -> Option<(CheckpointMeta, Model)> {
     let sink = {
         let found = found.clone();
         move |key: &[u8], value: &[u8]| {
-            found.lock().unwrap().insert(key.to_vec(), value.to_vec());
+            found.lock().insert(key.to_vec(), value.to_vec());
         }
     };
     let (meta, sink) = checkpoint.load(sink).await.unwrap();
     drop(sink);
-    let model = Arc::into_inner(found).unwrap().into_inner().unwrap();
+    let model = Arc::into_inner(found).unwrap().into_inner();
     meta.map(|meta| (meta, model))
 }
 

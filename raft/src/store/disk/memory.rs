@@ -6,7 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard};
+use std::sync::Arc;
+
+use parking_lot::{Condvar, Mutex};
 
 use super::{Disk, DiskFile};
 
@@ -59,39 +61,35 @@ impl MemoryDisk {
     /// An empty disk whose power is never cut, at half the memory: to be used as a place for files.
     pub fn plain() -> MemoryDisk {
         let disk = MemoryDisk::default();
-        disk.state().plain = true;
+        disk.platter.state.lock().plain = true;
         disk
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.platter.state.lock().expect("no code panics while it holds the disk")
     }
 
     /// From now on, writes that would make the disk hold more than this many bytes fail as on a full disk.
     pub fn set_capacity(&self, bytes: Option<usize>) {
-        self.state().capacity = bytes;
+        self.platter.state.lock().capacity = bytes;
     }
 
     /// Syncs hang from now on, or go on.
     pub fn hold_syncs(&self, hold: bool) {
-        self.state().syncs_held = hold;
+        self.platter.state.lock().syncs_held = hold;
         self.platter.released.notify_all();
     }
 
     /// After so many more good syncs, each one fails.
     pub fn fail_syncs_after(&self, good: Option<u64>) {
-        self.state().syncs_until_failure = good;
+        self.platter.state.lock().syncs_until_failure = good;
     }
 
     /// How many syncs of files were made.
     pub fn syncs(&self) -> u64 {
-        self.state().syncs
+        self.platter.state.lock().syncs
     }
 
     /// The disk as it is found after a power cut now: of each sector that was not synced, `keeps` says whether it was written.
     #[must_use]
     pub fn after_power_cut(&self, mut keeps: impl FnMut() -> bool) -> MemoryDisk {
-        let state = self.state();
+        let state = self.platter.state.lock();
         let mut contents = BTreeMap::new();
         for (number, content) in &state.contents {
             let mut bytes = content.durable.clone();
@@ -115,7 +113,7 @@ impl MemoryDisk {
     /// before. Faults are not copied.
     #[must_use]
     pub fn after_kill(&self) -> MemoryDisk {
-        let state = self.state();
+        let state = self.platter.state.lock();
         let found = State {
             contents: state.contents.iter().map(|(number, content)| (*number, Content { handles: 0, ..content.clone() })).collect(),
             files_made: state.files_made,
@@ -161,13 +159,13 @@ impl Disk for MemoryDisk {
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
-        let state = self.state();
+        let state = self.platter.state.lock();
         let inside = state.names.keys().filter(|path| path.parent() == Some(dir));
         Ok(inside.filter_map(|path| path.file_name()).map(|name| name.to_string_lossy().into_owned()).collect())
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        let mut state = self.state();
+        let mut state = self.platter.state.lock();
         state.files_made += 1;
         let number = state.files_made;
         state.content(number).handles += 1;
@@ -177,14 +175,14 @@ impl Disk for MemoryDisk {
     }
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        let mut state = self.state();
+        let mut state = self.platter.state.lock();
         let number = state.find(path)?;
         state.content(number).handles += 1;
         Ok(Arc::new(MemoryFile { disk: self.clone(), number }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let mut state = self.state();
+        let mut state = self.platter.state.lock();
         let number = state.find(from)?;
         state.names.remove(from);
         state.names.insert(to.to_owned(), number);
@@ -195,7 +193,7 @@ impl Disk for MemoryDisk {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        let mut state = self.state();
+        let mut state = self.platter.state.lock();
         state.find(path)?;
         state.names.remove(path);
         state.sweep();
@@ -203,7 +201,7 @@ impl Disk for MemoryDisk {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        let mut state = self.state();
+        let mut state = self.platter.state.lock();
         let state = &mut *state;
         if state.plain {
             return Ok(());
@@ -216,7 +214,7 @@ impl Disk for MemoryDisk {
     }
 
     fn blocks(&self) -> bool {
-        !self.state().plain
+        !self.platter.state.lock().plain
     }
 }
 
@@ -228,7 +226,7 @@ struct MemoryFile {
 
 impl Drop for MemoryFile {
     fn drop(&mut self) {
-        let mut state = self.disk.state();
+        let mut state = self.disk.platter.state.lock();
         let content = state.content(self.number);
         content.handles -= 1;
         if content.handles == 0 {
@@ -239,12 +237,12 @@ impl Drop for MemoryFile {
 
 impl DiskFile for MemoryFile {
     fn size(&self) -> io::Result<u64> {
-        Ok(self.disk.state().content(self.number).now.len() as u64)
+        Ok(self.disk.platter.state.lock().content(self.number).now.len() as u64)
     }
 
     fn set_size(&self, size: u64) -> io::Result<()> {
         let size = usize::try_from(size).map_err(io::Error::other)?;
-        let mut state = self.disk.state();
+        let mut state = self.disk.platter.state.lock();
         state.check_space(self.number, size)?;
         let plain = state.plain;
         let content = state.content(self.number);
@@ -260,7 +258,7 @@ impl DiskFile for MemoryFile {
     }
 
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        let mut state = self.disk.state();
+        let mut state = self.disk.platter.state.lock();
         let from = usize::try_from(offset).map_err(io::Error::other)?;
         let now = &state.content(self.number).now;
         let bytes = now.get(from..from + buffer.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
@@ -269,7 +267,7 @@ impl DiskFile for MemoryFile {
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let mut state = self.disk.state();
+        let mut state = self.disk.platter.state.lock();
         let from = usize::try_from(offset).map_err(io::Error::other)?;
         let to = from + bytes.len();
         let size = state.content(self.number).now.len().max(to);
@@ -286,10 +284,8 @@ impl DiskFile for MemoryFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        let mut state = self.disk.state();
-        while state.syncs_held {
-            state = self.disk.platter.released.wait(state).expect("no code panics while it holds the disk");
-        }
+        let mut state = self.disk.platter.state.lock();
+        self.disk.platter.released.wait_while(&mut state, |state| state.syncs_held);
         if let Some(left) = &mut state.syncs_until_failure {
             *left = left.checked_sub(1).ok_or_else(|| io::Error::other("injected failure of a sync"))?;
         }

@@ -4,7 +4,9 @@ use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::direct::DirectFile;
 use super::{Disk, DiskFile};
@@ -79,10 +81,6 @@ impl RealFile {
     fn over(file: File) -> Arc<dyn DiskFile> {
         Arc::new(RealFile { file, through: Mutex::new(Through::Unused) })
     }
-
-    fn through(&self) -> MutexGuard<'_, Through> {
-        self.through.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl DiskFile for RealFile {
@@ -99,14 +97,14 @@ impl DiskFile for RealFile {
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        if let Through::Direct(direct) = &mut *self.through() {
+        if let Through::Direct(direct) = &mut *self.through.lock() {
             direct.forget();
         }
         self.file.write_all_at(bytes, offset)
     }
 
     fn write_through(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let mut through = self.through();
+        let mut through = self.through.lock();
         if matches!(*through, Through::Unused) {
             *through = DirectFile::beside(&self.file).map_or(Through::Cache, Through::Direct);
         }

@@ -2,10 +2,10 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use openraft::storage::IOFlushed;
+use parking_lot::{Condvar, Mutex};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::types::{LogEntry, LogId, TypeConfig, Vote};
@@ -50,14 +50,9 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    fn inner(&self) -> MutexGuard<'_, Inner> {
-        // The queue is consistent between any two statements, so a panic elsewhere does not spoil it.
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Gives the writer a command, or back if the queue is closed.
     pub(super) fn push(&self, queued: Queued) -> Result<(), Queued> {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         if inner.closed {
             return Err(queued);
         }
@@ -74,13 +69,13 @@ impl Queue {
 
     /// Takes no more; what is in the queue is still done.
     pub(super) fn close(&self) {
-        self.inner().closed = true;
+        self.inner.lock().closed = true;
         self.ready.notify_one();
     }
 
     /// Waits for commands, at most for this time if one is given.
     pub(super) fn take(&self, patience: Option<Duration>) -> Taken {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         loop {
             if !inner.commands.is_empty() {
                 return Taken::Work(std::mem::take(&mut inner.commands));
@@ -88,21 +83,15 @@ impl Queue {
             if inner.closed {
                 return Taken::Closed;
             }
-            inner = match patience {
-                None => {
-                    inner.asleep = true;
-                    let mut inner = self.ready.wait(inner).unwrap_or_else(PoisonError::into_inner);
-                    inner.asleep = false;
-                    inner
+            if let Some(patience) = patience {
+                if self.ready.wait_for(&mut inner, patience).timed_out() && inner.commands.is_empty() && !inner.closed {
+                    return Taken::Idle;
                 }
-                Some(patience) => {
-                    let (inner, timeout) = self.ready.wait_timeout(inner, patience).unwrap_or_else(PoisonError::into_inner);
-                    if timeout.timed_out() && inner.commands.is_empty() && !inner.closed {
-                        return Taken::Idle;
-                    }
-                    inner
-                }
-            };
+            } else {
+                inner.asleep = true;
+                self.ready.wait(&mut inner);
+                inner.asleep = false;
+            }
         }
     }
 }

@@ -2,7 +2,9 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use super::gauge::SyncGauge;
 use super::memory::{Memory, Written};
@@ -22,14 +24,12 @@ impl Shared {
         Shared { memory: RwLock::new(memory), failure: OnceLock::new(), gauge: Arc::default(), folder }
     }
 
-    // A panic elsewhere while the lock was held can only have come from a failed allocation; the memory is consistent between any
-    // two of its methods.
     pub(super) fn read(&self) -> RwLockReadGuard<'_, Memory> {
-        self.memory.read().unwrap_or_else(PoisonError::into_inner)
+        self.memory.read()
     }
 
     pub(super) fn write(&self) -> RwLockWriteGuard<'_, Memory> {
-        self.memory.write().unwrap_or_else(PoisonError::into_inner)
+        self.memory.write()
     }
 
     pub(super) fn written(&self, written: Written) {

@@ -3,11 +3,12 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, oneshot};
 
 use super::gauge::SyncGauge;
@@ -141,7 +142,7 @@ impl LogStore {
             Backend::Thread { queue, .. } => queue.push(queued).map_err(|_| io::Error::other("the log was closed"))?,
             Backend::Inline(writer) => {
                 drop(memory);
-                writer.lock().unwrap_or_else(PoisonError::into_inner).work(VecDeque::from([queued]));
+                writer.lock().work(VecDeque::from([queued]));
             }
         }
         Ok(())
@@ -191,11 +192,11 @@ impl Inner {
     fn close(&self) {
         match &self.backend {
             Backend::Memory => {}
-            Backend::Inline(writer) => writer.lock().unwrap_or_else(PoisonError::into_inner).settle(),
+            Backend::Inline(writer) => writer.lock().settle(),
             Backend::Task(task) => task.close(),
             Backend::Thread { queue, handle } => {
                 queue.close();
-                let handle = handle.lock().unwrap_or_else(PoisonError::into_inner).take();
+                let handle = handle.lock().take();
                 if handle.is_some_and(|handle| handle.join().is_err()) {
                     tracing::error!("the writer of the log panicked");
                 }

@@ -2,9 +2,10 @@
 //! is by the thread that writes a real one.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::Pace;
@@ -27,15 +28,11 @@ struct Desk {
 
 impl Desk {
     fn take(&self) -> VecDeque<Queued> {
-        std::mem::take(&mut *self.queue.lock().unwrap_or_else(PoisonError::into_inner))
-    }
-
-    fn writer(&self) -> MutexGuard<'_, Writer> {
-        self.writer.lock().unwrap_or_else(PoisonError::into_inner)
+        std::mem::take(&mut *self.queue.lock())
     }
 
     fn is_idle(&self) -> bool {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+        self.queue.lock().is_empty()
     }
 }
 
@@ -58,21 +55,21 @@ impl WriterTask {
                 pace().await;
                 gauge.cancel();
                 let commands = work.take();
-                work.writer().work(commands);
+                work.writer.lock().work(commands);
             }
         });
         WriterTask { desk }
     }
 
     pub(super) fn push(&self, queued: Queued) {
-        self.desk.queue.lock().unwrap_or_else(PoisonError::into_inner).push_back(queued);
+        self.desk.queue.lock().push_back(queued);
         self.desk.changed.notify_one();
     }
 
     /// Writes what is left.
     pub(super) fn close(&self) {
         let commands = self.desk.take();
-        let mut writer = self.desk.writer();
+        let mut writer = self.desk.writer.lock();
         writer.work(commands);
         writer.settle();
         self.desk.closed.store(true, Ordering::Relaxed);

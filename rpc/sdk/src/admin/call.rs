@@ -1,11 +1,12 @@
 //! One call to one node, and what can come of it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 use tonic::transport::Channel;
 use tonic::{Code, Status};
@@ -64,7 +65,7 @@ impl Admin {
 
     /// One call to one node.
     pub(super) async fn once<Q, A>(&self, address: &str, deadline: Instant, request: Q, call: Call<Q, A>) -> Called<A> {
-        let kept = || self.kept.as_ref().map(|kept| kept.lock().unwrap_or_else(PoisonError::into_inner));
+        let kept = || self.kept.as_ref().map(|kept| kept.lock());
         let channel = match kept().and_then(|mut kept| kept.remove(address)) {
             Some(channel) => channel,
             None => match self.connect(address, deadline).await {

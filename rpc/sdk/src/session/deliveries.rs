@@ -38,7 +38,7 @@ impl Session {
                 Told::Delete(deletion) => self.outlet.give_deletion(index, deletion),
                 Told::Evicted(evicted) => self.outlet.give_evicted(index, evicted),
                 Told::FreeUse { connection, session, open, file, free } => {
-                    self.uses().begin(open, (connection, session), file, free);
+                    self.free.lock().begin(open, (connection, session), file, free);
                 }
                 Told::FreeUseEnds { file, notice } => self.end_use(file.as_ref(), notice),
                 Told::Custody((folder, change)) => {
@@ -83,7 +83,7 @@ impl Session {
         let Some(pending) = self.table.remove(sequence) else { return };
         self.silence = SILENCE_MIN;
         if let Some(sent) = pending.first_sent {
-            self.uses().hear(sent);
+            self.free.lock().hear(sent);
         }
         if self.alive_until.is_some() && matches!(outcome, Err(Rejection::StaleIncarnation { .. })) {
             self.ended = Some(Ended::Fenced);

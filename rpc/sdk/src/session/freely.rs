@@ -1,6 +1,5 @@
 //! Free use of files: heard of, kept up and given up.
 
-use std::sync::{MutexGuard, PoisonError};
 use std::time::Instant;
 
 use lease::{ConnectionId, FileKey, NoticeNumber, OpenId, SessionId};
@@ -14,10 +13,6 @@ use crate::proto::v1::request::Command as Wire;
 const FREE_USE_SINCE: u32 = 3;
 
 impl Session {
-    pub(super) fn uses(&self) -> MutexGuard<'_, FreeUses<Instant>> {
-        self.free.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Says that this server knows what free use is, as soon as the cluster does.
     pub(super) fn accept_use(&mut self, rule_level: u32) {
         if rule_level >= FREE_USE_SINCE && self.alive_until.is_some() && !self.uses_freely {
@@ -28,7 +23,7 @@ impl Session {
 
     /// Free use of a file has ended, or of all files: others wait until the table knows that this server does not go on.
     pub(super) fn end_use(&mut self, file: Option<&FileKey>, notice: NoticeNumber) {
-        self.uses().end(file);
+        self.free.lock().end(file);
         if file.is_none() {
             self.custodian.with(|custodian, _| custodian.give_all_back());
         }
@@ -44,7 +39,7 @@ impl Session {
 
     /// Asks something now and then while files are used freely: that ends half a second after the last answer.
     pub(super) fn stay_in_contact(&mut self, now: Instant) {
-        let needed = self.uses().needs_contact(now);
+        let needed = self.free.lock().needs_contact(now);
         let needed = needed || self.custodian.with(|custodian, now| custodian.needs_contact(now)) == Some(true);
         if needed && self.alive_until.is_some() && self.table.renewals() < RENEWALS_PENDING_MAX {
             self.renew();
@@ -53,7 +48,7 @@ impl Session {
 
     /// What a request ends is not used any more when it is sent. One that closes what was written without asking says so.
     pub(super) fn give_up_use(&self, command: Wire) -> Wire {
-        let mut uses = self.uses();
+        let mut uses = self.free.lock();
         #[expect(clippy::wildcard_enum_match_arm, reason = "all other requests leave every open as it is")]
         match &command {
             Wire::Close(pb::Close { session, open }) if uses.close(OpenId::new(*open)) => {

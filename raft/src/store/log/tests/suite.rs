@@ -1,13 +1,14 @@
 //! The conformance suite of openraft, on the log on a real disk, on a simulated one without threads, and in memory.
 
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine, Snapshot};
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::type_config::TypeConfigExt;
 use openraft::{EntryPayload, OptionalSend, StorageError};
+use parking_lot::Mutex;
 
 use super::support::{OWNER, open_with, small};
 use crate::store::data_dir::DataDir;
@@ -31,7 +32,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Machine {
 
     async fn build_snapshot(&mut self) -> Result<TestSnapshot, io::Error> {
         let meta = SnapshotMeta { last_log_id: self.applied, last_membership: self.membership.clone() };
-        *self.snapshot.lock().unwrap() = Some(meta.clone());
+        *self.snapshot.lock() = Some(meta.clone());
         Ok(Snapshot { meta, snapshot: Vec::new() })
     }
 }
@@ -67,12 +68,12 @@ impl RaftStateMachine<TypeConfig> for Machine {
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, _data: Vec<u8>) -> Result<(), io::Error> {
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
-        *self.snapshot.lock().unwrap() = Some(meta.clone());
+        *self.snapshot.lock() = Some(meta.clone());
         Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<TestSnapshot>, io::Error> {
-        Ok(self.snapshot.lock().unwrap().clone().map(|meta| Snapshot { meta, snapshot: Vec::new() }))
+        Ok(self.snapshot.lock().clone().map(|meta| Snapshot { meta, snapshot: Vec::new() }))
     }
 }
 
