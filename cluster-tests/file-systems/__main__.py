@@ -6,16 +6,19 @@ import sys
 from functools import partial
 from pathlib import Path
 
+# The package `harness` lies beside this program.
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
 import coherence
 import early
 import faults
 import folders
-import mounts
 import rolling
 import trouble
-from host import folder, until
+from harness import mounts
+from harness.host import folder, until
+from harness.runner import Checks, checks_in, main
 from nodes import Nodes
-from runner import Checks, checks_in, main
 
 FILE_SYSTEMS = {"local": mounts.local, "fuse": mounts.fuse, "gluster": mounts.gluster, "ceph": mounts.ceph}
 NO_RESERVED_ROOM = "smb2.durable-open.alloc-size  the file system does not report room that is reserved behind the end of a file\n"

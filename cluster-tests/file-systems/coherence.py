@@ -7,9 +7,26 @@ import struct
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
-from client import ALL, COLLISION, CREATE, LOCK_CONFLICT, NOT_EMPTY, NOT_FOUND, OK, OPEN, PATH_NOT_FOUND, READ, SHARING_VIOLATION, TOO_LONG, Client, File, status
-from host import equal, until
+from harness.client import (
+    ALL,
+    COLLISION,
+    CREATE,
+    LOCK_CONFLICT,
+    NOT_EMPTY,
+    NOT_FOUND,
+    OK,
+    OPEN,
+    PATH_NOT_FOUND,
+    READ,
+    SHARING_VIOLATION,
+    TOO_LONG,
+    Client,
+    File,
+    status,
+)
+from harness.host import equal, until
 from smbprotocol.change_notify import FileSystemWatcher
 
 # Two FILETIMEs. The second is in 2032, because a mount of GlusterFS never lets the time of a folder go back.
@@ -229,7 +246,7 @@ def check_changes_are_notified(a: Client, b: Client, c: Client, d: str) -> None:
         for turn, client in enumerate((b, c, b)):
             watcher = FileSystemWatcher(folder.open)
             watcher.start(0x1)
-            until("the node has taken the request", lambda: watcher._request.async_id)
+            until("the node has taken the request", lambda: watcher._request.async_id)  # noqa: B023 - `until` returns within this turn
             client.put(f"{d}/{turn}", b"")
             until("the client is notified", watcher.response_event.is_set)
             equal([change["file_name"].get_value() for change in watcher.result], [str(turn)])
@@ -245,14 +262,14 @@ def check_two_renames_and_a_new_file_race_for_a_name(a: Client, b: Client, c: Cl
     for race in range(RACES):
         name = f"{d}/wanted{race}"
         with made(a, f"{d}/a{race}", b"a") as one, made(b, f"{d}/b{race}", b"b") as two:
-            told = at_once(lambda: one.rename(name), lambda: two.rename(name), lambda: c.put(name, b"c", CREATE), gap=(race - 2) * 0.003)
+            told = at_once(partial(one.rename, name), partial(two.rename, name), partial(c.put, name, b"c", CREATE), gap=(race - 2) * 0.003)
         equal(sorted(told), [OK, COLLISION, COLLISION])
         equal(a.get(name), (b"a", b"b", b"c")[told.index(OK)])
 
 
 def check_names_that_differ_in_case_race(a: Client, b: Client, c: Client, d: str) -> None:
     for race in range(RACES):
-        told = at_once(lambda: a.put(f"{d}/ab{race}", b"", CREATE), lambda: b.mkdir(f"{d}/AB{race}"), lambda: c.put(f"{d}/Ab{race}", b"", CREATE))
+        told = at_once(partial(a.put, f"{d}/ab{race}", b"", CREATE), partial(b.mkdir, f"{d}/AB{race}"), partial(c.put, f"{d}/Ab{race}", b"", CREATE))
         equal(sorted(told), [OK, COLLISION, COLLISION])
     equal(len(a.listing(d)), RACES)
 
@@ -261,6 +278,6 @@ def check_a_deletion_races_with_a_new_file(a: Client, b: Client, c: Client, d: s
     for race in range(RACES):
         name = f"{d}/{race}"
         a.put(name, b"old")
-        deleted, created = at_once(lambda: a.delete(name), lambda: b.put(name, b"new", CREATE), gap=race * 0.004)
+        deleted, created = at_once(partial(a.delete, name), partial(b.put, name, b"new", CREATE), gap=race * 0.004)
         equal(deleted, OK)
         equal(c.listing(d).get(str(race)), 3 if created == OK else None)

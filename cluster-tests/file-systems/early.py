@@ -10,9 +10,19 @@ import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-import mounts
-from client import ALL, CREATE, DENIED, FOLDER, OK, OPEN, SHARING_VIOLATION, Client, status
-from host import PATIENCE, equal, until
+from harness import mounts
+from harness.client import (
+    ALL,
+    CREATE,
+    DENIED,
+    FOLDER,
+    OK,
+    OPEN,
+    SHARING_VIOLATION,
+    Client,
+    status,
+)
+from harness.host import PATIENCE, equal, until
 from nodes import Nodes
 from smbprotocol.create_contexts import SMB2CreateContextRequest
 from smbprotocol.exceptions import SMBException

@@ -3,7 +3,8 @@
 import os
 from pathlib import Path
 
-from client import (
+from folders import established
+from harness.client import (
     CREATE,
     DENIED,
     FOLDER,
@@ -14,9 +15,8 @@ from client import (
     File,
     status,
 )
-from folders import established
-from host import equal, folder, run, until
-from mounts import gluster_volume, view
+from harness.host import equal, folder, run, until
+from harness.mounts import gluster_volume, view
 from nodes import Nodes
 
 DISK_FULL = 0xC000007F

@@ -7,9 +7,19 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from client import ALL, CREATE, DENIED, NOT_EMPTY, OPEN, SHARING_VIOLATION, TOO_LONG, Client, status
-from host import PATIENCE, equal, folder, run, until
-from mounts import view
+from harness.client import (
+    ALL,
+    CREATE,
+    DENIED,
+    NOT_EMPTY,
+    OPEN,
+    SHARING_VIOLATION,
+    TOO_LONG,
+    Client,
+    status,
+)
+from harness.host import PATIENCE, equal, folder, run, until
+from harness.mounts import view
 from nodes import Nodes
 
 OTHER_FOLDER = "its folder is not the one of"

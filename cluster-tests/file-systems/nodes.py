@@ -8,8 +8,8 @@ from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any, Self
 
-from client import Client
-from host import PATIENCE, folder, start, until
+from harness.client import Client
+from harness.host import PATIENCE, folder, start, until
 
 CLUSTERS = itertools.count(1)
 

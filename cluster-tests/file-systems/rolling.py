@@ -9,12 +9,12 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-import mounts
-from client import ALL, CREATE
-from host import equal, run, until
+from harness import mounts
+from harness.client import ALL, CREATE
+from harness.host import equal, run, until
+from harness.persistent import PersistentWriter, block
+from harness.runner import Checks
 from nodes import Nodes
-from persistent import PersistentWriter, block
-from runner import Checks
 from smbprotocol.create_contexts import SMB2CreateContextRequest
 from smbprotocol.exceptions import SMBException
 from smbprotocol.open import Open

@@ -7,9 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import early
-from client import ALL, COLLISION, CREATE, OK, OPEN, SHARING_VIOLATION, status
 from folders import restored
-from host import equal, until
+from harness.client import ALL, COLLISION, CREATE, OK, OPEN, SHARING_VIOLATION, status
+from harness.host import equal, until
 from nodes import Nodes
 from smbprotocol.exceptions import SMBException
 

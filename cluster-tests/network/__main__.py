@@ -5,6 +5,9 @@ import os
 import sys
 from pathlib import Path
 
+# The package `harness` lies beside this program.
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
 import alternatives
 import domain
 import linux
@@ -13,7 +16,7 @@ import speed
 import torture
 import witness
 import writer
-from runner import checks_in, main
+from harness.runner import checks_in, main
 
 GROUPS = {"pool": pool, "alternatives": alternatives, "linux": linux, "domain": domain, "witness": witness, "torture": torture, "speed": speed}
 

@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 import yaml
-from host import folder, run, start
+from harness.host import folder, run, start
 from machines import NODES, ROOT, V4, Cluster, machine, on, page
 from writer import Writer
 

@@ -8,7 +8,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from host import PATIENCE, folder, run, start, until
+from harness.host import PATIENCE, folder, run, start, until
 from machines import POOL, V4, Cluster, machine, on
 
 PASSWORD = "Secret12!"

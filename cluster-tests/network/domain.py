@@ -8,7 +8,6 @@ from functools import partial
 from pathlib import Path
 from unittest import mock
 
-from client import status
 from directory import (
     NAS,
     PASSWORD,
@@ -23,7 +22,8 @@ from directory import (
     ticket,
     tool,
 )
-from host import equal, folder, run, start, until
+from harness.client import status
+from harness.host import equal, folder, run, start, until
 from machines import NODES, POOL, V4, Cluster, holders
 from smbprotocol.connection import Connection
 from smbprotocol.session import Session

@@ -6,7 +6,7 @@ import signal
 from collections.abc import Iterator
 from pathlib import Path
 
-from host import folder, start, until
+from harness.host import folder, start, until
 from machines import ip
 
 BOOT = """#!/bin/bash

@@ -4,10 +4,10 @@ import os
 import time
 
 import writer
-from client import CREATE
 from directory import NAS, PASSWORD, member
 from guest import guest
-from host import equal, until
+from harness.client import CREATE
+from harness.host import equal, until
 from machines import ROOT, V4, Cluster, holders
 from pool import BARS, connected
 
@@ -94,7 +94,7 @@ def check_dd_and_fio_go_on() -> None:
                     goes_on(30)
                     (node,), begun = holders(V4), time.monotonic()
                     with cluster.fault(fault, node):
-                        until("the address has moved", lambda: set(holders(V4)) - {node})
+                        until("the address has moved", lambda: set(holders(V4)) - {node})  # noqa: B023 - `until` returns within this turn
                         goes_on(1)
                         times.append(time.monotonic() - begun)
                 writer.summary(fault, times)

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from host import PATIENCE, folder, run, start, until
+from harness.host import PATIENCE, folder, run, start, until
 
 ROOT = Path(__file__).resolve().parents[2]
 NODES = (1, 2, 3)

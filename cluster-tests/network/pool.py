@@ -6,10 +6,10 @@ import socket
 import time
 
 import writer
-from client import CREATE, OK, SHARING_VIOLATION, Client, status
-from host import equal, folder, run, until
+from harness.client import CREATE, OK, SHARING_VIOLATION, Client, status
+from harness.host import equal, folder, run, until
+from harness.mounts import view
 from machines import NODES, V4, V6, Cluster, holders, ip, page
-from mounts import view
 from writer import Writer
 
 # The median and the longest pause that a fault may cause, in seconds.
@@ -100,7 +100,7 @@ def check_only_a_reported_death_frees_files_early() -> None:
             equal(status(other.get, fault), SHARING_VIOLATION)
             begun = time.monotonic()
             with cluster.fault(fault, node):
-                until("the file is free", lambda: status(other.get, fault) == OK)
+                until("the file is free", lambda: status(other.get, fault) == OK)  # noqa: B023 - `until` returns within this turn
                 equal((fault, time.monotonic() - begun < 3), (fault, fault == "kill"))
         assert "the process of n2 has died" in cluster.log(1) + cluster.log(3)
 

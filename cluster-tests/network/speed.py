@@ -7,7 +7,7 @@ from pathlib import Path
 
 import writer
 from guest import guest
-from host import folder, start, until
+from harness.host import folder, start, until
 from machines import NODES, Cluster, machine, on
 
 TIMES_SMBD_MAX = 1.5

@@ -3,7 +3,7 @@
 import re
 
 from directory import NAS, PASSWORD, member, output
-from host import folder
+from harness.host import folder
 
 # The tests of calls that are not there.
 MAY_FAIL = {"NetConnEnum", "NetFileEnum", "NetSessEnum", "NetDiskEnum", "NetRemoteTOD"}
@@ -14,7 +14,7 @@ def results(host: str, suite: str) -> dict[str, str]:
     own = folder("torture")
     said = output("smbtorture", target, f"--basedir={own}", "--fullname", "--use-kerberos=required", "-U", f"administrator%{PASSWORD}", suite, seconds=900)
     (own / "output").write_text(said)
-    return {name: verdict for verdict, name in re.findall(r"^(success|failure|error|skip): (.*?)(?: \[)?$", said, re.M)}
+    return {name: verdict for verdict, name in re.findall(r"^(success|failure|error|skip): (.*?)(?: \[)?$", said, re.MULTILINE)}
 
 
 def check_sessions_and_pipes() -> None:

@@ -8,7 +8,7 @@ from unittest import mock
 
 from directory import NAS, has, member, output, ticket
 from domain import FILE_USER, session
-from host import folder, until
+from harness.host import folder, until
 from machines import NODES, Cluster
 from smbprotocol import tree
 from smbprotocol.tree import TreeConnect

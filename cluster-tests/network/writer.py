@@ -5,9 +5,9 @@ import time
 from collections.abc import Callable
 from functools import partial
 
-from host import until
+from harness.host import until
+from harness.persistent import PersistentWriter
 from machines import Cluster
-from persistent import PersistentWriter
 
 ROUNDS = 1
 

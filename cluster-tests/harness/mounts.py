@@ -6,7 +6,7 @@ import subprocess
 import uuid
 from pathlib import Path
 
-from host import folder, run, start, until
+from harness.host import folder, run, start, until
 
 # GlusterFS and Ceph do not listen on loopback. This address exists only in the network namespace of the run.
 ADDRESS = "10.76.0.1"

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from types import ModuleType
 
-from host import run
+from harness.host import run
 
 # How long one check may take, in seconds.
 CHECK_MAX = 1800
@@ -38,7 +38,7 @@ def check_all(checks: Checks, only: str) -> bool:
         try:
             check()
             passed, verdict = passed + 1, "ok"
-        except Exception:
+        except Exception:  # noqa: BLE001 - any error fails this check, and the others still run
             traceback.print_exc(limit=4)
             failed, verdict = failed + 1, "FAILED"
         print(f"{verdict:7} {name.replace('_', ' ')} ({time.monotonic() - begun:.1f} s)", flush=True)

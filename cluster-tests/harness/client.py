@@ -3,14 +3,21 @@
 import struct
 import uuid
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
-from host import PATIENCE
 from smbprotocol.connection import Connection
 from smbprotocol.exceptions import SMBException, SMBResponseException
-from smbprotocol.open import Open, SMB2LockElement, SMB2QueryInfoRequest, SMB2QueryInfoResponse, SMB2SetInfoRequest
+from smbprotocol.open import (
+    Open,
+    SMB2LockElement,
+    SMB2QueryInfoRequest,
+    SMB2QueryInfoResponse,
+    SMB2SetInfoRequest,
+)
 from smbprotocol.session import Session
 from smbprotocol.tree import TreeConnect
+
+from harness.host import PATIENCE
 
 # CreateDisposition, CreateOptions and access masks (MS-SMB2 2.2.13).
 OPEN, CREATE, OVERWRITE_IF = 1, 2, 5
@@ -41,7 +48,7 @@ class File:
     def __init__(self, opened: Open) -> None:
         self.open = opened
 
-    def __enter__(self) -> "File":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

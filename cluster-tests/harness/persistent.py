@@ -9,14 +9,15 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Self
 
-from client import ALL, CREATE, OPEN
-from host import PATIENCE, equal, until
 from smbprotocol.connection import Connection
 from smbprotocol.create_contexts import SMB2CreateContextRequest
 from smbprotocol.exceptions import SMBException, SMBResponseException
 from smbprotocol.open import Open
 from smbprotocol.session import Session
 from smbprotocol.tree import TreeConnect
+
+from harness.client import ALL, CREATE, OPEN
+from harness.host import PATIENCE, equal, until
 
 PERSISTENT = 0x2
 

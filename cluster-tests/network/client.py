@@ -1,1 +1,0 @@
-../file-systems/client.py
