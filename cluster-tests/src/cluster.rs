@@ -6,7 +6,7 @@ mod config;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, ExitStatus};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -15,15 +15,12 @@ use anyhow::{Context as _, Result, bail, ensure};
 use rpc::proto::v1;
 use rpc::proto::v1::admin_service_client::AdminServiceClient;
 use rpc::{Dialer, Tls};
-use tempfile::TempDir;
-use tenure::local::free_addresses;
+use tenure::local::{Launcher, Process, agreed_leader};
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
 
 pub use binary::{ensure_release, sim, tenure};
 pub use config::{Options, Smb};
-
-use crate::process::Process;
 
 /// How long three processes may take to form a cluster, and a node to catch up.
 const SETTLE_LIMIT: Duration = Duration::from_secs(60);
@@ -54,17 +51,15 @@ pub enum Syncs {
 #[derive(Debug)]
 pub struct Cluster {
     options: Options,
-    nodes: Vec<Node>,
+    launcher: Launcher,
+    /// A connection to each node, for its status.
+    looks: Vec<Channel>,
     tls: Option<Tls>,
-    folder: Option<TempDir>,
 }
 
-#[derive(Debug)]
-struct Node {
-    number: u64,
-    address: SocketAddr,
-    process: Option<Process>,
-    looks: Channel,
+/// The number of the node with this index.
+fn number(index: usize) -> u64 {
+    index as u64 + 1
 }
 
 impl Cluster {
@@ -80,42 +75,40 @@ impl Cluster {
 
     /// Writes the configuration files and starts nothing.
     pub fn prepare(options: Options) -> Result<Cluster> {
-        let folder = TempDir::with_prefix("tenure-cluster-")?;
-        let tls = if options.tls { Some(certificates::make(&options, folder.path())?) } else { None };
-        let nodes: Vec<Node> = free_addresses(options.nodes)?
-            .into_iter()
-            .zip(1..)
-            .map(|(address, number)| {
-                let endpoint = Endpoint::from_shared(format!("http://{address}"))?.connect_timeout(LOOK_LIMIT);
-                let looks = tls.as_ref().map_or_else(|| endpoint.connect_lazy(), |tls| tls.dialer().connect_lazy(&endpoint));
-                Ok(Node { number, address, process: None, looks })
-            })
-            .collect::<Result<_>>()?;
-        let mut cluster = Cluster { options, nodes, tls, folder: Some(folder) };
-        for index in 0..cluster.len() {
-            cluster.write_config(index)?;
-        }
+        let launcher = Launcher::on_loopback(&options.name, options.nodes)?;
+        let tls = if options.tls { Some(certificates::make(&options, launcher.folder.path())?) } else { None };
+        let connect = |address| {
+            let endpoint = Endpoint::from_shared(format!("http://{address}"))?.connect_timeout(LOOK_LIMIT);
+            Ok(tls.as_ref().map_or_else(|| endpoint.connect_lazy(), |tls| tls.dialer().connect_lazy(&endpoint)))
+        };
+        let looks = launcher.addresses.values().map(connect).collect::<Result<_>>()?;
+        let mut cluster = Cluster { options, launcher, looks, tls };
+        cluster.reconfigure(|_| ())?;
         Ok(cluster)
     }
 
     /// How many nodes there are, running or not.
     pub fn len(&self) -> usize {
-        self.nodes.len()
+        self.looks.len()
     }
 
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
-        self.nodes.is_empty()
+        self.looks.is_empty()
     }
 
     /// Where a node is reached.
+    ///
+    /// # Panics
+    ///
+    /// If there is no node with this index.
     pub fn address(&self, index: usize) -> SocketAddr {
-        self.nodes[index].address
+        self.launcher.addresses[&number(index)].parse().expect("the launcher has chosen an IP address")
     }
 
     /// The same as a URL.
     pub fn endpoint(&self, index: usize) -> String {
-        format!("http://{}", self.nodes[index].address)
+        format!("http://{}", self.address(index))
     }
 
     /// All nodes' URLs.
@@ -130,35 +123,38 @@ impl Cluster {
 
     /// The folder that a node keeps its log in.
     pub fn data(&self, index: usize) -> PathBuf {
-        self.folder().join(format!("n{}", self.nodes[index].number))
+        self.launcher.data(number(index))
     }
 
     /// What a node has printed.
     pub fn log(&self, index: usize) -> String {
-        std::fs::read_to_string(self.log_path(index)).unwrap_or_default()
+        self.launcher.log(number(index))
     }
 
     /// A node's configuration file.
     pub fn config(&self, index: usize) -> PathBuf {
-        self.folder().join(format!("n{}.toml", self.nodes[index].number))
+        self.launcher.config(number(index))
     }
 
     /// Changes the options for nodes that are started from now on.
     pub fn reconfigure(&mut self, change: impl FnOnce(&mut Options)) -> Result<()> {
         change(&mut self.options);
-        (0..self.len()).try_for_each(|index| self.write_config(index))
+        self.launcher.cluster.clone_from(&self.options.name);
+        for index in 0..self.len() {
+            let settings = config::toml(&self.options, number(index), &self.data(index));
+            self.launcher.configure(number(index), &(self.launcher.members() + &settings))?;
+        }
+        Ok(())
     }
 
     /// Starts a node, for the first time or again with what it has on disk.
     pub fn start_node(&mut self, index: usize) -> Result<()> {
-        let mut command = Command::new(tenure()?);
-        command.arg("serve").arg("--config").arg(self.config(index)).env("RUST_BACKTRACE", "1");
+        let mut command = self.launcher.serve(number(index), Command::new(tenure()?));
+        command.env("RUST_BACKTRACE", "1");
         if self.options.syncs {
             command.env("LD_PRELOAD", SYNCS).env(SYNCS_VARIABLE, self.syncs_path(index));
         }
-        let name = format!("n{}", self.nodes[index].number);
-        let process = Process::start(&name, &mut command, &self.log_path(index))?;
-        self.nodes[index].process = Some(process);
+        self.launcher.start(number(index), command)?;
         Ok(())
     }
 
@@ -175,27 +171,22 @@ impl Cluster {
 
     /// The process of a node that was started and neither killed nor taken.
     pub fn process(&self, index: usize) -> Result<&Process> {
-        self.nodes[index].process.as_ref().context("the node does not run")
+        Ok(self.launcher.process(number(index))?)
     }
 
     /// Takes the process out of the cluster's hands.
     pub fn take(&mut self, index: usize) -> Result<Process> {
-        self.nodes[index].process.take().context("the node does not run")
+        Ok(self.launcher.take(number(index))?)
     }
 
     /// How a node ended, if it has.
     pub fn ended(&mut self, index: usize) -> Result<Option<ExitStatus>> {
-        let process = &mut self.nodes[index].process;
-        let status = process.as_mut().context("the node does not run")?.ended()?;
-        if status.is_some() {
-            *process = None;
-        }
-        Ok(status)
+        Ok(self.launcher.ended(number(index))?)
     }
 
     /// Kills a node (SIGKILL) and waits until it is gone.
     pub fn kill(&mut self, index: usize) -> Result<()> {
-        self.take(index)?.kill()
+        Ok(self.take(index)?.kill()?)
     }
 
     /// Asks a node to end in order (SIGTERM) and waits for it.
@@ -209,7 +200,7 @@ impl Cluster {
 
     /// What a node says of the cluster.
     pub async fn status(&self, index: usize) -> Result<v1::StatusResponse> {
-        let mut admin = AdminServiceClient::new(self.nodes[index].looks.clone());
+        let mut admin = AdminServiceClient::new(self.looks[index].clone());
         Ok(timeout(LOOK_LIMIT, admin.status(v1::StatusRequest {})).await??.into_inner())
     }
 
@@ -232,7 +223,7 @@ impl Cluster {
 
     /// Hands leadership to a node and waits until all agree.
     pub async fn lead(&self, index: usize) -> Result<()> {
-        let to = self.nodes[index].number;
+        let to = number(index);
         let deadline = Instant::now() + SETTLE_LIMIT;
         loop {
             let leader = self.leader().await?;
@@ -240,7 +231,7 @@ impl Cluster {
                 return Ok(());
             }
             ensure!(Instant::now() < deadline, "n{to} does not become the leader:\n{}", self.tails());
-            let mut admin = AdminServiceClient::new(self.nodes[leader].looks.clone());
+            let mut admin = AdminServiceClient::new(self.looks[leader].clone());
             // A refusal is seen by who leads then, and tried again.
             timeout(LOOK_LIMIT, admin.transfer_leadership(v1::TransferLeadershipRequest { to: Some(to) })).await.ok();
             sleep(POLL).await;
@@ -253,7 +244,7 @@ impl Cluster {
         let mut by_index: BTreeMap<u64, String> = BTreeMap::new();
         loop {
             let mut seen = Vec::new();
-            for index in (0..self.len()).filter(|index| self.nodes[*index].process.is_some()) {
+            for index in self.running() {
                 if let Ok(status) = self.status(index).await {
                     let (applied, hash) = (status.applied_index, status.state_hash);
                     let known = by_index.entry(applied).or_insert_with(|| hash.clone());
@@ -261,7 +252,7 @@ impl Cluster {
                     seen.push((applied, hash));
                 }
             }
-            let running = self.nodes.iter().filter(|node| node.process.is_some()).count();
+            let running = self.running().count();
             let answered = seen.len();
             seen.dedup();
             if let [at] = &seen[..]
@@ -276,65 +267,38 @@ impl Cluster {
 
     /// The test is through: nothing needs to be kept.
     pub fn done(mut self) {
-        self.stop_all();
-        self.folder.take();
+        self.options.keep_on_drop = false;
+    }
+
+    /// The indexes of the nodes that run.
+    fn running(&self) -> impl Iterator<Item = usize> {
+        (0..self.len()).filter(|index| self.launcher.running.contains_key(&number(*index)))
     }
 
     async fn agreed_leader(&self) -> Option<usize> {
-        let mut named = Vec::new();
-        for index in 0..self.len() {
-            if self.nodes[index].process.is_some()
-                && let Ok(status) = self.status(index).await
-            {
-                named.push((status.term, status.leader, status.node));
-            }
+        let mut answers = Vec::new();
+        for index in self.running() {
+            answers.extend(self.status(index).await);
         }
-        let term = named.iter().map(|(term, ..)| *term).max()?;
-        named.retain(|(at, leader, _)| *at == term && leader.is_some());
-        let leader = named.first()?.1?;
-        let agree = named.iter().all(|(_, named, _)| *named == Some(leader)) && named.iter().any(|(.., node)| *node == leader);
-        let majority = 2 * named.len() > self.len();
-        self.nodes.iter().position(|node| agree && majority && node.number == leader)
-    }
-
-    fn write_config(&mut self, index: usize) -> Result<()> {
-        let members: Vec<(u64, SocketAddr)> = self.nodes.iter().map(|node| (node.number, node.address)).collect();
-        let text = config::toml(&self.options, self.nodes[index].number, &members, &self.data(index));
-        std::fs::write(self.config(index), text).context("cannot write a configuration file")
-    }
-
-    fn folder(&self) -> &Path {
-        self.folder.as_ref().expect("the folder is there until the end").path()
-    }
-
-    fn log_path(&self, index: usize) -> PathBuf {
-        self.folder().join(format!("n{}.log", self.nodes[index].number))
+        let (leader, _) = agreed_leader(&answers, self.len() / 2 + 1)?;
+        (0..self.len()).find(|index| number(*index) == leader)
     }
 
     fn syncs_path(&self, index: usize) -> PathBuf {
-        self.folder().join(format!("n{}.sync", self.nodes[index].number))
+        self.data(index).with_extension("sync")
     }
 
     fn tails(&self) -> String {
-        let running = self.nodes.iter().filter_map(|node| Some((node.number, node.process.as_ref()?)));
-        running.map(|(number, process)| ["--- n", &number.to_string(), "\n", &process.log_tail(), "\n"].concat()).collect()
-    }
-
-    fn stop_all(&mut self) {
-        for node in &mut self.nodes {
-            node.process.take();
-        }
+        let tail = |(node, process): (&u64, &Process)| format!("--- n{node}\n{}\n", process.log_tail());
+        self.launcher.running.iter().map(tail).collect()
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        self.stop_all();
-        if let Some(folder) = self.folder.take()
-            && (thread::panicking() || self.options.keep_on_drop)
-        {
-            let kept = folder.keep();
-            eprintln!("the folder of the cluster is kept: {}", kept.display());
+        if thread::panicking() || self.options.keep_on_drop {
+            self.launcher.folder.disable_cleanup(true);
+            eprintln!("the folder of the cluster is kept: {}", self.launcher.folder.path().display());
         }
     }
 }

@@ -7,9 +7,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail, ensure};
 use cluster_tests::cluster::tenure;
 use cluster_tests::netns::Network;
-use cluster_tests::process::Process;
 use serde_json::Value;
-use tempfile::TempDir;
+use tenure::local::Launcher;
 use tokio::time::sleep;
 
 /// Five, so that a bridge has two on either side.
@@ -42,21 +41,16 @@ fn shapes(leader: usize) -> [(&'static str, Cuts); 5] {
     ]
 }
 
-/// A node on a host of its own, whose monotonic clock is ahead of the one before.
-fn start(network: &Network, folder: &TempDir, host: usize) -> Result<Process> {
-    let members: Vec<String> = (1..=NODES).map(|node| format!("n{node} = \"{}\"", network.address(node))).collect();
-    let file = folder.path().join(format!("n{host}.toml"));
-    let text = format!(
-        "cluster = \"parted\"\nnode = \"n{host}\"\nlisten = \"{}\"\ndata = {:?}\nplaintext = true\nbreak_timeout = \"4s\"\nmembers = {{ {} }}\n",
-        network.address(host),
-        folder.path().join(format!("n{host}")).display().to_string(),
-        members.join(", ")
-    );
-    std::fs::write(&file, text)?;
-    let mut command = network.on(host);
-    command.args(["unshare", "--time", "--monotonic", &(host * CLOCK_STEP).to_string()]);
-    command.arg(tenure()?).arg("serve").arg("--config").arg(file);
-    Process::start(&format!("n{host}"), &mut command, &folder.path().join(format!("n{host}.log")))
+/// Starts each node on a host of its own, whose monotonic clock is ahead of the one before.
+fn start(network: &Network) -> Result<Launcher> {
+    let mut nodes = Launcher::new("parted", network.addresses())?;
+    for (host, node) in (1..=NODES).zip(1..) {
+        nodes.configure(node, &(nodes.members() + "plaintext = true\nbreak_timeout = \"4s\"\n"))?;
+        let mut command = network.on(host);
+        command.args(["unshare", "--time", "--monotonic", &(host * CLOCK_STEP).to_string()]).arg(tenure()?);
+        nodes.start(node, nodes.serve(node, command))?;
+    }
+    Ok(nodes)
 }
 
 /// Runs a command of an operator from the switch.
@@ -100,10 +94,9 @@ async fn nothing_is_lost_however_the_network_is_cut_and_whatever_the_clocks_say(
             return Ok(());
         }
     };
-    let folder = TempDir::with_prefix("tenure-parted-")?;
-    let nodes = (1..=NODES).map(|host| start(&network, &folder, host)).collect::<Result<Vec<_>>>()?;
+    let nodes = start(&network)?;
     let first = leader(&network, 0).await?;
-    let report = folder.path().join("report.html").display().to_string();
+    let report = nodes.folder.path().join("report.html").display().to_string();
     let endpoints = network.addresses().join(",");
     let consent = ["chaos", "--attach", &endpoints, "--yes-use-this-cluster", "--break-timeout", "4s", "--report", &report];
     // It is ended when everything was done, long before this.
@@ -122,7 +115,7 @@ async fn nothing_is_lost_however_the_network_is_cut_and_whatever_the_clocks_say(
     let output = watching.wait_with_output()?;
     let figures = figures(&output)?;
     if !output.status.success() || figures["held"] != true {
-        bail!("{} shows what did not hold: {figures:#}", folder.keep().display());
+        bail!("{} shows what did not hold: {figures:#}", nodes.folder.keep().display());
     }
     ensure!(figures["leader_changes"].as_u64() >= Some(2), "two of the partitions take the leader away, and did not: {figures:#}");
     ensure!(figures["operations"].as_u64() > Some(200), "{figures:#}");

@@ -9,11 +9,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use cluster_tests::cluster::tenure;
 use cluster_tests::netns::Network;
-use cluster_tests::process::Process;
 use lease::ClientGuid;
 use smb::client::{Client, Handle};
 use smb::wire::FileId;
-use tempfile::TempDir;
+use tenure::local::{Launcher, quoted};
 use tokio::runtime::Builder;
 use tokio::time::sleep;
 
@@ -29,20 +28,20 @@ const START_WITHIN: Duration = Duration::from_secs(60);
 const UNREACHABLE: u64 = 10;
 const FREE_WITHIN: Duration = Duration::from_secs(UNREACHABLE + 20);
 
-fn start(network: &Network, folder: &TempDir) -> Result<Process> {
-    let (file, share, address) = (folder.path().join("n1.toml"), folder.path().join("files"), network.address(NODE));
+fn start(network: &Network) -> Result<Launcher> {
+    let mut node = Launcher::new("vanished", vec![network.address(NODE)])?;
+    let share = node.folder.path().join("files");
     std::fs::create_dir(&share)?;
-    let text = format!(
-        "cluster = \"vanished\"\nnode = \"n1\"\nlisten = \"{address}\"\ndata = {:?}\nplaintext = true\nmembers = {{ n1 = \"{address}\" }}\n\
-         smb = {{ listen = \"{SMB}\", limits = {{ unreachable = \"{UNREACHABLE}s\" }} }}\n\
-         share = [{{ id = 1, name = \"files\", path = {:?}, anonymous = true }}]\n",
-        folder.path().join("n1").display().to_string(),
-        share.display().to_string(),
+    let settings = format!(
+        "plaintext = true\nsmb = {{ listen = \"{SMB}\", limits = {{ unreachable = \"{UNREACHABLE}s\" }} }}\n\
+         share = [{{ id = 1, name = \"files\", path = {}, anonymous = true }}]\n",
+        quoted(share.display()),
     );
-    std::fs::write(&file, text)?;
+    node.configure(1, &(node.members() + &settings))?;
     let mut command = network.on(NODE);
-    command.arg(tenure()?).arg("serve").arg("--config").arg(file);
-    Process::start("n1", &mut command, &folder.path().join("n1.log"))
+    command.arg(tenure()?);
+    node.start(1, node.serve(1, command))?;
+    Ok(node)
 }
 
 /// Opens the file on a host and locks its beginning, as soon as that is possible. The client caches nothing, so that no break is sent to it.
@@ -72,8 +71,7 @@ fn what_a_client_had_open_is_free_soon_after_its_machine_has_vanished() -> Resul
             return Ok(());
         }
     };
-    let folder = TempDir::with_prefix("tenure-vanished-")?;
-    let node = start(&network, &folder)?;
+    let node = start(&network)?;
     let (network, runtime) = (&network, || Builder::new_current_thread().enable_all().build());
     let (holds, held) = mpsc::channel();
     let (over, ends) = mpsc::channel::<()>();

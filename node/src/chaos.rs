@@ -20,7 +20,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use clap::ValueEnum as _;
-use lease::{ServerId, Settings, VolumeId};
+use lease::{ServerId, VolumeId};
 use rand::RngExt as _;
 use rpc::client::Admin;
 use rpc::{Dialer, Tls};
@@ -167,8 +167,8 @@ async fn own(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> 
     let seed = chaos.seed.unwrap_or_else(|| rand::rng().random_range(0..1_000_000));
     timeline
         .tell(format!("{} nodes, seed {seed}, {}. Ctrl-C ends it early and still writes the report.", chaos.nodes, chaos.duration));
-    let rules = Settings { break_timeout: BREAK_TIMEOUT, timeouts_until_barred: 0, ..Settings::default() };
-    let scene = Scene { name: "chaos", nodes: chaos.nodes, rules, smb: false, pool: None };
+    let settings = "timeouts_until_barred = 0\n";
+    let scene = Scene { name: "chaos", nodes: chaos.nodes, break_timeout: BREAK_TIMEOUT, settings, smb: false, pool: None };
     let linked = faults.iter().any(|fault| matches!(fault, Fault::Partition | Fault::Delay));
     let prepare = async |stage: &mut Stage| {
         if let Some(program) = &chaos.other_build {

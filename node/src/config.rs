@@ -30,8 +30,8 @@ pub(crate) use file::{File, Id, LogFormat};
 pub(crate) use overrides::{Overrides, suspicious_variables};
 use place::Place;
 pub(crate) use place::is_address;
+pub(crate) use share::NamedShare;
 use share::Share;
-pub(crate) use share::{NamedShare, Served};
 pub(crate) use smb::Smb;
 pub(crate) use units::{Period, Size};
 
@@ -146,20 +146,6 @@ impl Config {
         }
     }
 
-    /// One of the first members, with nothing set that has a default.
-    pub(crate) fn of_member(cluster: &str, node: NodeId, data: PathBuf, members: &BTreeMap<NodeId, SocketAddr>) -> Config {
-        let addresses = members.iter().map(|(id, address)| (Id(*id), address.to_string())).collect();
-        Config::checked(File {
-            cluster: Some(cluster.to_owned()),
-            node: Some(Id(node)),
-            listen: members.get(&node).copied().map(Place::from),
-            data: Some(data),
-            members: Some(addresses),
-            ..File::default()
-        })
-        .expect("a member needs nothing else")
-    }
-
     /// A configuration in which every key has a value, as the documents show it.
     pub(crate) fn example() -> Config {
         let node = NodeId::new;
@@ -251,20 +237,6 @@ impl Config {
     pub(crate) fn settings(&self) -> Settings {
         let shares = self.shares.iter().map(|(id, share)| (*id, share.settings.clone())).collect();
         Settings { shares, ..self.rules.clone() }
-    }
-
-    /// The configuration as TOML with nothing in it that has its default: what builds of other versions may not know is left out.
-    pub(crate) fn essentials(&self) -> String {
-        let File { cluster, node, listen, data, members, .. } = self.to_file();
-        let bare =
-            Config::checked(File { cluster, node, listen, data, members, ..File::default() }).expect("it holds without the rest");
-        let table = |file: &File| toml::Table::try_from(file).expect("a configuration can be written as TOML");
-        let defaults = table(&bare.to_file());
-        let mut own = table(&self.to_file());
-        own.retain(|key, value| {
-            ["cluster", "node", "listen", "data", "members"].contains(&key) || defaults.get(key) != Some(value)
-        });
-        toml::to_string(&own).expect("a configuration can be written as TOML")
     }
 
     /// The configuration as TOML.

@@ -10,7 +10,6 @@ mod story;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lease::Settings;
 use raft::types::NodeId;
 
 use crate::cli::Demo;
@@ -73,8 +72,8 @@ async fn play(demo: &Demo) -> Result<(), Failure> {
         spoken(demo.break_timeout.0)
     ));
     timeline.act("A cluster of three");
-    let rules = Settings { break_timeout: demo.break_timeout.0, ..Settings::default() };
-    let scene = Scene { name: "demo", nodes: 3, rules, smb: demo.smb, pool: demo.smb.then(|| pool::choose(&timeline)).flatten() };
+    let pool = demo.smb.then(|| pool::choose(&timeline)).flatten();
+    let scene = Scene { name: "demo", nodes: 3, break_timeout: demo.break_timeout.0, settings: "", smb: demo.smb, pool };
     let (stage, leader, ()) = Stage::form(&scene, &timeline, async |_| Ok(())).await?;
     let played = if demo.smb {
         smb::play(&timeline, &stage, leader, scene.pool.map(|pool| pool.ip), demo.keep).await

@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use rpc::client::AdminError;
+use tenure::local::LaunchError;
 
 /// Why a command was not carried out, by the code that the process ends with. The text is one or two sentences for a person.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -55,6 +56,12 @@ impl From<AdminError> for Failure {
             AdminError::Invalid(why) => Failure::Usage(why),
             AdminError::Unavailable(_) | AdminError::Unknown(_) => Failure::Unavailable(error.to_string()),
         }
+    }
+}
+
+impl From<LaunchError> for Failure {
+    fn from(error: LaunchError) -> Failure {
+        Failure::Refused(error.to_string())
     }
 }
 

@@ -33,8 +33,8 @@ impl Single {
             )
         });
         let mut shell = Command::new("sh");
-        shell.args(["-c", &format!("{prelude}\nexec \"$0\" serve --config \"$1\""), env!("CARGO_BIN_EXE_tenure")]);
-        let process = shell.arg(nodes.config(1)).stdin(Stdio::null()).stderr(stderr).spawn().expect("the node starts");
+        shell.args(["-c", &format!("{prelude}\nexec \"$0\" \"$@\""), env!("CARGO_BIN_EXE_tenure")]);
+        let process = nodes.serve(1, shell).stderr(stderr).spawn().expect("the node starts");
         Single { nodes, smb, http, process }
     }
 

@@ -41,13 +41,12 @@ fn a_cluster_begins_again_with_what_one_node_has() {
         let config = nodes.config(node);
         common::run(&["snapshot", "restore", file, "--config", config.to_str().expect("text")])
     };
-    let address = common::free_address();
-    nodes.addresses = [(11, address.clone())].into();
-    let members = format!("members = {{ n11 = \"{address}\" }}");
+    nodes.addresses = [(11, common::free_address())].into();
+    let members = nodes.members();
     nodes.configure(11, &members);
     let same = restore(&nodes, 11);
     assert_eq!((same.status.code(), err(&same).contains("another name")), (Some(2), true), "{}", err(&same));
-    nodes.cluster = "again";
+    nodes.cluster = "again".into();
     nodes.configure(11, &members);
     let restored = restore(&nodes, 11);
     assert_eq!(restored.status.code(), Some(0), "{}", err(&restored));

@@ -17,6 +17,7 @@ use tonic::transport::Endpoint;
 use super::tenure_side::{CLIENTS, Numbers};
 use crate::cluster::{Cluster, Options};
 use crate::gateway::{Gateway, request};
+use crate::process::{processor_time, resident};
 
 /// How often the size of a process is looked at.
 const LOOK: Duration = Duration::from_millis(20);
@@ -92,7 +93,7 @@ async fn grow_log(cluster: &Cluster, clients: &[(Server, SessionId)], entries: u
 fn largest(cluster: &Cluster) -> Result<u64> {
     let mut largest = 0;
     for index in 0..cluster.len() {
-        largest = largest.max(cluster.process(index)?.resident()?);
+        largest = largest.max(resident(cluster.process(index)?)?);
     }
     Ok(largest)
 }
@@ -105,12 +106,12 @@ async fn at_rest(cluster: &Cluster) -> Result<()> {
         ensure!(begun.elapsed() < REST_LIMIT, "the nodes are still busy after {REST_LIMIT:?}");
         let mut used = Vec::new();
         for index in 0..cluster.len() {
-            used.push(cluster.process(index)?.processor_time()?);
+            used.push(processor_time(cluster.process(index)?)?);
         }
         sleep(REST_LOOK).await;
         let mut busy = false;
         for (index, before) in used.into_iter().enumerate() {
-            busy |= cluster.process(index)?.processor_time()?.saturating_sub(before) > REST_LOOK / 10;
+            busy |= processor_time(cluster.process(index)?)?.saturating_sub(before) > REST_LOOK / 10;
         }
         quiet = if busy { 0 } else { quiet + 1 };
     }

@@ -99,18 +99,11 @@ pub(super) fn certificates(data: &Path) -> PathBuf {
     data.with_extension("tls")
 }
 
-/// The file for one node.
-pub(super) fn toml(options: &Options, number: u64, members: &[(u64, SocketAddr)], data: &Path) -> String {
+/// The lines of a node's configuration that the options decide.
+pub(super) fn toml(options: &Options, number: u64, data: &Path) -> String {
     let millis = |value: Duration| format!("\"{}ms\"", value.as_millis());
-    let listen = members.iter().find(|(member, _)| *member == number).map(|(_, address)| address).expect("a node is a member");
-    let mut text = format!(
-        "cluster = {:?}\nnode = \"n{number}\"\nlisten = \"{listen}\"\ndata = {:?}\n",
-        options.name,
-        data.display().to_string()
-    );
-    let members: Vec<String> = members.iter().map(|(number, address)| format!("n{number} = \"{address}\"")).collect();
     let (least, most) = options.election;
-    writeln!(text, "members = {{ {} }}", members.join(", ")).expect("writing to a string");
+    let mut text = String::new();
     for (key, value) in [
         ("break_timeout", options.break_timeout),
         ("scan_interval", options.scan_interval),

@@ -96,7 +96,7 @@ impl Etcd {
 
     /// Kills a node (SIGKILL).
     pub fn kill(&mut self, index: usize) -> Result<()> {
-        self.nodes[index].process.take().context("the node does not run")?.kill()
+        Ok(self.nodes[index].process.take().context("the node does not run")?.kill()?)
     }
 
     /// Starts a node, for the first time or again with what it has on disk.

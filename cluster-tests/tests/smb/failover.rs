@@ -47,5 +47,5 @@ async fn a_client_keeps_its_lease_when_its_node_is_killed() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_keeps_its_lease_when_its_node_hangs() -> Result<()> {
-    survives(async |cluster: &mut Cluster, node| cluster.process(node)?.pause()).await
+    survives(async |cluster: &mut Cluster, node| Ok(cluster.process(node)?.pause()?)).await
 }

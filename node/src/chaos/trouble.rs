@@ -7,7 +7,6 @@ use raft::types::NodeId;
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use rpc::client::Admin;
-use rustix::process::Signal;
 use tokio_util::sync::CancellationToken;
 
 use super::faults::Faults;
@@ -151,11 +150,11 @@ impl Trouble<'_> {
         let node = self.any();
         let fault =
             self.faults.begin(format!("pause {node}"), format!("{node}{} is paused (SIGSTOP)", self.faults.role(node)), &[node]);
-        self.stage.signal(node, Signal::STOP)?;
+        self.stage.pause(node)?;
         self.faults.watch.fell(node.get(), Instant::now());
         self.is(node, Condition::Paused);
         self.wait(STILL, enough).await;
-        self.stage.signal(node, Signal::CONT)?;
+        self.stage.resume(node)?;
         self.faults.watch.recovered(node.get());
         self.is(node, Condition::Up);
         self.faults.over(fault);

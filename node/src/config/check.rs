@@ -55,13 +55,7 @@ impl Faults {
 }
 
 impl Config {
-    /// The configuration that a file with all its overrides describes.
-    pub(super) fn checked(file: File) -> Result<Config, ConfigError> {
-        let (config, faults) = Config::examined(file);
-        faults.into_iter().next().map_or_else(|| Ok(config.expect("it has no fault")), Err)
-    }
-
-    /// Checks the same, and returns every fault. There is no configuration if a fault leaves a needed value open.
+    /// The configuration that a file with all its overrides describes, and every fault. There is no configuration if a fault leaves a needed value open.
     pub(super) fn examined(file: File) -> (Option<Config>, Vec<ConfigError>) {
         let mut faults = Faults::default();
         let config = Config::made(file, &mut faults);

@@ -320,14 +320,6 @@ fn without_certificates_only_this_machine_is_served_unless_it_is_said_so() {
     assert!(load(&format!("http.plaintext = true\n{page}")).is_ok());
 }
 
-#[test]
-fn the_essentials_say_the_same_in_fewer_words() {
-    let config = load(&format!("break_timeout = \"40s\"\n{SMALL}")).expect("it holds");
-    let essentials = config.essentials();
-    assert_eq!(load(&essentials).as_ref(), Ok(&config), "{essentials}");
-    assert!(essentials.contains("break_timeout") && !essentials.contains("scan_interval"), "{essentials}");
-}
-
 /// A value that can mean only one thing is taken, however it is written.
 #[test]
 fn values_are_taken_as_people_write_them() {

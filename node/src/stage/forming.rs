@@ -48,6 +48,6 @@ impl Stage {
 
     /// Whether a node found its port taken, after it had been free when it was chosen.
     fn port_was_taken(&self) -> bool {
-        self.configs.keys().any(|id| self.log_tail(*id).iter().any(|line| line.contains("cannot listen on")))
+        self.log_tails().iter().any(|line| line.contains("cannot listen on"))
     }
 }

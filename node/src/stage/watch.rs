@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use raft::types::NodeId;
 use rpc::client::Admin;
 use rpc::proto::v1::StatusResponse;
+use tenure::local::agreed_leader;
 
 use super::Stage;
 use crate::exit::Failure;
@@ -46,13 +47,8 @@ pub(crate) async fn leader(addresses: &BTreeMap<NodeId, String>, term: u64) -> L
 pub(crate) async fn formed(stage: &Stage, addresses: &BTreeMap<NodeId, String>) -> Result<Leadership, Failure> {
     loop {
         stage.none_fell()?;
-        let answers = statuses(addresses).await;
-        let first = answers.values().next().map(|answer| (answer.leader, answer.term));
-        let agreed = answers.values().all(|answer| answer.formed && Some((answer.leader, answer.term)) == first);
-        if let Some((Some(node), term)) = first
-            && agreed
-            && answers.len() == addresses.len()
-        {
+        let members: Vec<_> = statuses(addresses).await.into_values().filter(|answer| answer.formed).collect();
+        if let Some((node, term)) = agreed_leader(&members, addresses.len()) {
             return Ok(Leadership { node: NodeId::new(node), term, seen: Instant::now() });
         }
         tokio::time::sleep(ASK_EVERY).await;

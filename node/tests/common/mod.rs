@@ -3,10 +3,9 @@
 
 pub mod shell;
 
-use std::collections::BTreeMap;
-use std::fs::File;
+use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::process::{Command, ExitStatus, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use lease::{
@@ -15,18 +14,14 @@ use lease::{
 };
 use rpc::Tls;
 use rpc::client::{Notices, Server, ServerOptions};
-use tenure::local::free_addresses;
+use tenure::local::{self, Launcher, free_addresses};
 
 /// How long anything may take on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The binary, with none of its variables set.
 pub fn tenure() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"TENURE_")) {
-        command.env_remove(name);
-    }
-    command
+    local::command(env!("CARGO_BIN_EXE_tenure"))
 }
 
 /// Runs a command to its end.
@@ -76,17 +71,27 @@ pub fn free_address() -> String {
     free_addresses(1).expect("a free port")[0].to_string()
 }
 
-/// Nodes with their folders, ended and removed when dropped.
+/// A launcher whose failures fail the test, and the commands of an operator.
 pub struct Nodes {
-    pub folder: tempfile::TempDir,
-    pub addresses: BTreeMap<u64, String>,
-    /// The name of the cluster.
-    pub cluster: &'static str,
+    launcher: Launcher,
     /// The certificates that operators show.
     pub operator: Option<PathBuf>,
     /// Those that the SMB server of [`Nodes::holder`] shows.
     pub server: Option<PathBuf>,
-    running: BTreeMap<u64, Child>,
+}
+
+impl Deref for Nodes {
+    type Target = Launcher;
+
+    fn deref(&self) -> &Launcher {
+        &self.launcher
+    }
+}
+
+impl DerefMut for Nodes {
+    fn deref_mut(&mut self) -> &mut Launcher {
+        &mut self.launcher
+    }
 }
 
 impl Nodes {
@@ -97,29 +102,19 @@ impl Nodes {
 
     /// The same with more lines for each, which are made for its number and the folder of all.
     pub fn configured_with(number: u64, more: impl Fn(u64, &Path) -> String) -> Nodes {
-        let folder = tempfile::tempdir().expect("a folder");
-        let free = free_addresses(usize::try_from(number).expect("a few")).expect("free ports");
-        let addresses: BTreeMap<u64, String> = (1..).zip(free.iter().map(ToString::to_string)).collect();
-        let nodes = Nodes { folder, addresses, cluster: "test", operator: None, server: None, running: BTreeMap::new() };
-        let members: Vec<String> = nodes.addresses.iter().map(|(node, address)| format!("n{node} = \"{address}\"")).collect();
-        for node in nodes.addresses.keys() {
-            nodes.configure(*node, &format!("members = {{ {} }}\n{}", members.join(", "), more(*node, nodes.folder.path())));
+        let launcher = Launcher::on_loopback("test", usize::try_from(number).expect("a few")).expect("a folder and free ports");
+        let nodes = Nodes { launcher, operator: None, server: None };
+        for node in 1..=number {
+            nodes.configure(node, &(nodes.members() + &more(node, nodes.folder.path())));
         }
         nodes
     }
 
     /// Writes the configuration of a node; `rest` says how it comes into the cluster.
     pub fn configure(&self, node: u64, rest: &str) {
-        let address = &self.addresses[&node];
-        let data = self.data(node);
         // Generous timings: these tests are about what happens, and share the machine with others.
-        let text = format!(
-            "cluster = \"{}\"\nnode = \"n{node}\"\nlisten = \"{address}\"\ndata = \"{}\"\n{rest}\n\
-             [timings]\nheartbeat = \"100ms\"\nelection_min = \"500ms\"\nelection_max = \"1s\"\n",
-            self.cluster,
-            data.display()
-        );
-        std::fs::write(self.config(node), text).expect("a configuration is written");
+        let rest = format!("{rest}\n[timings]\nheartbeat = \"100ms\"\nelection_min = \"500ms\"\nelection_max = \"1s\"\n");
+        self.launcher.configure(node, &rest).expect("a configuration is written");
     }
 
     /// Adds a node that joins; returns its address.
@@ -137,26 +132,8 @@ impl Nodes {
         self.configure(node, &format!("join = [{}]", join.join(", ")));
     }
 
-    pub fn config(&self, node: u64) -> PathBuf {
-        self.folder.path().join(format!("n{node}.toml"))
-    }
-
-    pub fn data(&self, node: u64) -> PathBuf {
-        self.folder.path().join(format!("n{node}"))
-    }
-
     pub fn start(&mut self, node: u64) {
-        let log = File::options().create(true).append(true).open(self.folder.path().join(format!("n{node}.log")));
-        let child = tenure()
-            .arg("serve")
-            .arg("--config")
-            .arg(self.config(node))
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(log.expect("a log is written"))
-            .spawn()
-            .expect("a node starts");
-        self.running.insert(node, child);
+        self.launcher.start(node, self.launcher.serve(node, tenure())).expect("a node starts");
     }
 
     /// Starts a node that joins, and waits until it waits to be added.
@@ -183,24 +160,18 @@ impl Nodes {
         self.leader();
     }
 
-    pub fn log(&self, node: u64) -> String {
-        std::fs::read_to_string(self.folder.path().join(format!("n{node}.log"))).unwrap_or_default()
-    }
-
     pub fn process(&self, node: u64) -> u32 {
         self.running[&node].id()
     }
 
     /// SIGKILL.
     pub fn kill(&mut self, node: u64) {
-        let mut child = self.running.remove(&node).expect("it runs");
-        child.kill().and_then(|()| child.wait()).expect("it is killed");
+        self.take(node).and_then(|mut process| process.kill()).expect("it is killed");
     }
 
     /// Starts those again that have ended, as a supervisor does; how they ended.
     pub fn revive(&mut self) -> Vec<ExitStatus> {
-        let ended = |(node, child): (&u64, &mut Child)| Some((*node, child.try_wait().expect("it is waited for")?));
-        let ended: Vec<(u64, ExitStatus)> = self.running.iter_mut().filter_map(ended).collect();
+        let ended: Vec<(u64, ExitStatus)> = std::iter::from_fn(|| self.next_ended()).collect();
         for (node, _) in &ended {
             self.start(*node);
         }
@@ -209,9 +180,7 @@ impl Nodes {
 
     /// Waits until a node has ended by itself; its exit code.
     pub fn ended(&mut self, node: u64) -> Option<i32> {
-        let mut child = self.running.remove(&node).expect("it was started");
-        let status = until(&format!("n{node} to end: {}", self.log(node)), || child.try_wait().expect("it is waited for"));
-        status.code()
+        self.take(node).and_then(|mut process| process.wait(PATIENCE)).unwrap_or_else(|error| panic!("{error}")).code()
     }
 
     /// An SMB server with a client that has a file open under RWH, and a durable handle if it asks for one.
@@ -270,11 +239,7 @@ impl Nodes {
 
 impl Drop for Nodes {
     fn drop(&mut self) {
-        for child in self.running.values_mut() {
-            // Whether it had ended already does not matter.
-            let _gone = child.kill();
-            let _gone = child.wait();
-        }
+        self.running.clear();
         if std::thread::panicking() {
             for node in self.addresses.keys() {
                 eprintln!("--- n{node}\n{}", self.log(*node));
