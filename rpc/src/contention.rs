@@ -29,6 +29,10 @@ pub struct Contended {
 #[derive(Debug, Clone, Default)]
 pub struct Contention(Arc<Mutex<HashMap<FileKey, Contended>>>);
 
+// Programs may rely on the public types being unwind safe, which parking_lot's locks are not.
+impl std::panic::UnwindSafe for Contention {}
+impl std::panic::RefUnwindSafe for Contention {}
+
 impl Contention {
     /// A client is told of a break.
     pub fn broken(&self, file: &FileKey, name: &Arc<str>) {

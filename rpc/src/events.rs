@@ -38,6 +38,10 @@ pub struct Events {
     coming: broadcast::Sender<Event>,
 }
 
+// Programs may rely on the public types being unwind safe, which parking_lot's locks are not.
+impl std::panic::UnwindSafe for Events {}
+impl std::panic::RefUnwindSafe for Events {}
+
 impl Default for Events {
     fn default() -> Events {
         Events { past: Arc::default(), coming: broadcast::Sender::new(EVENTS_MAX) }

@@ -14,6 +14,10 @@ pub struct Recorder {
     events: Arc<Mutex<Vec<Event>>>,
 }
 
+// Programs may rely on the public types being unwind safe, which parking_lot's locks are not.
+impl std::panic::UnwindSafe for Recorder {}
+impl std::panic::RefUnwindSafe for Recorder {}
+
 impl Recorder {
     /// An empty history; its time begins now.
     pub fn begin() -> Recorder {

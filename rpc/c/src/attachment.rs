@@ -31,6 +31,10 @@ pub struct Attachment {
     runtime: Runtime,
 }
 
+// Programs may rely on the public types being unwind safe, which parking_lot's locks are not.
+impl std::panic::UnwindSafe for Attachment {}
+impl std::panic::RefUnwindSafe for Attachment {}
+
 /// What has not been taken yet.
 #[derive(Debug)]
 struct Inbox {

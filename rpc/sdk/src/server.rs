@@ -59,6 +59,9 @@ struct Inner {
     trouble: Trouble,
 }
 
+// Programs may rely on the public types being unwind safe, which parking_lot's locks are not.
+impl std::panic::RefUnwindSafe for Inner {}
+
 impl Server {
     /// Starts a new life of a server: finds a node, attaches to it, and has the life entered in the log.
     ///

@@ -25,6 +25,9 @@ struct Counts {
     attached: Tally<ServerId>,
 }
 
+// Programs may rely on the public types being unwind safe, which parking_lot's locks are not.
+impl std::panic::RefUnwindSafe for Counts {}
+
 impl Default for Activity {
     fn default() -> Activity {
         let counted =
