@@ -13,6 +13,7 @@ import coherence
 import early
 import faults
 import folders
+import hangs
 import rolling
 import trouble
 from harness import mounts
@@ -26,7 +27,7 @@ NO_RESERVED_ROOM = "smb2.durable-open.alloc-size  the file system does not repor
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="file-systems", description=__doc__)
-    parser.add_argument("what", nargs="+", choices=["folders", "faults", "early", "rolling", *FILE_SYSTEMS], help="file systems, or the checks of a share's folder, of faults, of early answers or of a rolling upgrade")
+    parser.add_argument("what", nargs="+", choices=["folders", "faults", "hangs", "early", "rolling", *FILE_SYSTEMS], help="file systems, or the checks of a share's folder, of faults, of storage that hangs, of early answers or of a rolling upgrade")
     parser.add_argument("--programs", type=Path, default=Path("target/debug"), help="the folder that cargo has built into")
     parser.add_argument("--only", default="", help="only checks with this in their name")
     parser.add_argument("--kills", type=int, metavar="SECONDS", help="also kill nodes under load for so long")
@@ -85,7 +86,7 @@ def early_checks() -> Checks:
 
 
 def all_checks(arguments: argparse.Namespace) -> Checks:
-    groups = {"folders": iter(checks_in(folders)), "faults": iter(checks_in(faults)), "early": early_checks(), "rolling": rolling.checks(arguments.upgrade_from)}
+    groups = {"folders": iter(checks_in(folders)), "faults": iter(checks_in(faults)), "hangs": iter(checks_in(hangs)), "early": early_checks(), "rolling": rolling.checks(arguments.upgrade_from)}
     for what in arguments.what:
         for name, check in groups.get(what) or checks_on(FILE_SYSTEMS[what](), arguments):
             yield f"{what}: {name}", check

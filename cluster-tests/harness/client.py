@@ -113,13 +113,13 @@ class File:
 class Client:
     tree: TreeConnect
 
-    def connect(self, host: str) -> bool:
+    def connect(self, host: str, share: str = "share") -> bool:
         try:
             connection = Connection(uuid.uuid4(), host, 445)
             connection.connect(timeout=PATIENCE)
             session = Session(connection, "alice", "secret", require_encryption=False, auth_protocol="ntlm")
             session.connect()
-            self.tree = TreeConnect(session, rf"\\{host}\share")
+            self.tree = TreeConnect(session, rf"\\{host}\{share}")
             self.tree.connect()
         except (OSError, ValueError, SMBException):
             return False

@@ -6,6 +6,8 @@ mod book;
 mod conformance;
 #[path = "tidy/edges.rs"]
 mod edges;
+#[path = "tidy/layers.rs"]
+mod layers;
 #[path = "tidy/lint.rs"]
 mod lint;
 #[path = "tidy/programs.rs"]

@@ -4,7 +4,7 @@ mod check;
 mod error;
 mod exposure;
 mod file;
-mod log_filter;
+pub(crate) mod log_filter;
 mod loose;
 mod near;
 mod overrides;

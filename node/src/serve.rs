@@ -4,6 +4,7 @@ mod absence;
 mod broken;
 mod check;
 mod chronicle;
+mod deadline;
 mod folder;
 mod forming;
 mod joining;
@@ -19,6 +20,7 @@ mod watcher;
 mod web;
 
 use std::backtrace::{Backtrace, BacktraceStatus};
+use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -35,6 +37,9 @@ pub(crate) use watcher::watch_parent;
 
 /// Below this limit of open files, a single session cannot have as many opens as the default limits allow.
 const OPEN_FILES_ADVISED: u64 = 32_768;
+
+/// How long a node that has stopped waits for tasks that still run.
+const TASKS_END_WITHIN: Duration = Duration::from_millis(500);
 
 /// Runs a node until it is told to stop or cannot go on.
 pub(crate) fn run(serve: Serve) -> Result<(), Failure> {
@@ -53,8 +58,8 @@ pub(crate) fn run(serve: Serve) -> Result<(), Failure> {
         warn_of_variables();
         life::live(config, serve.lifeline, serve.peer_addresses).await
     });
-    // What still runs belongs to connections that did not close in time; the node does not wait for them.
-    runtime.shutdown_background();
+    // Ending the tasks closes their ports and files. The exit would not, while Linux keeps the process for a file system that hangs.
+    runtime.shutdown_timeout(TASKS_END_WITHIN);
     ended
 }
 

@@ -10,7 +10,7 @@ use tracing_subscriber::fmt::format::FmtSpan;
 use tracing_subscriber::prelude::*;
 use tracing_subscriber::{EnvFilter, Registry};
 
-use crate::config::{Config, LogFormat};
+use crate::config::{Config, LogFormat, log_filter};
 use crate::exit::Failure;
 
 /// Libraries that would drown what the node has to say, openraft by a warning for each heartbeat to a node that is down. A filter that
@@ -44,7 +44,7 @@ pub(crate) struct Telemetry {
 /// Starts logging and, if there is a collector, tracing. Within the runtime that the traces are sent from.
 pub(crate) fn start(config: &Config) -> Result<Telemetry, Failure> {
     let filter = &config.log_filter;
-    let filter = EnvFilter::builder().parse(format!("{QUIET},{ALWAYS},{filter}")).map_err(|error| {
+    let filter = EnvFilter::builder().parse(format!("{QUIET},{ALWAYS},{}", log_filter::with_aliases(filter))).map_err(|error| {
         Failure::Usage(format!("log.filter ({filter}) is not a valid filter: {error}; write as in \"info\" or \"warn,raft=debug\""))
     })?;
     let lines = tracing_subscriber::fmt::layer().with_writer(stderr::Lines { wanted: true }).with_span_events(FmtSpan::NONE);

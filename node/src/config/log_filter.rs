@@ -9,8 +9,8 @@ use super::near::nearest;
 /// The level of parts that the filter does not name.
 pub(super) const DEFAULT: &str = "info";
 const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
-/// Parts of the program that log something, and then the libraries that do.
-const TARGETS: [&str; 21] = [
+/// Parts of the program that log something, then the crates that `smb` covers, and then the libraries.
+const TARGETS: [&str; 26] = [
     "audit",
     "lease",
     "raft",
@@ -18,6 +18,11 @@ const TARGETS: [&str; 21] = [
     "smb",
     "tenure",
     "trace",
+    "smb_files",
+    "smb_logon",
+    "smb_pool",
+    "smb_service",
+    "smb_wire",
     "axum",
     "h2",
     "hyper",
@@ -35,6 +40,51 @@ const TARGETS: [&str; 21] = [
 ];
 /// How many of them are the program's own.
 const OWN_TARGETS: usize = 7;
+
+/// Targets that operators may have in their filters, and the targets under which that code logs.
+const ALIASES: [(&str, &str); 24] = [
+    ("smb::auth", "smb_logon::auth"),
+    ("smb::budget", "smb_service::budget"),
+    ("smb::connection::chain", "smb::dispatch"),
+    ("smb::connection::protect", "smb::request::reply"),
+    ("smb::connection::serve", "smb::dispatch::socket"),
+    ("smb::connection::tcp", "smb::tcp"),
+    ("smb::crypto", "smb_wire::crypto"),
+    ("smb::domain", "smb_logon::domain"),
+    ("smb::files", "smb_files"),
+    ("smb::handler", "smb_service::open"),
+    ("smb::handler::close", "smb_service::open::close"),
+    ("smb::handler::create", "smb_service::create"),
+    ("smb::inbound", "smb_wire::inbound"),
+    ("smb::life", "smb_service::service"),
+    ("smb::notify", "smb_service::notify"),
+    ("smb::own_node", "smb_service::service::own_node"),
+    ("smb::pool", "smb_pool"),
+    ("smb::pool::held", "smb_pool::owned"),
+    ("smb::security", "smb_service::security"),
+    ("smb::share", "smb_service::service::deletion"),
+    ("smb::share", "smb_service::share"),
+    ("smb::shares", "smb_service::shares"),
+    ("smb::shares::table", "smb_service::shares::locks"),
+    ("smb::wire", "smb_wire::wire"),
+];
+
+/// The filter with further parts for its [`ALIASES`]. Of two parts for one target the later counts, so those that the operator wrote come last.
+pub(crate) fn with_aliases(filter: &str) -> String {
+    let mut parts: Vec<(&str, &str)> =
+        filter.split(',').map(|part| part.split_at(part.find(['=', '[']).unwrap_or(part.len()))).collect();
+    // `smb` itself is a prefix of all these targets.
+    parts.retain(|(target, _)| target.starts_with("smb:"));
+    parts.sort_by_key(|(target, _)| target.len());
+    let translate = |(target, rest): (&str, &str)| -> Vec<String> {
+        let further = |(alias, new): (&str, &str)| {
+            let below = if alias.starts_with(target) { "" } else { target.strip_prefix(alias)? };
+            Some(format!("{new}{below}{rest},"))
+        };
+        ALIASES.into_iter().filter_map(further).collect()
+    };
+    parts.into_iter().flat_map(translate).collect::<String>() + filter
+}
 
 /// The filter without what does not matter in it.
 ///

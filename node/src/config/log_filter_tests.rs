@@ -39,3 +39,19 @@ fn what_would_be_taken_for_a_name_is_refused() {
         assert!(refusal.contains(says), "{written}: {refusal}");
     }
 }
+
+#[test]
+fn targets_of_the_smb_server_reach_the_crates_that_have_their_code() {
+    for (written, applied) in [
+        ("info,smb=debug", "info,smb=debug"),
+        ("warn,smb::files=debug", "smb_files=debug,warn,smb::files=debug"),
+        ("smb::files::lock", "smb_files::lock,smb::files::lock"),
+        ("smb::dom=off", "smb_logon::domain=off,smb::dom=off"),
+        (
+            "smb::life::looks=off,smb::life=info",
+            "smb_service::service=info,smb_service::service::looks=off,smb::life::looks=off,smb::life=info",
+        ),
+    ] {
+        assert_eq!(super::with_aliases(written), applied);
+    }
+}

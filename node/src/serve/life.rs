@@ -17,7 +17,7 @@ use super::meeting::{belong, is_formed, meet};
 use super::security::{self, Security};
 use super::watcher::Watcher;
 use super::web::{self, Web};
-use super::{broken, folder, notify, reload, smb};
+use super::{broken, deadline, folder, notify, reload, smb};
 use crate::config::{Config, Id};
 use crate::exit::Failure;
 
@@ -29,6 +29,7 @@ pub(crate) fn cluster_id(name: &str) -> ClusterId {
 /// Runs the node until a signal, or until it must not go on.
 pub(super) async fn live(config: Config, lifeline: bool, peer_addresses: Vec<(Id, String)>) -> Result<(), Failure> {
     let mut ends = Ends::listen(lifeline)?;
+    deadline::watch()?;
     let cluster = cluster_id(&config.cluster);
     let security = security::load(&config)?;
     let front = smb::read(&config)?;
@@ -180,6 +181,7 @@ async fn hand_over(
     why: &str,
 ) {
     tracing::info!("stopping: {why}");
+    deadline::begin();
     notify::stopping();
     crate::telemetry::note_stop();
     // Its clients go first, while the cluster can still be told of it: what they have open waits for them, or is closed.

@@ -23,16 +23,17 @@ const IDLE_MAX: Duration = Duration::from_secs(2);
 
 static COMMON: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(COMMON_THREADS_MAX)));
 
-/// A runtime of which only the pool of blocking threads is used. The semaphores are its limit.
+/// A runtime for its pool of blocking threads, of which the semaphores are the limit. Its one worker queues detached work, even while the node's runtime stops.
 static POOL: LazyLock<Runtime> = LazyLock::new(|| {
-    Builder::new_current_thread()
+    Builder::new_multi_thread()
+        .worker_threads(1)
         .thread_name("files")
         .thread_stack_size(STACK_BYTES)
         .thread_keep_alive(IDLE_MAX)
         .max_blocking_threads(1 << 20)
         .on_thread_start(|| IS_FILE_THREAD.set(true))
         .build()
-        .expect("a runtime without drivers needs nothing of the host")
+        .expect("the process can start one thread")
 });
 
 thread_local! {
@@ -81,9 +82,11 @@ impl Threads {
 
     /// Runs work for which nobody waits. A thread that may wait for the file system runs it itself.
     pub fn run_detached(&self, work: impl FnOnce() + Send + 'static) {
-        let Some(runtime) = runtime_of_this_thread() else { return work() };
+        if runtime_of_this_thread().is_none() {
+            return work();
+        }
         let threads = self.clone();
-        runtime.spawn(async move { threads.run(work).await });
+        POOL.spawn(async move { threads.run(work).await });
     }
 
     /// True if further work would have to wait.

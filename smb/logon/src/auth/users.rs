@@ -14,7 +14,7 @@ use std::time::Duration;
 pub use edit::{Changed, check_user_name, with_password, without_user};
 pub use table::Account;
 pub(crate) use table::sid_of_user;
-use table::{Table, User};
+use table::{User, UserList};
 use tokio::sync::{Notify, watch};
 use tokio::time::MissedTickBehavior;
 
@@ -41,7 +41,7 @@ const SETTLED_AFTER: Duration = Duration::from_millis(250);
 pub struct Users {
     /// The file that they come from; none if they come from nowhere.
     path: Option<Arc<Path>>,
-    current: Arc<watch::Sender<Arc<Table>>>,
+    current: Arc<watch::Sender<Arc<UserList>>>,
     /// Notified when the file is to be looked at now.
     asked: Arc<Notify>,
 }
@@ -98,7 +98,7 @@ impl Users {
     /// # Errors
     /// [`UsersError::Line`] for the first line that is wrong.
     pub fn parse(text: &str) -> Result<Self, UsersError> {
-        Ok(Self { current: Arc::new(watch::Sender::new(Arc::new(Table::parse(text)?))), ..Self::default() })
+        Ok(Self { current: Arc::new(watch::Sender::new(Arc::new(UserList::parse(text)?))), ..Self::default() })
     }
 
     /// Reads the file again whenever it has changed, for as long as this is polled. What cannot be used is logged, and the users from before
@@ -188,12 +188,12 @@ impl Users {
         self.current.subscribe()
     }
 
-    fn now(&self) -> Arc<Table> {
+    fn now(&self) -> Arc<UserList> {
         Arc::clone(&self.current.borrow())
     }
 
     /// Reads the file, and once more a moment later for as long as it goes on changing.
-    async fn read_settled(&self, path: &Path) -> Result<Arc<Table>, UsersError> {
+    async fn read_settled(&self, path: &Path) -> Result<Arc<UserList>, UsersError> {
         let mut last = read_aside(path, self.now()).await;
         while last.as_ref().map_or(true, |read| *read != self.now()) {
             tokio::time::sleep(SETTLED_AFTER).await;
@@ -227,14 +227,14 @@ impl fmt::Debug for Users {
 }
 
 /// Reads a file on a thread that serves no client.
-async fn read_aside(path: &Path, known: Arc<Table>) -> Result<Arc<Table>, UsersError> {
+async fn read_aside(path: &Path, known: Arc<UserList>) -> Result<Arc<UserList>, UsersError> {
     let own = path.to_owned();
     let read = tokio::task::spawn_blocking(move || read(&own, &known)).await;
     read.map_err(|error| UsersError::Io { path: path.to_owned(), source: error.into() })?
 }
 
 /// Reads a file. Returns `known` if the file still has the text of that table.
-fn read(path: &Path, known: &Arc<Table>) -> Result<Arc<Table>, UsersError> {
+fn read(path: &Path, known: &Arc<UserList>) -> Result<Arc<UserList>, UsersError> {
     let io = |source| UsersError::Io { path: path.to_owned(), source };
     let file = File::open(path).map_err(io)?;
     if file.metadata().map_err(io)?.is_dir() {
@@ -250,7 +250,7 @@ fn read(path: &Path, known: &Arc<Table>) -> Result<Arc<Table>, UsersError> {
     if known.is_of(&text) {
         return Ok(Arc::clone(known));
     }
-    Table::parse(&text).map(Arc::new).map_err(|error| match error {
+    UserList::parse(&text).map(Arc::new).map_err(|error| match error {
         UsersError::Line { line, what, .. } => UsersError::Line { path: Some(path.to_owned()), line, what },
         error @ (UsersError::Io { .. } | UsersError::Open { .. } | UsersError::TooLarge { .. }) => error,
     })

@@ -17,7 +17,7 @@ macro_rules! or_as_in {
 
 /// The users of one version of the file.
 #[derive(Default)]
-pub(super) struct Table {
+pub(super) struct UserList {
     /// By the name in capitals.
     by_name: BTreeMap<String, User>,
     /// The keys of `by_name`.
@@ -75,15 +75,15 @@ impl User {
     }
 }
 
-impl PartialEq for Table {
-    fn eq(&self, other: &Table) -> bool {
+impl PartialEq for UserList {
+    fn eq(&self, other: &UserList) -> bool {
         self.digest == other.digest
     }
 }
 
-impl Table {
-    pub(super) fn parse(text: &str) -> Result<Table, UsersError> {
-        let mut table = Table { digest: xxh3_128(text.as_bytes()), ..Table::default() };
+impl UserList {
+    pub(super) fn parse(text: &str) -> Result<UserList, UsersError> {
+        let mut table = UserList { digest: xxh3_128(text.as_bytes()), ..UserList::default() };
         let mut derived = BTreeSet::new();
         for (index, line) in text.lines().enumerate() {
             table.add_line(content(line), &mut derived).map_err(|what| UsersError::Line { path: None, line: index + 1, what })?;
