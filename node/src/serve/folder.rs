@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-use raft::store::{LogConfig, OpenError};
+use raft::store::{DataDir, Identity, LogConfig, OpenError};
 use raft::types::ClusterId;
 use raft::{StartError, Store};
 
@@ -13,9 +13,10 @@ use crate::config::Config;
 use crate::exit::Failure;
 
 /// Opens the node's data folder. Blocks while the log is read.
-pub(super) fn open(config: &Config, cluster: ClusterId) -> Result<Store, Failure> {
+pub(super) fn open(config: &Config, cluster: ClusterId) -> Result<(Store, DataDir), Failure> {
     let log = LogConfig { segment_bytes: config.segment, ..LogConfig::default() };
-    Store::open(&config.data, cluster, config.node, &log).map_err(|error| not_started(config, &error))
+    let dir = DataDir::open(&config.data, Identity { cluster, node: config.node }).map_err(|error| refused(config, &error))?;
+    Ok((Store::open_in(dir.clone(), &log).map_err(|error| not_started(config, &error))?, dir))
 }
 
 /// Why the node did not start, and what to do.

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ::smb::SmbServer;
+use raft::store::DataDir;
 use raft::types::ClusterId;
 use raft::{Coordinator, Host};
 use rpc::{Listener, PeerOptions, PeerTransport, ServeError, ServeOptions, Tls, serve};
@@ -40,7 +41,7 @@ pub(super) async fn live(config: Config, lifeline: bool, peer_addresses: Vec<(Id
     let served = smb::served(front.as_ref(), &config, &mut options);
     let chronicle = Chronicle::new(options.events.clone(), options.contention.clone());
     let before = folder::Before::look(&config.data);
-    let coordinator = start(&config, cluster, &security, &chronicle, peer_addresses).await?;
+    let (coordinator, data) = start(&config, cluster, &security, &chronicle, peer_addresses).await?;
     let formed = is_formed(&coordinator).await?;
     let node = config.node;
     tracing::info!(%node, cluster = config.cluster, data = %config.data.display(), listen = %config.listen, "started");
@@ -93,7 +94,7 @@ pub(super) async fn live(config: Config, lifeline: bool, peer_addresses: Vec<(Id
     };
     let (why, end) = ended?;
     tokio::select! {
-        () = hand_over(coordinator, left, serving, smb, why) => end,
+        () = hand_over((coordinator, data), left, serving, smb, why) => end,
         why = ends.next() => Err(Failure::Refused(format!("stopped immediately by a second stop request ({why})"))),
     }
 }
@@ -145,7 +146,7 @@ async fn start(
     security: &Security,
     chronicle: &Arc<Chronicle>,
     peer_addresses: Vec<(Id, String)>,
-) -> Result<Coordinator, Failure> {
+) -> Result<(Coordinator, DataDir), Failure> {
     let settings = raft::Config {
         heartbeat: config.heartbeat,
         election_timeout_min: config.election_min,
@@ -167,14 +168,15 @@ async fn start(
     let transport = Arc::new(PeerTransport::new(options));
     let opened = config.clone();
     let store = tokio::task::spawn_blocking(move || folder::open(&opened, cluster)).await;
-    let store = store.map_err(|error| Failure::Refused(format!("cannot open the data folder: {error}")))??;
+    let (store, data) = store.map_err(|error| Failure::Refused(format!("cannot open the data folder: {error}")))??;
     let host = Host { observer: Some(Arc::clone(chronicle) as _), ..Host::default() };
-    Coordinator::start_on(host, settings, store, transport).await.map_err(|error| folder::not_started(config, &error))
+    let started = Coordinator::start_on(host, settings, store, transport).await;
+    Ok((started.map_err(|error| folder::not_started(config, &error))?, data))
 }
 
 /// Leaves in order: leadership first, while the others can still be reached; then the listener.
 async fn hand_over(
-    coordinator: Coordinator,
+    (coordinator, data): (Coordinator, DataDir),
     left: CancellationToken,
     mut serving: JoinSet<Result<(), ServeError>>,
     smb: Option<(SmbServer, Watcher)>,
@@ -193,5 +195,9 @@ async fn hand_over(
     left.cancel();
     // How serving ended does not matter any more.
     while serving.join_next().await.is_some() {}
+    // A thread that waits for a hung share keeps its handles, and keeps the exit from closing the lock's file.
+    if let Err(error) = data.unlock() {
+        tracing::warn!(%error, "cannot unlock the data folder; the end of the process does");
+    }
     tracing::info!("stopped");
 }

@@ -58,8 +58,8 @@ pub struct DataDir {
     path: PathBuf,
     identity: Identity,
     disk: Arc<dyn Disk>,
-    /// Held for its lock; absent on a simulated disk.
-    _lock: Option<Arc<File>>,
+    /// Absent on a simulated disk.
+    lock: Option<Arc<File>>,
 }
 
 impl DataDir {
@@ -76,7 +76,7 @@ impl DataDir {
     }
 
     fn open_on(disk: Arc<dyn Disk>, path: &Path, identity: Identity, lock: Option<Arc<File>>) -> Result<DataDir, OpenError> {
-        let dir = DataDir { path: path.to_owned(), identity, disk, _lock: lock };
+        let dir = DataDir { path: path.to_owned(), identity, disk, lock };
         match read_identity(dir.disk.as_ref(), path)? {
             Some(found) if found == identity => {}
             Some(found) => return Err(OpenError::Foreign { path: path.to_owned(), found, expected: identity }),
@@ -123,6 +123,11 @@ impl DataDir {
 
     pub(super) fn log_path(&self) -> PathBuf {
         self.path.join("log")
+    }
+
+    /// Lets another process open the folder although handles are left. The caller has stopped all stores on it.
+    pub fn unlock(&self) -> io::Result<()> {
+        self.lock.as_deref().map_or(Ok(()), File::unlock)
     }
 
     pub(super) fn snapshot_path(&self) -> PathBuf {

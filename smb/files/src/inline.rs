@@ -8,10 +8,9 @@ use std::sync::Once;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
-use tokio::runtime::RuntimeFlavor;
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Notify;
 
-use super::threads::runtime_of_this_thread;
 use super::volume::Volume;
 
 /// A worker that has waited so long for a disk counts as stuck.
@@ -39,7 +38,7 @@ impl InlineCall {
     /// None if the volume is remote or slow, or if half of the runtime's workers wait for disks already.
     pub fn begin(volume: &Volume) -> Option<InlineCall> {
         static WATCHDOG: Once = Once::new();
-        let runtime = runtime_of_this_thread().filter(|_| volume.answers_at_once())?;
+        let runtime = Handle::try_current().ok().filter(|_| volume.answers_at_once())?;
         if IS_INSIDE.get() {
             // The permission of the outer call covers this one.
             return Some(InlineCall(None));
@@ -91,7 +90,7 @@ pub async fn worker_is_stuck() {
 
 /// Waits for another thread or process, which may itself wait for the file system. A worker first passes its other tasks to a new thread.
 pub(crate) fn wait_for_other<T>(wait: impl FnOnce() -> T) -> T {
-    let is_worker = runtime_of_this_thread().is_some_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
+    let is_worker = Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
     if is_worker { tokio::task::block_in_place(wait) } else { wait() }
 }
 

@@ -72,6 +72,7 @@ mod streams;
 mod symlinks;
 #[cfg(test)]
 mod tests;
+mod thread_pool;
 mod threads;
 mod tree;
 mod turns;

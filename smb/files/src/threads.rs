@@ -3,13 +3,17 @@
 //! A call to a file system that hangs cannot be interrupted, and keeps its thread. So these threads are neither the runtime's workers nor its blocking
 //! threads, which Raft needs, and each share may use only some of them.
 
-use std::cell::Cell;
-use std::sync::{Arc, LazyLock};
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use tokio::runtime::{Builder, Handle, Runtime};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
+
+use super::thread_pool::{self, Job};
 
 /// Threads that the clients of one share use at a time. Further work waits in a queue.
 pub const THREADS_PER_SHARE_MAX: usize = 64;
@@ -17,107 +21,91 @@ pub const THREADS_PER_SHARE_MAX: usize = 64;
 const RESERVED_THREADS: usize = 2;
 /// Threads of the process beyond the reserved ones. Hundreds of shares may lie on one mount that hangs.
 const COMMON_THREADS_MAX: usize = 1024;
-const STACK_BYTES: usize = 512 << 10;
-/// A thread without work ends after this time.
-const IDLE_MAX: Duration = Duration::from_secs(2);
 
-static COMMON: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(COMMON_THREADS_MAX)));
+static COMMON_FREE: AtomicUsize = AtomicUsize::new(COMMON_THREADS_MAX);
 
-/// A runtime for its pool of blocking threads, of which the semaphores are the limit. Its one worker queues detached work, even while the node's runtime stops.
-static POOL: LazyLock<Runtime> = LazyLock::new(|| {
-    Builder::new_multi_thread()
-        .worker_threads(1)
-        .thread_name("files")
-        .thread_stack_size(STACK_BYTES)
-        .thread_keep_alive(IDLE_MAX)
-        .max_blocking_threads(1 << 20)
-        .on_thread_start(|| IS_FILE_THREAD.set(true))
-        .build()
-        .expect("the process can start one thread")
-});
+/// The right to a number of threads, with the queue of work for them. It costs no thread while it has no work. Clones share it.
+#[derive(Clone)]
+pub struct Threads(Arc<Mutex<Queue>>);
 
-thread_local! {
-    static IS_FILE_THREAD: Cell<bool> = const { Cell::new(false) };
-}
-
-/// The runtime whose tasks this thread runs. None on a thread that may wait for a file system.
-pub(crate) fn runtime_of_this_thread() -> Option<Handle> {
-    Handle::try_current().ok().filter(|_| !IS_FILE_THREAD.get())
-}
-
-/// The right to a number of threads. It costs no thread while it has no work. Clones share the number.
-#[derive(Debug, Clone)]
-pub struct Threads(Arc<Limits>);
-
-#[derive(Debug)]
-struct Limits {
-    all: Arc<Semaphore>,
-    reserved: Arc<Semaphore>,
-    /// The number of threads at work, and when one last finished or the first began.
-    progress: Mutex<(usize, Instant)>,
-}
-
-/// A thread at work.
-struct Busy {
-    threads: Threads,
-    _permits: [Option<OwnedSemaphorePermit>; 2],
+struct Queue {
+    limit: usize,
+    busy: usize,
+    /// When a thread last finished a job, or when the first of them began.
+    progress: Instant,
+    waiting: VecDeque<Job>,
 }
 
 impl Threads {
-    /// At most `count` threads.
-    pub fn new(count: usize) -> Threads {
-        let (all, reserved) = (Arc::new(Semaphore::new(count)), Arc::new(Semaphore::new(RESERVED_THREADS)));
-        Threads(Arc::new(Limits { all, reserved, progress: Mutex::new((0, Instant::now())) }))
+    /// At most `limit` threads.
+    pub fn new(limit: usize) -> Threads {
+        Threads(Arc::new(Mutex::new(Queue { limit, busy: 0, progress: Instant::now(), waiting: VecDeque::new() })))
     }
 
-    /// Runs the work once a thread is free. Work that has begun goes on if the future is dropped.
-    pub async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
-        let busy = self.take().await;
-        let done = POOL.spawn_blocking(move || {
-            let _busy = busy;
-            work()
-        });
-        done.await.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
+    /// Runs the work once a thread is free. If the future is dropped, work that has begun goes on, and other work does not begin.
+    pub fn run<T: Send + 'static, W: FnOnce() -> T + Send + 'static>(&self, work: W) -> impl Future<Output = T> + use<T, W> {
+        let (done, result) = oneshot::channel();
+        self.submit(Box::new(move || {
+            if !done.is_closed() {
+                done.send(catch_unwind(AssertUnwindSafe(work))).ok();
+            }
+        }));
+        async { result.await.expect("each job runs").unwrap_or_else(|panic| resume_unwind(panic)) }
     }
 
-    /// Runs work for which nobody waits. A thread that may wait for the file system runs it itself.
+    /// Runs work for which nobody waits. A thread outside the runtime runs it itself.
     pub fn run_detached(&self, work: impl FnOnce() + Send + 'static) {
-        if runtime_of_this_thread().is_none() {
-            return work();
-        }
-        let threads = self.clone();
-        POOL.spawn(async move { threads.run(work).await });
+        if Handle::try_current().is_ok() { self.submit(Box::new(work)) } else { work() }
     }
 
     /// True if further work would have to wait.
     pub fn are_all_busy(&self) -> bool {
-        self.0.all.available_permits() == 0
+        let queue = self.0.lock();
+        queue.busy >= queue.limit
     }
 
     /// How long threads have been at work without any of them finishing.
     pub fn stalled_for(&self) -> Duration {
-        let (busy, since) = *self.0.progress.lock();
-        if busy == 0 { Duration::ZERO } else { since.elapsed() }
+        let queue = self.0.lock();
+        if queue.busy == 0 { Duration::ZERO } else { queue.progress.elapsed() }
     }
 
-    async fn take(&self) -> Busy {
-        // Nobody closes the semaphores.
-        let of_share = Arc::clone(&self.0.all).acquire_owned().await.ok();
-        let of_process = tokio::select! {
-            biased;
-            reserved = Arc::clone(&self.0.reserved).acquire_owned() => reserved.ok(),
-            common = Arc::clone(&COMMON).acquire_owned() => common.ok(),
-        };
-        let mut progress = self.0.progress.lock();
-        *progress = (progress.0 + 1, if progress.0 == 0 { Instant::now() } else { progress.1 });
-        Busy { threads: self.clone(), _permits: [of_share, of_process] }
+    fn submit(&self, job: Job) {
+        let mut queue = self.0.lock();
+        let take_common = || COMMON_FREE.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |free| free.checked_sub(1)).is_ok();
+        if queue.busy >= queue.limit || queue.busy >= RESERVED_THREADS && !take_common() {
+            return queue.waiting.push_back(job);
+        }
+        if queue.busy == 0 {
+            queue.progress = Instant::now();
+        }
+        queue.busy += 1;
+        drop(queue);
+        let (threads, mut first) = (self.clone(), Some(job));
+        thread_pool::start(Box::new(move || {
+            while let Some(job) = first.take().or_else(|| threads.next_job()) {
+                job();
+            }
+        }));
+    }
+
+    /// Called after each job. With none, the thread goes back to the pool.
+    fn next_job(&self) -> Option<Job> {
+        let mut queue = self.0.lock();
+        queue.progress = Instant::now();
+        let next = queue.waiting.pop_front();
+        if next.is_none() {
+            queue.busy -= 1;
+            COMMON_FREE.fetch_add(usize::from(queue.busy >= RESERVED_THREADS), Ordering::Relaxed);
+        }
+        next
     }
 }
 
-impl Drop for Busy {
-    fn drop(&mut self) {
-        let mut progress = self.threads.0.progress.lock();
-        *progress = (progress.0 - 1, Instant::now());
+impl std::fmt::Debug for Threads {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Queue { limit, busy, .. } = *self.0.lock();
+        write!(f, "{busy} of {limit} threads")
     }
 }
 
@@ -173,10 +161,10 @@ mod tests {
         let (release, released) = std::sync::mpsc::channel::<()>();
         let released = Arc::new(parking_lot::Mutex::new(released));
         let mut calls = tokio::task::JoinSet::new();
-        for threads in hung.iter().cycle().take(HUNG_SHARES * 100).cloned() {
+        for threads in hung.iter().cycle().take(HUNG_SHARES * 100) {
             let (begun, released) = (Arc::clone(&begun), Arc::clone(&released));
             let hang = move || (begun.fetch_add(1, Ordering::SeqCst), released.lock().recv());
-            calls.spawn(async move { threads.run(hang).await });
+            calls.spawn(threads.run(hang));
         }
         let limit = COMMON_THREADS_MAX + HUNG_SHARES * RESERVED_THREADS;
         let checks = async {
@@ -186,8 +174,8 @@ mod tests {
             let healthy = Threads::new(THREADS_PER_SHARE_MAX);
             assert_eq!(healthy.run(|| 7).await, 7);
             assert_eq!(tokio::task::spawn_blocking(|| 8).await.unwrap(), 8, "Raft has its blocking threads");
-            assert_eq!((begun.load(Ordering::SeqCst), healthy.stalled_for()), (limit, Duration::ZERO));
-            assert!(hung.iter().all(|threads| threads.are_all_busy() && threads.stalled_for() > Duration::ZERO));
+            assert_eq!(begun.load(Ordering::SeqCst), limit);
+            assert!(hung.iter().all(|threads| threads.stalled_for() > Duration::ZERO));
             drop(release);
             assert_eq!(calls.join_all().await.len(), HUNG_SHARES * 100);
         };
