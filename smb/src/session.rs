@@ -268,8 +268,10 @@ impl Session {
         if !trees.contains_key(&open.tree) {
             return Err(NtStatus::NETWORK_NAME_DELETED);
         }
-        // A replayed CREATE finds its open here already.
-        opens.entry(open.id).or_insert(open);
+        // The open of a replayed CREATE is here already, or was closed meanwhile.
+        if !open.closed.is_cancelled() {
+            opens.entry(open.id).or_insert(open);
+        }
         Ok(())
     }
 

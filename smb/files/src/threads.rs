@@ -43,6 +43,9 @@ impl Threads {
     }
 
     /// Runs the work once a thread is free. If the future is dropped, work that has begun goes on, and other work does not begin.
+    ///
+    /// # Panics
+    /// If the work does.
     pub fn run<T: Send + 'static, W: FnOnce() -> T + Send + 'static>(&self, work: W) -> impl Future<Output = T> + use<T, W> {
         let (done, result) = oneshot::channel();
         self.submit(Box::new(move || {
@@ -158,12 +161,12 @@ mod tests {
         const HUNG_SHARES: usize = 20;
         let begun = Arc::new(AtomicUsize::new(0));
         let hung: Vec<Threads> = (0..HUNG_SHARES).map(|_| Threads::new(THREADS_PER_SHARE_MAX)).collect();
-        let (release, released) = std::sync::mpsc::channel::<()>();
-        let released = Arc::new(parking_lot::Mutex::new(released));
+        let (release, gate) = std::sync::mpsc::channel::<()>();
+        let gate = Arc::new(parking_lot::Mutex::new(gate));
         let mut calls = tokio::task::JoinSet::new();
         for threads in hung.iter().cycle().take(HUNG_SHARES * 100) {
-            let (begun, released) = (Arc::clone(&begun), Arc::clone(&released));
-            let hang = move || (begun.fetch_add(1, Ordering::SeqCst), released.lock().recv());
+            let (begun, gate) = (Arc::clone(&begun), Arc::clone(&gate));
+            let hang = move || (begun.fetch_add(1, Ordering::SeqCst), gate.lock().recv());
             calls.spawn(threads.run(hang));
         }
         let limit = COMMON_THREADS_MAX + HUNG_SHARES * RESERVED_THREADS;

@@ -120,6 +120,7 @@ pub enum Field {
 
 /// Encodes the results of a call.
 #[derive(Debug, Default)]
+#[must_use]
 pub struct Writer(pub Vec<u8>);
 
 impl Writer {

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use rustix::process::{Resource, getrlimit};
 
-/// A CREATE has a folder, a file and a stream open at most.
-pub const OF_CREATE: u64 = 3;
+/// A request that opens a file has a folder, a file and a stream open at most.
+pub(crate) const OF_CREATE: u64 = 3;
 /// A connection to a pool address has a second descriptor for the watcher.
 pub const OF_CONNECTION: u64 = 2;
 /// A share has its root and the folders in `.tenure` open, and the change journal of each node.
@@ -26,17 +26,16 @@ pub struct Descriptors(u64);
 impl Descriptors {
     /// Counts descriptors that a client is about to use. None if they would reach into the reserve.
     pub fn take(count: u64, client: &dyn std::fmt::Display) -> Option<Descriptors> {
-        // It is read each time, because prlimit(1) can change it.
-        let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-        let fits = |used| Some(used + count).filter(|used| *used <= for_clients(limit));
-        if USED.fetch_update(Ordering::Relaxed, Ordering::Relaxed, fits).is_ok() {
-            return Some(Descriptors(count));
-        }
-        let count = REFUSALS.fetch_add(1, Ordering::Relaxed) + 1;
-        if count.is_power_of_two() {
-            tracing::warn!(%client, limit, count, "a client was refused at the limit of open files; raise LimitNOFILE or ulimit -Hn");
-        }
-        None
+        Descriptors::try_take(count).or_else(|| {
+            note_refusal(client);
+            None
+        })
+    }
+
+    /// The same for a caller that notes the refusal itself.
+    pub(crate) fn try_take(count: u64) -> Option<Descriptors> {
+        let fits = |used| Some(used + count).filter(|used| *used <= for_clients(limit()));
+        USED.fetch_update(Ordering::Relaxed, Ordering::Relaxed, fits).ok().map(|_| Descriptors(count))
     }
 
     /// Counts descriptors that are open already.
@@ -49,6 +48,18 @@ impl Descriptors {
 impl Drop for Descriptors {
     fn drop(&mut self) {
         USED.fetch_sub(self.0, Ordering::Relaxed);
+    }
+}
+
+/// It is read each time, because prlimit(1) can change it.
+fn limit() -> u64 {
+    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
+}
+
+pub(crate) fn note_refusal(client: &dyn std::fmt::Display) {
+    let (count, limit) = (REFUSALS.fetch_add(1, Ordering::Relaxed) + 1, limit());
+    if count.is_power_of_two() {
+        tracing::warn!(%client, limit, count, "a client was refused at the limit of open files; raise LimitNOFILE or ulimit -Hn");
     }
 }
 

@@ -11,6 +11,7 @@ use tenure_sdk::PendingRequest;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use crate::budget::{self, Descriptors};
 use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::service::Service;
@@ -38,6 +39,11 @@ pub struct TooManyWaiting;
 
 /// The front end's side of a request. The service reports its progress here, since protocols differ in what they tell a waiting client.
 pub trait Waiter: Debug + Send + Sync {
+    /// The address of the client, for the log.
+    fn client(&self) -> Option<&str> {
+        None
+    }
+
     /// Ends a wait for other clients early.
     fn cancellation(&self) -> CancellationToken {
         CancellationToken::new()
@@ -89,6 +95,21 @@ impl Caller<'_> {
         work: impl FnOnce() -> smb_files::Result<T> + Send + 'static,
     ) -> smb_files::Result<T> {
         self.wait_for_storage(share.run(cost, work)).await
+    }
+
+    /// Runs work that opens a file. Its descriptors count from when it begins, so that the queue of a hung share uses up none.
+    pub(crate) async fn run_opening<T: Send + 'static>(
+        &mut self,
+        share: &Share,
+        cost: Cost,
+        work: impl FnOnce() -> Result<T> + Send + 'static,
+    ) -> Result<(T, Descriptors)> {
+        let counted = move || Ok(Descriptors::try_take(budget::OF_CREATE).map(|descriptors| (work(), descriptors)));
+        let Some((opened, descriptors)) = self.run(share, cost, counted).await? else {
+            budget::note_refusal(&self.waiter.client().unwrap_or("unknown"));
+            return Err(smb_files::Error::Exhausted.into());
+        };
+        Ok((opened?, descriptors))
     }
 
     pub(crate) async fn wait_for_storage<T>(&mut self, work: impl Future<Output = T>) -> T {

@@ -61,7 +61,7 @@ impl Share {
         }
         let mut patience = Patience::default();
         for _ in 0..TRIES_MAX {
-            let Some(target) = find::find(caller, self, &wanted).await? else { continue };
+            let (Some(target), _descriptors) = find::find(caller, self, &wanted).await? else { continue };
             if let Some(created) = look::open(caller, self, &wanted, &target).await? {
                 return Ok(created);
             }

@@ -77,7 +77,7 @@ impl Open {
     pub(crate) fn new(id: OpenId, share: &Arc<Share>, handle: Arc<Handle>, access: AccessMask, options: CreateOptions) -> Open {
         let (share, key) = (Arc::clone(share), handle.key());
         let (lease, create_guid, closed, linked, look, kept, position, deleting, used, listing, watch) = Default::default();
-        let _descriptors = Descriptors::in_use(1 + u64::from(key.stream.is_some()));
+        let descriptors = Descriptors::in_use(1 + u64::from(key.stream.is_some()));
         Open {
             id,
             share,
@@ -96,7 +96,7 @@ impl Open {
             used,
             listing,
             watch,
-            _descriptors,
+            _descriptors: descriptors,
         }
     }
 

@@ -72,8 +72,8 @@ impl Share {
                 Changes::default()
             }
         };
-        let (listed, _descriptors) = (Arc::new(Semaphore::new(LISTED_MAX)), Descriptors::in_use(budget::OF_SHARE));
-        Share { config, volume, changes, listed, withdrawn: false.into(), _descriptors }
+        let (listed, descriptors) = (Arc::new(Semaphore::new(LISTED_MAX)), Descriptors::in_use(budget::OF_SHARE));
+        Share { config, volume, changes, listed, withdrawn: false.into(), _descriptors: descriptors }
     }
 
     /// Runs file work on the share's own threads. Short work on a local disk that answers quickly stays on this thread.

@@ -6,7 +6,6 @@ mod respond;
 
 use std::sync::Arc;
 
-use smb_service::budget::{self, Descriptors};
 use smb_service::{Created, Share};
 
 use super::{Answer, malformed};
@@ -33,7 +32,6 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         context.connection.refuse(Refusal::OpensPerSession, "a session has too many opens");
         return Err(NtStatus::INSUFFICIENT_RESOURCES);
     }
-    let _descriptors = Descriptors::take(budget::OF_CREATE, &context.connection.peer).ok_or(NtStatus::INSUFFICIENT_RESOURCES)?;
     let created = match reconnect::wanted(context, &request)? {
         Some(again) => {
             context.begin_opening(again.lease.map(|lease| lease.key))?;

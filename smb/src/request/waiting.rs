@@ -61,6 +61,10 @@ impl Context {
 }
 
 impl Waiter for Context {
+    fn client(&self) -> Option<&str> {
+        Some(&self.connection.peer)
+    }
+
     fn cancellation(&self) -> CancellationToken {
         self.cancel.clone()
     }

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use lease::{CreateGuid, Durable, Grant, LeaseRequest, OpenId, OpenedAs, OplockLevel, Reconnect};
-use smb_files::Error::{AccessDenied, InvalidName, NotDirectory, NotFound, PathNotFound};
+use smb_files::Error::{AccessDenied, Exhausted, InvalidName, NotDirectory, NotFound, PathNotFound};
 use smb_files::{Handle, SmbPath};
 use tenure_sdk::{Opened, Reconnected};
 
 use super::rights::maximal;
 use super::{Created, Wanted};
+use crate::budget::{self, Descriptors};
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::open::Open;
@@ -47,6 +48,8 @@ impl Share {
         if open.is_none() && create_guid.is_none() {
             return Err(NotFound.into());
         }
+        // Checked first, since a refusal after the table's answer would close the open.
+        Descriptors::take(budget::OF_CREATE, &caller.waiter.client().unwrap_or("unknown")).ok_or(Exhausted)?;
         let mut file = None;
         if let Some(path) = path.filter(|_| lease.is_some()) {
             let volume = self.volume.clone();

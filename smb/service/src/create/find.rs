@@ -7,6 +7,7 @@ use smb_logon::Token;
 
 use super::target::Target;
 use super::{Wanted, rights};
+use crate::budget::Descriptors;
 use crate::caller::Caller;
 use crate::error::{Error as ServiceError, Result};
 use crate::notify::Event;
@@ -14,9 +15,13 @@ use crate::share::{Cost, Share};
 use crate::terms::{CreateDisposition, CreateOptions};
 
 /// Opens the file that is there, or makes it: before the table is asked, since that knows files by their ids. None if it came or went in between.
-pub(super) async fn find(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &Arc<Wanted>) -> Result<Option<Target>> {
+pub(super) async fn find(
+    caller: &mut Caller<'_>,
+    share: &Arc<Share>,
+    wanted: &Arc<Wanted>,
+) -> Result<(Option<Target>, Descriptors)> {
     let (of_share, token, wanted) = (Arc::clone(share), Arc::clone(&caller.token), Arc::clone(wanted));
-    caller.run(share, Cost::Short, move || Ok(find_now(&of_share, &token, &wanted))).await?
+    caller.run_opening(share, Cost::Short, move || find_now(&of_share, &token, &wanted)).await
 }
 
 fn find_now(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>> {

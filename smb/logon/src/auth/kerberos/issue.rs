@@ -24,6 +24,9 @@ pub(super) fn keytab_record() -> Vec<u8> {
 }
 
 /// A domain with that keytab, and without controllers.
+///
+/// # Panics
+/// If no temporary file can be written.
 pub fn domain() -> Domain {
     let mut file = tempfile::NamedTempFile::new().expect("a temporary file");
     file.write_all(&[vec![5, 2], keytab_record()].concat()).expect("the keytab is written");
