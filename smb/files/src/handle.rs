@@ -184,11 +184,11 @@ impl Handle {
 
     /// What a client may ask of it.
     pub fn stat(&self) -> Result<Stat> {
-        let facts = self.volume.mount().refresh(&self.file)?;
+        let facts = self.refresh(&self.file)?;
         let record = self.volume.records().read(&self.file, self.id)?;
         let base = self.volume.mount().stat(&self.file, self.kind, &facts, record.as_ref());
         match &self.stream {
-            Some(stream) => Ok(Stat::of_stream(base, &self.volume.mount().refresh(&stream.file)?)),
+            Some(stream) => Ok(Stat::of_stream(base, &self.refresh(&stream.file)?)),
             None => Ok(base),
         }
     }
@@ -212,7 +212,7 @@ impl Handle {
     /// As for [`write_at`](Handle::write_at).
     pub fn append(&self, bytes: &[u8]) -> Result<u64> {
         self.alone(|| {
-            let end = self.volume.mount().refresh(self.data()?)?.stx_size;
+            let end = self.refresh(self.data()?)?.stx_size;
             self.write_at(bytes, end)?;
             Ok(end)
         })
@@ -221,7 +221,7 @@ impl Handle {
     /// Sets the end of the stream (MS-FSA 2.1.5.15.4). What is beyond the old one reads as zeroes.
     pub fn set_len(&self, bytes: u64) -> Result<()> {
         // NFS drops a truncation to the size that it has cached.
-        self.volume.mount().refresh(self.data()?)?;
+        self.refresh(self.data()?)?;
         self.change_data(|file| Ok(file.set_len(bytes)?))
     }
 
@@ -231,7 +231,7 @@ impl Handle {
     /// Room is best effort: where the file system can not keep any, writes get it when they come.
     pub fn allocate(&self, bytes: u64) -> Result<()> {
         let data = self.data()?;
-        let facts = self.volume.mount().refresh(data)?;
+        let facts = self.refresh(data)?;
         if bytes < facts.stx_size {
             return self.set_len(bytes);
         }
@@ -249,7 +249,7 @@ impl Handle {
                 Err(errno) => return Err(errno.into()),
             }
             let mount = self.volume.mount();
-            if mount.attribute_blocks() > 0 && mount.refresh(data)?.stx_blocks.saturating_mul(STAT_BLOCK_BYTES) < bytes {
+            if mount.attribute_blocks() > 0 && self.refresh(data)?.stx_blocks.saturating_mul(STAT_BLOCK_BYTES) < bytes {
                 // This file has no block for attributes, so one of its data is taken for that. The client has the room that it asked for either way.
                 fallocate(data, FallocateFlags::KEEP_SIZE, bytes, mount.attribute_blocks() * STAT_BLOCK_BYTES).ok();
             }
@@ -338,7 +338,7 @@ impl Handle {
     /// Changes the data, and sees to the time of that: a change to a stream is one to its file (MS-FSA 2.1.1.4).
     pub(super) fn change_data<T>(&self, change: impl FnOnce(&File) -> Result<T>) -> Result<T> {
         let kept = self.keeps_written.load(Ordering::Relaxed);
-        let before = if kept { Some(self.volume.mount().refresh(&self.file)?) } else { None };
+        let before = if kept { Some(self.refresh(&self.file)?) } else { None };
         // NFS would write a whole cached page, with bytes that another node has changed since.
         let _turn = self.without_cached_pages()?;
         self.has_written.store(true, Ordering::Relaxed);

@@ -14,6 +14,7 @@ use rustix::fs::{Advice, FallocateFlags, FileType, FsWord, RawDir, Statx, fadvis
 use rustix::io::Errno;
 
 use super::error::{Error, Result};
+use super::late_errors::LateErrors;
 use super::stat::STAT_BLOCK_BYTES;
 use super::{directory, identity};
 
@@ -156,8 +157,13 @@ impl Mount {
     }
 
     pub(super) fn refresh_past(&self, cache: Cache, file: impl AsFd) -> Result<Statx> {
+        self.refresh_recording(cache, file, &LateErrors::default())
+    }
+
+    /// A refresh may sync the descriptor, and so receive the one report of a failed write. `late_errors` keeps that for the next FLUSH.
+    pub(super) fn refresh_recording(&self, cache: Cache, file: impl AsFd, late_errors: &LateErrors) -> Result<Statx> {
         if cache == Cache::Daemon {
-            self.refresh_daemon(&file)?;
+            self.refresh_daemon(&file, late_errors)?;
         }
         let mut facts = if cache == Cache::Coherent { identity::facts(file)? } else { identity::synced_facts(file)? };
         // For clients only data has an allocation size, and an empty file has none.
@@ -167,7 +173,7 @@ impl Mount {
     }
 
     /// Makes a call that changes nothing, but that the daemon has to pass to its server. The answer replaces what it has cached.
-    fn refresh_daemon(&self, file: impl AsFd) -> Result<()> {
+    fn refresh_daemon(&self, file: impl AsFd, late_errors: &LateErrors) -> Result<()> {
         let cached = identity::facts(&file)?;
         let refreshed = if identity::file_type(&cached) == FileType::Directory {
             read_first_entries(&file)
@@ -175,7 +181,7 @@ impl Mount {
             Ok(())
         } else {
             // A sync is slower than a punch, but harmless everywhere, and a full volume takes it.
-            let sync = || Ok(fsync(&file)?);
+            let sync = || late_errors.sync(|| Ok(fsync(&file)?));
             match self.punches.get() {
                 Some(true) if cached.stx_size < BEHIND_ALL_DATA => match punch_behind_end(&file).map_err(Error::from) {
                     Err(Error::DiskFull) => sync(),

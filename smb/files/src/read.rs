@@ -1,8 +1,10 @@
 //! Reading an open file, past what this node's mount has cached if another node may have changed that.
 
+use std::fs::File;
 use std::os::unix::fs::FileExt;
 
 use rustix::buffer::spare_capacity;
+use rustix::fs::Statx;
 use rustix::io::{Errno, pread};
 
 use super::error::{Error, Result};
@@ -52,11 +54,17 @@ impl Handle {
         Ok(buffer.len() - begins)
     }
 
+    /// The attributes of one of this handle's descriptors, with all changes that other nodes have published.
+    pub(super) fn refresh(&self, file: &File) -> Result<Statx> {
+        let mount = self.volume.mount();
+        mount.refresh_recording(mount.caches().data, file, &self.late_errors)
+    }
+
     /// Drops all that the mount has cached of the data, unless the mount is coherent.
     pub(super) fn refreshed(&self) -> Result<Option<Turn>> {
         let turn = self.without_cached_pages()?;
         if turn.is_some() {
-            self.volume.mount().refresh(self.data()?)?;
+            self.refresh(self.data()?)?;
         }
         Ok(turn)
     }

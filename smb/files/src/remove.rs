@@ -54,7 +54,7 @@ impl Handle {
 
     /// Whether the file has other names too (hard links), which stay when this one is deleted.
     pub fn has_other_names(&self) -> Result<bool> {
-        Ok(self.stream.is_none() && self.kind == Kind::File && self.volume.mount().refresh(&self.file)?.stx_nlink > 1)
+        Ok(self.stream.is_none() && self.kind == Kind::File && self.refresh(&self.file)?.stx_nlink > 1)
     }
 
     /// Whether the directory has no entries, not even ones that clients do not see (MS-FSA 2.1.5.15.3).

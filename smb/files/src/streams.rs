@@ -46,7 +46,7 @@ impl Handle {
         }
         all.sort_by_cached_key(|stream| stream.name.as_ref().map(Name::folded));
         if self.kind == Kind::File {
-            let data = Stat::new(Kind::File, &self.volume.mount().refresh(&self.file)?, None);
+            let data = Stat::new(Kind::File, &self.refresh(&self.file)?, None);
             all.insert(0, StreamInfo::new(None, &data));
         }
         Ok(all)
