@@ -16,6 +16,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::error::{Error, Result};
 use super::mount::{Cache, Mount};
+use super::mutation::Mutation;
 use super::name::Name;
 use super::{hidden, identity};
 
@@ -137,7 +138,7 @@ pub(super) fn path_of(file: impl AsFd) -> PathBuf {
 fn may_be_renamed(directory: impl AsFd, folder: FileId, name: &Name) -> bool {
     let mut note = [0; 8];
     match lgetxattr(path_of(&directory).join(name.on_host()), RENAMED_XATTR, &mut note[..]) {
-        Ok(_) => note != note_of(folder, name),
+        Ok(_) => note != note_of(folder, name) && !Mutation::TrustsCachedName.is_on(),
         Err(Errno::NODATA | Errno::OPNOTSUPP) => false,
         Err(_) => identity::facts_at(&directory, name).is_ok(),
     }

@@ -9,6 +9,7 @@ use rustix::io::Errno;
 use super::error::{Error, Result};
 use super::handle::Handle;
 use super::late_errors::SyncMark;
+use super::mutation::Mutation;
 
 impl Handle {
     /// Returns once the data is on the disk, as far as the host can tell.
@@ -41,6 +42,7 @@ impl Handle {
         match self.volume.mount().publish(self.data()?) {
             // Another node has deleted the file.
             Err(Error::NotFound) => Ok(()),
+            _ if Mutation::DropsErrorAtClose.is_on() => Ok(()),
             published => published,
         }
     }

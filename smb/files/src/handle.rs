@@ -18,6 +18,7 @@ use super::identity;
 use super::inline::SyscallMutex;
 use super::late_errors::LateErrors;
 use super::lock::Guarded;
+use super::mutation::Mutation;
 use super::name::Name;
 use super::path::SmbPath;
 use super::record::Record;
@@ -344,9 +345,9 @@ impl Handle {
         self.has_written.store(true, Ordering::Relaxed);
         let changed = change(self.data()?);
         // A change that fails may have been made in part.
-        let published = self.volume.mount().publish(self.data()?);
+        let published = if Mutation::PublishesNothing.is_on() { Ok(()) } else { self.volume.mount().publish(self.data()?) };
         let changed = changed?;
-        published?;
+        published.or_else(|error| Mutation::DropsErrorAtWrite.is_on().then_some(()).ok_or(error))?;
         match before {
             Some(before) => set_written(&self.file, &before)?,
             None if self.stream.is_some() => {

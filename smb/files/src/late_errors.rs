@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 
 use super::error::{Error, Result};
 use super::inline::SyscallMutex;
+use super::mutation::Mutation;
 
 /// The failed syncs of one descriptor.
 #[derive(Debug, Default)]
@@ -38,7 +39,7 @@ impl LateErrors {
     /// Fails if a sync has failed since the mark.
     pub(super) fn none_since(&self, mark: SyncMark) -> Result<()> {
         let (now, last) = *self.failures.lock();
-        last.filter(|_| now != mark).map_or(Ok(()), Err)
+        last.filter(|_| now != mark && !Mutation::ForgetsFailedSync.is_on()).map_or(Ok(()), Err)
     }
 }
 

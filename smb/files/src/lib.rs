@@ -54,6 +54,8 @@ mod lock;
 mod migrate;
 mod mount;
 mod mount_table;
+#[doc(hidden)]
+pub mod mutation;
 mod name;
 mod open;
 mod pace;

@@ -12,6 +12,7 @@ use xxhash_rust::xxh3::xxh3_128_with_seed;
 use super::cluster::ClusterLock;
 use super::error::{Error, Result};
 use super::inline::wait_for_other;
+use super::mutation::Mutation;
 use super::turns::Turn;
 use super::volume::Volume;
 
@@ -48,7 +49,7 @@ impl Volume {
     /// without reaching other nodes. The `flock` is taken in any case, since older nodes know no other lock.
     pub(super) fn exclusive<'a>(&self, file: &'a impl AsFd, id: FileId, guarded: Guarded) -> Result<Exclusive<'a>> {
         let key = FileId::from_u128(xxh3_128_with_seed(&id.to_bytes(), guarded as u64));
-        let cluster = self.cluster().filter(|_| self.mount().locks_in_table());
+        let cluster = self.cluster().filter(|_| self.mount().locks_in_table() && !Mutation::LocksOnlyLocally.is_on());
         let turn = self.turns().wait(key, if cluster.is_some() { REMOTE_WAIT_MAX } else { WAIT_MAX });
         let frequent = matches!(guarded, Guarded::Names);
         let table =

@@ -15,6 +15,7 @@ use rustix::io::Errno;
 
 use super::error::{Error, Result};
 use super::late_errors::LateErrors;
+use super::mutation::Mutation;
 use super::stat::STAT_BLOCK_BYTES;
 use super::{directory, identity};
 
@@ -181,7 +182,8 @@ impl Mount {
             Ok(())
         } else {
             // A sync is slower than a punch, but harmless everywhere, and a full volume takes it.
-            let sync = || late_errors.sync(|| Ok(fsync(&file)?));
+            let sync =
+                || if Mutation::ForgetsErrorOfRefresh.is_on() { Ok(fsync(&file)?) } else { late_errors.sync(|| Ok(fsync(&file)?)) };
             match self.punches.get() {
                 Some(true) if cached.stx_size < BEHIND_ALL_DATA => match punch_behind_end(&file).map_err(Error::from) {
                     Err(Error::DiskFull) => sync(),

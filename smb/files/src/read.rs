@@ -11,6 +11,7 @@ use super::error::{Error, Result};
 use super::handle::Handle;
 use super::lock::REMOTE_WAIT_MAX;
 use super::mount::{self, Cache};
+use super::mutation::Mutation;
 use super::turns::Turn;
 
 impl Handle {
@@ -57,7 +58,8 @@ impl Handle {
     /// The attributes of one of this handle's descriptors, with all changes that other nodes have published.
     pub(super) fn refresh(&self, file: &File) -> Result<Statx> {
         let mount = self.volume.mount();
-        mount.refresh_recording(mount.caches().data, file, &self.late_errors)
+        let cache = if Mutation::TrustsDaemon.is_on() { Cache::Kernel } else { mount.caches().data };
+        mount.refresh_recording(cache, file, &self.late_errors)
     }
 
     /// Drops all that the mount has cached of the data, unless the mount is coherent.
@@ -75,7 +77,9 @@ impl Handle {
             return Ok(None);
         }
         let turn = self.volume.turns().wait(self.id, REMOTE_WAIT_MAX);
-        mount::drop_pages(self.data()?)?;
+        if !Mutation::KeepsCachedPages.is_on() {
+            mount::drop_pages(self.data()?)?;
+        }
         Ok(Some(turn))
     }
 }

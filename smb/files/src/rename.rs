@@ -14,6 +14,7 @@ use super::error::{Error, Result};
 use super::handle::{Handle, Location};
 use super::known::Changing;
 use super::location::until_not_moved;
+use super::mutation::Mutation;
 use super::name::Name;
 use super::path::SmbPath;
 use super::stat::Kind;
@@ -196,7 +197,7 @@ impl BothLocks<'_> {
     /// Fails if the node may have lost either lock.
     fn confirm(&self) -> Result<()> {
         self.0.confirm()?;
-        self.1.as_ref().map_or(Ok(()), Changing::confirm)
+        self.1.as_ref().filter(|_| !Mutation::ConfirmsFirstLockOnly.is_on()).map_or(Ok(()), Changing::confirm)
     }
 }
 
