@@ -1,0 +1,104 @@
+//! The smallest front end: it takes a model client's requests as lines of JSON, and calls the file service.
+
+use std::sync::Arc;
+
+use lease::ClientGuid;
+use smb_logon::Token;
+use smb_service::{
+    AccessMask, Caller, CreateDisposition, Entry, Error, FileError, ListRequest, Open, Result, Service, Share, ShareAccess,
+    SilentWaiter, SmbPath, Wanted, WriteAt,
+};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::UnixStream;
+use tokio_util::sync::CancellationToken;
+
+use crate::history::{Answer, Request};
+use crate::model::FILE_BYTES_MAX;
+
+struct Session<'a> {
+    caller: Caller<'a>,
+    share: Arc<Share>,
+    open: Option<Arc<Open>>,
+}
+
+/// Serves one client until it leaves or the incarnation has `ended`. The client's first line names its share.
+pub(crate) async fn serve(service: Arc<Service>, client: UnixStream, ended: CancellationToken) -> Option<()> {
+    let (requests, mut answers) = client.into_split();
+    let mut requests = BufReader::new(requests).lines();
+    let name: String = serde_json::from_str(&requests.next_line().await.ok()??).ok()?;
+    let (share, connection) = (service.shares.named(&name)?.served().await?, service.next_connection());
+    let session = service.start_session((ClientGuid::from_u128(rand::random()), connection), "model", None, None).await.ok()?;
+    let caller = Caller { service: Arc::clone(&service), session, token: Arc::new(Token::anonymous()), waiter: &mut SilentWaiter };
+    let (mut session, mut answer) = (Session { caller, share, open: None }, Answer::Done);
+    while answers.write_all(format!("{}\n", serde_json::to_string(&answer).ok()?).as_bytes()).await.is_ok()
+        && let Some(Ok(Some(line))) = ended.run_until_cancelled(requests.next_line()).await
+        && !session.share.is_withdrawn()
+    {
+        answer = session.carry_out(serde_json::from_str(&line).ok()?).await.unwrap_or_else(answer_of);
+    }
+    service.disconnect(connection).await;
+    Some(())
+}
+
+fn answer_of(error: Error) -> Answer {
+    match error {
+        Error::File(FileError::NotFound) => Answer::NotFound,
+        Error::File(FileError::Exists) => Answer::Exists,
+        error => Answer::Failed(error.to_string()),
+    }
+}
+
+impl Session<'_> {
+    async fn carry_out(&mut self, request: Request) -> Result<Answer> {
+        let (open, all) = (self.open.clone(), ShareAccess::READ | ShareAccess::WRITE | ShareAccess::DELETE);
+        let (open, caller) = (|| open.expect("the client has a file open"), &mut self.caller);
+        match request {
+            Request::Create(path) => self.open = Some(self.open(&path, CreateDisposition::Create, all).await?),
+            Request::Open(path) => self.open = Some(self.open(&path, CreateDisposition::Open, all).await?),
+            Request::OpenAlone(path) => self.open = Some(self.open(&path, CreateDisposition::Open, ShareAccess::empty()).await?),
+            Request::Write(offset, letter) => {
+                open().write(caller, WriteAt::Offset(offset as u64), letter.to_string().into(), false).await?;
+            }
+            Request::SetEnd(end) => open().set_end(caller, end as u64).await?,
+            Request::Read => {
+                let (data, _) = open().read(caller, 0, 2 * FILE_BYTES_MAX, Vec::new).await?;
+                return Ok(Answer::Data(String::from_utf8_lossy(&data).replace('\0', ".")));
+            }
+            Request::Size => return Ok(Answer::Size(open().stat(caller).await?.size.try_into().expect("files are small"))),
+            Request::Flush => open().flush(caller).await?,
+            Request::Rename(path) => open().rename(caller, SmbPath::parse(&path)?, false).await?,
+            Request::Replace(path) => open().rename(caller, SmbPath::parse(&path)?, true).await?,
+            Request::Delete => {
+                let marked = open().set_disposition(caller, true, false).await;
+                marked.and(self.close().await)?;
+            }
+            Request::Close => {
+                drop(open());
+                self.close().await?;
+            }
+            Request::List(folder) => return self.list(&folder, all).await,
+        }
+        Ok(Answer::Done)
+    }
+
+    async fn open(&mut self, path: &str, disposition: CreateDisposition, share_access: ShareAccess) -> Result<Arc<Open>> {
+        let desired = AccessMask::FILE_GENERIC_READ | AccessMask::FILE_GENERIC_WRITE | AccessMask::DELETE;
+        let wanted = Wanted { share_access, ..Wanted::new(SmbPath::parse(path)?, desired, disposition) };
+        Ok(self.share.open(&mut self.caller, wanted).await?.open)
+    }
+
+    async fn close(&mut self) -> Result<()> {
+        self.open.take().expect("the client has a file open").close(&mut self.caller).await
+    }
+
+    async fn list(&mut self, folder: &str, share_access: ShareAccess) -> Result<Answer> {
+        let open = self.open(folder, CreateDisposition::Open, share_access).await?;
+        let push = |names: &mut Vec<String>, entry: Entry| {
+            names.extend(Some(entry.name).filter(|name| name != "." && name != ".."));
+            true
+        };
+        let names = open.list(&mut self.caller, &ListRequest::default(), Vec::new(), push).await;
+        open.close(&mut self.caller).await?;
+        Ok(Answer::Names(names?))
+    }
+}

@@ -1,0 +1,124 @@
+//! Runs the file service of three nodes, with the real table, on storage that misbehaves. Model clients check what they see (docs/simulation.md).
+//!
+//! ```text
+//! FAULTS_SEEDS=500 cargo test -p smb-service --test faults -- --nocapture
+//! cargo test -p smb-service --features mutations --test faults -- --nocapture bug
+//! ```
+
+mod client;
+mod cluster;
+mod front;
+mod history;
+mod model;
+mod node;
+mod plan;
+mod round;
+mod storage;
+
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::{Duration, Instant};
+
+use cluster::Cluster;
+use plan::{Fault, Plan};
+use storage::Caching;
+
+const NODES: usize = 3;
+/// How long anything that should happen is waited for.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// The seeds of `cargo test`.
+const SEEDS: u64 = 15;
+/// The name of the test, which runs itself as each node.
+const TEST: &str = "clients_lose_nothing_on_storage_that_misbehaves";
+
+#[derive(Debug, Clone, Copy)]
+struct Share {
+    name: &'static str,
+    caching: Caching,
+    early_answers: bool,
+    /// The share is continuously available.
+    syncs_each_write: bool,
+}
+
+const SHARES: [Share; 3] = [
+    Share { name: "early", caching: Caching::Daemon, early_answers: true, syncs_each_write: false },
+    Share { name: "daemon", caching: Caching::Daemon, early_answers: false, syncs_each_write: false },
+    Share { name: "kernel", caching: Caching::Kernel, early_answers: false, syncs_each_write: true },
+];
+
+fn setting(name: &str) -> Option<u64> {
+    std::env::var(name).ok().map(|value| value.parse().expect("a number"))
+}
+
+fn happens_within(time: Duration, mut condition: impl FnMut() -> bool) -> bool {
+    let begun = Instant::now();
+    while !condition() {
+        if begun.elapsed() > time {
+            return false;
+        }
+        std::thread::sleep((begun.elapsed() / 32).clamp(Duration::from_micros(200), Duration::from_millis(50)));
+    }
+    true
+}
+
+fn wait_until(what: &str, condition: impl FnMut() -> bool) {
+    assert!(happens_within(PATIENCE, condition), "waited in vain until {what}");
+}
+
+#[test]
+fn clients_lose_nothing_on_storage_that_misbehaves() {
+    if let Ok(setup) = std::env::var(node::SETUP) {
+        #[cfg(feature = "mutations")]
+        if let Some(bug) = setting("FAULTS_BUG") {
+            smb_files::mutation::Mutation::ALL[usize::try_from(bug).unwrap()].choose();
+        }
+        return node::run(&serde_json::from_str(&setup).expect("the test has written it"));
+    }
+    let mut cluster = match Cluster::mount() {
+        Ok(cluster) => cluster,
+        Err(why) => return eprintln!("SKIPPED, since this machine cannot mount FUSE: {why}"),
+    };
+    (0..NODES).for_each(|node| cluster.start(node));
+    let (first, count) = (setting("FAULTS_FIRST_SEED").unwrap_or(0), setting("FAULTS_SEEDS"));
+    let mut met = BTreeMap::<Fault, u64>::new();
+    for seed in first..first + count.unwrap_or(SEEDS) {
+        play(&mut cluster, seed, count == Some(1), &mut met);
+    }
+    // On a busy machine a request can fail before it meets its fault. Further seeds make up for that.
+    let mut further = first + SEEDS..first + 10 * SEEDS;
+    while let Some(missing) = Fault::ALL.iter().find(|fault| count.is_none() && !met.contains_key(fault)) {
+        play(&mut cluster, further.next().unwrap_or_else(|| panic!("no round has met {missing:?}")), false, &mut met);
+    }
+    println!("faults that have happened: {met:?}");
+}
+
+/// Plays the round of a seed, and counts its fault. Prints the history if the round fails, or if the caller `wants_history`.
+fn play(cluster: &mut Cluster, seed: u64, wants_history: bool, met: &mut BTreeMap<Fault, u64>) {
+    let plan = Plan::of(seed);
+    println!("seed {seed}: {:?} during {:?} on the share {}", plan.fault, plan.struck, plan.share.name);
+    let played = catch_unwind(AssertUnwindSafe(|| round::play(cluster, &plan)));
+    if played.is_err() || wants_history {
+        eprintln!("the history of seed {seed}:\n{}", cluster.history);
+        cluster.print_logs();
+    }
+    if played.unwrap_or_else(|_| panic!("found by seed {seed}; to repeat it: FAULTS_FIRST_SEED={seed} FAULTS_SEEDS=1")) {
+        *met.entry(plan.fault).or_default() += 1;
+    }
+}
+
+/// A bug stays switched on, so each gets a cluster of its own.
+#[cfg(feature = "mutations")]
+#[test]
+fn each_bug_made_on_purpose_is_found() {
+    for (number, bug) in smb_files::mutation::Mutation::ALL.into_iter().enumerate() {
+        let mut run = std::process::Command::new(std::env::current_exe().unwrap());
+        run.args(["--exact", TEST, "--nocapture"]).env("FAULTS_BUG", number.to_string()).env("FAULTS_SEEDS", "500");
+        let said = String::from_utf8(run.output().unwrap().stderr).unwrap();
+        if said.contains("SKIPPED") {
+            return eprint!("{said}");
+        }
+        let found = said.lines().find(|line| line.starts_with("found by")).unwrap_or_else(|| panic!("no seed finds {bug:?}"));
+        let why = said.lines().find_map(|line| line.strip_prefix(round::WRONG)).unwrap_or_else(|| panic!("with {bug:?}:\n{said}"));
+        println!("{bug:?}: {}: {why}", found.split(';').next().unwrap_or_default());
+    }
+}
