@@ -41,10 +41,12 @@ pub(crate) async fn serve(service: Arc<Service>, client: UnixStream, ended: Canc
 }
 
 fn answer_of(error: Error) -> Answer {
-    match error {
-        Error::File(FileError::NotFound) => Answer::NotFound,
-        Error::File(FileError::Exists) => Answer::Exists,
-        error => Answer::Failed(error.to_string()),
+    if error == FileError::NotFound.into() {
+        Answer::NotFound
+    } else if error == FileError::Exists.into() {
+        Answer::Exists
+    } else {
+        Answer::Failed(error.to_string())
     }
 }
 

@@ -95,7 +95,7 @@ fn clients_lose_nothing_on_storage_that_misbehaves() {
 /// Plays the round of a seed, and counts its fault. Prints the history if the round fails, or if the caller `wants_history`.
 fn play(cluster: &mut Cluster, seed: u64, wants_history: bool, met: &mut BTreeMap<Fault, u64>) {
     let plan = Plan::of(seed);
-    println!("seed {seed}: {:?} during {:?} on the share {}", plan.fault, plan.struck, plan.share.name);
+    eprintln!("seed {seed}: {:?} during {:?} on the share {}", plan.fault, plan.struck, plan.share.name);
     let played = catch_unwind(AssertUnwindSafe(|| round::play(cluster, &plan)));
     if played.is_err() || wants_history {
         eprintln!("the history of seed {seed}:\n{}", cluster.history);
