@@ -21,7 +21,7 @@ use super::volume::open_root;
 use super::{hidden, identity};
 
 /// The other node overwrites this file without changing its size.
-const OVERWRITTEN: &str = "overwritten";
+pub(super) const OVERWRITTEN: &str = "overwritten";
 /// It appends to this one.
 const APPENDED: &str = "appended";
 /// It gives the first of these the second name.
@@ -239,7 +239,7 @@ fn find_folder(path: &Path, number: u64) -> Result<Option<OwnedFd>> {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        // Files that stay take a few bytes, and no node reads them again.
+        // Files that stay take a few bytes, and no node reads them again. A node that takes a late turn relies on the first being removed first.
         let names = [OVERWRITTEN, APPENDED, probe_turns::LEDGER].into_iter().chain(RENAMED).map(str::to_owned);
         for name in names.chain((0..TURNS).map(probe_turns::name_in)) {
             unlinkat(&self.folder, name, AtFlags::empty()).ok();

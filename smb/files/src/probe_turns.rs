@@ -9,10 +9,10 @@ use std::os::unix::fs::FileExt;
 use rustix::fs::{OFlags, renameat};
 
 use super::entries::{is_listed, look_up_again};
-use super::error::Result;
+use super::error::{Error, Result};
 use super::mount::{self, Cache, Mount};
 use super::name::Name;
-use super::probe::{Defect, number_at, open, present};
+use super::probe::{Defect, OVERWRITTEN, number_at, open, present};
 
 /// Turns in one probe. The last one only reads.
 pub const TURNS: u32 = 5;
@@ -63,6 +63,10 @@ impl ProbeTurns {
             }
             self.shows_name(turn + 1)?;
         }
+        // The prober removes the files when it stops waiting for a paused node. A name that is missing then is no defect of this mount.
+        if !defects.is_empty() && !is_listed(&self.folder, &Name::file(OVERWRITTEN)?)? {
+            return Err(Error::NotFound);
+        }
         Ok(defects)
     }
 
@@ -83,5 +87,23 @@ impl ProbeTurns {
         look_up_again(&self.folder, &name);
         let old_stays = turn > 0 && is_listed(&self.folder, &Name::file(&name_in(turn - 1))?)?;
         Ok(is_listed(&self.folder, &name)? && !old_stays)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Error, Mount, OVERWRITTEN, name_in};
+    use crate::probe::Probe;
+
+    #[test]
+    fn a_turn_finds_no_defect_while_the_prober_removes_the_files() {
+        let (share, mount) = (tempfile::tempdir().expect("a folder"), Mount::new(false, false));
+        let probe = Probe::prepare(share.path()).expect("a probe");
+        assert_eq!(probe.begin_turns().and_then(|first| first.take(&mount, 0)), Ok(Vec::new()));
+        let late = Probe::join_turns(share.path(), probe.number()).expect("the files are there");
+        for name in [OVERWRITTEN, &name_in(1)] {
+            rustix::fs::unlinkat(probe.folder(), name, rustix::fs::AtFlags::empty()).expect("it is there");
+        }
+        assert_eq!(late.take(&mount, 1), Err(Error::NotFound));
     }
 }
