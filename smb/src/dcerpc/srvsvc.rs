@@ -79,7 +79,7 @@ async fn one(shares: &Shares, token: &Arc<Token>, arguments: &mut Reader<'_>) ->
 /// Says whether a path that [`share`] has made up is shared, and as which type.
 fn check(shares: &Shares, path: &str) -> Writer {
     let is_known = |name: &str| shares.named(name).is_some();
-    let shared = path.is_empty() || path.strip_prefix("C:\\").is_some_and(is_share);
+    let shared = path.is_empty() || path.strip_prefix("C:\\").is_some_and(is_known);
     Writer::default().u32(if path.is_empty() { PIPES_TYPE } else { 0 }).u32(if shared {
         win32::SUCCESS
     } else {
