@@ -75,6 +75,9 @@ pub struct Mount {
     caches: RwLock<Caches>,
 }
 
+// Programs may rely on this for the journal, which refers to the mount. Its one lock guards a value that is replaced in one step.
+impl std::panic::RefUnwindSafe for Mount {}
+
 impl Mount {
     pub(super) fn new(remote: bool, punches: bool) -> Mount {
         let mount = Mount::untried(remote);
