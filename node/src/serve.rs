@@ -7,6 +7,7 @@ mod chronicle;
 mod deadline;
 mod folder;
 mod forming;
+mod huge_pages;
 mod joining;
 mod life;
 mod lifeline;
@@ -52,6 +53,7 @@ pub(crate) fn run(serve: Serve) -> Result<(), Failure> {
     }
     let runtime = tokio::runtime::Runtime::new().map_err(|error| Failure::Refused(format!("cannot start threads: {error}")))?;
     let ended = runtime.block_on(async {
+        tokio::spawn(huge_pages::off_until_large());
         // It ends before the runtime does, which it sends the last of its traces through.
         let _telemetry = telemetry::start(&config)?;
         raise_limit_of_open_files();
