@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 
 use rpc::client::{Admin, ServerOptions};
 use rpc::{NearPool as _, NearTable, Ready};
-use smb_files as files;
 use smb_pool::{Listeners, Pool};
 use smb_service::{CONTENDED_PAUSE, OwnNode, Service, Shares};
 use tokio::net::TcpListener;
@@ -54,7 +53,7 @@ pub enum StartError {
         /// The share.
         name: String,
         /// Why not.
-        error: files::Error,
+        error: crate::files::Error,
     },
 }
 

@@ -79,8 +79,8 @@ async fn one(shares: &Shares, token: &Arc<Token>, arguments: &mut Reader<'_>) ->
 /// Says whether a path that [`share`] has made up is shared, and as which type.
 fn check(shares: &Shares, path: &str) -> Writer {
     let is_known = |name: &str| shares.named(name).is_some();
-    let shared = path.is_empty() || path.strip_prefix("C:\\").is_some_and(is_known);
-    Writer::default().u32(if path.is_empty() { PIPES_TYPE } else { 0 }).u32(if shared {
+    let is_served = path.is_empty() || path.strip_prefix("C:\\").is_some_and(is_known);
+    Writer::default().u32(if path.is_empty() { PIPES_TYPE } else { 0 }).u32(if is_served {
         win32::SUCCESS
     } else {
         win32::DEVICE_NOT_SHARED
