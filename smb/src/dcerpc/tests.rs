@@ -78,7 +78,7 @@ async fn only_users_learn_the_sids_of_users() {
         let Writer(lookup) = Writer(policy.clone()).u32(1).u32(1).structure(&[Field::Counted("Alice".to_owned())]);
         assert!(call(14, &lookup).await.unwrap().0.ends_with(&expected.0.to_le_bytes()));
         assert_eq!(call(14, &Writer(policy.clone()).u32(1).u32(u32::MAX).0).await.unwrap_err(), Fault::BadArguments);
-        call(0, &policy).await.unwrap();
+        drop(call(0, &policy).await.unwrap());
         assert_eq!(call(14, &lookup).await.unwrap_err(), Fault::UnknownHandle);
     }
 }
@@ -109,7 +109,7 @@ async fn open_policy_3_gives_a_revision_and_a_handle() {
     let (mut policies, token) = (Policies::default(), Token::anonymous());
     let Writer(opened) = policies.answer(&config(), &token, 130, &mut Reader::new(&[])).await.unwrap();
     assert_eq!((&opened[..16], &opened[36..]), (&[1, 1, 1, 0].map(u32::to_le_bytes).concat()[..], &[0; 4][..]));
-    policies.answer(&config(), &token, 0, &mut Reader::new(&opened[16..36])).await.unwrap();
+    drop(policies.answer(&config(), &token, 0, &mut Reader::new(&opened[16..36])).await.unwrap());
 }
 
 #[test]
