@@ -166,8 +166,8 @@ mod tests {
         let mut calls = tokio::task::JoinSet::new();
         for threads in hung.iter().cycle().take(HUNG_SHARES * 100) {
             let (begun, gate) = (Arc::clone(&begun), Arc::clone(&gate));
-            let hang = move || (begun.fetch_add(1, Ordering::SeqCst), gate.lock().recv());
-            calls.spawn(threads.run(hang));
+            let call = move || (begun.fetch_add(1, Ordering::SeqCst), gate.lock().recv());
+            calls.spawn(threads.run(call));
         }
         let limit = COMMON_THREADS_MAX + HUNG_SHARES * RESERVED_THREADS;
         let checks = async {
