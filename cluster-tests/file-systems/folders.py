@@ -18,7 +18,7 @@ from harness.client import (
     Client,
     status,
 )
-from harness.host import PATIENCE, equal, folder, run, until
+from harness.host import PATIENCE, equal, folder, logged, run, until
 from harness.mounts import view
 from nodes import Nodes
 
@@ -52,7 +52,7 @@ def check_a_node_waits_for_its_mount() -> None:
         assert not Client().connect(nodes.hosts[1])
         assert "Degraded, a share is not served by n2" in nodes.ask("status")
         assert any("BAD" in line and OTHER_FOLDER in line for line in nodes.ask("doctor").splitlines())
-        assert OTHER_FOLDER in nodes.log(1)
+        logged(lambda: nodes.log(1), OTHER_FOLDER)
         web = http.client.HTTPConnection(nodes.hosts[1], 7180)
         web.request("GET", "/metrics")
         assert b"\ntenure_shares_unserved 1\n" in web.getresponse().read()
@@ -212,12 +212,12 @@ def check_what_the_host_has_made() -> None:
         client = nodes.client(0)
         for _ in range(2):
             equal(sorted(client.listing("")), ["below", "copy", "f", "inside", "odd", "pipes"])
-        equal(nodes.log(0).count("leads to no file or folder of the share"), 1)
         equal([client.get(f"odd/{short}") for short in client.listing("odd")], [b"odd"])
         client.put("below/g:tags", b"green")
         equal((client.get("below/g"), client.get("below/g:tags")), (b"mounted", b"green"))
         equal((client.get("inside"), status(client.delete, "inside")), (b"data", DENIED))
         equal((client.listing("pipes"), status(client.delete, "pipes")), ({}, NOT_EMPTY))
-        assert "looks empty cannot be deleted" in nodes.log(0)
+        logged(lambda: nodes.log(0), "looks empty cannot be deleted")
+        equal(nodes.log(0).count("leads to no file or folder of the share"), 1)
         client.put("copy:tags", b"blue")
         equal(client.get("f:tags"), b"red")

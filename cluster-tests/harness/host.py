@@ -35,5 +35,13 @@ def until(what: str, holds: Callable[[], object], seconds: int = PATIENCE) -> No
         time.sleep(0.05)
 
 
+def logged(log: Callable[[], str], *parts: str) -> None:
+    """Waits for lines of a log. A node writes them on a thread of its own, so they can come after its answer to the client."""
+    deadline = time.monotonic() + PATIENCE
+    while missing := [part for part in parts if part not in log()]:
+        assert time.monotonic() < deadline, f"the log lacks {missing}, and ends with: {log()[-1500:]}"
+        time.sleep(0.05)
+
+
 def equal(got: object, expected: object) -> None:
     assert got == expected, f"got {got!r:.300}, expected {expected!r:.300}"

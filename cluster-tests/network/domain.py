@@ -23,7 +23,7 @@ from directory import (
     tool,
 )
 from harness.client import status
-from harness.host import equal, folder, run, start, until
+from harness.host import equal, folder, logged, run, start, until
 from machines import NODES, POOL, V4, Cluster, holders
 from smbprotocol.connection import Connection
 from smbprotocol.session import Session
@@ -100,7 +100,7 @@ def check_a_client_outlasts_its_node_and_the_password_of_the_account() -> None:
             tool("user setpassword nas$ --random-password")
             fresh = ("smbclient", f"//{NAS}/share", "--use-kerberos=required", "-U", f"bob%{PASSWORD}", "-c", "ls")
             has(output(*fresh), REFUSED)
-            has(logs(cluster), "the keytab has no key that fits version")
+            logged(lambda: logs(cluster), "the keytab has no key that fits version")
             has(checked(), "BAD")
             export(newer := folder("newer") / "keytab")
             output("ktutil", typed=f"rkt {newer}\nwkt {controller()}\n")
@@ -130,7 +130,7 @@ def check_the_log_says_why_a_logon_fails() -> None:
         for end in range(begun + 1, begun + 10):
             cache.write_bytes(cache.read_bytes().replace(end.to_bytes(4), (end + 600).to_bytes(4)))
         equal(status(session().connect), LOGON_FAILURE)
-        has(logs(cluster), "which is not in the keytab", "synchronise the clocks", "smb.domain.ntlm is off", "has expired")
+        logged(lambda: logs(cluster), "which is not in the keytab", "synchronise the clocks", "smb.domain.ntlm is off", "has expired")
 
 
 def check_each_encryption_type() -> None:

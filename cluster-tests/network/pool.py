@@ -7,7 +7,7 @@ import time
 
 import writer
 from harness.client import CREATE, OK, SHARING_VIOLATION, Client, status
-from harness.host import equal, folder, run, until
+from harness.host import equal, folder, logged, run, until
 from harness.mounts import view
 from machines import NODES, V4, V6, Cluster, holders, ip, page
 from writer import Writer
@@ -102,7 +102,7 @@ def check_only_a_reported_death_frees_files_early() -> None:
             with cluster.fault(fault, node):
                 until("the file is free", lambda: status(other.get, fault) == OK)  # noqa: B023 - `until` returns within this turn
                 equal((fault, time.monotonic() - begun < 3), (fault, fault == "kill"))
-        assert "the process of n2 has died" in cluster.log(1) + cluster.log(3)
+        logged(lambda: cluster.log(1) + cluster.log(3), "the process of n2 has died")
 
 
 def check_addresses_are_spread_and_leave_a_node_without_its_share() -> None:
