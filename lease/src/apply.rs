@@ -34,6 +34,7 @@ mod oplock;
 mod parent;
 mod park;
 mod policy;
+mod promise;
 mod readdress;
 mod reconnect;
 mod release;

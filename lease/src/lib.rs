@@ -13,6 +13,7 @@ pub mod limits;
 pub mod mutation;
 mod oplock;
 mod outcome;
+mod promise;
 mod range;
 mod settings;
 mod time;
@@ -35,6 +36,7 @@ pub use id::{
 };
 pub use oplock::{OPLOCK_LEVEL_LEASE, OplockLevel};
 pub use outcome::{CreateAction, Durable, Grant, GrantV2, Limit, OpenedAs, Outcome, Rejection};
+pub use promise::{PROMISES_SINCE, Promises, Subject};
 pub use range::{ByteRange, Lock, LockOwner, LockSequence, RangeLock, Unlock};
 pub use settings::{Settings, ShareSettings};
 pub use time::LogTime;

@@ -61,6 +61,12 @@ pub const SERVER_TTL_MAX: Duration = Duration::from_secs(600);
 /// How long a server may go on using an open without asking after it has sent the last request that was answered. So long others wait for a server
 /// that does not confirm that its free use has ended.
 pub const FREE_USE: Duration = Duration::from_millis(500);
+/// How long a promise lasts from its grant, and how long a server does not get it again after a recall.
+pub const PROMISE: Duration = Duration::from_secs(2);
+
+/// Promises of one server. The table refuses further ones, and the server does without.
+pub const PROMISES_PER_SERVER_MAX: usize = 16_384;
+
 /// How long requests wait for a server that does not return a recalled folder. It is longer than an election.
 pub const CUSTODY: Duration = Duration::from_millis(1500);
 /// A server answers nothing early while one of its early answers is this old and not in the log.

@@ -151,3 +151,65 @@ impl Mutation {
         false
     }
 }
+
+/// A bug in promises, made on purpose.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum PromiseMutation {
+    /// The table decides a request before the holder has confirmed the recall.
+    WaitsForNoHolder,
+    /// The table promises a file that another server has open for writing.
+    IgnoresWriters,
+    /// An open for writing recalls no promise.
+    WriterRecallsNothing,
+    /// A new file does not recall the names of its folder.
+    CreateKeepsNames,
+    /// A rename does not recall the names of the folder that it moves the file to.
+    RenameKeepsTarget,
+    /// The table refuses an open because of one whose close was answered.
+    RefusesForClosedOpen,
+    /// A server confirms a recall before the table has the closes that the server has answered.
+    ConfirmsBeforeClosing,
+    /// A server uses a promise after its time.
+    NeverExpires,
+    /// A server uses a promise long after its last contact with the cluster.
+    HoldsWithoutContact,
+    /// A server takes a new promise for the renewal of one that has expired.
+    BridgesGaps,
+    /// A server keeps its promises when it may have missed a recall.
+    SurvivesReattach,
+}
+
+#[cfg(feature = "mutations")]
+static CHOSEN_OF_PROMISES: std::sync::OnceLock<PromiseMutation> = std::sync::OnceLock::new();
+
+impl PromiseMutation {
+    /// The simulation of promises has to find each of these.
+    pub const ALL: &[PromiseMutation] = &[
+        PromiseMutation::WaitsForNoHolder,
+        PromiseMutation::IgnoresWriters,
+        PromiseMutation::WriterRecallsNothing,
+        PromiseMutation::CreateKeepsNames,
+        PromiseMutation::RenameKeepsTarget,
+        PromiseMutation::RefusesForClosedOpen,
+        PromiseMutation::ConfirmsBeforeClosing,
+        PromiseMutation::NeverExpires,
+        PromiseMutation::HoldsWithoutContact,
+        PromiseMutation::BridgesGaps,
+        PromiseMutation::SurvivesReattach,
+    ];
+
+    /// Switches it on for as long as the process lives; the first that is chosen stays.
+    #[cfg(feature = "mutations")]
+    pub fn choose(self) {
+        CHOSEN_OF_PROMISES.get_or_init(|| self);
+    }
+
+    pub(crate) fn is_on(self) -> bool {
+        #[cfg(feature = "mutations")]
+        let chosen = CHOSEN_OF_PROMISES.get().copied();
+        #[cfg(not(feature = "mutations"))]
+        let chosen = None;
+        chosen == Some(self)
+    }
+}

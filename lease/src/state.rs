@@ -21,6 +21,7 @@ mod others;
 mod owned;
 mod parked;
 mod period;
+mod promise;
 mod query;
 mod seed;
 mod server;
@@ -59,6 +60,7 @@ pub(crate) use opens::Opens;
 pub(crate) use owned::{Owned, Owners};
 pub(crate) use parked::{Parked, Waiting};
 pub use period::Period;
+pub(crate) use promise::{Promise, Subjects};
 pub use query::{BreakInfo, Counts, LeaseInfo, LockInfo, OpenInfo, OplockInfo, ServerInfo};
 pub(crate) use server::{Answer, Answers, Remembered, Returning, Server};
 pub(crate) use shards::{Filled, group_of};
@@ -82,7 +84,8 @@ pub use who::{FileInfo, ParkedInfo};
 /// | 5 | addresses are lent to servers ([`Loan`](crate::Loan)); a dead server is not waited for; a server can decline a deletion |
 /// | 6 | folders are lent to servers ([`Custodian`](crate::Custodian)) |
 /// | 7 | a new table gets a [seed](State::seed); `Evict` frees NFS locks; two faults of free use beside NFS are mended; the server of a removed node is [not listed](State::listed_servers) |
-pub const RULE_LEVEL: u32 = 7;
+/// | 8 | servers cache files and folders under [promises](crate::Promises) |
+pub const RULE_LEVEL: u32 = 8;
 /// From this rule level on a table gets a [seed](State::seed) when its first server starts.
 pub const SEED_SINCE: u32 = 7;
 /// From this rule level on [`Command::Evict`](crate::Command::Evict) also frees the client's NFS locks.

@@ -54,6 +54,7 @@ pub struct Machine {
     markers: Markers,
     outbox: Outbox,
     observer: Option<Arc<dyn Observer>>,
+    pub(crate) pace: crate::pace::Pace,
     /// As the keeper says.
     kept: Kept,
     archive: Archive,

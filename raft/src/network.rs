@@ -20,6 +20,7 @@ use tokio::sync::oneshot;
 
 use crate::codec::peer::PeerMessage;
 use crate::error::TransportError;
+use crate::pace::Pace;
 use crate::runtime::unhurried;
 use crate::store::SnapshotFile;
 use crate::transport::{Transport, Verb};
@@ -49,6 +50,7 @@ pub(crate) struct Links {
     snapshot_timeout: Duration,
     /// Who has not got this entry yet gets a snapshot instead of it.
     left_behind: Arc<AtomicU64>,
+    pace: Pace,
 }
 
 impl Links {
@@ -58,8 +60,9 @@ impl Links {
         append_timeout: Duration,
         snapshot_timeout: Duration,
         left_behind: Arc<AtomicU64>,
+        pace: Pace,
     ) -> Links {
-        Links { node, transport, append_timeout, snapshot_timeout, left_behind }
+        Links { node, transport, append_timeout, snapshot_timeout, left_behind, pace }
     }
 
     fn link(&self, target: NodeId, member: &Member, purpose: Purpose) -> Link {
@@ -73,6 +76,7 @@ impl Links {
             snapshot_timeout: self.snapshot_timeout,
             snapshot_pause: SNAPSHOT_PAUSE_MIN,
             left_behind: Arc::clone(&self.left_behind),
+            pace: self.pace.clone(),
         }
     }
 }
@@ -109,6 +113,7 @@ pub(crate) struct Link {
     snapshot_timeout: Duration,
     snapshot_pause: Duration,
     left_behind: Arc<AtomicU64>,
+    pace: Pace,
 }
 
 impl Link {
@@ -226,7 +231,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
             // It waits for its answer from here on, whatever becomes of the connection.
             let sent = Arc::new(AtomicU64::new(1));
             let counter = Arc::clone(&sent);
-            let others = input.inspect(move |_| {
+            let others = self.pace.paced(self.target, input).inspect(move |_| {
                 counter.fetch_add(1, Ordering::AcqRel);
             });
             let input = futures::stream::once(std::future::ready(first)).chain(others);

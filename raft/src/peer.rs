@@ -18,6 +18,7 @@ use crate::codec::peer::{DescriptionRecord, PeerMessage, ReadIndexRecord};
 use crate::error::PeerError;
 use crate::leadership::{Heard, Leadership};
 use crate::machine::Raft;
+use crate::pace::Pace;
 use crate::proposer::{Proposal, Proposer};
 use crate::receive::receive;
 use crate::store::{SnapshotFile, SnapshotStore};
@@ -34,6 +35,7 @@ pub struct PeerEndpoint {
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) snapshots: SnapshotStore,
     pub(crate) heard: Heard,
+    pub(crate) pace: Pace,
     /// The newest level of the lease rules that this node takes part in.
     pub(crate) rule_level: u32,
 }
@@ -171,12 +173,15 @@ impl PeerEndpoint {
             return Err(PeerError::NotLeader { leader: leadership.leader });
         }
         tracing::trace!(%from, requests = decoded.entries.len(), "forwarded");
+        self.pace.forwarded(from, &decoded.entries);
         let proposals = decoded.entries.into_iter().map(|entry| Proposal::new(entry.request, entry.command)).collect();
         self.proposer.offer_patiently(proposals).await.map_err(|_| stopping("shutdown"))
     }
 
     async fn read_index(&self) -> Result<Bytes, PeerError> {
         let index = read_index(&self.raft, &self.leadership).await?;
+        // The reader may be a learner, and waits for this index.
+        self.pace.hurry_all();
         Ok(ReadIndexRecord { index }.encode())
     }
 }

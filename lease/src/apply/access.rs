@@ -9,10 +9,15 @@ use crate::command::{Access, ForeignAccess, Operation, Share};
 use crate::id::{FileKey, RequestId};
 use crate::limits::{NAME_BYTES_MAX, path_bytes_max};
 use crate::outcome::{Limit, Rejection};
+use crate::promise::{PROMISES_SINCE, Subject};
 use crate::state::{Answer, Needs, Own, State, Waiting};
 
-/// The stream of file 0 on which accesses to unknown files wait for a lent folder.
+/// The stream of file 0 on which accesses to unknown files wait for a lent folder or a recalled promise.
 const WAITING_FOR_FOLDERS: &str = "waiting for folders";
+
+fn spare_line(file: &FileKey) -> FileKey {
+    FileKey { volume: file.volume, stream: Some(Arc::from(WAITING_FOR_FOLDERS)), ..FileKey::default() }
+}
 
 /// What an open of SMB would have to be allowed for this. A server whose NFS clients heed the share modes of SMB asks that of each access, for
 /// these clients have no open that would have asked before.
@@ -48,13 +53,19 @@ fn check(asked: &ForeignAccess, rule_level: u32) -> Result<(), Rejection> {
 impl Step<'_> {
     /// Answers, or parks the access and says so.
     pub(super) fn access(&mut self, id: RequestId, asked: &ForeignAccess) -> Option<Answer> {
+        if let (Some(subject), Operation::Use { .. }) = (Subject::of_key(&asked.file), &asked.operation)
+            && self.state.rule_level() >= PROMISES_SINCE
+        {
+            return Some(self.promise(id, subject));
+        }
         if let Err(rejection) = check(asked, self.state.rule_level()) {
             return Some(Err(rejection));
         }
         match self.attempt_access(id, asked, false) {
             Ok(answer) => Some(answer),
             Err(behind) => {
-                let line = self.state.line_of(&asked.file, behind).cloned().expect("what is waited for is known");
+                // The recall of a promise is no file that a request could be parked on.
+                let line = self.state.line_of(&asked.file, behind).cloned().unwrap_or_else(|| spare_line(&asked.file));
                 self.park_behind(id, &line, None, Waiting::Access(asked.clone()), behind);
                 None
             }
@@ -64,12 +75,12 @@ impl Step<'_> {
     /// Tries an access, from the beginning each time. Without an answer it has to wait for breaks, which now run.
     pub(super) fn attempt_access(&mut self, id: RequestId, asked: &ForeignAccess, parked: bool) -> Result<Answer, Option<u64>> {
         let ForeignAccess { file, parent, operation } = asked;
-        if self.recall_for(id, Needs::of_access(asked)) {
+        let behind = self.recall_promises(id.server, |state| state.subjects_of_operation(file, *parent, operation));
+        if self.recall_for(id, Needs::of_access(asked)) || behind.is_some() {
             // An access names neither the path nor the kind of its file, so it cannot make that file known.
-            let name = Arc::from(WAITING_FOR_FOLDERS);
-            let spare = FileKey { volume: file.volume, stream: Some(Arc::clone(&name)), ..FileKey::default() };
+            let (name, spare) = (Arc::from(WAITING_FOR_FOLDERS), spare_line(file));
             let line = if self.state.file(file).is_some() { file } else { &spare };
-            return self.make_line((line, &name, false), None, parked).err().map(Err).ok_or(Some(spare.behind()));
+            return self.make_line((line, &name, false), None, parked).err().map(Err).ok_or(behind.or(Some(spare.behind())));
         }
         let allowed = || self.state.check_kept_from_all(file).and_then(|()| self.state.check_grace(file.volume, false, parked));
         if operation.takes_anything()

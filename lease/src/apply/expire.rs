@@ -16,6 +16,7 @@ impl Step<'_> {
                 Deadline::Server(server) => self.lose_life(server, true),
                 Deadline::Return(server, number) => self.forget_return(server, number),
                 Deadline::Custody(folder) => self.end_custody(folder),
+                Deadline::Promise(server, subject) => self.state.set_promise(server, subject, None),
                 Deadline::Break(hold) => self.revoke(hold),
                 Deadline::Open(open) => self.scavenge(open),
                 Deadline::Client(client) => self.state.set_lapses(client, None),

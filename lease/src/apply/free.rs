@@ -115,7 +115,7 @@ impl Step<'_> {
         self.tell_end_of_free_use(file, life);
     }
 
-    fn tell_end_of_free_use(&mut self, file: &FileKey, (to, incarnation): (ServerId, Incarnation)) {
+    pub(super) fn tell_end_of_free_use(&mut self, file: &FileKey, (to, incarnation): (ServerId, Incarnation)) {
         let notice = self.state.edit_server(to, |server| {
             server.notices = NoticeNumber::new(server.notices.get() + 1);
             server.notices

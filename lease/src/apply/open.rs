@@ -53,11 +53,30 @@ impl Step<'_> {
         if open.created {
             self.tell_parent(open);
         }
-        let answer = self.attempt(id, open, client, false);
-        if answer.is_none() {
-            self.park(id, &open.file, Some(client), Waiting::Open(open.clone()));
+        let attempted = self.attempt_open(id, open, client, false);
+        attempted.map_err(|behind| self.park_behind(id, &open.file, Some(client), Waiting::Open(open.clone()), behind)).ok()
+    }
+
+    /// Tries an open once other servers have given up the promises that are in its way. The error is what it waits behind.
+    pub(super) fn attempt_open(
+        &mut self,
+        id: RequestId,
+        open: &Open,
+        client: ClientGuid,
+        parked: bool,
+    ) -> Result<Answer, Option<u64>> {
+        if let Some(behind) = self.recall_promises(id.server, |state| state.subjects_of_open(open)) {
+            return self
+                .make_line((&open.file, &open.name, open.directory), Some(client), parked)
+                .err()
+                .map(Err)
+                .ok_or(Some(behind));
         }
-        answer
+        let answer = self.attempt(id, open, client, parked).ok_or(None)?;
+        if answer.is_ok() {
+            self.promise_opened(id, open);
+        }
+        Ok(answer)
     }
 
     fn validate(&self, id: RequestId, open: &Open) -> Result<ClientGuid, Rejection> {
@@ -67,7 +86,7 @@ impl Step<'_> {
 
     /// Tries an open: the whole check, from the beginning, each time (LS-046). No answer means that it has to wait for breaks, which now
     /// run.
-    pub(super) fn attempt(&mut self, id: RequestId, open: &Open, client: ClientGuid, parked: bool) -> Option<Answer> {
+    fn attempt(&mut self, id: RequestId, open: &Open, client: ClientGuid, parked: bool) -> Option<Answer> {
         // A request that has waited counts as one that came within a grace period.
         if self.state.check_grace(open.file.volume, open.reclaim, parked).is_ok() && self.recall_for(id, Needs::of_open(open)) {
             return self.make_line((&open.file, &open.name, open.directory), Some(client), parked).err().map(Err);

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use super::Step;
 use super::demand::{Actor, Taken, Taker};
 use crate::command::Operation;
+use crate::custody::Folder;
 use crate::id::{FileId, FileKey, OpenId, RequestId, SessionId};
 use crate::limits::path_bytes_max;
 use crate::outcome::{Limit, Outcome, Rejection};
+use crate::promise::Subject;
 use crate::range::LockOwner;
 use crate::state::{Answer, Deleting, File, Keyed, Locks, Needs, State, Waiting};
 
@@ -54,8 +56,10 @@ impl Step<'_> {
         parked: bool,
     ) -> Result<Answer, Option<u64>> {
         let by = Taker::through(self.state.file(file).and_then(|record| record.open(open)), parked);
-        if self.recall_for(id, Needs::of_operation(file, operation)) {
-            return self.state.room_in_line(file, by.client).err().filter(|_| !parked).map(Err).ok_or(None);
+        let behind =
+            self.recall_promises(id.server, |state| state.subjects_of_operation(file, state.folder_of(file, open), operation));
+        if self.recall_for(id, Needs::of_operation(file, operation)) || behind.is_some() {
+            return self.state.room_in_line(file, by.client).err().filter(|_| !parked).map(Err).ok_or(behind);
         }
         match self.take(file, by, |state| state.demands_of(file, &state.actor(file, open)?, operation)) {
             Err(rejection) => Ok(Err(rejection)),
@@ -64,6 +68,10 @@ impl Step<'_> {
                 let answer = self.state.actor(file, open).and_then(|actor| self.done(file, &actor, operation));
                 if answer.is_ok() && matches!(operation, Operation::Read { .. } | Operation::Write { .. }) {
                     self.free(file, open);
+                }
+                if let (Ok(_), Operation::Rename { parent: Some(parent), .. }) = (&answer, operation) {
+                    // With it the server need not wait for its question after the rename.
+                    self.promise_unasked(id, Subject::leases(Folder::beside(file, *parent)), Subject::file(file));
                 }
                 Ok(answer)
             }

@@ -49,7 +49,7 @@ impl Step<'_> {
         match &parked.waiting {
             Waiting::Open(open) => {
                 let client = parked.client.expect("an open that waits is a client's");
-                self.attempt(parked.request, open, client, true).ok_or(None)
+                self.attempt_open(parked.request, open, client, true)
             }
             Waiting::Lock(asked) => self.attempt_lock(file, asked, true).ok_or(None),
             Waiting::Operation { session: _, open, operation } => {

@@ -55,6 +55,7 @@ impl Step<'_> {
                 node_removed,
                 addresses,
                 returning: BTreeMap::new(),
+                promises: BTreeMap::new(),
                 answers: Answers::default(),
             },
         );
@@ -123,6 +124,7 @@ impl Step<'_> {
         }
         let sessions: Vec<SessionId> = self.state.index().sessions_of(server, None).collect();
         self.end_custodies(server, over);
+        self.end_promises(server, over);
         if over {
             self.given_up.extend(&sessions);
             self.forget_returns(server);

@@ -19,9 +19,9 @@ pub(super) fn indexes_match_records(state: &State) -> Result<(), Violation> {
     }
     for (id, server) in state.server_records() {
         for (number, returning) in &server.returning {
-            index.returning.insert((returning.file.clone(), returning.ordinal), (id, *number));
-            index.deadlines.insert((returning.until, crate::state::Deadline::Return(id, *number)));
+            index.add_returning(id, *number, returning);
         }
+        server.promises.iter().for_each(|(subject, promise)| index.add_promise(id, *subject, *promise));
         if let Some(until) = server.until {
             index.deadlines.insert((until, crate::state::Deadline::Server(id)));
         }
@@ -46,6 +46,7 @@ pub(super) fn digest_matches_records(state: &State) -> Result<(), Violation> {
     for (id, server) in state.server_records() {
         server.answers.iter().for_each(|(sequence, known)| digest.add(&RecordOf::Answer(id, sequence, &known.answer)));
         server.returning.iter().for_each(|(number, returning)| digest.add(&RecordOf::Returning(id, *number, returning)));
+        server.promises.iter().for_each(|(subject, promise)| digest.add(&RecordOf::Promise(id, *subject, *promise)));
     }
     state.custodies().for_each(|(folder, custody)| digest.add(&RecordOf::Custody(folder, custody)));
     state.periods().for_each(|(period, until)| digest.add(&RecordOf::Period(period, until)));

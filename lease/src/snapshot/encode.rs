@@ -17,10 +17,11 @@ use crate::custody::Folder;
 use crate::effect::Route;
 use crate::id::{Epoch, FileKey, LeaseKey, NoticeNumber, OpenId, Sequence, ServerId, SessionId, ShareId};
 use crate::mutation::Mutation;
+use crate::promise::Subject;
 use crate::settings::{Settings, ShareSettings};
 use crate::state::{
     Answer, Breaking, Client, Connection, Custody, Deleter, Deleting, File, Handle, Hold, HoldV2, Keyed, Lapses, LockRecord, Locks,
-    Meta, News, Notice, OpenRecord, Parked, Period, Replays, Returning, Server, Session, Standing, Under,
+    Meta, News, Notice, OpenRecord, Parked, Period, Promise, Replays, Returning, Server, Session, Standing, Under,
 };
 use crate::time::LogTime;
 
@@ -34,6 +35,7 @@ pub(crate) enum RecordOf<'a> {
     Server(ServerId, &'a Server),
     Answer(ServerId, Sequence, &'a Answer),
     Returning(ServerId, NoticeNumber, &'a Returning),
+    Promise(ServerId, Subject, Promise),
     Client(&'a Client),
     Session(&'a Session),
     File(&'a File),
@@ -53,7 +55,10 @@ impl RecordOf<'_> {
             RecordOf::Share(share, _) => key::write_share(*share, out),
             RecordOf::Custody(folder, _) => super::Group::Custody(*folder).write_prefix(out),
             RecordOf::Period(period, _) => key::write_period(*period, out),
-            RecordOf::Server(server, _) | RecordOf::Answer(server, ..) | RecordOf::Returning(server, ..) => {
+            RecordOf::Server(server, _)
+            | RecordOf::Answer(server, ..)
+            | RecordOf::Returning(server, ..)
+            | RecordOf::Promise(server, ..) => {
                 key::write_server(*server, out);
             }
             RecordOf::Client(client) => key::write_client(*client.key(), out),
@@ -77,6 +82,7 @@ impl RecordOf<'_> {
             | RecordOf::File(_) => Place::Head,
             RecordOf::Answer(_, sequence, _) => Place::Answer(*sequence),
             RecordOf::Returning(_, number, _) => Place::Returning(*number),
+            RecordOf::Promise(_, subject, _) => Place::Promise(*subject),
             RecordOf::Open(_, open) => Place::Open(open.id),
             RecordOf::Hold(_, hold) => Place::Hold(hold.id),
             RecordOf::Parked(_, parked) => Place::Parked(parked.ticket),
@@ -97,6 +103,7 @@ impl RecordOf<'_> {
             RecordOf::Server(_, part) => write(&server(part), out),
             RecordOf::Answer(_, _, part) => write(&answer::encode(part), out),
             RecordOf::Returning(_, _, part) => write(&free::returning(part), out),
+            RecordOf::Promise(_, _, part) => write(&free::promise(*part), out),
             RecordOf::Client(part) => write(&client(part), out),
             RecordOf::Session(part) => write(&session(part), out),
             RecordOf::File(part) => write(&file(part), out),
@@ -136,7 +143,19 @@ fn millis(duration: std::time::Duration) -> u64 {
 }
 
 fn server(part: &Server) -> wire::Server {
-    let Server { incarnation, ttl, until, floor, notices, uses_freely, node_removed, addresses, returning: _, answers: _ } = part;
+    let Server {
+        incarnation,
+        ttl,
+        until,
+        floor,
+        notices,
+        uses_freely,
+        node_removed,
+        addresses,
+        returning: _,
+        promises: _,
+        answers: _,
+    } = part;
     wire::Server {
         version: wire::VERSION,
         incarnation: incarnation.get(),

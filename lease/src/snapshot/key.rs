@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::custody::Folder;
 use crate::id::{ClientGuid, FileId, FileKey, LeaseKey, NoticeNumber, OpenId, Sequence, ServerId, SessionId, ShareId, VolumeId};
+use crate::promise::Subject;
 use crate::state::{HoldId, Period};
 
 /// Records that are written and read together.
@@ -130,6 +131,8 @@ pub(super) enum Place {
     Answer(Sequence),
     /// Free use that a server has yet to give up.
     Returning(NoticeNumber),
+    /// A promise to a server (rule level 8).
+    Promise(Subject),
     /// An open of a file.
     Open(OpenId),
     /// A hold of a file.
@@ -160,6 +163,10 @@ impl Place {
             Place::Head => out.push(HEAD),
             Place::Answer(sequence) => write_number(FIRST, sequence.get(), out),
             Place::Returning(number) => write_number(SECOND, number.get(), out),
+            Place::Promise(Subject { volume, id }) => {
+                write_number(THIRD, volume.get(), out);
+                out.extend_from_slice(&id.to_bytes());
+            }
             Place::Open(open) => write_number(FIRST, open.get(), out),
             Place::Hold(HoldId::Lease(lease)) => {
                 out.push(SECOND);
@@ -247,6 +254,9 @@ impl Reader<'_> {
             (HEAD, _) => Some(Place::Head),
             (FIRST, Group::Server(_)) => Some(Place::Answer(Sequence::new(self.number()?))),
             (SECOND, Group::Server(_)) => Some(Place::Returning(NoticeNumber::new(self.number()?))),
+            (THIRD, Group::Server(_)) => {
+                Some(Place::Promise(Subject { volume: VolumeId::new(self.number()?), id: FileId::from_bytes(self.array()?) }))
+            }
             (FIRST, Group::File(_)) => Some(Place::Open(OpenId::new(self.number()?))),
             (SECOND, Group::File(_)) => {
                 let client = ClientGuid::from_bytes(self.array()?);

@@ -71,6 +71,9 @@ impl View {
                     for (number, returning) in &server.returning {
                         visit(RecordOf::Returning(*id, *number, returning));
                     }
+                    for (subject, promise) in &server.promises {
+                        visit(RecordOf::Promise(*id, *subject, *promise));
+                    }
                 }
             }
             Group::Client(id) => self.clients.get(id).into_iter().for_each(|client| visit(RecordOf::Client(client))),

@@ -117,6 +117,17 @@ pub(super) struct Server {
     pub(super) node_removed: bool,
 }
 
+/// A promise to a server.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(super) struct Promise {
+    #[prost(uint32, tag = "1")]
+    pub(super) version: u32,
+    #[prost(uint64, tag = "2")]
+    pub(super) until: u64,
+    #[prost(bool, tag = "3")]
+    pub(super) recalled: bool,
+}
+
 /// Free use of a file that a server has yet to give up.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(super) struct Returning {

@@ -52,6 +52,7 @@ impl State {
             || parked.behind.is_some_and(behind)
             || !returned()
             || self.awaits_folder(file, parked)
+            || self.awaits_promise(parked)
             || self.rule_level() >= FREE_USE_BESIDE_NFS_SINCE && self.nfs_lock_awaits_return(file, parked)
     }
 

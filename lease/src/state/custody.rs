@@ -151,6 +151,7 @@ impl State {
             && !self.lent.contains_key(&folder)
             && self.server(server).is_some_and(|known| known.uses_freely)
             && !self.file(&key).is_some_and(guarded)
+            && !self.others_have_promises(folder.volume, server)
             && self.index.below_of(&key).rev().take(OPENS_LOOKED_AT).all(|(hash, open)| server_of(hash, open) == Some(server))
             && self.lines_needing(folder).next().is_none()
     }

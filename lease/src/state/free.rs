@@ -43,8 +43,7 @@ impl State {
     /// Notes that a server has to confirm something.
     pub(crate) fn add_returning(&mut self, server: ServerId, number: NoticeNumber, returning: Returning) {
         self.digest.add(&RecordOf::Returning(server, number, &returning));
-        self.index.returning.insert((returning.file.clone(), returning.ordinal), (server, number));
-        self.index.deadlines.insert((returning.until, Deadline::Return(server, number)));
+        self.index.add_returning(server, number, &returning);
         self.edit_server(server, |known| known.returning.insert(number, returning));
     }
 
@@ -55,6 +54,7 @@ impl State {
         self.touched.note(Group::Server(server));
         self.digest.subtract(&RecordOf::Returning(server, number, &returning));
         self.index.returning.remove(&(returning.file.clone(), returning.ordinal));
+        self.index.recalls.remove(&(returning.file.behind(), server, number));
         self.index.deadlines.remove(&(returning.until, Deadline::Return(server, number)));
         Some(returning)
     }

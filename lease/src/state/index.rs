@@ -1,11 +1,11 @@
 //! What can be derived from the records, kept at hand. It is rebuilt when a state is restored, and no part of its hash.
 
+mod free;
 mod handles;
 mod parked;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::free::FreeUse;
 use crate::id::{
     AppInstanceId, ClientGuid, ConnectionId, CreateGuid, FileId, FileKey, NfsClient, NoticeNumber, OpenId, RequestId, ServerId,
     SessionId,
@@ -40,6 +40,7 @@ pub(crate) enum Deadline {
     Return(ServerId, NoticeNumber),
     /// A server has not returned a recalled folder in time.
     Custody(crate::Folder),
+    Promise(ServerId, crate::Subject),
 }
 
 /// The hash of the one file that a lease is bound to (MS-SMB2 3.3.5.9.8), by the hash of the lease. Two hashes tell where to look, in
@@ -137,6 +138,9 @@ pub(crate) struct Index {
     pub(crate) notices: BTreeMap<(ServerId, NoticeNumber), HoldId>,
     /// Files whose free use servers have yet to give up, with the ordinals of that.
     pub(crate) returning: BTreeMap<(FileKey, u64), (ServerId, NoticeNumber)>,
+    pub(crate) promises: BTreeSet<(crate::Subject, ServerId)>,
+    /// Recalls of promises that are not confirmed, by the hash of their key.
+    pub(crate) recalls: BTreeSet<(u64, ServerId, NoticeNumber)>,
     /// Opens through which their servers may read without asking, and those through which they may write.
     pub(crate) free: [usize; 2],
     /// Only the current life of a server has sessions.
@@ -182,16 +186,6 @@ impl Index {
         self.opens_count += 1;
         self.add_below(file, open);
         self.change_free(None, open.free);
-    }
-
-    /// What a server may do through an open without asking changes.
-    pub(crate) fn change_free(&mut self, from: Option<FreeUse>, into: Option<FreeUse>) {
-        if let Some(free) = from {
-            self.free[usize::from(free == FreeUse::Write)] -= 1;
-        }
-        if let Some(free) = into {
-            self.free[usize::from(free == FreeUse::Write)] += 1;
-        }
     }
 
     /// Adds all opens at once, sorted, with the hashes of their files; there must be none yet.

@@ -7,6 +7,8 @@ use std::time::Duration;
 use crate::address::Addresses;
 use crate::id::{FileKey, Incarnation, NoticeNumber, Sequence};
 use crate::outcome::{Outcome, Rejection};
+use crate::promise::Subject;
+use crate::state::Promise;
 use crate::time::LogTime;
 
 /// What a request came to.
@@ -29,6 +31,7 @@ pub(crate) struct Server {
     pub(crate) node_removed: bool,
     /// Free use that has ended, by the numbers under which this is confirmed. An earlier life of the server may have had it.
     pub(crate) returning: BTreeMap<NoticeNumber, Returning>,
+    pub(crate) promises: BTreeMap<Subject, Promise>,
     pub(crate) addresses: Addresses,
     pub(crate) answers: Answers,
 }

@@ -45,12 +45,14 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
     let opened = Machine::open(machine_config(&config), checkpoint, snapshots.clone(), logged).await?;
     let Opened { machine, keeper, refills, waiters, progress } = opened;
     let machine = machine.observed(host.observer);
+    let pace = machine.pace.clone();
     let links = Links::new(
         config.node,
         Arc::clone(&transport),
         APPEND_TIMEOUT_MIN.max(config.election_timeout_max * 2),
         config.snapshot_timeout,
         keeper.left_behind(),
+        pace.clone(),
     );
     let raft = Raft::new(config.node, Arc::new(raft_config(&config)?), links, log.clone(), machine)
         .await
@@ -75,6 +77,7 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
     tasks.spawn(parts.watchdog(&log, &fatal).run(stop.clone()));
     tasks.spawn(watch_end(raft.clone(), fatal.clone(), stop.clone()));
     tasks.spawn(stop.clone().run_until_cancelled_owned(finish_changes(raft.clone(), leadership.clone())));
+    tasks.spawn(stop.clone().run_until_cancelled_owned(pace.clone().follow(raft.clone())));
     let rules = parts.rules(Arc::clone(&transport));
     tasks.spawn(rules.clone().keep(proposer.clone(), config.request_timeout, stop.clone()));
     let peer = PeerEndpoint {
@@ -83,6 +86,7 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
         leadership: leadership.clone(),
         snapshots,
         heard,
+        pace,
         rule_level: rules.level,
     };
     Ok(Inner {

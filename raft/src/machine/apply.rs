@@ -82,6 +82,7 @@ impl Machine {
             if let Some(observer) = &self.observer {
                 observer.carried_out(entry, &effects, &self.state);
             }
+            self.pace.applied(entry, &effects);
             self.outbox.post(id.index, effects);
         }
         self.applied_bytes += batch.0.len() as u64;

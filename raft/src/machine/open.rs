@@ -104,6 +104,7 @@ impl Machine {
             markers: Markers::new(config.hash_interval_entries, last),
             outbox: Outbox::new(config.mailbox_effects_max, waiters.clone(), ask),
             observer: None,
+            pace: crate::pace::Pace::default(),
             progress,
             kept,
             archive: archive.clone(),

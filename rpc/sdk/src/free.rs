@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Add;
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use lease::limits::FREE_USE;
 use lease::mutation::Mutation;
-use lease::{ConnectionId, FileKey, FreeUse, OpenId, Operation, SessionId};
+use lease::{ConnectionId, FileKey, FreeUse, OpenId, Operation, Promises, SessionId};
+use parking_lot::Mutex;
 
 /// What a server keeps of [`FREE_USE`] to itself: clocks differ, and what is checked takes a moment to begin.
 const MARGIN: Duration = Duration::from_millis(50);
@@ -16,6 +18,15 @@ const USED_FOR: Duration = FREE_USE.saturating_sub(MARGIN);
 const CONTACT_EVERY: Duration = Duration::from_millis(150);
 /// For how long after its last free use a server stays in such contact.
 const IDLE_AFTER: Duration = Duration::from_secs(2);
+
+/// The free use and the promises of a life. The session's task and the handles share them.
+#[derive(Debug, Default)]
+pub(crate) struct Uses {
+    pub(crate) opens: FreeUses<Instant>,
+    pub(crate) promises: Promises<Instant>,
+}
+
+pub(crate) type SharedUses = Arc<Mutex<Uses>>;
 
 /// What one life of a server may do without asking, as far as it has been told. `T` is a moment of the server's own monotonic clock.
 ///

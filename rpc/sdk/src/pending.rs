@@ -70,6 +70,8 @@ pub(super) struct Table {
     unsent: BTreeSet<u64>,
     /// Those that have to be sent again at a moment.
     retries: BTreeSet<(Instant, u64)>,
+    /// Those that wait for another request to share a log entry with, and the moment at which they go alone.
+    lingering: Option<(Instant, Vec<u64>)>,
 }
 
 /// How far the sequences that are sent may run ahead of the oldest one that is neither answered nor parked. The cluster remembers
@@ -84,6 +86,9 @@ const RETRY_MIN: Duration = Duration::from_millis(10);
 /// See [`RETRY_MIN`].
 const RETRY_MAX: Duration = Duration::from_millis(250);
 
+/// How long a request for which no client waits is kept back. A client that works through files sends its next request sooner.
+const LINGER: Duration = Duration::from_millis(5);
+
 impl Table {
     /// Adds a request, to be sent.
     pub(super) fn add(&mut self, sequence: u64, command: Wire, asker: Asker) {
@@ -97,6 +102,18 @@ impl Table {
     pub(super) fn hold(&mut self, sequence: u64) {
         self.owed.remove(&sequence);
         self.unsent.remove(&sequence);
+    }
+
+    /// Keeps a request that was just added back until the next one is sent.
+    pub(super) fn linger(&mut self, sequence: u64, now: Instant) {
+        if self.unsent.remove(&sequence) {
+            self.lingering.get_or_insert_with(|| (now + LINGER, Vec::new())).1.push(sequence);
+        }
+    }
+
+    fn end_lingering(&mut self) {
+        let lingering = self.lingering.take().into_iter().flat_map(|(_, sequences)| sequences);
+        self.unsent.extend(lingering.filter(|sequence| self.owed.contains(sequence)));
     }
 
     pub(super) fn command(&self, sequence: u64) -> Option<Wire> {
@@ -132,6 +149,7 @@ impl Table {
 
     /// Takes what has to be sent now, for one message: at most so many, and none after the message has [`FULL`] bytes.
     pub(super) fn take_unsent(&mut self, max: usize, now: Instant) -> Vec<pb::Request> {
+        self.end_lingering();
         let mut requests = Vec::with_capacity(self.unsent.len().min(max));
         let end = self.window_end();
         let mut bytes = 0;
@@ -203,6 +221,9 @@ impl Table {
 
     /// Moves what has paused long enough to what has to be sent.
     pub(super) fn wake_retries(&mut self, now: Instant) {
+        if self.lingering.as_ref().is_some_and(|(until, _)| *until <= now) {
+            self.end_lingering();
+        }
         while let Some(&(at, sequence)) = self.retries.first()
             && at <= now
         {
@@ -215,7 +236,7 @@ impl Table {
 
     /// When the next request has paused long enough.
     pub(super) fn next_retry(&self) -> Option<Instant> {
-        self.retries.first().map(|(at, _)| *at)
+        self.retries.first().map(|(at, _)| *at).into_iter().chain(self.lingering.as_ref().map(|(until, _)| *until)).min()
     }
 
     /// Since when the node owes an answer: when the oldest request was sent that is neither answered nor parked.

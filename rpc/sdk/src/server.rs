@@ -6,6 +6,7 @@ mod custody;
 mod freely;
 mod handles;
 mod nfs;
+mod promises;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
@@ -21,13 +22,14 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::custody::SharedCustodian;
 use super::fence::Fence;
+use super::free::SharedUses;
 use super::link::Trouble;
 use super::notices::{NOTICES_MAX, Notice, Notices};
 use super::options::ServerOptions;
 use super::parkable::{self, PendingLock, PendingOpen, PendingOperation, PendingRequest, unexpected};
 use super::pending::Asker;
 use super::reply::Reply;
-use super::session::{Ends, Order, Sequences, Session, SharedUses};
+use super::session::{Ends, Order, Sequences, Session};
 use super::{Attached, CallError, ClientError, Opened};
 use crate::convert::{lock_to, open_to, operate_to};
 use crate::proto::v1::request::Command as Wire;

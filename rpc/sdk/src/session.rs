@@ -14,7 +14,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::connect::{Up, Who};
 use super::custody::SharedCustodian;
 use super::fence::Fence;
-use super::free::FreeUses;
+use super::free::{SharedUses, Uses};
 use super::link::{Event, Link, Trouble};
 use super::notices::{Notice, Outlet};
 use super::options::ServerOptions;
@@ -45,10 +45,11 @@ const LOST_AFTER: Duration = Duration::from_secs(3);
 
 /// What the handle wants.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "nearly all of them are requests")]
 pub(super) enum Order {
     /// A request.
     Ask { sequence: u64, command: Wire, asker: Asker },
+    /// A request for which no client waits. It shares a log entry with the next one.
+    AskLater { sequence: u64, command: Wire, asker: Asker },
     /// Everything that is owed, again.
     FetchOwed,
     /// Another node.
@@ -126,9 +127,6 @@ pub(super) struct Ends {
     pub(super) trouble: Trouble,
 }
 
-/// What the server may do without asking, for its handles.
-pub(super) type SharedUses = Arc<Mutex<FreeUses<Instant>>>;
-
 impl Session {
     pub(super) fn new(options: ServerOptions, incarnation: Incarnation, ends: Ends) -> Session {
         let Ends { orders, notices, fence, attached, sequences, free, custodian, trouble } = ends;
@@ -199,7 +197,7 @@ impl Session {
         tracing::info!(server = %self.options.server, incarnation = %self.incarnation, ?ended, "the server's life has ended");
         self.fence.send_replace(Fence::Fenced);
         self.attached.send_replace(None);
-        *self.free.lock() = FreeUses::default();
+        *self.free.lock() = Uses::default();
         let error = match ended {
             Ended::Fenced => CallError::Fenced,
             Ended::Stopped => CallError::Unavailable("the client was stopped".to_owned()),
@@ -250,6 +248,10 @@ impl Session {
                     self.add(sequence, command, asker);
                 }
             }
+            Order::AskLater { sequence, command, asker } => {
+                self.take(Order::Ask { sequence, command, asker });
+                self.table.linger(sequence, Instant::now());
+            }
             Order::FetchOwed => self.search("reattaching to fetch missed notices", true),
             Order::MoveTo { address, done } => {
                 if !self.options.endpoints.contains(&address) {
@@ -281,7 +283,7 @@ impl Session {
         let Some(outbound) = &self.outbound else { return };
         let floor = self.table.floor(self.highest + 1);
         let requests = self.table.take_unsent(REQUESTS_AT_ONCE, Instant::now());
-        let notices_seen = self.outlet.seen().get();
+        let notices_seen = self.free.lock().promises.confirmable(self.outlet.seen()).get();
         // A closed stream is noticed by its receiving half, and everything is sent again on the next.
         outbound.try_send(pb::AttachRequest { attach: None, floor, notices_seen, requests }).ok();
     }

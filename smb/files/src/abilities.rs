@@ -94,6 +94,7 @@ impl Abilities {
     pub fn mount(&self) -> Mount {
         let mut mount = Mount::untried(self.remote);
         mount.snapshot_folder.clone_from(&self.declared.snapshot_folder);
+        mount.coherent = self.declared.coherent;
         self.apply_to(&mount);
         mount
     }

@@ -9,13 +9,14 @@ use super::mount::Cache;
 impl Handle {
     /// Sets the attribute. Called after the change, so that a backup which clears the attribute meanwhile cannot miss the change.
     ///
-    /// Any node may have cleared it since the last call, so it is read each time. That is one call to the host, and needs no lock.
+    /// Any node may have cleared it since the last call, so it is read each time unless the file is cached. That needs no lock.
     pub fn set_archive(&self) -> Result<()> {
-        if self.volume.mount().caches().data != Cache::Coherent {
+        let item = self.volume.cached(self.id, self.kind);
+        if item.is_none() && self.volume.mount().caches().data != Cache::Coherent {
             // NFS drops the extended attributes that it has cached when it sees that the file has changed.
             identity::synced_facts(&self.file)?;
         }
-        let record = self.volume.records().read(&self.file, self.id)?;
+        let record = self.volume.record(&self.file, self.id, item.as_deref())?;
         if record.map_or(Attributes::of_new(self.kind), |record| record.attributes).contains(Attributes::ARCHIVE) {
             return Ok(());
         }

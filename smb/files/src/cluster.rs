@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use lease::FileKey;
+use lease::{FileKey, Incarnation, Subject};
 
 use super::error::Result;
 
@@ -16,7 +16,24 @@ pub trait Cluster: Debug + Send + Sync {
 
     /// True if every node reads stored ids and large access lists.
     fn is_upgraded(&self) -> bool;
+
+    /// True if every node takes the cluster's locks, so that no `flock` is needed beside them.
+    fn locks_suffice(&self) -> bool {
+        false
+    }
+
+    /// The term of this node's promise, if the promise holds now. It does not block.
+    fn promise(&self, _subject: Subject) -> Option<Term> {
+        None
+    }
+
+    /// Asks for a promise in the background, or renews it.
+    fn want_promise(&self, _subject: Subject) {}
 }
+
+/// A time in which this node has had a promise without a gap.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Term(pub Incarnation, pub u64);
 
 /// A lock against all nodes. It ends when it is dropped, or with the life of the SMB server that holds it.
 pub trait ClusterLock {

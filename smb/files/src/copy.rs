@@ -17,7 +17,7 @@ impl Handle {
     /// False if the source ends before that: nothing is copied then, or a part if it was cut off meanwhile.
     pub fn copy_from(&self, source: &Handle, from: u64, to: u64, length: usize) -> Result<bool> {
         let input = source.data()?;
-        source.refreshed()?;
+        source.refreshed(source.cached_data().as_deref())?;
         let end = from.checked_add(length as u64).ok_or(Error::InvalidParameter)?;
         if identity::facts(input)?.stx_size < end {
             return Ok(false);

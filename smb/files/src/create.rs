@@ -4,11 +4,12 @@ use rustix::fs::{AtFlags, Mode, OFlags, mkdirat, openat, unlinkat};
 use rustix::io::Errno;
 
 use super::attributes::Attributes;
-use super::directory;
+use super::directory::{self, Directory, OpenEntry};
 use super::error::{Error, Result};
 use super::handle::{Handle, Location};
+use super::name::Name;
 use super::path::{SmbPath, StreamPart};
-use super::stat::Kind;
+use super::stat::{Kind, time_of};
 use super::volume::Volume;
 
 impl Volume {
@@ -55,31 +56,44 @@ impl Volume {
             return Err(Error::Exists);
         }
         let descriptor = descriptor(&above)?;
-        parent.clear(name)?;
-        lock.confirm()?;
-        let fd = match kind {
-            Kind::File => {
-                let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-                openat(&parent, name.as_str(), flags, Mode::from_raw_mode(0o666)).map_err(no_parent)?
-            }
-            Kind::Directory => {
-                mkdirat(&parent, name.as_str(), Mode::from_raw_mode(0o777)).map_err(no_parent)?;
-                directory::open_directory(&parent, name.as_str())?
-            }
-        };
-        parent.added(name);
-        let made = Handle::new(self.clone(), (fd, true), kind, Location { parent: parent.id, names }).and_then(|handle| {
-            handle.set_first_attributes(attributes)?;
+        let make = || lock.confirm().and_then(|()| make_entry(&parent, name, kind));
+        let opened = match make() {
+            // The mount may still have an entry that another node has removed.
+            Err(Error::Exists) => parent.clear(name).and_then(|()| make()),
+            opened => opened,
+        }?;
+        parent.added(name, opened.facts.stx_ino);
+        let (born, place) = (time_of(opened.facts.stx_mtime), Location { parent: parent.id, names });
+        let made = self.id_of_new(&opened).and_then(|id| {
+            let handle = Handle::with_id(self.clone(), opened, (id, kind), place);
+            handle.set_first_attributes(attributes, born)?;
             handle.set_first_descriptor(&descriptor)?;
             Ok(Handle { above, new_name: true.into(), ..handle })
         });
         if made.is_err() {
             // Without what was asked for it was not made. It is empty, and nobody was told of it.
             let flags = if kind == Kind::Directory { AtFlags::REMOVEDIR } else { AtFlags::empty() };
+            lock.confirm()?;
             unlinkat(&parent, name.as_str(), flags)?;
+        } else {
+            lock.finish();
         }
         made
     }
+}
+
+fn make_entry(parent: &Directory, name: &Name, kind: Kind) -> Result<OpenEntry> {
+    let fd = match kind {
+        Kind::File => {
+            let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+            openat(parent, name.as_str(), flags, Mode::from_raw_mode(0o666)).map_err(no_parent)?
+        }
+        Kind::Directory => {
+            mkdirat(parent, name.as_str(), Mode::from_raw_mode(0o777)).map_err(no_parent)?;
+            directory::open_directory(parent, name.as_str())?
+        }
+    };
+    OpenEntry::new(fd, true)
 }
 
 /// Where a name is given, one thing alone can be missing: the directory, which was removed while it was open here.

@@ -26,6 +26,8 @@ pub struct Declared {
     pub(super) snapshot_folder: Option<String>,
     /// The file system holds any number of files.
     pub lacks_inode_limit: bool,
+    /// The mount shows each change of another one at once. The kernel's CephFS client does, since the metadata server recalls its capabilities.
+    pub coherent: bool,
 }
 
 impl Declared {
@@ -36,7 +38,7 @@ impl Declared {
         let Some(mount) = mounts.iter().max_by_key(|mount| mount.shows_top) else { return Ok(Declared::default()) };
         let mut declared = Declared { options: mount.options.clone(), ..Declared::default() };
         if mount.file_system == FileSystem::Ceph {
-            declared.lacks_inode_limit = true;
+            (declared.lacks_inode_limit, declared.coherent) = (true, !mount.is_fuse);
             declared.snapshot_folder =
                 mount.options.split(',').find_map(|option| option.strip_prefix("snapdirname=")).map(str::to_owned);
         } else if mount.file_system == FileSystem::Gluster && mount.shows_top {

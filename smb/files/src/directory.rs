@@ -1,16 +1,22 @@
 //! One directory of the host, and how an entry of it is found.
 
+use std::ffi::CStr;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::sync::Arc;
 
 use lease::FileId;
 use rustix::fs::{FileType, Mode, OFlags, RawDir, Statx, openat};
 use rustix::io::Errno;
 
+use super::cached::Item;
+use super::cached_names::{CachedName, OpenFolder};
 use super::error::{Error, Result};
-use super::known::{Changing, Presence};
+use super::known::{Changing, ENTRIES_MIN, Presence};
 use super::lock::Guarded;
 use super::mount::{Cache, Mount};
+use super::mutation::Mutation;
 use super::name::Name;
+use super::stat::Kind;
 use super::volume::Volume;
 use super::{hidden, identity, short};
 
@@ -23,7 +29,7 @@ const SCAN_BYTES: (u64, u64) = (8 << 10, 64 << 10);
 /// An open directory of the host.
 #[derive(Debug)]
 pub(super) struct Directory {
-    fd: OwnedFd,
+    pub(super) fd: Arc<OwnedFd>,
     /// Which one.
     pub(super) id: FileId,
     /// Whether it is the top of the share.
@@ -44,12 +50,16 @@ impl Directory {
     /// Takes over an open directory: the top of the share, or one below.
     pub(super) fn new(fd: OwnedFd, top: bool, volume: &Volume) -> Result<Directory> {
         let id = volume.id_of(&fd, &identity::facts(&fd)?)?;
-        Ok(Directory { fd, id, top, descriptors: Vec::new(), volume: volume.clone() })
+        Ok(Directory::known(Arc::new(fd), id, top, volume))
     }
 
-    /// The open directory.
-    pub(super) fn into_fd(self) -> OwnedFd {
-        self.fd
+    /// The same for a directory whose id is known.
+    pub(super) fn known(fd: Arc<OwnedFd>, id: FileId, top: bool, volume: &Volume) -> Directory {
+        Directory { fd, id, top, descriptors: Vec::new(), volume: volume.clone() }
+    }
+
+    pub(super) fn cached(&self) -> Option<Arc<Item>> {
+        self.volume.cached(self.id, Kind::Directory)
     }
 
     /// The entry that a client means by this name: the one of just that name, else the first in order of those that differ in case only.
@@ -67,7 +77,25 @@ impl Directory {
     }
 
     /// The entry of exactly this name.
-    pub(super) fn entry(&self, name: &Name) -> Result<Statx> {
+    fn entry(&self, name: &Name) -> Result<Statx> {
+        let Some(item) = self.cached() else { return self.entry_now(name) };
+        let cached = item.facts().names.inode(name);
+        match cached {
+            CachedName::Absent => return Err(Error::NotFound),
+            CachedName::Present(inode) => match identity::facts_at(self, name) {
+                Ok(facts) if facts.stx_ino == inode => return Ok(facts),
+                // The mount has an older entry, or a program on the host has changed it.
+                Ok(_) | Err(Error::NotFound) => {}
+                Err(error) => return Err(error),
+            },
+            CachedName::Unknown => {}
+        }
+        let look_up = || self.entry_now(name).map(Some).or_else(|error| (error == Error::NotFound).then_some(None).ok_or(error));
+        item.fill(look_up, |facts, entry| facts.names.note(name, entry.map(|entry| entry.stx_ino)))?.ok_or(Error::NotFound)
+    }
+
+    /// The same past all caches. A change that could destroy another file relies on this.
+    pub(super) fn entry_now(&self, name: &Name) -> Result<Statx> {
         self.volume.mount().entry(self, Some(self.id), name)
     }
 
@@ -78,20 +106,49 @@ impl Directory {
 
     /// The first in order of the names that differ from this in case only.
     fn in_other_case(&self, name: &Name) -> Result<Option<Name>> {
+        let item = self.cached();
+        match item.as_ref().map_or(CachedName::Unknown, |item| item.facts().names.in_any_case(name)) {
+            CachedName::Present(other) => return Ok(Some(other)),
+            CachedName::Absent => return Ok(None),
+            CachedName::Unknown => {}
+        }
         let mut reading = match self.volume.known().presence(self, name) {
             Presence::Absent => return Ok(None),
             Presence::Possible => None,
             Presence::Unknown => self.volume.known().read(self),
         };
         let mut entries = 0;
-        let found = scan(&self.fd, name, Name::file, |entry| {
-            entries += 1;
-            if let Some(reading) = &mut reading {
-                reading.note(entry);
-            }
+        let found = self.read_entries(item.as_deref(), |note| {
+            scan(&self.fd, name, Name::file, |entry, inode| {
+                entries += 1;
+                note(entry, inode);
+                if let Some(reading) = &mut reading {
+                    reading.note(entry.to_bytes());
+                }
+            })
         })?;
         self.volume.known().was_read(self, entries, reading);
         Ok(found)
+    }
+
+    /// Lets `read` go through all entries, and caches those that it shows if the folder is small.
+    fn read_entries<T>(&self, item: Option<&Item>, read: impl FnOnce(&mut dyn FnMut(&CStr, u64)) -> Result<T>) -> Result<T> {
+        let Some(item) = item else { return read(&mut |_, _| ()) };
+        let read = || {
+            let mut entries = Vec::new();
+            let result = read(&mut |name, inode| {
+                if entries.len() < ENTRIES_MIN {
+                    entries.extend(Name::of_host(name, Name::file).map(|name| (name, inode)));
+                }
+            })?;
+            Ok((result, entries))
+        };
+        let (result, _) = item.fill(read, |facts, (_, entries)| {
+            if entries.len() < ENTRIES_MIN {
+                facts.names.note_all(entries);
+            }
+        })?;
+        Ok(result)
     }
 
     /// Keeps other servers from changing the names in it, until the result is dropped.
@@ -100,9 +157,27 @@ impl Directory {
     }
 
     /// Notes a name that was added to it, under the lock of [`changing`](Directory::changing).
-    pub(super) fn added(&self, name: &Name) {
-        self.volume.known().added(self, name);
+    pub(super) fn added(&self, name: &Name, inode: u64) {
+        self.volume.note_change(self.id, |facts| facts.names.change(name, Some(inode)));
+        let item = self.cached();
+        // No node remembers a folder that is small, so one look for an old mark is enough.
+        let is_small = |item: &Item| item.facts().names.count().is_some_and(|count| count < ENTRIES_MIN / 2);
+        let small = item.as_deref().filter(|item| is_small(item));
+        let is_unmarked = small.is_some_and(|item| std::mem::replace(&mut item.facts().names.is_unmarked, true));
+        self.volume.known().added(self, name, is_unmarked);
         self.volume.mount().note_folder_changed(self);
+    }
+
+    /// Notes a name that was removed from it, under that lock.
+    pub(super) fn removed(&self, name: &Name) {
+        if !Mutation::KeepsRemovedName.is_on() {
+            self.volume.note_change(self.id, |facts| facts.names.change(name, None));
+        }
+    }
+
+    /// Forgets the cached names, after a change whose outcome is unknown or unexpected.
+    pub(super) fn forget_names(&self) {
+        self.volume.note_change(self.id, |facts| std::mem::take(&mut facts.names));
     }
 
     /// The name of the one entry whose short name this is; none if there are several, for nobody could say which is meant.
@@ -129,6 +204,24 @@ impl Directory {
         if self.hides(name) {
             return Err(Error::PathNotFound);
         }
+        let Some(item) = self.cached() else { return self.open_folder(name) };
+        if let Some(OpenFolder { fd, id, name: Some(name), .. }) = item.facts().names.folder(name) {
+            return Ok((Directory::known(fd, id, false, &self.volume), name));
+        }
+        item.fill(
+            || self.open_folder(name),
+            |facts, (folder, actual)| {
+                // A short name can come to mean another folder without any change to this one.
+                if let Some(kept) =
+                    OpenFolder::new(&folder.fd, folder.id, Some(actual.clone())).filter(|_| name.same(actual.as_str()))
+                {
+                    facts.names.keep_folder(name, kept);
+                }
+            },
+        )
+    }
+
+    fn open_folder(&self, name: &Name) -> Result<(Directory, Name)> {
         let mut name = match self.volume.mount().caches().names {
             Cache::Coherent => name.clone(),
             Cache::Kernel | Cache::Daemon => self.find(name)?.ok_or(Error::PathNotFound)?.0,
@@ -137,6 +230,7 @@ impl Directory {
             match open_directory(&self.fd, name.on_host()) {
                 Ok(fd) => return Ok((Directory::new(fd, false, &self.volume)?, name)),
                 Err(Errno::NOENT) => {
+                    self.forget_names();
                     let other = match self.in_other_case(&name)? {
                         None => self.by_short_name(&name)?,
                         other => other,
@@ -163,6 +257,22 @@ impl Directory {
         Ok(all.filter(|name| !name.as_ref().is_ok_and(|name| self.hides(name))))
     }
 
+    /// Shows each of those names with its inode number. Returns the item under which the folder is cached, if it is.
+    pub(super) fn list(&self, mut show: impl FnMut(Name, u64)) -> Result<Option<Arc<Item>>> {
+        let item = self.cached();
+        self.read_entries(item.as_deref(), |note| {
+            for entry in rustix::fs::Dir::read_from(&self.fd)? {
+                let entry = entry?;
+                note(entry.file_name(), entry.ino());
+                if let Some(name) = Name::of_host(entry.file_name(), Name::file).filter(|name| !self.hides(name)) {
+                    show(name, entry.ino());
+                }
+            }
+            Ok(())
+        })?;
+        Ok(item)
+    }
+
     /// Whether nothing is in it, not even what no client could say.
     pub(super) fn is_empty(&self) -> Result<bool> {
         for entry in rustix::fs::Dir::read_from(&self.fd)? {
@@ -182,7 +292,7 @@ pub(super) fn open_directory(parent: impl AsFd, name: impl rustix::path::Arg) ->
 /// The entry of just that name, else the first in order of those that differ in case only. What is neither a file nor a directory is
 /// found too: its name is taken.
 pub(super) fn find_stream(mount: &Mount, directory: &OwnedFd, name: &Name) -> Result<Option<(Name, Statx)>> {
-    find_with(name, |name| mount.entry(directory, None, name), |name| scan(directory, name, Name::stream, |_| ()))
+    find_with(name, |name| mount.entry(directory, None, name), |name| scan(directory, name, Name::stream, |_, _| ()))
 }
 
 /// The same, where `in_other_case` finds the names that differ in case.
@@ -208,7 +318,12 @@ fn find_with(
 /// The first in order of the names that differ in case only: all processes choose the same.
 ///
 /// A client that makes a file waits for this, so entries are compared where the host put them. `note` is given each.
-fn scan(directory: &OwnedFd, name: &Name, parse: fn(&str) -> Result<Name>, mut note: impl FnMut(&[u8])) -> Result<Option<Name>> {
+fn scan(
+    directory: &OwnedFd,
+    name: &Name,
+    parse: fn(&str) -> Result<Name>,
+    mut note: impl FnMut(&CStr, u64),
+) -> Result<Option<Name>> {
     let mut first: Option<Name> = None;
     // An entry may take twice as much there as in the directory.
     let bytes = identity::facts(directory)?.stx_size.saturating_mul(2).clamp(SCAN_BYTES.0, SCAN_BYTES.1);
@@ -216,7 +331,7 @@ fn scan(directory: &OwnedFd, name: &Name, parse: fn(&str) -> Result<Name>, mut n
     let mut entries = RawDir::new(open_directory(directory, ".")?, buffer.spare_capacity_mut());
     while let Some(entry) = entries.next() {
         let entry = entry?;
-        note(entry.file_name().to_bytes());
+        note(entry.file_name(), entry.ino());
         if !name.same_bytes(entry.file_name().to_bytes()) {
             continue;
         }
@@ -237,9 +352,23 @@ pub(super) fn names(directory: impl AsFd, parse: fn(&str) -> Result<Name>) -> Re
     }))
 }
 
-/// Opens an entry that was found, with the rights that the host gives: to read and write, to read, to look. Returns whether it may be
-/// written. What is neither file nor directory is refused before it is opened, and again after, in case it came in between.
-pub(super) fn open_entry(directory: impl AsFd, name: &Name, kind: FileType, write: bool) -> Result<(OwnedFd, bool)> {
+/// An entry that was just opened.
+pub(super) struct OpenEntry {
+    pub(super) fd: OwnedFd,
+    pub(super) writable: bool,
+    pub(super) facts: Statx,
+}
+
+impl OpenEntry {
+    pub(super) fn new(fd: OwnedFd, writable: bool) -> Result<OpenEntry> {
+        Ok(OpenEntry { facts: identity::facts(&fd)?, fd, writable })
+    }
+}
+
+/// Opens an entry that was found, with the rights that the host gives: to read and write, to read, to look.
+///
+/// What is neither file nor directory is refused before it is opened, and again after, in case it came in between.
+pub(super) fn open_entry(directory: impl AsFd, name: &Name, kind: FileType, write: bool) -> Result<OpenEntry> {
     let common = OFlags::NOFOLLOW | OFlags::CLOEXEC;
     // NONBLOCK, so that a pipe which takes the file's place does not hold the thread.
     let file = common | OFlags::NONBLOCK | OFlags::NOCTTY;
@@ -251,8 +380,11 @@ pub(super) fn open_entry(directory: impl AsFd, name: &Name, kind: FileType, writ
     };
     for flags in attempts.into_iter().flatten() {
         match openat(&directory, name.on_host(), flags, Mode::empty()) {
-            Ok(fd) if identity::file_type(&identity::facts(&fd)?) == kind => return Ok((fd, flags.contains(OFlags::RDWR))),
-            Ok(_) | Err(Errno::NOTDIR) => return Err(Error::AccessDenied),
+            Ok(fd) => {
+                let opened = OpenEntry::new(fd, flags.contains(OFlags::RDWR))?;
+                return if identity::file_type(&opened.facts) == kind { Ok(opened) } else { Err(Error::AccessDenied) };
+            }
+            Err(Errno::NOTDIR) => return Err(Error::AccessDenied),
             Err(Errno::ACCESS | Errno::PERM | Errno::ROFS | Errno::TXTBSY) => {}
             // A lease that another program of the host has on it does not keep it from being looked at.
             Err(Errno::AGAIN) if !write => {}

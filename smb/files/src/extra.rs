@@ -51,7 +51,10 @@ impl Extra {
 impl Handle {
     /// What is kept with the file; empty if nothing is. A stream has what its file has.
     pub fn extra(&self, extra: Extra) -> Result<Vec<u8>> {
-        self.volume.extra(&self.file, self.id, extra)
+        match extra {
+            Extra::SecurityDescriptor => self.volume.descriptor(&self.file, self.id, self.kind),
+            Extra::ExtendedAttributes | Extra::Maker => self.volume.extra(&self.file, self.id, extra),
+        }
     }
 
     /// Keeps a security descriptor with a file that was just made.
@@ -80,7 +83,7 @@ impl Handle {
     /// Those of `change`, and as for [`set_extra`](Handle::set_extra).
     pub fn change_extra(&self, extra: Extra, change: impl FnOnce(Vec<u8>) -> Result<Vec<u8>>) -> Result<()> {
         self.alone(|| {
-            let bytes = change(self.extra(extra)?)?;
+            let bytes = change(self.volume.extra(&self.file, self.id, extra)?)?;
             self.keep(extra, &bytes)?;
             if extra == Extra::ExtendedAttributes {
                 // Listings tell how long they are, and read nothing but the record.
@@ -100,7 +103,7 @@ impl Handle {
         if extra == Extra::SecurityDescriptor {
             return if move_out(bytes)? { Ok(()) } else { Err(Error::DescriptorTooLarge) };
         }
-        let descriptor = self.extra(Extra::SecurityDescriptor)?;
+        let descriptor = self.volume.extra(&self.file, self.id, Extra::SecurityDescriptor)?;
         let may_help = extra == Extra::ExtendedAttributes && bytes.len() <= EXTRA_BYTES_MAX && !descriptor.is_empty();
         let kept = may_help && self.volume.is_upgraded() && move_out(&descriptor)? && self.keep_if_fits(extra, bytes)?;
         if kept { Ok(()) } else { Err(Error::AttributesTooLarge) }
@@ -111,7 +114,9 @@ impl Handle {
         if bytes.len() > EXTRA_BYTES_MAX {
             return Ok(false);
         }
-        match self.volume.records().set_extra(&self.file, self.id, extra, bytes) {
+        let kept = self.volume.records().set_extra(&self.file, self.id, extra, bytes);
+        self.volume.forget_attributes(self.id);
+        match kept {
             Err(Error::AttributesTooLarge) if self.volume.space()?.available_units == 0 => Err(Error::DiskFull),
             Err(Error::AttributesTooLarge) => Ok(false),
             kept => kept.map(|()| true),

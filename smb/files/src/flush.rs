@@ -9,6 +9,7 @@ use rustix::io::Errno;
 use super::error::{Error, Result};
 use super::handle::Handle;
 use super::late_errors::SyncMark;
+use super::mount;
 use super::mutation::Mutation;
 
 impl Handle {
@@ -27,9 +28,14 @@ impl Handle {
         self.late_errors.none_since(mark)
     }
 
+    /// True if the data was changed through this handle.
+    pub fn has_written(&self) -> bool {
+        self.has_written.load(Ordering::Relaxed)
+    }
+
     /// True if the file system may still have an error to report at the close.
     pub fn may_fail_at_close(&self) -> bool {
-        self.has_written.load(Ordering::Relaxed) && self.volume.mount().is_remote()
+        self.has_written() && self.volume.mount().is_remote()
     }
 
     /// True if dropping the handle takes no noticeable time.
@@ -39,11 +45,12 @@ impl Handle {
 
     /// Returns the error that close(2) would report now.
     pub fn check_close(&self) -> Result<()> {
-        match self.volume.mount().publish(self.data()?) {
+        // Each write has been published, so only the close itself can still report anything.
+        match mount::close(self.data()?.try_clone()?) {
             // Another node has deleted the file.
             Err(Error::NotFound) => Ok(()),
             _ if Mutation::DropsErrorAtClose.is_on() => Ok(()),
-            published => published,
+            closed => closed,
         }
     }
 

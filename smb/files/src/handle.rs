@@ -1,28 +1,27 @@
-//! An open file: reading and writing it, and what is known of it.
+//! An open file, and its times and attributes.
 
 use std::fs::File;
-use std::os::fd::OwnedFd;
-use std::os::unix::fs::FileExt;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use lease::{FileId, FileKey};
 use parking_lot::Mutex;
-use rustix::fs::{FallocateFlags, Statx, Timespec, Timestamps, UTIME_NOW, UTIME_OMIT, fallocate, futimens};
-use rustix::io::Errno;
+use rustix::fs::{Timespec, Timestamps, UTIME_OMIT, futimens};
 
 use super::attributes::Attributes;
+use super::directory::OpenEntry;
 use super::error::{Error, Result};
 use super::host_file::HostFile;
 use super::identity;
 use super::inline::SyscallMutex;
 use super::late_errors::LateErrors;
 use super::lock::Guarded;
-use super::mutation::Mutation;
+use super::mount::Cache;
 use super::name::Name;
+use super::open::kind_of;
 use super::path::SmbPath;
 use super::record::Record;
-use super::stat::{Found, Kind, STAT_BLOCK_BYTES, Stat, time_of};
+use super::stat::{Found, Kind, Stat};
 use super::volume::Volume;
 
 /// An open file, directory or named stream. It goes on meaning the same file whatever that is called meanwhile.
@@ -53,6 +52,10 @@ pub struct Handle {
     /// The data was changed through this handle.
     pub(super) has_written: AtomicBool,
     pub(super) late_errors: LateErrors,
+    /// Counts reads and writes.
+    pub(super) uses: AtomicU64,
+    /// Where the last read has ended.
+    pub(super) read_until: AtomicU64,
 }
 
 /// The named stream that a handle is of.
@@ -85,12 +88,17 @@ pub struct Times {
 }
 
 impl Handle {
-    /// For a file that was just opened or made.
-    pub(super) fn new(volume: Volume, (fd, writable): (OwnedFd, bool), kind: Kind, place: Location) -> Result<Handle> {
-        let id = volume.id_of(&fd, &identity::facts(&fd)?)?;
-        let (file, place, keeps_written) = (HostFile::new(fd, &volume), Mutex::new(place), AtomicBool::new(false));
+    /// For a file that was just opened.
+    pub(super) fn new(volume: Volume, opened: OpenEntry, place: Location) -> Result<Handle> {
+        let (kind, id) = (kind_of(&opened.facts)?, volume.id_of(&opened.fd, &opened.facts)?);
+        Ok(Handle::with_id(volume, opened, (id, kind), place))
+    }
+
+    pub(super) fn with_id(volume: Volume, opened: OpenEntry, (id, kind): (FileId, Kind), place: Location) -> Handle {
+        let (file, place, keeps_written) = (HostFile::new(opened.fd, &volume), Mutex::new(place), AtomicBool::new(false));
+        let writable = opened.writable || kind == Kind::Directory;
         let (above, new_name) = (Vec::new(), AtomicBool::new(false));
-        Ok(Handle {
+        Handle {
             volume,
             file,
             kind,
@@ -105,7 +113,9 @@ impl Handle {
             through_symlink: false,
             has_written: false.into(),
             late_errors: LateErrors::default(),
-        })
+            uses: 0.into(),
+            read_until: 0.into(),
+        }
     }
 
     /// Which file it is.
@@ -185,9 +195,16 @@ impl Handle {
 
     /// What a client may ask of it.
     pub fn stat(&self) -> Result<Stat> {
-        let facts = self.refresh(&self.file)?;
-        let record = self.volume.records().read(&self.file, self.id)?;
-        let base = self.volume.mount().stat(&self.file, self.kind, &facts, record.as_ref());
+        self.stat_past(self.mount_cache())
+    }
+
+    /// The same, but sizes, times and the number of links may be as old as the cache of a FUSE daemon. It spares a round trip to the storage.
+    pub fn stat_roughly(&self) -> Result<Stat> {
+        self.stat_past(self.mount_cache().min(Cache::Kernel))
+    }
+
+    fn stat_past(&self, cache: Cache) -> Result<Stat> {
+        let base = self.volume.stat_of(&self.file, (self.id, self.kind), cache, &self.late_errors)?;
         match &self.stream {
             Some(stream) => Ok(Stat::of_stream(base, &self.refresh(&stream.file)?)),
             None => Ok(base),
@@ -197,66 +214,6 @@ impl Handle {
     /// Where its data ends, in bytes, as far as this node's mount knows without asking.
     pub fn size(&self) -> Result<u64> {
         Ok(identity::facts(self.data()?)?.stx_size)
-    }
-
-    /// Writes all of it at `offset`; the stream grows as needed. Once it returns, every node reads what was written.
-    ///
-    /// # Errors
-    /// [`Error::DiskFull`], after which a part may have been written; [`Error::AccessDenied`] if the host lets the file only be read.
-    pub fn write_at(&self, bytes: &[u8], offset: u64) -> Result<()> {
-        self.change_data(|file| Ok(file.write_all_at(bytes, offset)?))
-    }
-
-    /// Writes all of it where the stream ends, and says where that was. What others append at the same time comes before it or behind it.
-    ///
-    /// # Errors
-    /// As for [`write_at`](Handle::write_at).
-    pub fn append(&self, bytes: &[u8]) -> Result<u64> {
-        self.alone(|| {
-            let end = self.refresh(self.data()?)?.stx_size;
-            self.write_at(bytes, end)?;
-            Ok(end)
-        })
-    }
-
-    /// Sets the end of the stream (MS-FSA 2.1.5.15.4). What is beyond the old one reads as zeroes.
-    pub fn set_len(&self, bytes: u64) -> Result<()> {
-        // NFS drops a truncation to the size that it has cached.
-        self.refresh(self.data()?)?;
-        self.change_data(|file| Ok(file.set_len(bytes)?))
-    }
-
-    /// Sets what the host keeps for the stream (MS-FSA 2.1.5.15.1): more than there is keeps room, less cuts the stream off. Room is no data:
-    /// when that was written stays as it was.
-    ///
-    /// Room is best effort: where the file system can not keep any, writes get it when they come.
-    pub fn allocate(&self, bytes: u64) -> Result<()> {
-        let data = self.data()?;
-        let facts = self.refresh(data)?;
-        if bytes < facts.stx_size {
-            return self.set_len(bytes);
-        }
-        let before = identity::facts(&self.file)?;
-        // What is kept behind the end stays: cutting it off would take along what somebody writes there at this moment.
-        let missing = bytes.saturating_sub(facts.stx_blocks.saturating_mul(STAT_BLOCK_BYTES));
-        if missing > 0 {
-            let space = self.volume.space()?;
-            if missing > space.available_units.saturating_mul(space.unit_bytes) {
-                // The host would give all that it has before it says so, and nobody else could write meanwhile.
-                return Err(Error::DiskFull);
-            }
-            match fallocate(data, FallocateFlags::KEEP_SIZE, 0, bytes) {
-                Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => {}
-                Err(errno) => return Err(errno.into()),
-            }
-            let mount = self.volume.mount();
-            if mount.attribute_blocks() > 0 && self.refresh(data)?.stx_blocks.saturating_mul(STAT_BLOCK_BYTES) < bytes {
-                // This file has no block for attributes, so one of its data is taken for that. The client has the room that it asked for either way.
-                fallocate(data, FallocateFlags::KEEP_SIZE, bytes, mount.attribute_blocks() * STAT_BLOCK_BYTES).ok();
-            }
-        }
-        // The client has changed something of the file, even where the host had nothing to do.
-        set_written(&self.file, &before)
     }
 
     /// Sets times (MS-FSA 2.1.5.15.2). The change time is kept until the host sees another change.
@@ -294,16 +251,16 @@ impl Handle {
     }
 
     /// Sets the attributes of what was just made.
-    pub(super) fn set_first_attributes(&self, attributes: Attributes) -> Result<()> {
+    pub(super) fn set_first_attributes(&self, attributes: Attributes, born: SystemTime) -> Result<()> {
         let default = Attributes::of_new(self.kind);
         let attributes = attributes.stored() | default;
         // The mounts of a cluster file system have no time of birth, or not the same.
-        let created = if self.volume.mount().is_remote() { Some(time_of(identity::facts(&self.file)?.stx_mtime)) } else { None };
+        let created = self.volume.mount().is_remote().then_some(born);
         // Most are made with none of their own, and need no record.
         if attributes == default && created.is_none() {
             return Ok(());
         }
-        self.volume.records().write(&self.file, self.id, &Record { attributes, created, ..Record::default() })
+        self.volume.write_record(&self.file, self.id, &Record { attributes, created, ..Record::default() })
     }
 
     /// Does something with the file while nobody else does such a thing, whether in this process or in another.
@@ -323,8 +280,7 @@ impl Handle {
 
     /// The same for who is alone already.
     pub(super) fn change_record_alone(&self, change: impl FnOnce(&mut Record)) -> Result<()> {
-        let records = self.volume.records();
-        let mut record = match records.read(&self.file, self.id)? {
+        let mut record = match self.volume.records().read(&self.file, self.id)? {
             Some(record) => record,
             None => Record { attributes: Attributes::of_new(self.kind), ..Record::default() },
         };
@@ -333,45 +289,12 @@ impl Handle {
         if record == before {
             return Ok(());
         }
-        records.write(&self.file, self.id, &record)
-    }
-
-    /// Changes the data, and sees to the time of that: a change to a stream is one to its file (MS-FSA 2.1.1.4).
-    pub(super) fn change_data<T>(&self, change: impl FnOnce(&File) -> Result<T>) -> Result<T> {
-        let kept = self.keeps_written.load(Ordering::Relaxed);
-        let before = if kept { Some(self.refresh(&self.file)?) } else { None };
-        // NFS would write a whole cached page, with bytes that another node has changed since.
-        let _turn = self.without_cached_pages()?;
-        self.has_written.store(true, Ordering::Relaxed);
-        let changed = change(self.data()?);
-        // A change that fails may have been made in part.
-        let published = if Mutation::PublishesNothing.is_on() { Ok(()) } else { self.volume.mount().publish(self.data()?) };
-        let changed = changed?;
-        published.or_else(|error| Mutation::DropsErrorAtWrite.is_on().then_some(()).ok_or(error))?;
-        match before {
-            Some(before) => set_written(&self.file, &before)?,
-            None if self.stream.is_some() => {
-                let now = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
-                futimens(&self.file, &Timestamps { last_access: timespec(None), last_modification: now })?;
-            }
-            None => {}
-        }
-        Ok(changed)
-    }
-}
-
-/// Gives a file the time of its last write that it had, and a new change time, if the host lets this process set times: what came before it is
-/// done in any case.
-fn set_written(file: &File, before: &Statx) -> Result<()> {
-    let written = Timespec { tv_sec: before.stx_mtime.tv_sec, tv_nsec: before.stx_mtime.tv_nsec.into() };
-    match futimens(file, &Timestamps { last_access: timespec(None), last_modification: written }) {
-        Ok(()) | Err(Errno::PERM) => Ok(()),
-        Err(errno) => Err(errno.into()),
+        self.volume.write_record(&self.file, self.id, &record)
     }
 }
 
 /// A time as the host wants it; none leaves it as it is.
-fn timespec(time: Option<SystemTime>) -> Timespec {
+pub(super) fn timespec(time: Option<SystemTime>) -> Timespec {
     let Some(time) = time else { return Timespec { tv_sec: 0, tv_nsec: UTIME_OMIT } };
     match time.duration_since(UNIX_EPOCH) {
         Ok(since) => Timespec { tv_sec: since.as_secs().try_into().unwrap_or(i64::MAX), tv_nsec: since.subsec_nanos().into() },

@@ -57,6 +57,12 @@ pub(super) fn facts_at(directory: impl AsFd, name: &Name) -> Result<Statx> {
     Ok(statx(directory, name.on_host(), flags, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
 }
 
+/// The same past the kernel's cache of attributes.
+pub(super) fn synced_facts_at(directory: impl AsFd, name: &Name) -> Result<Statx> {
+    let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::STATX_FORCE_SYNC;
+    Ok(statx(directory, name.on_host(), flags, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
+}
+
 /// Whether the file system remembers when a file was born.
 pub(super) fn has_birth(facts: &Statx) -> bool {
     facts.stx_mask & StatxFlags::BTIME.bits() != 0
@@ -77,7 +83,7 @@ pub(super) fn file_id(file: impl AsFd, facts: &Statx) -> Result<FileId> {
 }
 
 /// The id, if no more is needed for it than what the host knows.
-fn id_by_birth(facts: &Statx) -> Option<FileId> {
+pub(super) fn id_by_birth(facts: &Statx) -> Option<FileId> {
     has_birth(facts).then(|| id_of(facts.stx_ino, nanoseconds(facts.stx_btime)))
 }
 

@@ -10,13 +10,15 @@
 //! | otherwise | | a copy | is new, and it gets copies of the streams |
 
 use std::os::fd::{AsFd, BorrowedFd};
+use std::path::Path;
 use std::time::SystemTime;
 
 use lease::FileId;
-use rustix::fs::{AtFlags, Statx, XattrFlags, fgetxattr, fsetxattr, fstatvfs, readlinkat, symlinkat, unlinkat};
+use rustix::fs::{AtFlags, Statx, XattrFlags, fgetxattr, fsetxattr, fstatvfs, lgetxattr, readlinkat, symlinkat, unlinkat};
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_128;
 
+use super::directory::OpenEntry;
 use super::error::{Error, Result};
 use super::generation::{self, Generations};
 use super::stat::time_of;
@@ -35,8 +37,12 @@ struct Stored {
 
 impl Stored {
     fn read(file: BorrowedFd<'_>) -> Result<Option<Stored>> {
+        Stored::read_with(|value| fgetxattr(file, ID_XATTR, value))
+    }
+
+    fn read_with(get: impl FnOnce(&mut [u8]) -> rustix::io::Result<usize>) -> Result<Option<Stored>> {
         let mut parts = [[0; 8]; 4];
-        match fgetxattr(file, ID_XATTR, parts.as_flattened_mut()) {
+        match get(parts.as_flattened_mut()) {
             // A value of another length names no generation of this share, so the file counts as a copy.
             Ok(_) | Err(Errno::RANGE) => {}
             // BADF: it was opened without any right, only to be looked at.
@@ -61,21 +67,42 @@ impl Stored {
 impl Volume {
     /// The id of an open file, folder or stream.
     pub(super) fn id_of(&self, file: impl AsFd, facts: &Statx) -> Result<FileId> {
-        self.identify(file.as_fd(), facts).map(|(id, _)| id)
+        self.cached_inode(facts).map_or_else(|| self.identify(file.as_fd(), facts), |(id, _)| Ok(id))
     }
 
-    /// The id, and whether it may have been stored just now, which changes the file's change time.
-    pub(super) fn identify(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<(FileId, bool)> {
+    /// The id of a file or folder that this node has just made. It has no streams, and no older version has seen it.
+    pub(super) fn id_of_new(&self, OpenEntry { fd, facts, .. }: &OpenEntry) -> Result<FileId> {
+        let is_usual = self.is_upgraded() && self.is_on_top_device(facts) && !self.mount().inodes_differ();
+        if let Some(generations) = self.generations().filter(|_| is_usual) {
+            let id = identity::id_by_birth(facts).unwrap_or_else(|| identity::id_of(facts.stx_ino, rand::random()));
+            let stored = Stored { id, inode: facts.stx_ino, generation: generations.current() };
+            let stored = if generations.earlier().is_empty() { stored } else { stored.with_derived_id() };
+            match fsetxattr(fd, ID_XATTR, &stored.bytes(), XattrFlags::CREATE).map_err(Error::from) {
+                Err(error) if error == Error::Exists || cannot_store(error) => {}
+                set => return set.map(|()| stored.id),
+            }
+        }
+        self.identify(fd.as_fd(), facts)
+    }
+
+    /// The id that is stored with the file at this path, if it is the right one for a file with these attributes.
+    pub(super) fn stored_id(&self, path: &Path, facts: &Statx) -> Option<FileId> {
+        let generations = self.generations().filter(|_| self.is_on_top_device(facts) && !self.mount().inodes_differ())?;
+        let stored = Stored::read_with(|value| lgetxattr(path, ID_XATTR, value)).ok()??;
+        ((stored.inode, stored.generation) == (facts.stx_ino, generations.current())).then_some(stored.id)
+    }
+
+    fn identify(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<FileId> {
         let inode = self.inode_of(file, facts)?;
         let Some(generations) = self.generations().filter(|_| !self.mount().inodes_differ()) else {
             let mut facts = *facts;
             facts.stx_ino = inode;
-            return Ok((identity::file_id(file, &facts)?, false));
+            return identity::file_id(file, &facts);
         };
         match Stored::read(file)? {
-            Some(stored) if (stored.inode, stored.generation) == (inode, generations.current()) => Ok((stored.id, false)),
-            Some(stored) => Ok((self.id_after_move(file, facts, (stored, inode), generations)?, true)),
-            None => Ok((self.first_id(file, facts, inode, generations)?, true)),
+            Some(stored) if (stored.inode, stored.generation) == (inode, generations.current()) => Ok(stored.id),
+            Some(stored) => self.id_after_move(file, facts, (stored, inode), generations),
+            None => self.first_id(file, facts, inode, generations),
         }
     }
 
@@ -193,7 +220,7 @@ impl Volume {
             && record.changed(time_of(facts.stx_ctime)) == set
         {
             record.changed = Some((set, SystemTime::now()));
-            self.records().write(file, stored.id, &record)?;
+            self.write_record(file, stored.id, &record)?;
         }
         Ok(stored.id)
     }

@@ -99,7 +99,7 @@ impl Journal {
         let mut file = self.file(&mut state)?;
         // Readers see records whole: one write each time, and a record that is not all there yet is read again.
         file.write_all(&bytes)?;
-        self.mount.publish(file)
+        self.mount.publish(file).map(drop)
     }
 
     /// Begins to read what others append from here on.

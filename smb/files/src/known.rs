@@ -29,7 +29,7 @@ use super::name::Name;
 /// Where the server that remembers a folder's names says so.
 const MARK_XATTR: &str = "user.tenure.names";
 /// Entries from which on a folder's names are remembered. Reading fewer takes no longer than the host takes to make a file.
-const ENTRIES_MIN: usize = 512;
+pub(super) const ENTRIES_MIN: usize = 512;
 /// Names that are remembered of all folders of a volume, at 8 to 16 bytes each.
 const NAMES_MAX: usize = 4_000_000;
 /// How long names are relied on at least, and how many times as long as it took to read them.
@@ -79,6 +79,8 @@ pub(super) struct Changing<'a> {
     directory: &'a Directory,
     folder: Option<Arc<SyscallMutex<Folder>>>,
     held: Exclusive<'a>,
+    /// The cached names have been brought up to date.
+    is_noted: bool,
 }
 
 impl KnownNames {
@@ -128,13 +130,14 @@ impl KnownNames {
         }
     }
 
-    /// A name was added to a folder by this server, which has the lock on it.
-    pub(super) fn added(&self, directory: &Directory, name: &Name) {
+    /// A name was added to a folder by this server, which has the lock on it. It may know that the folder `is_unmarked` by others.
+    pub(super) fn added(&self, directory: &Directory, name: &Name, is_unmarked: bool) {
         if let Some(folder) = self.folder(directory.id) {
             folder.lock().names.insert(hash(name.as_str()));
         }
         // A mark that cannot be read may be another server's.
-        if !mark_of(directory).is_ok_and(|mark| mark.is_none_or(|mark| mark == self.mark))
+        if !is_unmarked
+            && !mark_of(directory).is_ok_and(|mark| mark.is_none_or(|mark| mark == self.mark))
             && let Err(errno) = fremovexattr(directory, MARK_XATTR)
             && errno != Errno::NODATA
         {
@@ -209,7 +212,12 @@ impl<'a> Changing<'a> {
             }
             holds
         });
-        Changing { directory, folder, held }
+        Changing { directory, folder, held, is_noted: false }
+    }
+
+    /// Ends a change that has succeeded, and that the directory has noted. After any other end, the node forgets the names that it has cached.
+    pub(super) fn finish(mut self) {
+        self.is_noted = true;
     }
 
     /// See [`Exclusive::confirm`].
@@ -220,6 +228,9 @@ impl<'a> Changing<'a> {
 
 impl Drop for Changing<'_> {
     fn drop(&mut self) {
+        if !self.is_noted {
+            self.directory.forget_names();
+        }
         if let Some(folder) = &self.folder {
             let mut folder = folder.lock();
             folder.changing -= 1;

@@ -14,6 +14,7 @@
 //! has to say when a file was born, or have extended attributes for users.
 //!
 //! **Each node may have its own mount** of a cluster file system. `probe` finds out what that mount caches; `mount` and `entries` get past it.
+//! `cached` spares most of that while no other node changes a file or folder.
 //!
 //! Linux only: `statx`, `renameat2` and `/proc/self/fd` are its own.
 //!
@@ -22,6 +23,8 @@
 mod abilities;
 mod archive;
 mod attributes;
+mod cached;
+mod cached_names;
 mod cluster;
 mod control;
 mod copy;
@@ -48,6 +51,7 @@ mod known;
 mod late_errors;
 mod left_out;
 mod length;
+mod listed;
 mod listing;
 mod location;
 mod lock;
@@ -64,9 +68,11 @@ mod pattern;
 mod probe;
 mod probe_turns;
 mod read;
+mod read_ahead;
 mod record;
 mod remove;
 mod rename;
+mod room;
 mod short;
 mod sparse;
 mod stat;
@@ -79,10 +85,11 @@ mod threads;
 mod tree;
 mod turns;
 mod volume;
+mod write;
 
 pub use abilities::Abilities;
 pub use attributes::Attributes;
-pub use cluster::{Cluster, ClusterLock};
+pub use cluster::{Cluster, ClusterLock, Term};
 pub use declared::Declared;
 pub use error::{Error, Result};
 pub use extra::{EXTRA_BYTES_MAX, Extra};

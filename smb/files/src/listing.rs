@@ -1,16 +1,16 @@
 //! Listing a directory.
 
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 
 use lease::FileId;
 
+use super::cluster::Term;
 use super::error::{Error, Result};
 use super::handle::Handle;
-use super::mount::Cache;
+use super::listed::{self, Listed};
 use super::name::Name;
 use super::pattern::Pattern;
 use super::stat::{Kind, Stat};
-use super::{entries, identity};
 
 /// Names that a listing holds at a time. A larger directory is read several times.
 pub const LISTING_NAMES_MAX: usize = 16_384;
@@ -36,7 +36,11 @@ pub struct Listing {
     pattern: Pattern,
     /// What was listed before the batch.
     after: Option<Key>,
-    batch: Vec<Name>,
+    batch: Vec<Listed>,
+    /// The term of the folder's promise in which the batch was read.
+    term: Option<Term>,
+    /// Entries that were looked up before their turn, by their index in the batch. None while the listing does not look ahead.
+    ahead: Option<BTreeMap<usize, Result<Option<Entry>>>>,
     next: Position,
     last: Option<Position>,
     /// No name of the directory is behind those of the batch.
@@ -57,7 +61,16 @@ type Key = (String, Name);
 impl Listing {
     /// From the start, of what fits the pattern.
     pub fn new(pattern: Pattern) -> Listing {
-        Listing { pattern, after: None, batch: Vec::new(), next: Position::Itself, last: None, complete: false }
+        Listing {
+            pattern,
+            after: None,
+            batch: Vec::new(),
+            term: None,
+            ahead: None,
+            next: Position::Itself,
+            last: None,
+            complete: false,
+        }
     }
 
     /// The pattern.
@@ -86,9 +99,9 @@ impl Listing {
                     self.dot(directory, "..")?
                 }
                 Position::Name(index) => match self.batch.get(index) {
-                    Some(name) => {
+                    Some(_) => {
                         self.next = Position::Name(index + 1);
-                        look_at(directory, name, self.pattern.has_wildcards())?
+                        self.look_at(directory, index)?
                     }
                     None if self.complete => {
                         // The open may stay for long.
@@ -108,6 +121,22 @@ impl Listing {
         }
     }
 
+    /// Says whether the client takes many entries now. If so, several threads look them up on a remote mount. It discards what they have found before.
+    pub fn look_ahead(&mut self, many: bool) {
+        self.ahead = many.then(BTreeMap::new);
+    }
+
+    fn look_at(&mut self, directory: &Handle, index: usize) -> Result<Option<Entry>> {
+        let rest = self.batch.get(index..).unwrap_or_default();
+        let Some(ahead) = self.ahead.as_mut().filter(|_| directory.volume.mount().is_remote()) else {
+            return rest.first().map_or(Ok(None), |listed| listed.look_at(directory, self.term));
+        };
+        if !ahead.contains_key(&index) {
+            ahead.extend((index..).zip(listed::look_at_first(rest, directory, self.term)));
+        }
+        ahead.remove(&index).unwrap_or(Ok(None))
+    }
+
     /// True if no entry is left to list.
     pub fn has_ended(&self) -> bool {
         self.complete && self.next == Position::Name(self.batch.len())
@@ -121,7 +150,8 @@ impl Listing {
     /// Gives up the names that it holds: the directory is read again when the client goes on.
     pub fn forget(&mut self) {
         if let (Position::Name(next), true) = (self.next, self.pattern.has_wildcards() && !self.batch.is_empty()) {
-            self.after = next.checked_sub(1).and_then(|last| self.batch.get(last)).map(key).or_else(|| self.after.take());
+            self.after =
+                next.checked_sub(1).and_then(|last| self.batch.get(last)).map(|last| key(&last.name)).or_else(|| self.after.take());
             (self.batch, self.next, self.complete) = (Vec::new(), Position::Name(0), false);
         }
     }
@@ -156,63 +186,37 @@ impl Listing {
 
     /// Reads the names that come after those of the batch.
     fn load(&mut self, directory: &Handle) -> Result<()> {
-        self.after = self.batch.last().map(key).or_else(|| self.after.take());
+        self.after = self.batch.last().map(|last| key(&last.name)).or_else(|| self.after.take());
         self.batch.clear();
         self.next = Position::Name(0);
+        self.look_ahead(self.ahead.is_some());
+        directory.volume.want_cached(directory.id, Kind::Directory);
         let opened = directory.as_directory()?;
         if !self.pattern.has_wildcards() {
-            self.complete = true;
+            (self.complete, self.term) = (true, opened.cached().map(|item| item.term));
             if let Ok(name) = Name::file(self.pattern.as_str()) {
-                self.batch.extend(opened.find(&name)?.map(|(name, _)| name));
+                self.batch.extend(opened.find(&name)?.map(|(name, _)| Listed { name, inode: None }));
             }
             return Ok(());
         }
         let mut smallest = BinaryHeap::new();
         self.complete = true;
-        for name in opened.names()? {
-            let name = name?;
-            if !self.pattern.matches(name.as_str()) {
-                continue;
+        let item = opened.list(|name, inode| {
+            let Some(key) = self.pattern.matches(name.as_str()).then(|| key(&name)) else { return };
+            if self.after.as_ref().is_none_or(|after| key > *after) {
+                smallest.push((key, inode));
             }
-            let key = key(&name);
-            if self.after.as_ref().is_some_and(|after| key <= *after) {
-                continue;
-            }
-            smallest.push(key);
             if smallest.len() > LISTING_NAMES_MAX {
                 smallest.pop();
                 self.complete = false;
             }
-        }
-        self.batch.extend(smallest.into_sorted_vec().into_iter().map(|(_, name)| name));
+        })?;
+        self.term = item.map(|item| item.term);
+        self.batch.extend(smallest.into_sorted_vec().into_iter().map(|((_, name), inode)| Listed { name, inode: Some(inode) }));
         Ok(())
     }
 }
 
 fn key(name: &Name) -> Key {
     (name.folded(), name.clone())
-}
-
-/// The entry of a name, if it is still there and clients may see it.
-fn look_at(directory: &Handle, name: &Name, listed: bool) -> Result<Option<Entry>> {
-    let mount = directory.volume.mount();
-    let caches = mount.caches();
-    if caches.names != Cache::Coherent {
-        entries::look_up_again(&directory.file, name);
-    }
-    // Reading the folder has refreshed what a daemon caches of its entries.
-    let cache = if listed { caches.data.min(Cache::Kernel) } else { caches.data };
-    let found = identity::facts_at(&directory.file, name).and_then(|facts| {
-        let found = directory.volume.look_past(cache, &directory.file, (directory.id, name), &facts);
-        if found == Err(Error::AccessDenied) {
-            directory.log_left_out(name, &facts);
-        }
-        found
-    });
-    match found {
-        Ok(found) => Ok(found.map(|found| Entry { name: name.as_str().to_owned(), id: found.id, stat: found.stat })),
-        // Gone meanwhile, or neither file nor directory.
-        Err(Error::NotFound | Error::AccessDenied) => Ok(None),
-        Err(error) => Err(error),
-    }
 }

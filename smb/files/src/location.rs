@@ -1,5 +1,7 @@
 //! Where a file is now.
 
+use std::sync::Arc;
+
 use lease::FileId;
 use rustix::fs::{FileType, Statx};
 
@@ -75,12 +77,12 @@ impl Handle {
         Ok(self.volume.described_directory(above, false)?.0.descriptors)
     }
 
-    /// The directory, opened anew.
+    /// The directory, for reading it.
     pub(super) fn as_directory(&self) -> Result<Directory> {
         if self.kind() != Kind::Directory {
             return Err(Error::NotDirectory);
         }
-        Directory::new(directory::open_directory(&self.file, ".")?, self.location().names.is_empty(), &self.volume)
+        Ok(Directory::known(Arc::new(self.file.try_clone()?.into()), self.id, self.location().names.is_empty(), &self.volume))
     }
 
     /// The directory and the name that the file has now, opened anew. The names are those under which it was last, or if these mean
@@ -102,11 +104,11 @@ impl Handle {
         }
     }
 
-    /// Whether the entry of that name is the file.
-    pub(super) fn is_entry(&self, parent: &Directory, name: &Name) -> Result<bool> {
-        match parent.entry(name) {
-            Ok(facts) => self.is(parent, name, &facts),
-            Err(Error::NotFound) => Ok(false),
+    /// The inode number of the entry of that name, if it is the file. The answer comes past all caches.
+    pub(super) fn inode_at(&self, parent: &Directory, name: &Name) -> Result<Option<u64>> {
+        match parent.entry_now(name) {
+            Ok(facts) => Ok(self.is(parent, name, &facts)?.then_some(facts.stx_ino)),
+            Err(Error::NotFound) => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -153,8 +155,11 @@ impl Volume {
         if !matches!(identity::file_type(facts), FileType::RegularFile | FileType::Directory) {
             return Ok(None);
         }
+        if let Some((id, _)) = self.cached_inode(facts) {
+            return Ok(Some(id));
+        }
         let opened = directory::open_entry(parent, name, identity::file_type(facts), false);
-        match opened.and_then(|(file, _)| self.id_of(&file, &identity::facts(&file)?)) {
+        match opened.and_then(|opened| self.id_of(&opened.fd, &opened.facts)) {
             Err(Error::NotFound) => Ok(None),
             id => id.map(Some),
         }

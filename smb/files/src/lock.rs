@@ -9,7 +9,7 @@ use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
-use super::cluster::ClusterLock;
+use super::cluster::{Cluster, ClusterLock};
 use super::error::{Error, Result};
 use super::inline::wait_for_other;
 use super::mutation::Mutation;
@@ -28,7 +28,7 @@ pub(super) const REMOTE_WAIT_MAX: Duration = Duration::from_secs(20);
 /// The part of a file or folder that a node locks. The numbers are part of the lock's key in the lease table, so all versions have the same.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Guarded {
-    /// The names in a folder.
+    /// The names in a folder. Its key is that of [`Subject::names`](lease::Subject::names), so the lock recalls the promises of other nodes.
     Names = 1,
     /// The names of a file's streams.
     Streams = 2,
@@ -39,14 +39,14 @@ pub(super) enum Guarded {
 /// A lock against all threads of all nodes. It ends when this is dropped.
 pub(super) struct Exclusive<'a> {
     // Dropped in this order, so that the next thread finds the locks free.
-    _host: Locked<'a>,
+    _host: Option<Locked<'a>>,
     table: Option<Box<dyn ClusterLock>>,
     _turn: Turn,
 }
 
 impl Volume {
     /// Waits for a lock on the file or folder with this id. On a cluster file system the lease table grants it: `flock` of a folder succeeds there
-    /// without reaching other nodes. The `flock` is taken in any case, since older nodes know no other lock.
+    /// without reaching other nodes. The `flock` is taken too while older nodes may run, since they know no other lock.
     pub(super) fn exclusive<'a>(&self, file: &'a impl AsFd, id: FileId, guarded: Guarded) -> Result<Exclusive<'a>> {
         let key = FileId::from_u128(xxh3_128_with_seed(&id.to_bytes(), guarded as u64));
         let cluster = self.cluster().filter(|_| self.mount().locks_in_table() && !Mutation::LocksOnlyLocally.is_on());
@@ -54,7 +54,7 @@ impl Volume {
         let frequent = matches!(guarded, Guarded::Names);
         let table =
             cluster.map(|cluster| cluster.lock(FileKey { volume: self.id(), file: key, stream: None }, frequent)).transpose()?;
-        Ok(Exclusive { _host: exclusive(file), table, _turn: turn })
+        Ok(Exclusive { _host: (!cluster.is_some_and(Cluster::locks_suffice)).then(|| exclusive(file)), table, _turn: turn })
     }
 }
 

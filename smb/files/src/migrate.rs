@@ -34,8 +34,7 @@ impl Volume {
 
     fn store_id_for_streams(&self, folder: impl AsFd, name: &Name) -> Result<()> {
         let kind = identity::file_type(&identity::facts_at(&folder, name)?);
-        let (file, _) = directory::open_entry(&folder, name, kind, false)?;
-        let facts = identity::facts(&file)?;
+        let directory::OpenEntry { fd: file, facts, .. } = directory::open_entry(&folder, name, kind, false)?;
         if self.computed_id_with_streams(file.as_fd(), &facts)?.is_some() {
             self.id_of(&file, &facts)?;
         }

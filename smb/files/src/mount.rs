@@ -70,6 +70,8 @@ pub struct Mount {
     attribute_blocks: AtomicU64,
     /// The name of the file system's snapshot folder, if it is not the usual one.
     pub(super) snapshot_folder: Option<String>,
+    /// The mount keeps its caches coherent by itself.
+    pub(super) coherent: bool,
     /// Another node sees other inode numbers for the same files.
     inodes_differ: AtomicBool,
     caches: RwLock<Caches>,
@@ -94,6 +96,7 @@ impl Mount {
             punches: OnceLock::new(),
             attribute_blocks: 0.into(),
             snapshot_folder: None,
+            coherent: false,
             inodes_differ: false.into(),
             caches,
         }
@@ -140,7 +143,7 @@ impl Mount {
         if self.remote_below.load(Ordering::Relaxed) {
             return Caches::WORST;
         }
-        *self.caches.read()
+        if self.coherent { Caches::default() } else { *self.caches.read() }
     }
 
     /// Takes the result of probes. None if they have not covered every other node.
@@ -169,11 +172,15 @@ impl Mount {
         if cache == Cache::Daemon {
             self.refresh_daemon(&file, late_errors)?;
         }
-        let mut facts = if cache == Cache::Coherent { identity::facts(file)? } else { identity::synced_facts(file)? };
+        Ok(self.for_clients(if cache == Cache::Coherent { identity::facts(file)? } else { identity::synced_facts(file)? }))
+    }
+
+    /// Takes the blocks of extended attributes out of the attributes of a file.
+    pub(super) fn for_clients(&self, mut facts: Statx) -> Statx {
         // For clients only data has an allocation size, and an empty file has none.
         let for_data = facts.stx_size.next_multiple_of(BLOCK_BYTES) / STAT_BLOCK_BYTES;
         facts.stx_blocks -= facts.stx_blocks.saturating_sub(for_data).min(self.attribute_blocks());
-        Ok(facts)
+        facts
     }
 
     /// Makes a call that changes nothing, but that the daemon has to pass to its server. The answer replaces what it has cached.
@@ -203,17 +210,17 @@ impl Mount {
         }
     }
 
-    /// Returns once other mounts can see what was written to the file. It need not be on a disk yet.
+    /// Returns once other mounts can see what was written to the file. It need not be on a disk yet. A remote mount gives the new attributes.
     ///
     /// # Errors
     /// Those of writes that the mount had accepted and could not carry out.
-    pub(super) fn publish(&self, file: &File) -> Result<()> {
-        if self.is_remote() {
-            // Closing any descriptor makes the kernel hand over its dirty pages. A daemon that writes behind answers the stat only after those writes.
-            close(file.try_clone()?)?;
-            identity::facts(file)?;
+    pub(super) fn publish(&self, file: &File) -> Result<Option<Statx>> {
+        if !self.is_remote() {
+            return Ok(None);
         }
-        Ok(())
+        // Closing any descriptor makes the kernel hand over its dirty pages. A daemon that writes behind answers the stat only after those writes.
+        close(file.try_clone()?)?;
+        identity::facts(file).map(Some)
     }
 }
 

@@ -21,6 +21,7 @@ pub(super) enum FileSystem {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct MountEntry {
     pub(super) file_system: FileSystem,
+    pub(super) is_fuse: bool,
     pub(super) point: PathBuf,
     /// False for a bind mount of a folder.
     pub(super) shows_top: bool,
@@ -47,6 +48,7 @@ fn parse(table: &[u8], device: &str) -> Vec<MountEntry> {
         };
         (*own == device.as_bytes()).then(|| MountEntry {
             file_system,
+            is_fuse: kind.starts_with(b"fuse"),
             point: OsString::from_vec(unescaped(point)).into(),
             shows_top: *root == b"/",
             options: String::from_utf8_lossy(&unescaped(options)).into_owned(),

@@ -25,6 +25,14 @@ pub enum Mutation {
     LocksOnlyLocally,
     /// A rename between two folders confirms only the first of its two locks.
     ConfirmsFirstLockOnly,
+    /// A node uses what it has cached after the promise has ended.
+    CachesAfterRecall,
+    /// A node trusts its mount from the moment at which it gets a promise.
+    SkipsFirstRefresh,
+    /// A node keeps what it has read ahead when it writes the file itself.
+    KeepsReadAhead,
+    /// A node keeps a name cached that it has removed itself.
+    KeepsRemovedName,
 }
 
 #[cfg(feature = "mutations")]
@@ -33,7 +41,7 @@ static CHOSEN: std::sync::OnceLock<Mutation> = std::sync::OnceLock::new();
 #[cfg(feature = "mutations")]
 impl Mutation {
     /// The test has to find each of these.
-    pub const ALL: [Mutation; 10] = [
+    pub const ALL: [Mutation; 14] = [
         Mutation::DropsErrorAtClose,
         Mutation::DropsErrorAtWrite,
         Mutation::ForgetsFailedSync,
@@ -44,6 +52,10 @@ impl Mutation {
         Mutation::TrustsCachedName,
         Mutation::LocksOnlyLocally,
         Mutation::ConfirmsFirstLockOnly,
+        Mutation::CachesAfterRecall,
+        Mutation::SkipsFirstRefresh,
+        Mutation::KeepsReadAhead,
+        Mutation::KeepsRemovedName,
     ];
 
     /// Switches it on for as long as the process lives; the first that is chosen stays.

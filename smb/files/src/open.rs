@@ -1,12 +1,14 @@
 //! Finding and opening what is there.
 
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::AsFd;
 
 use lease::FileId;
 use rustix::fs::{FileType, Statx};
 
+use super::directory::OpenEntry;
 use super::error::{Error, Result};
 use super::handle::{Handle, Location};
+use super::late_errors::LateErrors;
 use super::mount::Cache;
 use super::name::Name;
 use super::path::{SmbPath, StreamPart};
@@ -22,7 +24,7 @@ impl Volume {
     pub fn lookup(&self, path: &SmbPath) -> Result<Lookup> {
         let Some((parent, _, name)) = self.parent_of(path, true)? else {
             let root = self.root()?;
-            let found = self.examine(&root, root.id, None, self.mount().caches().data)?;
+            let found = self.examine((&root, &identity::facts(&root)?), root.id, None, self.mount().caches().data)?;
             return Ok(Lookup { parent: root.id, folders: Vec::new(), found: self.with_stream(found, path)? });
         };
         let found = match parent.find(name)? {
@@ -54,19 +56,17 @@ impl Volume {
         }
         let write = cache == Cache::Daemon && self.mount().refreshes_by_writing();
         let opened = directory::open_entry(parent, name, identity::file_type(facts), write);
-        match opened.and_then(|(fd, _)| self.examine(&fd, id, Some(name.clone()), cache)) {
+        match opened.and_then(|opened| self.examine((&opened.fd, &opened.facts), id, Some(name.clone()), cache)) {
             Ok(found) => Ok(Some(found)),
             Err(Error::NotFound) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    fn examine(&self, file: &impl AsFd, parent: FileId, name: Option<Name>, cache: Cache) -> Result<Found> {
-        let facts = self.mount().refresh_past(cache, file)?;
-        let (id, changed) = self.identify(file.as_fd(), &facts)?;
-        let facts = if changed { self.mount().refresh_past(Cache::Kernel, file)? } else { facts };
-        let kind = kind_of(&facts)?;
-        let stat = self.mount().stat(file, kind, &facts, self.records().read(file, id)?.as_ref());
+    fn examine(&self, (file, facts): (&impl AsFd, &Statx), parent: FileId, name: Option<Name>, cache: Cache) -> Result<Found> {
+        // The id comes first, since storing it changes the file's change time.
+        let (kind, id) = (kind_of(facts)?, self.id_of(file, facts)?);
+        let stat = self.stat_of(file, (id, kind), cache, &LateErrors::default())?;
         Ok(Found { id, parent, name, stream: None, stat })
     }
 
@@ -98,7 +98,8 @@ impl Volume {
         let Some((parent, mut names, name)) = self.parent_of(path, follow)? else {
             let root = self.root()?;
             let place = Location { parent: root.id, names: Vec::new() };
-            return Handle::new(self.clone(), (root.into_fd(), true), Kind::Directory, place);
+            let opened = OpenEntry::new(directory::open_directory(&root, ".")?, true)?;
+            return Ok(Handle::with_id(self.clone(), opened, (root.id, Kind::Directory), place));
         };
         let (name, facts) = parent.find(name)?.ok_or(Error::NotFound)?;
         if follow && let Some(target) = self.follow(&parent, &name, &facts)? {
@@ -106,13 +107,8 @@ impl Volume {
         }
         let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), true)?;
         names.push(name);
-        let handle = self.handle(opened, Location { parent: parent.id, names })?;
+        let handle = Handle::new(self.clone(), opened, Location { parent: parent.id, names })?;
         Ok(Handle { above: parent.descriptors, ..handle })
-    }
-
-    fn handle(&self, (fd, writable): (OwnedFd, bool), place: Location) -> Result<Handle> {
-        let kind = kind_of(&identity::facts(&fd)?)?;
-        Handle::new(self.clone(), (fd, writable || kind == Kind::Directory), kind, place)
     }
 }
 

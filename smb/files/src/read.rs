@@ -1,18 +1,25 @@
 //! Reading an open file, past what this node's mount has cached if another node may have changed that.
 
 use std::fs::File;
-use std::os::unix::fs::FileExt;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use rustix::buffer::spare_capacity;
 use rustix::fs::Statx;
 use rustix::io::{Errno, pread};
 
+use super::cached::Item;
 use super::error::{Error, Result};
 use super::handle::Handle;
 use super::lock::REMOTE_WAIT_MAX;
 use super::mount::{self, Cache};
 use super::mutation::Mutation;
+use super::read_ahead::Window;
+use super::stat::Kind;
 use super::turns::Turn;
+
+/// The node asks for a file's promise from this read or write of a handle on. A small file is closed before, and would not repay the request.
+const PROMISE_FROM_USE: u64 = 3;
 
 impl Handle {
     /// Reads from `offset` until the buffer is full or the stream ends, and says how many bytes that were.
@@ -20,18 +27,10 @@ impl Handle {
     /// # Errors
     /// [`Error::IsDirectory`]; [`Error::InvalidParameter`] for an offset that the host can not address.
     pub fn read_at(&self, buffer: &mut [u8], offset: u64) -> Result<usize> {
-        let (file, _turn) = (self.data()?, self.refreshed()?);
-        let mut done = 0;
-        while let Some(rest) = buffer.get_mut(done..).filter(|rest| !rest.is_empty()) {
-            let at = offset.checked_add(done as u64).ok_or(Error::InvalidParameter)?;
-            match file.read_at(rest, at) {
-                Ok(0) => break,
-                Ok(count) => done += count,
-                Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        Ok(done)
+        let mut read = Vec::new();
+        let count = self.read_into(&mut read, buffer.len(), offset)?;
+        buffer.iter_mut().zip(read).for_each(|(place, byte)| *place = byte);
+        Ok(count)
     }
 
     /// Appends what is read from `offset` on to a buffer, until that is so many bytes or the stream ends, and says how many they were.
@@ -39,47 +38,96 @@ impl Handle {
     /// # Errors
     /// As for [`read_at`](Handle::read_at).
     pub fn read_into(&self, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> Result<usize> {
-        let (file, _turn) = (self.data()?, self.refreshed()?);
-        buffer.reserve_exact(bytes);
-        let begins = buffer.len();
-        while buffer.len() < begins + bytes {
-            let at = offset.checked_add((buffer.len() - begins) as u64).ok_or(Error::InvalidParameter)?;
-            match pread(file, spare_capacity(buffer), at) {
-                Ok(0) => break,
-                Ok(_) | Err(Errno::INTR) => {}
-                Err(errno) => return Err(errno.into()),
-            }
+        let (file, item) = (self.data()?, self.cached_data());
+        let _turn = self.refreshed(item.as_deref())?;
+        let follows = self.read_until.swap(offset.saturating_add(bytes as u64), Ordering::Relaxed) == offset && offset > 0;
+        let Some((item, mut window)) = item.filter(|_| follows).and_then(|item| Some((item, Window::for_read(offset, bytes)?)))
+        else {
+            return append_from(file, buffer, bytes, offset);
+        };
+        let read = || append_from(file, &mut window.bytes, window.length, offset).map(|_| Arc::new(window));
+        // The error may be about bytes that the client has not asked for.
+        let Ok(window) = item.fill(read, |facts, window| facts.windows.add(Arc::clone(window))) else {
+            return append_from(file, buffer, bytes, offset);
+        };
+        let data = window.read(offset, bytes).unwrap_or_default();
+        buffer.extend_from_slice(data);
+        Ok(data.len())
+    }
+
+    /// The same from what the node has read ahead, without a call to the file system. None if that does not have the bytes.
+    pub fn read_from_memory(&self, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> Option<usize> {
+        let window = self.cached_data()?.facts().windows.find(offset, bytes)?;
+        let data = window.read(offset, bytes)?;
+        self.read_until.store(offset.saturating_add(bytes as u64), Ordering::Relaxed);
+        buffer.extend_from_slice(data);
+        Some(data.len())
+    }
+
+    /// The item under which the data is cached. A named stream has none.
+    pub(super) fn cached_data(&self) -> Option<Arc<Item>> {
+        if self.stream.is_some() || self.kind != Kind::File {
+            return None;
         }
-        // There may have been a little more room.
-        buffer.truncate(begins + bytes);
-        Ok(buffer.len() - begins)
+        if self.uses.fetch_add(1, Ordering::Relaxed) >= PROMISE_FROM_USE {
+            self.volume.want_cached(self.id, self.kind);
+        }
+        self.volume.cached(self.id, self.kind)
+    }
+
+    /// The deepest cache that the mount has of the data.
+    pub(super) fn mount_cache(&self) -> Cache {
+        if Mutation::TrustsDaemon.is_on() { Cache::Kernel } else { self.volume.mount().caches().data }
     }
 
     /// The attributes of one of this handle's descriptors, with all changes that other nodes have published.
     pub(super) fn refresh(&self, file: &File) -> Result<Statx> {
-        let mount = self.volume.mount();
-        let cache = if Mutation::TrustsDaemon.is_on() { Cache::Kernel } else { mount.caches().data };
-        mount.refresh_recording(cache, file, &self.late_errors)
+        let item = std::ptr::eq(file, &raw const *self.file).then(|| self.volume.cached(self.id, self.kind)).flatten();
+        self.volume.refresh(file, item.as_deref(), self.mount_cache(), &self.late_errors)
     }
 
-    /// Drops all that the mount has cached of the data, unless the mount is coherent.
-    pub(super) fn refreshed(&self) -> Result<Option<Turn>> {
-        let turn = self.without_cached_pages()?;
-        if turn.is_some() {
-            self.refresh(self.data()?)?;
+    /// Makes sure that the mount has no old data. Under a promise that takes one refresh, and reads then run side by side.
+    pub(super) fn refreshed(&self, item: Option<&Item>) -> Result<Option<Turn>> {
+        if item.is_some_and(|item| item.facts().has_new_pages) {
+            return Ok(Some(self.volume.turns().share(self.id, REMOTE_WAIT_MAX)));
+        }
+        let turn = self.without_old_pages(item)?;
+        if turn.is_some() && !item.is_some_and(|item| item.facts().has_new_pages) {
+            self.volume.refresh(self.data()?, item, self.mount_cache(), &self.late_errors)?;
+            item.inspect(|item| item.facts().has_new_pages = true);
         }
         Ok(turn)
     }
 
-    /// Drops the kernel's pages of the data, unless the mount is coherent. No other thread of this node reads new ones in until the result is dropped.
-    pub(super) fn without_cached_pages(&self) -> Result<Option<Turn>> {
+    /// Drops the kernel's pages of the data if they can be old. No other thread of this node reads new ones in until the result is dropped.
+    pub(super) fn without_old_pages(&self, item: Option<&Item>) -> Result<Option<Turn>> {
         if self.volume.mount().caches().data == Cache::Coherent {
             return Ok(None);
         }
         let turn = self.volume.turns().wait(self.id, REMOTE_WAIT_MAX);
-        if !Mutation::KeepsCachedPages.is_on() {
+        if !item.is_some_and(|item| item.facts().has_new_pages) && !Mutation::KeepsCachedPages.is_on() {
             mount::drop_pages(self.data()?)?;
+        }
+        if let Some(mut facts) = item.map(Item::facts) {
+            facts.has_new_pages |= facts.refreshed >= self.mount_cache();
         }
         Ok(Some(turn))
     }
+}
+
+/// Appends so many bytes of a file to a buffer, or fewer if the file ends. Returns their number.
+fn append_from(file: &File, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> Result<usize> {
+    buffer.reserve_exact(bytes);
+    let begins = buffer.len();
+    while buffer.len() < begins + bytes {
+        let at = offset.checked_add((buffer.len() - begins) as u64).ok_or(Error::InvalidParameter)?;
+        match pread(file, spare_capacity(buffer), at) {
+            Ok(0) => break,
+            Ok(_) | Err(Errno::INTR) => {}
+            Err(errno) => return Err(errno.into()),
+        }
+    }
+    // There may have been a little more room.
+    buffer.truncate(begins + bytes);
+    Ok(buffer.len() - begins)
 }

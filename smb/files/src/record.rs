@@ -1,16 +1,18 @@
 //! Attributes and creation times, stored beside the files whose host has no place for them.
 
 use std::os::fd::{AsFd, OwnedFd};
+use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use lease::FileId;
-use rustix::fs::{AtFlags, XattrFlags, fgetxattr, fsetxattr, unlinkat};
+use rustix::fs::{AtFlags, XattrFlags, fgetxattr, fsetxattr, lgetxattr, unlinkat};
 use rustix::io::Errno;
 
 use super::attributes::Attributes;
 use super::error::Result;
 use super::extra::Extra;
 use super::hidden;
+use super::volume::Volume;
 
 /// Where a file's record is kept.
 const RECORD_XATTR: &str = "user.tenure.dos";
@@ -128,6 +130,15 @@ pub(super) enum Records {
     Sidecar(OwnedFd),
 }
 
+impl Volume {
+    /// Stores the record of an open file.
+    pub(super) fn write_record(&self, file: impl AsFd, id: FileId, record: &Record) -> Result<()> {
+        let written = self.records().write(file, id, record);
+        self.forget_attributes(id);
+        written
+    }
+}
+
 impl Records {
     /// Tries which of the two the file system of the hidden directory has. All processes find the same.
     pub(super) fn of_volume(hidden: &OwnedFd) -> Result<Records> {
@@ -161,8 +172,18 @@ impl Records {
         }
     }
 
+    /// What is stored for the file at this path. None if that takes a descriptor, or if the call fails.
+    #[expect(clippy::option_option, reason = "a file need not have a record")]
+    pub(super) fn read_at(&self, path: &Path) -> Option<Option<Record>> {
+        let mut bytes = [0; LONG_BYTES];
+        match matches!(self, Records::Xattrs).then(|| lgetxattr(path, RECORD_XATTR, &mut bytes[..]))? {
+            Ok(length) => Some(bytes.get(..length).and_then(Record::decode)),
+            Err(errno) => (errno == Errno::NODATA).then_some(None),
+        }
+    }
+
     /// Stores it for the open file.
-    pub(super) fn write(&self, file: impl AsFd, id: FileId, record: &Record) -> Result<()> {
+    fn write(&self, file: impl AsFd, id: FileId, record: &Record) -> Result<()> {
         match self {
             Records::Xattrs => Ok(fsetxattr(file, RECORD_XATTR, &record.encode(), XattrFlags::empty())?),
             Records::Sidecar(directory) => hidden::replace(directory, &id.to_string(), &record.encode(), false),

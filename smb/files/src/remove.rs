@@ -4,12 +4,13 @@ use std::fs::File;
 use std::time::Instant;
 
 use lease::FileId;
-use rustix::fs::{AtFlags, FileType, unlinkat};
+use rustix::fs::{AtFlags, FileType, Statx, unlinkat};
 
 use super::error::{Error, Result};
 use super::handle::Handle;
 use super::identity;
 use super::location::until_not_moved;
+use super::mount::Cache;
 use super::stat::{Kind, Stat};
 use super::volume::Volume;
 
@@ -36,18 +37,20 @@ impl Handle {
         until_not_moved(|| {
             let (parent, name) = self.locate()?;
             let lock = parent.changing()?;
-            if !self.is_entry(&parent, &name)? {
+            if self.inode_at(&parent, &name)?.is_none() {
                 return Ok(None);
             }
             let flags = if self.kind == Kind::Directory { AtFlags::REMOVEDIR } else { AtFlags::empty() };
-            self.volume.before_unlink(&self.file)?;
+            self.volume.before_unlink(&self.file, || self.refresh(&self.file))?;
             lock.confirm()?;
             if deadline.is_some_and(|deadline| deadline <= Instant::now()) {
                 return Err(Error::Unavailable);
             }
             unlinkat(&parent, name.on_host(), flags)?;
+            parent.removed(&name);
             self.volume.mount().note_folder_changed(&parent);
             self.volume.after_unlink(&self.file, self.id);
+            lock.finish();
             Ok(Some(()))
         })
     }
@@ -73,8 +76,8 @@ impl Handle {
 
 impl Volume {
     /// A name of an open file is about to be deleted. If the file has others, a mount that has cached this one would go on finding it there.
-    pub(super) fn before_unlink(&self, file: &File) -> Result<()> {
-        if self.mount().is_remote() && self.mount().refresh(file)?.stx_nlink > 1 {
+    pub(super) fn before_unlink(&self, file: &File, refresh: impl FnOnce() -> Result<Statx>) -> Result<()> {
+        if self.mount().is_remote() && refresh()?.stx_nlink > 1 {
             self.mount().note_name(file, None)?;
         }
         Ok(())
@@ -82,6 +85,9 @@ impl Volume {
 
     /// A name of an open file was deleted: if it was the last, what belongs to the file goes with it.
     pub(super) fn after_unlink(&self, file: &File, id: FileId) {
+        self.forget_attributes(id);
+        // The mount may not know yet that the file has lost a link.
+        self.note_change(id, |facts| facts.refreshed = Cache::Coherent);
         if let Err(error) = self.remove_belongings(file, id) {
             // The name is gone all the same, and nobody will ever ask for this id again: what is left takes space, no more.
             tracing::warn!(%error, file = %id, "cannot remove a deleted file's streams or attributes; they still use space");

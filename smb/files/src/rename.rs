@@ -9,7 +9,7 @@ use rustix::fs::{AtFlags, RenameFlags, linkat, renameat, renameat_with, unlinkat
 use rustix::io::Errno;
 
 use super::create::no_parent;
-use super::directory::{self, Directory};
+use super::directory::{self, Directory, OpenEntry};
 use super::error::{Error, Result};
 use super::handle::{Handle, Location};
 use super::known::Changing;
@@ -54,11 +54,9 @@ impl Handle {
             let target = self.target(path)?;
             let (source, old) = self.locate()?;
             let lock = lock_both(&source, &target.parent)?;
-            if !self.is_entry(&source, &old)? {
-                return Ok(None);
-            }
+            let Some(inode) = self.inode_at(&source, &old)? else { return Ok(None) };
             let occupant = self.occupant(&target, Some((&source, &old)), replace)?;
-            let mount = self.volume.mount();
+            let (mount, is_free) = (self.volume.mount(), matches!(occupant, Occupant::None));
             mount.note_name(&self.file, Some((target.parent.id, target.name)))?;
             let renamed = lock.confirm().and_then(|()| self.rename_locked(&source, &old, &target, occupant));
             if let Err(error) = renamed {
@@ -67,11 +65,16 @@ impl Handle {
                 return Err(error);
             }
             self.new_name.store(true, Ordering::Relaxed);
-            target.parent.added(target.name);
+            source.removed(&old);
+            target.parent.added(target.name, inode);
             if source.id != target.parent.id {
                 mount.note_folder_changed(&source);
             }
             self.moved_to(target.location());
+            // Any other rename may have changed a third name.
+            if is_free {
+                lock.finish();
+            }
             Ok(Some(()))
         })
     }
@@ -107,13 +110,11 @@ impl Handle {
             let target = self.target(path)?;
             let (source, old) = self.locate()?;
             let lock = lock_both(&source, &target.parent)?;
-            if !self.is_entry(&source, &old)? {
-                return Ok(None);
-            }
+            let Some(inode) = self.inode_at(&source, &old)? else { return Ok(None) };
             let occupant = self.occupant(&target, None, replace)?;
             lock.confirm()?;
             self.link_locked(&source, &old, &target, occupant, replace)?;
-            target.parent.added(target.name);
+            target.parent.added(target.name, inode);
             Ok(Some(()))
         })
     }
@@ -159,6 +160,10 @@ impl Handle {
 
     /// What has the new name. `source` is the name that is given up for it, if one is.
     fn occupant(&self, target: &Target<'_>, source: Option<(&Directory, &Name)>, replace: Option<FileId>) -> Result<Occupant> {
+        if replace.is_some() {
+            // A program on the host may have put another file there, which the rename would destroy.
+            target.parent.forget_names();
+        }
         let Some((name, facts)) = target.parent.find(target.name)? else {
             return target.parent.clear(target.name).map(|()| Occupant::None);
         };
@@ -171,13 +176,13 @@ impl Handle {
             return if same || replace == Some(self.id) { Ok(Occupant::Itself(name)) } else { Err(Error::Exists) };
         }
         let Some(id) = id.filter(|id| replace == Some(*id)) else { return Err(Error::Exists) };
-        let (fd, _) =
+        let OpenEntry { fd, facts, .. } =
             directory::open_entry(&target.parent, &name, identity::file_type(&facts), self.volume.mount().refreshes_by_writing())?;
-        if super::open::kind_of(&identity::facts(&fd)?)? == Kind::Directory {
+        if super::open::kind_of(&facts)? == Kind::Directory {
             return Err(Error::AccessDenied);
         }
         let file = File::from(fd);
-        self.volume.before_unlink(&file)?;
+        self.volume.before_unlink(&file, || self.volume.mount().refresh(&file))?;
         Ok(Occupant::Other(name, file, id))
     }
 }
@@ -194,6 +199,11 @@ impl Target<'_> {
 struct BothLocks<'a>(Changing<'a>, Option<Changing<'a>>);
 
 impl BothLocks<'_> {
+    fn finish(self) {
+        self.0.finish();
+        self.1.into_iter().for_each(Changing::finish);
+    }
+
     /// Fails if the node may have lost either lock.
     fn confirm(&self) -> Result<()> {
         self.0.confirm()?;

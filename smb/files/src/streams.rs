@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use rustix::fs::{AtFlags, FileType, Mode, OFlags, Statx, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
+use super::directory::OpenEntry;
 use super::error::{Error, Result};
 use super::handle::{Handle, OpenStream};
 use super::host_file::HostFile;
@@ -58,7 +59,7 @@ impl Handle {
         if self.stream.is_some() {
             return Ok(());
         }
-        self.volume.empty_stream_directory(self.id)
+        self.volume.empty_stream_directory(self.id).map(drop)
     }
 
     /// Renames the stream that the handle is of (MS-FSA 2.1.5.15.12). The lease table goes by its id, and
@@ -113,11 +114,11 @@ impl Handle {
         lock.confirm()?;
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let fd = openat(&directory, name.on_host(), flags, Mode::from_raw_mode(0o666))?;
-        Handle { new_name: true.into(), ..self }.with_stream((fd, true), name.clone())
+        Handle { new_name: true.into(), ..self }.with_stream(OpenEntry::new(fd, true)?, name.clone())
     }
 
-    fn with_stream(mut self, (fd, writable): (OwnedFd, bool), name: Name) -> Result<Handle> {
-        let id = self.volume.id_of(&fd, &identity::facts(&fd)?)?;
+    fn with_stream(mut self, OpenEntry { fd, writable, facts }: OpenEntry, name: Name) -> Result<Handle> {
+        let id = self.volume.id_of(&fd, &facts)?;
         self.writable = writable;
         self.stream = Some(OpenStream { file: HostFile::new(fd, &self.volume), id, name: Mutex::new(name) });
         Ok(self)
@@ -201,7 +202,7 @@ impl Volume {
         if self.mount().caches().names != Cache::Coherent {
             entries::look_up_again(directory, name);
         }
-        let (stream, _) = directory::open_entry(directory, name, FileType::RegularFile, self.mount().refreshes_by_writing())?;
+        let stream = directory::open_entry(directory, name, FileType::RegularFile, self.mount().refreshes_by_writing())?.fd;
         let facts = self.mount().refresh(&stream)?;
         Ok((stream, facts))
     }
@@ -228,7 +229,9 @@ impl Volume {
 
     /// The streams of a deleted file go with it.
     pub(super) fn forget_streams(&self, id: FileId) -> Result<()> {
-        self.empty_stream_directory(id)?;
+        if !self.empty_stream_directory(id)? {
+            return Ok(());
+        }
         match unlinkat(self.streams(), id.to_string(), AtFlags::REMOVEDIR) {
             Ok(()) | Err(Errno::NOENT) => Ok(()),
             Err(errno) => Err(errno.into()),
@@ -248,8 +251,9 @@ impl Volume {
         }
     }
 
-    fn empty_stream_directory(&self, id: FileId) -> Result<()> {
-        let Some(directory) = self.stream_directory(id)? else { return Ok(()) };
+    /// False if the file has never had a stream.
+    fn empty_stream_directory(&self, id: FileId) -> Result<bool> {
+        let Some(directory) = self.stream_directory(id)? else { return Ok(false) };
         let lock = self.exclusive(&directory, id, Guarded::Streams)?;
         let all: Vec<Name> = directory::names(&directory, Name::stream)?.collect::<Result<_>>()?;
         for name in all {
@@ -259,7 +263,7 @@ impl Volume {
                 Err(error) => return Err(error),
             }
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Has a stream lose its name by what `remove` does. Its number is not the next stream's at once.
@@ -269,10 +273,9 @@ impl Volume {
         name: &Name,
         remove: impl FnOnce() -> std::result::Result<(), Errno>,
     ) -> Result<()> {
-        let stream = directory::open_entry(directory, name, FileType::RegularFile, false);
-        let stream = if_usable(stream.and_then(|(stream, _)| Ok((identity::facts(&stream)?, stream))))?;
+        let stream = if_usable(directory::open_entry(directory, name, FileType::RegularFile, false))?;
         remove()?;
-        if let Some((facts, stream)) = stream {
+        if let Some(OpenEntry { fd: stream, facts, .. }) = stream {
             self.graveyard().bury(stream, Stat::new(Kind::File, &facts, None).created);
         }
         Ok(())

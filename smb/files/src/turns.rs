@@ -21,8 +21,18 @@ pub(super) struct Turns {
 /// The threads that want to change the names of one folder.
 #[derive(Debug, Default)]
 struct Queue {
-    taken: Mutex<bool>,
+    taken: Mutex<Taken>,
     ended: Condvar,
+    /// Wakes those that share.
+    free: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct Taken {
+    alone: bool,
+    sharing: usize,
+    /// Threads that wait for a turn of their own. Those that share wait behind them.
+    waiting: usize,
 }
 
 /// One thread's turn. It ends when this is dropped.
@@ -31,6 +41,7 @@ pub(super) struct Turn {
     folder: FileId,
     queue: Arc<Queue>,
     mine: bool,
+    shared: bool,
 }
 
 impl Turns {
@@ -38,22 +49,43 @@ impl Turns {
     pub(super) fn wait(self: &Arc<Turns>, folder: FileId, patience: Duration) -> Turn {
         let queue = Arc::clone(self.folders.lock().entry(folder).or_default());
         let mut taken = queue.taken.lock();
-        if *taken {
-            wait_for_other(|| queue.ended.wait_while_for(&mut taken, |taken| *taken, patience));
+        let is_taken = |taken: &mut Taken| taken.alone || taken.sharing > 0;
+        if is_taken(&mut taken) {
+            taken.waiting += 1;
+            wait_for_other(|| queue.ended.wait_while_for(&mut taken, is_taken, patience));
+            taken.waiting -= 1;
         }
-        let mine = !*taken;
-        *taken = true;
+        let mine = !is_taken(&mut taken);
+        taken.alone |= mine;
         drop(taken);
-        Turn { turns: Arc::clone(self), folder, queue, mine }
+        Turn { turns: Arc::clone(self), folder, queue, mine, shared: false }
+    }
+
+    /// Waits for a turn that other threads can have at the same time, as readers of a cached file do.
+    pub(super) fn share(self: &Arc<Turns>, file: FileId, patience: Duration) -> Turn {
+        let queue = Arc::clone(self.folders.lock().entry(file).or_default());
+        let mut taken = queue.taken.lock();
+        let is_wanted = |taken: &mut Taken| taken.alone || taken.waiting > 0;
+        if is_wanted(&mut taken) {
+            wait_for_other(|| queue.free.wait_while_for(&mut taken, is_wanted, patience));
+        }
+        taken.sharing += 1;
+        drop(taken);
+        Turn { turns: Arc::clone(self), folder: file, queue, mine: false, shared: true }
     }
 }
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        if self.mine {
-            *self.queue.taken.lock() = false;
+        let mut taken = self.queue.taken.lock();
+        taken.alone &= !self.mine;
+        taken.sharing -= usize::from(self.shared);
+        if taken.waiting > 0 {
             self.queue.ended.notify_one();
+        } else {
+            self.queue.free.notify_all();
         }
+        drop(taken);
         let mut folders = self.turns.folders.lock();
         // One belongs to the map and one to this turn, so no other thread waits. A new one would need the map, which is locked.
         if Arc::strong_count(&self.queue) == 2 {
@@ -94,6 +126,15 @@ mod tests {
         });
         assert_eq!(done.into_inner(), 800);
         assert!(turns.folders.lock().is_empty());
+    }
+
+    #[test]
+    fn readers_share_a_turn_and_keep_a_thread_out_that_wants_its_own() {
+        let (turns, file) = (Arc::new(Turns::default()), FileId::from_u128(1));
+        let readers = [turns.share(file, PATIENCE), turns.share(file, PATIENCE)];
+        assert!(!turns.wait(file, Duration::from_millis(1)).mine);
+        drop(readers);
+        assert!(turns.wait(file, Duration::ZERO).mine);
     }
 
     #[test]

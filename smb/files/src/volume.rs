@@ -4,13 +4,15 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::sync::Arc;
 
-use lease::VolumeId;
+use lease::{FileId, VolumeId};
+use parking_lot::Mutex;
 use rustix::fs::{CWD, Mode, OFlags, Statx, fstatvfs, openat};
 
+use super::cached::Items;
+use super::cached_names::OpenFolder;
 use super::cluster::Cluster;
 use super::directory::{self, Directory};
 use super::error::{Error, Result};
-use super::extra::Extra;
 use super::generation::Generations;
 use super::graveyard::Graveyard;
 use super::known::KnownNames;
@@ -20,6 +22,7 @@ use super::name::Name;
 use super::pace::Pace;
 use super::path::{PATH_BYTES_MAX, SmbPath};
 use super::record::Records;
+use super::stat::Kind;
 use super::threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
 use super::turns::Turns;
 use super::{hidden, identity};
@@ -29,8 +32,8 @@ const SYMLINKS_PER_PATH_MAX: usize = 40;
 
 /// The volume of a share: one directory of the host and what is below it.
 ///
-/// Everything is kept on disk, and what is remembered of it is compared before it is used, so any number of processes may serve one
-/// directory. Cloning gives another handle to the same. All methods block; they are for a thread that may.
+/// Everything is kept on disk. What is remembered of it is compared before it is used, or covered by a promise of the cluster, so any number of
+/// processes may serve one directory. Cloning gives another handle to the same. All methods block; they are for a thread that may.
 #[derive(Debug, Clone)]
 pub struct Volume(Arc<Inner>);
 
@@ -48,6 +51,9 @@ struct Inner {
     streams: OwnedFd,
     records: Records,
     graveyard: DropOnThreads<Graveyard>,
+    items: DropOnThreads<Items>,
+    /// The id that the root had when it was last opened.
+    root_id: Mutex<Option<FileId>>,
     threads: Threads,
     known: KnownNames,
     turns: Arc<Turns>,
@@ -127,6 +133,8 @@ impl Volume {
             streams,
             records,
             graveyard: DropOnThreads::new(Graveyard::default(), &threads),
+            items: DropOnThreads::new(Items::default(), &threads),
+            root_id: Mutex::default(),
             threads,
             known: KnownNames::new(),
             turns: Arc::default(),
@@ -173,9 +181,21 @@ impl Volume {
         Ok(Space { unit_bytes: all.f_frsize, total_units: all.f_blocks, free_units: all.f_bfree, available_units: all.f_bavail })
     }
 
-    /// The root, opened anew: a lock on it is the caller's own.
+    /// The root. Unless it is cached it is opened anew, so that a `flock` on it is the caller's own.
     pub(super) fn root(&self) -> Result<Directory> {
-        Directory::new(directory::open_directory(&self.0.root, ".")?, true, self)
+        let id = *self.0.root_id.lock();
+        let item = id.and_then(|id| self.cached(id, Kind::Directory));
+        if let Some(root) = item.as_ref().and_then(|item| item.facts().names.itself.clone()) {
+            return Ok(Directory::known(root.fd, root.id, true, self));
+        }
+        let root = Directory::new(directory::open_directory(&self.0.root, ".")?, true, self)?;
+        *self.0.root_id.lock() = Some(root.id);
+        if let Some((item, kept)) =
+            item.filter(|_| id == Some(root.id)).and_then(|item| Some((item, OpenFolder::new(&root.fd, root.id, None)?)))
+        {
+            item.facts().names.itself.get_or_insert(kept);
+        }
+        Ok(root)
     }
 
     /// The directory at the end of these names, and the names as the host has them.
@@ -186,7 +206,7 @@ impl Volume {
     /// The same with the security descriptors on the way.
     pub(super) fn described_directory(&self, names: &[Name], follow: bool) -> Result<(Directory, Vec<Name>)> {
         self.walk(names, follow, |here| {
-            let descriptor = self.extra(&*here, here.id, Extra::SecurityDescriptor)?;
+            let descriptor = self.descriptor(&*here, here.id, Kind::Directory)?;
             here.descriptors.push(descriptor);
             Ok(())
         })
@@ -203,6 +223,7 @@ impl Volume {
         let mut here = self.root()?;
         let mut actual = Vec::with_capacity(names.len());
         let mut links = if follow && self.follows_symlinks() { SYMLINKS_PER_PATH_MAX } else { 0 };
+        self.want_cached(here.id, Kind::Directory);
         show(&mut here)?;
         for name in names {
             match here.enter(name) {
@@ -220,6 +241,7 @@ impl Volume {
                     next.descriptors = std::mem::take(&mut here.descriptors);
                     here = next;
                     actual.push(name);
+                    self.want_cached(here.id, Kind::Directory);
                     show(&mut here)?;
                 }
             }
@@ -264,6 +286,10 @@ impl Volume {
 
     pub(super) fn generations(&self) -> Option<&Generations> {
         self.0.generations.as_ref()
+    }
+
+    pub(super) fn items(&self) -> &Items {
+        &self.0.items
     }
 
     pub(super) fn turns(&self) -> &Arc<Turns> {

@@ -25,7 +25,7 @@ use crate::extended;
 use crate::notify::Event;
 use crate::open::Open;
 use crate::share::{Cost, Share};
-use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions};
+use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions, ShareAccess};
 
 /// How often an open is tried whose file comes or goes meanwhile.
 const TRIES_MAX: usize = 16;
@@ -122,6 +122,8 @@ async fn settle(
     let (made, rights) = (target.made, target.rights);
     let mut open = Open::new(opened.open, share, Arc::clone(&target.handle), rights.granted, wanted.options);
     (open.lease, open.linked, open.create_guid) = (opened.lease.map(|lease| lease.key), target.linked, wanted.create_guid());
+    let lets_enter = wanted.share_access.contains(ShareAccess::WRITE) && !rights.granted.contains(AccessMask::DELETE);
+    open.guards_folder = open.kind() == Kind::Directory && !lets_enter;
     if opened.durable.is_some() {
         open.keep();
     }
@@ -161,14 +163,22 @@ async fn prepare(
     let asked = Arc::clone(wanted);
     let prepare = move |handle: &Handle| prepare_file(handle, &asked, made);
     if made || !wanted.overwrites() {
-        return Ok(open.run(caller, Cost::short_if(wanted.allocation.is_none()), prepare).await?);
+        let stat = open.run(caller, Cost::short_if(wanted.allocation.is_none()), prepare).await?;
+        if made && (wanted.allocation.is_some() || !wanted.extended.is_empty()) {
+            open.recall_promises(caller).await?;
+        }
+        return Ok(stat);
     }
     let emptied = (&Operation::Resize { allocation: Some(wanted.allocation.unwrap_or_default()) }, Cost::Long);
     // Who caches writes is asked before anybody else is let in. His request can still be replayed: nothing was done through his open. An oplock of level
     // II would be broken by the second question, before its client has heard of it (smb2.oplock.batch13): whoever was let in since the grant, some
     // milliseconds ago, may go on caching the old data.
     let alone = opened.lease.is_some_and(|lease| lease.state.writes()) || opened.oplock != OplockLevel::None;
-    if alone { open.make_alone(caller, emptied, begun, prepare).await } else { open.make(caller, emptied, begun, prepare).await }
+    if !alone {
+        return open.make(caller, emptied, begun, prepare).await;
+    }
+    let stat = open.make_alone(caller, emptied, begun, prepare).await;
+    open.recall_promises(caller).await.and(stat)
 }
 
 fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool) -> files::Result<Option<Stat>> {

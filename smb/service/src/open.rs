@@ -61,6 +61,9 @@ pub struct Open {
     pub(crate) linked: bool,
     /// Of one that only looks at attributes: what the table calls it, once it knows it.
     pub(crate) look: Option<OnceCell<OpenId>>,
+    /// False if it is known not to forbid a rename into a folder.
+    pub(crate) guards_folder: bool,
+    has_locked: AtomicBool,
     kept: AtomicBool,
     position: AtomicU64,
     deleting: AtomicBool,
@@ -90,6 +93,8 @@ impl Open {
             handle,
             linked,
             look,
+            guards_folder: true,
+            has_locked: false.into(),
             kept,
             position,
             deleting,

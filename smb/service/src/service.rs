@@ -4,9 +4,11 @@
 
 mod custody;
 mod deletion;
+mod locks;
 mod looks;
 mod notices;
 mod own_node;
+mod promises;
 mod sessions;
 
 use std::num::NonZeroU64;
@@ -21,7 +23,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio_util::task::TaskTracker;
 
 pub use self::custody::CONTENDED_PAUSE;
-pub(crate) use self::custody::EARLY_ANSWER_HOLDS;
+pub(crate) use self::locks::Lock;
 pub use self::notices::{Notice, Notices};
 pub use self::own_node::OwnNode;
 use crate::error::Result;
@@ -42,6 +44,7 @@ pub struct Service {
     pub(crate) changes: TaskTracker,
     seed: Option<NonZeroU64>,
     looks: looks::Looks,
+    locks: locks::Locks,
     /// Which node the service is attached to.
     attachment: watch::Receiver<Option<Attached>>,
     reports: Arc<Semaphore>,
@@ -69,8 +72,9 @@ impl Service {
             None => None,
         };
         let (attachment, reports) = (table.attachment(), Arc::new(Semaphore::new(REPORTS_MAX)));
-        let (changes, looks, connection_last, stops) = Default::default();
-        let service = Arc::new(Service { shares, table, near, changes, seed, looks, attachment, reports, connection_last, stops });
+        let (changes, looks, locks, connection_last, stops) = Default::default();
+        let service =
+            Arc::new(Service { shares, table, near, changes, seed, looks, locks, attachment, reports, connection_last, stops });
         Ok((Arc::clone(&service), Notices::new(service, notices)))
     }
 

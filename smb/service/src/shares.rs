@@ -4,11 +4,11 @@
 //! `supervisor` probes one folder with them, and `verdict` decides.
 
 mod answer;
+mod cluster;
 mod describe;
 mod find;
 mod folder;
 mod ids;
-mod locks;
 mod members;
 mod supervisor;
 mod users;
@@ -188,7 +188,7 @@ impl Shares {
         users: Users,
         service: watch::Receiver<Option<Arc<Service>>>,
     ) -> BoxFuture<'_, ()> {
-        let locks = locks::ClusterLocks::new(near.clone(), self.members.subscribe(), service.clone());
+        let cluster = cluster::NodeCluster::new(near.clone(), self.members.subscribe(), service.clone());
         self.running.get_or_init(|| Running {
             node: near.node().to_string(),
             others: others.clone().within(USERS_WITHIN),
@@ -197,7 +197,7 @@ impl Shares {
         });
         Box::pin(async move {
             let turns = Semaphore::new(supervisor::LOOKS_AT_ONCE);
-            let supervisors = self.iter().map(|slot| supervisor::run(self, slot, &locks, &others, &turns));
+            let supervisors = self.iter().map(|slot| supervisor::run(self, slot, &cluster, &others, &turns));
             tokio::join!(members::follow(self, &near, &others), join_all(supervisors));
         })
     }

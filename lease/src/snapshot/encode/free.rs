@@ -7,7 +7,7 @@ use crate::free::FreeUse;
 use crate::id::{FileKey, Incarnation, VolumeId};
 use crate::snapshot::restore::file_id_of;
 use crate::snapshot::wire;
-use crate::state::Returning;
+use crate::state::{Promise, Returning};
 use crate::time::LogTime;
 
 pub(super) fn number(free: Option<FreeUse>) -> u32 {
@@ -49,4 +49,8 @@ pub(in crate::snapshot) fn returning_from(message: wire::Returning) -> Option<Re
         until: LogTime::from_millis(until),
         ordinal,
     })
+}
+
+pub(super) fn promise(Promise { until, recalled }: Promise) -> wire::Promise {
+    wire::Promise { version: wire::VERSION, until: until.as_millis(), recalled }
 }

@@ -18,7 +18,7 @@ use crate::snapshot::encode::{addresses, free, handle as handles, lock, parked, 
 use crate::snapshot::wire;
 use crate::state::{
     Answers, Breaking, Client, Connection, Custody, Deleter, Deleting, Handle, Head, Hold, HoldId, HoldV2, Lapses, LockRecord,
-    Meta, News, Notice, OpenRecord, Parked, Replays, Returning, Server, Session, Standing, Under,
+    Meta, News, Notice, OpenRecord, Parked, Promise, Replays, Returning, Server, Session, Standing, Under,
 };
 use crate::time::LogTime;
 
@@ -54,6 +54,11 @@ pub(super) fn period(value: &[u8]) -> Option<LogTime> {
     versioned(value, |period: &wire::Period| period.version).map(|period| LogTime::from_millis(period.until))
 }
 
+pub(super) fn promise(value: &[u8]) -> Option<Promise> {
+    let wire::Promise { version: _, until, recalled } = versioned(value, |promise: &wire::Promise| promise.version)?;
+    Some(Promise { until: LogTime::from_millis(until), recalled })
+}
+
 pub(super) fn server(value: &[u8]) -> Option<Server> {
     let wire::Server { version: _, incarnation, ttl, until, floor, notices, uses_freely, node_removed, addresses } =
         versioned(value, |server: &wire::Server| server.version)?;
@@ -67,6 +72,7 @@ pub(super) fn server(value: &[u8]) -> Option<Server> {
         node_removed,
         addresses: addresses::from_wire(addresses.unwrap_or_default())?,
         returning: BTreeMap::new(),
+        promises: BTreeMap::new(),
         answers: Answers::default(),
     })
 }

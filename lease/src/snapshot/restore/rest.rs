@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use prost::Message;
 
 use super::RestoreError;
-use super::decode::{client, custody, meta, period, returning, server, session, share};
+use super::decode::{client, custody, meta, period, promise, returning, server, session, share};
 use crate::id::{NoticeNumber, RequestId, Sequence, ServerId, ShareId};
+use crate::promise::Subject;
 use crate::settings::{Settings, ShareSettings};
 use crate::snapshot::encode::answer;
 use crate::snapshot::key::{self, Group, Place};
 use crate::snapshot::{Digest, Record, StateHash, wire};
-use crate::state::{Answer, Meta, RULE_LEVEL, Returning, State};
+use crate::state::{Answer, Meta, Promise, RULE_LEVEL, Returning, State};
 
 /// A state being restored, and what waits for records that it belongs to.
 #[derive(Default)]
@@ -21,6 +22,7 @@ pub(super) struct Rest {
     shares: BTreeMap<ShareId, ShareSettings>,
     answers: BTreeMap<(ServerId, Sequence), Answer>,
     returning: BTreeMap<(ServerId, NoticeNumber), Returning>,
+    promises: BTreeMap<(ServerId, Subject), Promise>,
     /// Of the records as they came.
     bytes: Digest,
 }
@@ -62,6 +64,7 @@ impl Rest {
                 self.answers.insert((*id, sequence), answer).is_none()
             }
             (Group::Server(id), Place::Returning(number)) => self.returning.insert((*id, number), returning(value)?).is_none(),
+            (Group::Server(id), Place::Promise(subject)) => self.promises.insert((*id, subject), promise(value)?).is_none(),
             (Group::Custody(folder), Place::Head) => state.set_custody(*folder, Some(custody(value)?)).is_none(),
             (Group::Client(id), Place::Head) => state.restore_client(client(*id, value)?),
             (Group::Session(id), Place::Head) => state.restore_session(session(*id, value)?),
@@ -71,7 +74,7 @@ impl Rest {
 
     /// The state without its files.
     pub(super) fn finish(self) -> Result<State, RestoreError> {
-        let Rest { mut state, meta, shares, answers, returning, bytes } = self;
+        let Rest { mut state, meta, shares, answers, returning, promises, bytes } = self;
         let (meta, settings) = meta.ok_or(RestoreError::Missing("the settings"))?;
         if meta.rule_level == 0 || meta.rule_level > RULE_LEVEL {
             return Err(RestoreError::UnknownRules(meta.rule_level));
@@ -85,6 +88,10 @@ impl Rest {
         for ((server, number), returning) in returning {
             state.server(server).ok_or(RestoreError::Missing("the server of free use"))?;
             state.add_returning(server, number, returning);
+        }
+        for ((server, subject), promise) in promises {
+            state.server(server).ok_or(RestoreError::Missing("the server of a promise"))?;
+            state.set_promise(server, subject, Some(promise));
         }
         if state.hash() == StateHash(bytes.sum()) { Ok(state) } else { Err(RestoreError::Foreign) }
     }

@@ -11,19 +11,19 @@ impl Server {
     /// be changed before that is over, or the server asks again. When it is changed, the server asks once more, as about every change.
     pub fn uses_freely(&self, open: OpenId, operation: &Operation) -> Option<Instant> {
         let now = Instant::now();
-        let since = self.inner.free.lock().uses(open, operation, now)?;
+        let since = self.inner.free.lock().opens.uses(open, operation, now)?;
         self.inner.fence.borrow().allows(now).then_some(since)
     }
 
     /// Whether the server may write through an open without asking: then nobody else caches anything of the file, not even a handle.
     pub fn writes_freely(&self, open: OpenId) -> bool {
         let now = Instant::now();
-        let writes = self.inner.free.lock().writes_freely(open, now);
+        let writes = self.inner.free.lock().opens.writes_freely(open, now);
         writes && self.inner.fence.borrow().allows(now)
     }
 
     /// How many opens the server may use without asking.
     pub fn free_opens(&self) -> usize {
-        self.inner.free.lock().len()
+        self.inner.free.lock().opens.len()
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use lease::{Outcome, Rejection, Sequence};
+use lease::{Outcome, Rejection, Sequence, Subject};
 
 use super::{Ended, Fence, SILENCE_MIN, Session};
 use crate::convert::{self, Told, file_key, told};
@@ -37,9 +37,10 @@ impl Session {
                 Told::DelegationRevoked(revoked) => self.outlet.give_delegation_revoked(index, revoked),
                 Told::Delete(deletion) => self.outlet.give_deletion(index, deletion),
                 Told::Evicted(evicted) => self.outlet.give_evicted(index, evicted),
-                Told::FreeUse { connection, session, open, file, free } => {
-                    self.free.lock().begin(open, (connection, session), file, free);
-                }
+                Told::FreeUse { connection, session, open, file, free } => match Subject::of_key(&file) {
+                    Some(subject) => self.free.lock().promises.granted(index, subject),
+                    None => self.free.lock().opens.begin(open, (connection, session), file, free),
+                },
                 Told::FreeUseEnds { file, notice } => self.end_use(file.as_ref(), notice),
                 Told::Custody((folder, change)) => {
                     tracing::debug!(folder = %folder.key(), %change, "custody of a folder changes");
@@ -53,6 +54,7 @@ impl Session {
 
     /// A request waits.
     fn on_parked(&mut self, index: u64, sequence: u64) {
+        self.settle(sequence, None);
         if let Some(place) = self.table.mark_parked(sequence) {
             place.send(Notice::Answer(pb::Delivery { index, what: Some(What::Parked(pb::Parked { sequence })) }));
         }
@@ -63,6 +65,7 @@ impl Session {
         match reason {
             pb::FailureReason::Invalid => {
                 if let Some(pending) = self.table.remove(sequence) {
+                    self.settle(sequence, None);
                     self.tell_custodian(sequence, None, 0, &Err(Rejection::InvalidParameter));
                     refuse(sequence, pending.asker, message);
                 }
@@ -82,10 +85,10 @@ impl Session {
         // A request that was sent twice is answered twice.
         let Some(pending) = self.table.remove(sequence) else { return };
         self.silence = SILENCE_MIN;
-        if let Some(sent) = pending.first_sent {
-            self.free.lock().hear(sent);
-        }
-        if self.alive_until.is_some() && matches!(outcome, Err(Rejection::StaleIncarnation { .. })) {
+        // The refusal of an ended life proves no contact: the table sends that life no recalls.
+        let has_ended = matches!(outcome, Err(Rejection::StaleIncarnation { .. }));
+        self.settle(sequence, pending.first_sent.filter(|_| !has_ended).map(|sent| (index, sent)));
+        if self.alive_until.is_some() && has_ended {
             self.ended = Some(Ended::Fenced);
         }
         self.tell_custodian(sequence, pending.first_sent.filter(|_| self.ended.is_none()), index, &outcome);

@@ -2,10 +2,10 @@
 
 use std::time::Instant;
 
-use lease::{ConnectionId, FileKey, NoticeNumber, OpenId, SessionId};
+use lease::{ConnectionId, FileKey, NoticeNumber, OpenId, Sequence, SessionId, Subject};
 
 use super::{Asker, RENEWALS_PENDING_MAX, Session};
-use crate::free::FreeUses;
+use crate::free::Uses;
 use crate::proto::v1 as pb;
 use crate::proto::v1::request::Command as Wire;
 
@@ -23,11 +23,32 @@ impl Session {
 
     /// Free use of a file has ended, or of all files: others wait until the table knows that this server does not go on.
     pub(super) fn end_use(&mut self, file: Option<&FileKey>, notice: NoticeNumber) {
-        self.free.lock().end(file);
+        let (mut uses, subject) = (self.free.lock(), file.and_then(Subject::of_key));
+        uses.opens.end(file);
+        if file.is_none() || subject.is_some() {
+            uses.promises.recalled(subject, notice);
+        }
+        drop(uses);
         if file.is_none() {
             self.custodian.with(|custodian, _| custodian.give_all_back());
         }
         if self.outlet.confirm(notice) {
+            self.renew();
+        }
+    }
+
+    /// A request is answered, parked or refused. A recall that has waited for it is confirmed.
+    pub(super) fn settle(&mut self, sequence: u64, answer: Option<(u64, Instant)>) {
+        let (mut uses, sequence) = (self.free.lock(), Sequence::new(sequence));
+        let confirms = match answer {
+            Some((index, sent)) => {
+                uses.opens.hear(sent);
+                uses.promises.answered(index, sequence, sent, Instant::now())
+            }
+            None => uses.promises.settled(sequence),
+        };
+        drop(uses);
+        if confirms {
             self.renew();
         }
     }
@@ -39,7 +60,9 @@ impl Session {
 
     /// Asks something now and then while files are used freely: that ends half a second after the last answer.
     pub(super) fn stay_in_contact(&mut self, now: Instant) {
-        let needed = self.free.lock().needs_contact(now);
+        let mut uses = self.free.lock();
+        let needed = uses.promises.tick(now) || uses.opens.needs_contact(now);
+        drop(uses);
         let needed = needed || self.custodian.with(|custodian, now| custodian.needs_contact(now)) == Some(true);
         if needed && self.alive_until.is_some() && self.table.renewals() < RENEWALS_PENDING_MAX {
             self.renew();
@@ -51,14 +74,14 @@ impl Session {
         let mut uses = self.free.lock();
         #[expect(clippy::wildcard_enum_match_arm, reason = "all other requests leave every open as it is")]
         match &command {
-            Wire::Close(pb::Close { session, open }) if uses.close(OpenId::new(*open)) => {
+            Wire::Close(pb::Close { session, open }) if uses.opens.close(OpenId::new(*open)) => {
                 return Wire::CloseWritten(pb::CloseWritten { session: *session, open: *open });
             }
             Wire::EndSession(pb::EndSession { session }) | Wire::StartSession(pb::StartSession { previous: Some(session), .. }) => {
-                uses.end_session(SessionId::new(*session));
+                uses.opens.end_session(SessionId::new(*session));
             }
-            Wire::Disconnect(pb::Disconnect { connection }) => uses.disconnect(ConnectionId::new(*connection)),
-            Wire::StopServer(_) => *uses = FreeUses::default(),
+            Wire::Disconnect(pb::Disconnect { connection }) => uses.opens.disconnect(ConnectionId::new(*connection)),
+            Wire::StopServer(_) => *uses = Uses::default(),
             _ => {}
         }
         drop(uses);

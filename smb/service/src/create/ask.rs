@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lease::{Access, Disposition, FileId, FileKey, LeaseRequest, Open, Rejection, Share as ShareMode};
+use lease::{Access, Disposition, FileId, FileKey, Folder, LeaseRequest, Open, Rejection, Share as ShareMode, Subject};
 use smb_files::Kind;
 use tenure_sdk::{CallError, Opened};
 
@@ -34,6 +34,8 @@ pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted,
     };
     caller.waiter.note_granted(None);
     let (service, parent) = (Arc::clone(&caller.service), open.parent);
+    // The folder's promise brings one for the file, under which its close need not wait.
+    service.want_promise(Subject::names(Folder::beside(&open.file, handle.parent())));
     // Another name of the file may lie in a folder that this node does not have.
     let early = if share.config.early_answers && !linked { service.open_early(&open).await } else { None };
     let is_early = early.is_some();

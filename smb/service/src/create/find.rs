@@ -6,13 +6,13 @@ use smb_files::{self as files, Attributes, Error, Extra, Handle, Kind, SmbPath};
 use smb_logon::Token;
 
 use super::target::Target;
-use super::{Wanted, rights};
+use super::{Wanted, look, rights};
 use crate::budget::Descriptors;
 use crate::caller::Caller;
 use crate::error::{Error as ServiceError, Result};
 use crate::notify::Event;
 use crate::share::{Cost, Share};
-use crate::terms::{CreateDisposition, CreateOptions};
+use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
 
 /// Opens the file that is there, or makes it: before the table is asked, since that knows files by their ids. None if it came or went in between.
 pub(super) async fn find(
@@ -40,7 +40,9 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Targ
         if wanted.disposition == CreateDisposition::Create {
             return Err(Error::Exists.into());
         }
-        let stat = match handle.stat() {
+        // An open that the table grants looks at the file again afterwards. One that can delete needs the number of links now.
+        let is_final = look::may_only_look(wanted) || wanted.desired.intersects(AccessMask::DELETE | AccessMask::MAXIMUM_ALLOWED);
+        let stat = match if is_final { handle.stat() } else { handle.stat_roughly() } {
             // Another node has deleted it, and the file server has forgotten it.
             Err(Error::NotFound) => return Ok(None),
             stat => stat?,
@@ -52,7 +54,7 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Targ
         };
         let linked = handle.stream_name().is_none() && stat.links > 1;
         let mut target = Target::new(handle, rights, false, None);
-        (target.linked, target.stat) = (linked, Some(stat));
+        (target.linked, target.stat) = (linked, is_final.then_some(stat));
         return Ok(Some(target));
     }
     if matches!(wanted.disposition, CreateDisposition::Open | CreateDisposition::Overwrite) {

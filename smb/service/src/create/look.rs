@@ -20,6 +20,11 @@ fn only_looks(wanted: &Wanted, access: AccessMask) -> bool {
     plain && !changes && wanted.allocation.is_none() && Access(access.bits()).is_stat_beside_oplocks()
 }
 
+/// The same before the rights are known.
+pub(super) fn may_only_look(wanted: &Wanted) -> bool {
+    only_looks(wanted, wanted.desired)
+}
+
 /// Opens the file without the table, if that is enough. A new one is told to its folder. None if the table has to be asked.
 pub(super) async fn open(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &Wanted, target: &Target) -> Result<Option<Created>> {
     if !only_looks(wanted, target.rights.granted) || target.made && !wanted.extended.is_empty() {

@@ -1,7 +1,6 @@
 //! The file that a request opens, and how a new one is taken back if the request fails.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use lease::{Access, Operation, Share as ShareMode};
 use smb_files::{Handle, Kind, Stat};
@@ -62,8 +61,8 @@ async fn take_back(caller: &mut Caller<'_>, share: &Arc<Share>, handle: Arc<Hand
     };
     let mut pending = caller.service.table.begin_open(alone);
     let id = if pending.parked().await {
-        // Unless it waits for a lent folder, somebody has the file open. Dropping the request takes it back.
-        let patience = if share.config.early_answers { lease::limits::CUSTODY * 2 } else { Duration::ZERO };
+        // Unless it waits for a lent folder or a promise, somebody has the file open. Dropping the request takes it back.
+        let patience = 2 * if share.config.early_answers { lease::limits::CUSTODY } else { lease::limits::FREE_USE };
         let Ok(opened) = tokio::time::timeout(patience, pending.answer()).await else { return Ok(()) };
         opened?.open
     } else {

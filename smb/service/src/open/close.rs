@@ -1,6 +1,7 @@
 //! Closes an open, and deletes its file if that was the last open of one marked for deletion (MS-FSA 2.1.5.5).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use lease::Operation;
@@ -14,7 +15,7 @@ use crate::share::Cost;
 use crate::terms::CreateOptions;
 
 impl Open {
-    /// Closes the open at its client's request. If this is the last reference, the descriptor is closed on return.
+    /// Closes the open at its client's request. After a write or a deletion, the last reference closes the descriptor before the answer.
     ///
     /// The open ends even if the file system reports that a write has failed. The client then gets that error.
     pub async fn close(self: Arc<Self>, caller: &mut Caller<'_>) -> Result<()> {
@@ -29,18 +30,34 @@ impl Open {
     /// The same without waiting for other clients, for an open that its client has left behind or never got.
     pub async fn release(self: Arc<Self>, caller: &mut Caller<'_>) -> Result<()> {
         self.closed.cancel();
+        caller.waiter.note_closing(&self);
+        if self.is_plain()
+            && caller.service.deletes(&self.key).await == Some(false)
+            && caller.service.defer_close(caller.session, &self)
+        {
+            return Ok(());
+        }
         let ended = self.end(caller).await;
         let (share, handle, deletes) = (Arc::clone(&self.share), Arc::clone(&self.handle), self.deletes());
+        let only_looked = self.look.is_some();
         drop(self);
         let check = handle.may_fail_at_close() && !deletes;
         // The client may count on the space of a deleted file. A remote mount also keeps a hidden name for it until it is closed.
-        if check || !share.volume.answers_at_once() || deletes && !handle.closes_quickly() {
+        if check || !share.volume.answers_at_once() && !only_looked || deletes && !handle.closes_quickly() {
             let (file, close) = (handle.key(), move || if check { handle.check_close() } else { Ok(()) });
             caller.run(&share, Cost::Long, close).await.inspect_err(|error| {
                 tracing::error!(%file, %error, "the file system reports at the close of a file that a write has failed");
             })?;
         }
         ended
+    }
+
+    /// True if the close changes nothing but who has the file open: the open is not durable, and has not written, locked or deleted anything.
+    ///
+    /// An open of a folder may forbid renames into it, and the table recalls no promise for that.
+    fn is_plain(&self) -> bool {
+        let has_changed = self.handle.has_written() || self.has_locked.load(Ordering::Relaxed) || self.deletes();
+        !has_changed && !self.is_kept() && !self.guards_folder && self.look.is_none() && !self.is_stream()
     }
 
     /// True if the name by which it was opened is to go with it.
@@ -54,7 +71,6 @@ impl Open {
     }
 
     async fn end(&self, caller: &mut Caller<'_>) -> Result<()> {
-        caller.waiter.note_closing(self);
         let Some(id) = caller.service.end_look(self) else { return Ok(()) };
         if self.deletes() {
             self.follow_rename(caller).await;

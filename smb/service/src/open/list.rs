@@ -49,7 +49,9 @@ impl Open {
         // Any request but one for a single name, or one behind the end, may read a large folder.
         let (cost, single) = (Cost::short_if(listing.has_ended() || !listing.pattern().has_wildcards()), request.single);
         let listed = self.run(caller, cost, move |handle| {
+            listing.look_ahead(!single);
             let filled = fill(handle, &mut listing, single, |entry| push(&mut page, entry));
+            listing.look_ahead(false);
             Ok((listing, page, filled))
         });
         let (mut listing, page, filled) = listed.await?;

@@ -1,5 +1,7 @@
 //! Byte-range locks (MS-FSA 2.1.5.8, 2.1.5.9). The lease table holds them.
 
+use std::sync::atomic::Ordering;
+
 use lease::{ByteRange, Lock, LockSequence, RangeLock, Unlock};
 
 use super::Open;
@@ -17,6 +19,7 @@ impl Open {
         sequence: Option<LockSequence>,
     ) -> Result<()> {
         self.check_locking()?;
+        self.has_locked.store(true, Ordering::Relaxed);
         let stat = self.stat(caller).await?;
         // A host that has not given the data its place yet, or needs none for it, says less than there is.
         let lock =

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lease::{Folder, ForeignAccess, Operation, Rejection};
+use lease::{Folder, ForeignAccess, Operation, Rejection, Subject};
 use smb_files::{self as files, Handle, Kind};
 
 use super::Open;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::share::Cost;
+use crate::terms::AccessMask;
 
 /// How long after the table was asked a file may be changed on the strength of its answer. A process that was stopped in between does not know it;
 /// meanwhile its client may have gone on through another node, and others may have written. No client gives a node up that soon.
@@ -110,7 +111,16 @@ impl Open {
     /// Asks again after a change, to break the leases that were granted in between. There are none if the service may still do it without asking.
     pub(super) async fn settle(&self, caller: &mut Caller<'_>, operation: &Operation) -> Result<()> {
         if caller.service.table.uses_freely(self.id, operation).is_some() {
-            return Ok(());
+            return self.recall_promises(caller).await;
+        }
+        if let Operation::Rename { parent: Some(parent), replaces: None, .. } = operation
+            && self.kind() == Kind::File
+        {
+            // With these promises no other node has granted a lease on the file or its folder since the first question.
+            let under = [Subject::file(&self.key), Subject::leases(Folder::beside(&self.key, *parent))];
+            if self.look.is_none() && caller.service.defer_question(caller.session, self.id, operation, &under) {
+                return Ok(());
+            }
         }
         if self.look.as_ref().is_some_and(|look| !look.initialized()) {
             return self.report_foreign(caller, operation).await;
@@ -125,6 +135,18 @@ impl Open {
             }
             answer => answer,
         }
+    }
+
+    /// Has other nodes drop what they cache of the file, after a change that the table was not asked about.
+    ///
+    /// An open for writing needs none of that, since the table promises no other node a file that has one. It does promise a folder.
+    pub(crate) async fn recall_promises(&self, caller: &mut Caller<'_>) -> Result<()> {
+        let writes =
+            self.access.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA) && self.handle.file_kind() == Kind::File;
+        if writes || !self.share.volume.mount().is_remote() || !caller.service.has_promises() {
+            return Ok(());
+        }
+        self.report_foreign(caller, &Operation::SetAttributes).await
     }
 
     /// Reports what was done through an open that the table does not know, or not any more.

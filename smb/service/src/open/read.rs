@@ -29,6 +29,9 @@ impl Open {
         }
         self.ask(caller, &Operation::Read { range: Some(ByteRange::new(offset, length as u64)) }).await?;
         let mut buffer = buffer();
+        if let Some(count) = self.handle.read_from_memory(&mut buffer, length, offset) {
+            return Ok((buffer, count));
+        }
         let read = self.run(caller, Cost::short_if(length <= SHORT_BYTES_MAX), move |handle| {
             let count = handle.read_into(&mut buffer, length, offset)?;
             Ok((buffer, count))

@@ -120,7 +120,7 @@ impl Open {
 /// Checks whether there is room for data behind the end of a file, and for what would lie in between. The host would leave a hole there; clients
 /// know files that take the room that they say they have, unless they are sparse.
 pub(super) fn check_room(handle: &Handle, offset: u64, length: u64) -> files::Result<()> {
-    if offset <= handle.size()? {
+    if offset == 0 || offset <= handle.size()? {
         return Ok(());
     }
     let Stat { size, attributes, .. } = handle.stat()?;

@@ -76,12 +76,12 @@ impl Service {
         let Ok(room) = Arc::clone(&self.reports).acquire_owned().await else { return };
         let service = Arc::clone(self);
         tokio::spawn(async move {
-            service.report_deleted(file).await;
+            service.report_deleted_later(file).await;
             drop(room);
         });
     }
 
-    async fn report_deleted(&self, file: FileKey) {
+    pub(super) async fn report_deleted(&self, file: FileKey) {
         if let Err(error) = self.table.report_deleted(file).await {
             tracing::debug!(%error, "cannot report a deletion to the cluster; another server may be asked to repeat it");
         }

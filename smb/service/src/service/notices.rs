@@ -48,6 +48,7 @@ impl Notices {
                 Ok(()) = self.withdrawals.changed() => return Some(Notice::ShareWithdrawn),
             };
             return Some(match notice {
+                OfTable::Break { notice, .. } if self.service.recall_lock(&notice) => continue,
                 OfTable::Break { notice, index } => Notice::Break(notice, index),
                 OfTable::OplockBreak { notice, .. } => Notice::OplockBreak(notice),
                 OfTable::Revoked { revoked, index } => Notice::LeaseRevoked((revoked.client, revoked.key), index),
@@ -55,6 +56,7 @@ impl Notices {
                 OfTable::Evicted { evicted, index: 0 } => Notice::EarlyOpenLost(evicted.connection),
                 OfTable::Evicted { evicted, .. } => {
                     tracing::info!(connection = %evicted.connection, client = %evicted.client, "evicted");
+                    self.service.note_eviction(evicted.client);
                     Notice::Evicted(evicted.connection)
                 }
                 OfTable::Delete { deletion, .. } => {

@@ -82,7 +82,9 @@ impl Folder {
         if !self.abilities.tried {
             return format!("{}, too full to be tried", parts.concat());
         }
-        if remote && !self.probes.values().all(Probes::are_enough) {
+        if self.abilities.declared.coherent {
+            parts.push("data and names coherent".to_owned());
+        } else if remote && !self.probes.values().all(Probes::are_enough) {
             parts.push("still probing its caches".to_owned());
         } else if remote && !self.probes.is_empty() {
             for (what, cache) in [("data", self.caches.data), ("names", self.caches.names)] {

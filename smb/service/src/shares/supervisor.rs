@@ -12,8 +12,8 @@ use tenure_sdk::Admin;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
+use super::cluster::NodeCluster;
 use super::folder::{Folder, QUICK_PROBES_MIN};
-use super::locks::ClusterLocks;
 use super::members::{Member, Members};
 use super::verdict::{self, Relation, Verdict};
 use super::{Shares, Slot, State, ids};
@@ -34,7 +34,7 @@ const TURN_MAX: Duration = Duration::from_millis(100);
 struct Supervisor<'a> {
     shares: &'a Shares,
     slot: &'a Slot,
-    locks: &'a ClusterLocks,
+    cluster: &'a NodeCluster,
     others: Admin,
     /// Not one of the clients' threads, so that a long queue is not taken for a file system that hangs.
     thread: Threads,
@@ -45,10 +45,10 @@ struct Supervisor<'a> {
 }
 
 /// Runs until it is dropped.
-pub(super) async fn run(shares: &Shares, slot: &Slot, locks: &ClusterLocks, others: &Admin, turns: &Semaphore) {
+pub(super) async fn run(shares: &Shares, slot: &Slot, cluster: &NodeCluster, others: &Admin, turns: &Semaphore) {
     let (others, thread, mut members) = (others.clone().within(PROBE_WITHIN), Threads::new(1), shares.members.subscribe());
     let mut supervisor =
-        Supervisor { shares, slot, locks, others, thread, logged: Vec::new(), begun: Instant::now(), migrated: false };
+        Supervisor { shares, slot, cluster, others, thread, logged: Vec::new(), begun: Instant::now(), migrated: false };
     loop {
         match in_turn(turns, || supervisor.begin(members.borrow_and_update().clone())).await {
             Ok(Some((mut folder, share))) => {
@@ -195,7 +195,7 @@ impl Supervisor<'_> {
     async fn open(&self, folder: &Folder) -> files::Result<Arc<Share>> {
         let (config, established) = (self.slot.config.clone(), folder.history.is_established());
         let (mount, follow_symlinks) = (Arc::clone(&folder.mount), config.follow_symlinks);
-        let setting = Setting { mount, cluster: Some(Arc::new(self.locks.clone())), follow_symlinks };
+        let setting = Setting { mount, cluster: Some(Arc::new(self.cluster.clone())), follow_symlinks };
         let id = config.volume;
         let opened = self.on_path(move |path| {
             if !established {
@@ -212,7 +212,11 @@ impl Supervisor<'_> {
     async fn check(&mut self, folder: &mut Folder, share: &Arc<Share>) -> Result<(), Vec<String>> {
         let unusable = |error| vec![format!("its folder cannot be used: {error}")];
         let volume = share.volume.clone();
-        match self.on_path(move |path| volume.is_at(path)).await {
+        let look = move |path: &Path| {
+            volume.expire_cache();
+            volume.is_at(path)
+        };
+        match self.on_path(look).await {
             Ok(true) => {}
             Ok(false) | Err(files::Error::NotFound) => return Err(vec!["its path leads to another folder than before".to_owned()]),
             Err(error) => return Err(unusable(error)),
@@ -238,7 +242,7 @@ impl Supervisor<'_> {
         };
         folder.mount.set_caches((!folder.probes.is_empty() && relations.iter().all(is_known)).then_some(folder.caches));
         self.report(folder.state(share, &relations, self.space(folder).await));
-        if self.locks.is_upgraded_for_good() && !std::mem::replace(&mut self.migrated, true) {
+        if self.cluster.is_upgraded_for_good() && !std::mem::replace(&mut self.migrated, true) {
             // All shares have these few threads, since each needs one at the same moment.
             static MIGRATIONS: LazyLock<Threads> = LazyLock::new(|| Threads::new(LOOKS_AT_ONCE));
             let share = Arc::clone(share);

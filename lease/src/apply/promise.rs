@@ -1,0 +1,78 @@
+//! Grants promises, and recalls them before another server's request is decided.
+
+use super::Step;
+use crate::command::Open;
+use crate::custody::Folder;
+use crate::effect::{Effect, Route};
+use crate::free::FreeUse;
+use crate::id::{ConnectionId, OpenId, RequestId, ServerId, SessionId};
+use crate::limits::{PROMISE, PROMISES_PER_SERVER_MAX};
+use crate::mutation::PromiseMutation;
+use crate::outcome::{Outcome, Rejection};
+use crate::promise::Subject;
+use crate::state::{Answer, Promise, State, Subjects};
+
+impl Step<'_> {
+    /// Grants or renews a promise.
+    pub(super) fn promise(&mut self, RequestId { server, incarnation, .. }: RequestId, subject: Subject) -> Answer {
+        if !self.state.would_promise(subject, server) {
+            return Err(Rejection::FileNotAvailable);
+        }
+        self.state.set_promise(server, subject, Some(Promise { until: self.state.now().after(PROMISE), recalled: false }));
+        let to = Route { server, incarnation, connection: ConnectionId::new(0) };
+        let (session, open) = (SessionId::new(0), OpenId::new(0));
+        self.effects.push(Effect::FreeUse { to, session, open, file: subject.key(), free: FreeUse::Read });
+        Ok(Outcome::Clear)
+    }
+
+    /// Adds a promise to the answer of a request, if the server has the promise `beside`. Half of the server's room stays for those that it asks for.
+    pub(super) fn promise_unasked(&mut self, id: RequestId, subject: Subject, beside: Subject) {
+        let has_room = self.state.server(id.server).is_some_and(|server| server.promises.len() < PROMISES_PER_SERVER_MAX / 2);
+        if has_room && self.state.has_promise(id.server, beside) {
+            // The server learns of a grant from the effect, and needs no word of a refusal.
+            self.promise(id, subject).ok();
+        }
+    }
+
+    /// A server that has the names of a folder gets a promise for each file that it opens there.
+    pub(super) fn promise_opened(&mut self, id: RequestId, open: &Open) {
+        if let Some(parent) = open.parent.filter(|_| self.state.has_promises() && open.file.stream.is_none()) {
+            self.promise_unasked(id, Subject::file(&open.file), Subject::names(Folder::beside(&open.file, parent)));
+        }
+    }
+
+    /// Recalls other servers' promises on the subjects of a request. Returns what the request has to wait behind, if anything.
+    pub(super) fn recall_promises(&mut self, asking: ServerId, subjects: impl FnOnce(&State) -> Subjects) -> Option<u64> {
+        if !self.state.has_promises() {
+            return None;
+        }
+        let subjects = subjects(self.state);
+        for subject in &subjects {
+            let others: Vec<ServerId> = self.state.holders(*subject).filter(|server| *server != asking).collect();
+            for server in others {
+                self.recall_promise(server, *subject);
+                // The pause keeps servers that take turns from paying for a recall each time.
+                self.state.set_promise(server, *subject, Some(Promise { until: self.state.now().after(PROMISE), recalled: true }));
+            }
+        }
+        if PromiseMutation::WaitsForNoHolder.is_on() || self.state.index().recalls.is_empty() {
+            return None;
+        }
+        subjects.into_iter().map(Subject::key).find(|key| self.state.awaits_return(key, Some(asking))).map(|key| key.behind())
+    }
+
+    fn recall_promise(&mut self, server: ServerId, subject: Subject) {
+        let incarnation = self.state.server(server).expect("only known servers have promises").incarnation;
+        self.tell_end_of_free_use(&subject.key(), (server, incarnation));
+    }
+
+    /// A server's life ends. Unless it is known to be `over`, its process may still answer from its caches.
+    pub(super) fn end_promises(&mut self, server: ServerId, over: bool) {
+        for (subject, promise) in self.state.server(server).map(|known| known.promises.clone()).unwrap_or_default() {
+            if !over && !promise.recalled {
+                self.recall_promise(server, subject);
+            }
+            self.state.set_promise(server, subject, None);
+        }
+    }
+}

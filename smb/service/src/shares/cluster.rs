@@ -1,0 +1,113 @@
+//! The cluster as the threads of a volume see it: its locks, its promises and its rule level.
+
+use std::sync::Arc;
+
+use lease::{FileKey, PROMISES_SINCE, Subject};
+use rpc::NearTable;
+use smb_files::{self as files, Cluster, ClusterLock, Term};
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+
+use super::members::Members;
+use crate::service::{Lock, Service};
+
+/// Nodes that take part in this level of the rules read stored ids and large access lists.
+const STORED_IDS_SINCE: u32 = 4;
+
+/// The lease table and the other members, for the volumes of one node.
+#[derive(Debug, Clone)]
+pub(super) struct NodeCluster {
+    near: NearTable,
+    members: watch::Receiver<Members>,
+    service: watch::Receiver<Option<Arc<Service>>>,
+    runtime: Handle,
+}
+
+struct TableLock {
+    service: Arc<Service>,
+    lock: Lock,
+    runtime: Handle,
+}
+
+impl NodeCluster {
+    pub(super) fn new(
+        near: NearTable,
+        members: watch::Receiver<Members>,
+        service: watch::Receiver<Option<Arc<Service>>>,
+    ) -> NodeCluster {
+        NodeCluster { near, members, service, runtime: Handle::current() }
+    }
+
+    fn service(&self) -> Option<Arc<Service>> {
+        self.service.borrow().clone()
+    }
+
+    /// True once no node of an older version can come back.
+    pub(super) fn is_upgraded_for_good(&self) -> bool {
+        self.near.rule_level() >= STORED_IDS_SINCE
+    }
+}
+
+impl Cluster for NodeCluster {
+    fn lock(&self, key: FileKey, frequent: bool) -> files::Result<Box<dyn ClusterLock>> {
+        let service = self.service().ok_or(files::Error::Unavailable)?;
+        let (kept, asking) = (service.take_kept_lock(&key), Arc::clone(&service));
+        match kept.map(Ok).or_else(|| wait_for(&self.runtime, async move { asking.lock(key, frequent).await })) {
+            Some(Ok(lock)) => Ok(Box::new(TableLock { service, lock, runtime: self.runtime.clone() })),
+            Some(Err(error)) => {
+                tracing::warn!(%error, "a client's change is refused, since the lease table has not granted the lock for it");
+                Err(files::Error::Unavailable)
+            }
+            None => Err(files::Error::Unavailable),
+        }
+    }
+
+    fn locks_suffice(&self) -> bool {
+        self.near.rule_level() >= PROMISES_SINCE
+    }
+
+    fn promise(&self, subject: Subject) -> Option<Term> {
+        self.service.borrow().as_ref()?.promise(subject)
+    }
+
+    fn want_promise(&self, subject: Subject) {
+        self.service().inspect(|service| service.want_promise(subject));
+    }
+
+    fn path_bytes_max(&self) -> usize {
+        lease::limits::path_bytes_max(self.near.rule_level())
+    }
+
+    fn is_upgraded(&self) -> bool {
+        // The leader of a new cluster raises the rules only after some seconds. A restored share has to keep its ids before that.
+        let all_take_part = || {
+            let members = self.members.borrow();
+            let levels = members.as_ref()?.iter().map(|member| member.status.as_ref().map_or(0, |status| status.rule_level_max));
+            Some(levels.fold(self.near.rule_level_max(), u32::min) >= STORED_IDS_SINCE)
+        };
+        self.is_upgraded_for_good() || all_take_part().unwrap_or_default()
+    }
+}
+
+impl ClusterLock for TableLock {
+    fn holds(&self) -> bool {
+        let (service, lock) = (Arc::clone(&self.service), self.lock.clone());
+        let recorded = async move { service.confirm_lock(&lock).await };
+        (self.lock.is_certain() || wait_for(&self.runtime, recorded) == Some(true)) && self.service.allows()
+    }
+}
+
+impl Drop for TableLock {
+    fn drop(&mut self) {
+        if let Some(lock) = self.service.keep_lock(self.lock.clone()) {
+            // The thread waits for the answer, so that other nodes get a chance before the next thread of this one.
+            let service = Arc::clone(&self.service);
+            wait_for(&self.runtime, async move { service.unlock(lock).await });
+        }
+    }
+}
+
+/// Blocks this thread until a task has done the work. None if the node stops first.
+fn wait_for<T: Send + 'static>(runtime: &Handle, work: impl Future<Output = T> + Send + 'static) -> Option<T> {
+    tokio::task::block_in_place(|| runtime.block_on(runtime.spawn(work))).ok()
+}
