@@ -123,6 +123,13 @@ static void carry_out(int file, int index)
         checked("unlink", smbc_unlink(path("f", index)));
     } else if (is("mkdir")) {
         checked("mkdir", smbc_mkdir(path("d", index), 0755));
+    } else if (is("list")) {
+        int listing = checked("opendir", smbc_opendir(folder));
+        while (smbc_readdir(listing)) {}
+        checked("closedir", smbc_closedir(listing));
+    } else if (is("rewrite")) {
+        change_node();
+        put(path("f", 0));
     } else if (is("small") || is("turns")) {
         put(path("f", index));
         if (is("turns")) change_node();

@@ -18,7 +18,7 @@ use cluster_tests::bench::losses;
 use cluster_tests::bench::machine::{self, Machine};
 use cluster_tests::bench::page;
 use cluster_tests::bench::report::{Figure, Report};
-use cluster_tests::bench::tls;
+use cluster_tests::bench::{storage, tls};
 use cluster_tests::cluster::{Options, ensure_release};
 use cluster_tests::etcd;
 
@@ -84,6 +84,8 @@ enum Name {
     Create,
     /// File operations over SMB beside Debian's smbd, with Samba's own client.
     Files,
+    /// The same on ext4, GlusterFS and CephFS, beside Samba with CTDB. It needs root, and runs only if it is named.
+    Storage,
     /// What SMB clients notice when a node is killed or hangs.
     Losses,
     /// The state machine alone.
@@ -97,7 +99,7 @@ impl Name {
     fn needs_clusters(self) -> bool {
         match self {
             Name::Grants | Name::Latency | Name::Breaks | Name::Failover => true,
-            Name::Tls | Name::Create | Name::Files | Name::Losses | Name::Apply | Name::Volume => false,
+            Name::Tls | Name::Create | Name::Files | Name::Storage | Name::Losses | Name::Apply | Name::Volume => false,
         }
     }
 }
@@ -137,7 +139,7 @@ impl Arguments {
 
     fn figures(&self) -> BTreeSet<Name> {
         if self.figure.is_empty() {
-            Name::value_variants().iter().copied().collect()
+            Name::value_variants().iter().copied().filter(|name| *name != Name::Storage).collect()
         } else {
             self.figure.iter().copied().collect()
         }
@@ -171,6 +173,7 @@ async fn measure(arguments: &Arguments) -> Result<Report> {
             (Name::Tls, _) => tls::measure(&plan).await?,
             (Name::Create, _) => create::measure(&plan, arguments.ctdb.as_deref()).await?,
             (Name::Files, _) => files::measure(&plan).await?,
+            (Name::Storage, _) => storage::measure(&plan).await?,
             (Name::Losses, _) => losses::measure(plan.losses, plan.options.clone()).await?,
             (Name::Apply, _) => Bench::apply(&plan)?,
             (Name::Volume, _) => Bench::volume(&plan).await?,

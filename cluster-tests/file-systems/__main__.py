@@ -1,6 +1,7 @@
 """Checks three nodes on a file system with a mount for each. Needs root, and runs in namespaces of its own."""
 
 import argparse
+import json
 import subprocess
 import sys
 from functools import partial
@@ -15,6 +16,7 @@ import faults
 import folders
 import hangs
 import rolling
+import speed
 import trouble
 from harness import mounts
 from harness.host import folder, until
@@ -27,13 +29,20 @@ NO_RESERVED_ROOM = "smb2.durable-open.alloc-size  the file system does not repor
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="file-systems", description=__doc__)
-    parser.add_argument("what", nargs="+", choices=["folders", "faults", "hangs", "early", "rolling", *FILE_SYSTEMS], help="file systems, or the checks of a share's folder, of faults, of storage that hangs, of early answers or of a rolling upgrade")
+    parser.add_argument("what", nargs="+", choices=["folders", "faults", "hangs", "early", "rolling", "given", *FILE_SYSTEMS], help="file systems, the `given` mounts, or the checks of a share's folder, of faults, of storage that hangs, of early answers or of a rolling upgrade")
     parser.add_argument("--programs", type=Path, default=Path("target/debug"), help="the folder that cargo has built into")
     parser.add_argument("--only", default="", help="only checks with this in their name")
     parser.add_argument("--kills", type=int, metavar="SECONDS", help="also kill nodes under load for so long")
     parser.add_argument("--torture", action="store_true", help="also run smbtorture's lease, oplock, lock and durable suites")
     parser.add_argument("--upgrade-from", metavar="PROGRAM", help="also upgrade from this older build of tenure")
+    parser.add_argument("--mounts", type=lambda text: [Path(point) for point in text.split(",")], help="for `given`: an empty folder on three mounts of one file system, as in /m1/try,/m2/try,/m3/try")
+    parser.add_argument("--figures", type=Path, metavar="FILE", help="instead of checking the file systems, time them beside Samba with CTDB, and write the figures here")
+    parser.add_argument("--rounds", type=int, default=3, help="the rounds of each figure")
     arguments = parser.parse_args()
+    if ("given" in arguments.what) != (len(arguments.mounts or ()) == 3):
+        parser.error("`given` goes with three folders, as in: given --mounts /m1/try,/m2/try,/m3/try")
+    if arguments.figures and not set(arguments.what) <= set(speed.FILE_SYSTEMS):
+        parser.error(f"--figures takes these file systems: {', '.join(speed.FILE_SYSTEMS)}")
     if "rolling" in arguments.what and not arguments.upgrade_from:
         parser.error("rolling needs an older build, as in --upgrade-from old/tenure")
     return arguments
@@ -61,6 +70,7 @@ def checks_on(points: list[Path], arguments: argparse.Namespace) -> Checks:
             for name, check in checks_in(coherence):
                 clients[0].mkdir(f"{stage}-{name}")
                 yield f"{stage}: {name}", partial(check, *clients, f"{stage}-{name}")
+        yield "changes by the host", partial(coherence.changes_by_the_host_show, clients[0], points[1] / "coherence")
     with Nodes(share("early"), early.SHARE) as nodes:
         clients = [nodes.client(node) for node in range(3)]
         for name, check in checks_in(coherence):
@@ -88,9 +98,18 @@ def early_checks() -> Checks:
 def all_checks(arguments: argparse.Namespace) -> Checks:
     groups = {"folders": iter(checks_in(folders)), "faults": iter(checks_in(faults)), "hangs": iter(checks_in(hangs)), "early": early_checks(), "rolling": rolling.checks(arguments.upgrade_from)}
     for what in arguments.what:
-        for name, check in groups.get(what) or checks_on(FILE_SYSTEMS[what](), arguments):
+        for name, check in groups.get(what) or checks_on(arguments.mounts if what == "given" else FILE_SYSTEMS[what](), arguments):
             yield f"{what}: {name}", check
 
 
+def measurements(arguments: argparse.Namespace) -> Checks:
+    figures = speed.Figures(arguments.rounds)
+    # A file system's daemons run until the end, and take processor time from what follows.
+    yield "16 nodes", partial(speed.scale_out, figures)
+    for what in arguments.what:
+        yield f"speed on {what}", partial(speed.on_file_system, figures, what, FILE_SYSTEMS[what]())
+    arguments.figures.write_text(json.dumps(figures.all))
+
+
 ARGUMENTS = parse()
-sys.exit(main(all_checks(ARGUMENTS), ARGUMENTS.only, ARGUMENTS.programs))
+sys.exit(main((measurements if ARGUMENTS.figures else all_checks)(ARGUMENTS), ARGUMENTS.only, ARGUMENTS.programs))

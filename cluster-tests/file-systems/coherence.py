@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from pathlib import Path
 
 from harness.client import (
     ALL,
@@ -32,6 +33,8 @@ from smbprotocol.change_notify import FileSystemWatcher
 # Two FILETIMEs. The second is in 2032, because a mount of GlusterFS never lets the time of a folder go back.
 CREATED, WRITTEN = 130_000_000_000_000_000, 136_100_000_000_000_000
 RACES = 16
+# Seconds: one for the node's cache, one for that of the mount, and the rest for a busy machine.
+HOST_SHOWS_WITHIN = 10
 
 
 def at_once(*actions: Callable[[], object], gap: float = 0) -> list[int]:
@@ -281,3 +284,20 @@ def check_a_deletion_races_with_a_new_file(a: Client, b: Client, c: Client, d: s
         deleted, created = at_once(partial(a.delete, name), partial(b.put, name, b"new", CREATE), gap=race * 0.004)
         equal(deleted, OK)
         equal(c.listing(d).get(str(race)), 3 if created == OK else None)
+
+
+def changes_by_the_host_show(client: Client, top: Path) -> None:
+    """The client never pauses, so its node keeps its promises. `top` is the share on another node's mount."""
+    client.mkdir("host")
+    client.put("host/f", b"old")
+    with client.open("host/f", access=READ) as file:
+        for _ in range(20):
+            equal((file.read(), client.listing("host")["f"], status(partial(client.get, "host/g"))), (b"old", 3, NOT_FOUND))
+        with (top / "host/f").open("r+b") as on_host:
+            on_host.write(b"new")
+        (top / "host/g").write_bytes(b"made")
+        until("the write shows", lambda: file.read() == b"new", seconds=HOST_SHOWS_WITHIN)
+    until("the new file shows", lambda: status(partial(client.get, "host/g")) == OK, seconds=HOST_SHOWS_WITHIN)
+    (top / "host").rename(top / "moved")
+    until("the folder has moved", lambda: status(partial(client.get, "moved/g")) == OK, seconds=HOST_SHOWS_WITHIN)
+    until("its old name is free", lambda: status(partial(client.get, "host/g")) == PATH_NOT_FOUND, seconds=HOST_SHOWS_WITHIN)

@@ -15,15 +15,15 @@ CLUSTERS = itertools.count(1)
 
 
 class Nodes:
-    def __init__(self, paths: list[Path], share: str = "", top: str = "", program: str | None = None) -> None:
-        """Starts the nodes. `share` and `top` are further lines of their configuration."""
+    def __init__(self, paths: list[Path], share: str = "", top: str = "", program: str | None = None, voters: int | None = None) -> None:
+        """Starts the nodes. `share` and `top` are further lines of their configuration. Nodes beyond the `voters` become learners."""
         self.paths, self.own, self.program = paths, folder("nodes"), os.environ["TENURE_BINARY"]
         number = next(CLUSTERS)
         self.hosts = [f"127.0.{number}.{node + 1}" for node in range(len(paths))]
         self.running: dict[int, subprocess.Popen[bytes]] = {}
         (self.own / "users").touch(0o600)
         (self.own / "users").write_text("alice:878d8014606cda29677a44efa1353fc7\n")
-        members = ", ".join(f'n{node + 1} = "{host}:7100"' for node, host in enumerate(self.hosts))
+        members = ", ".join(f'n{node + 1} = "{host}:7100"' for node, host in enumerate(self.hosts[:voters]))
         for node, host in enumerate(self.hosts):
             self.config(node).write_text(
                 f'cluster = "files"\nnode = "n{node + 1}"\nlisten = "{host}:7100"\ndata = "{self.own}/data{node}"\nmembers = {{ {members} }}\n{top}\n'
@@ -31,6 +31,12 @@ class Nodes:
                 f'[[share]]\nid = 1\nname = "share"\npath = "{paths[node]}"\n{share}\n'
             )
             self.start(node, program)
+        for node in range(voters or len(paths), len(paths)):
+            self.add_learner(node)
+
+    def add_learner(self, node: int) -> None:
+        add = ("member", "add", f"n{node + 1}", f"{self.hosts[node]}:7100", "-e", f"{self.hosts[0]}:7100")
+        until(f"n{node + 1} is added", lambda: self.tenure(*add).returncode == 0)
 
     def __enter__(self) -> Self:
         return self
@@ -66,6 +72,9 @@ class Nodes:
     def ask(self, *command: str) -> str:
         """The output of an operator's command."""
         return self.tenure(*command, "-e", ",".join(f"{host}:7100" for host in self.hosts)).stdout
+
+    def leader(self) -> int:
+        return int(json.loads(self.ask("status", "-o", "json"))["leader"][1:]) - 1
 
     def share(self, node: int) -> dict[str, Any]:
         """The share on one node, as `tenure status` shows it."""

@@ -10,6 +10,7 @@ pub mod losses;
 pub mod machine;
 pub mod page;
 pub mod report;
+pub mod storage;
 pub mod tenure_side;
 pub mod tls;
 pub mod volume;

@@ -101,3 +101,42 @@ impl Pace {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use lease::{Incarnation, LogTime, NoticeNumber, Request, RequestId, Sequence};
+    use openraft::Vote;
+    use tokio::time::Instant;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_learner_that_nobody_waits_for_gets_batches() {
+        let (pace, voter, learner) = (Pace::default(), NodeId::new(2), NodeId::new(4));
+        pace.set_learners(&[learner]);
+        let heartbeat = || AppendEntriesRequest {
+            vote: Vote::new(1, NodeId::new(1)),
+            prev_log_id: None,
+            entries: Vec::new(),
+            leader_commit: None,
+        };
+        let [mut to_voter, mut to_learner] =
+            [voter, learner].map(|node| pace.paced(node, futures::stream::repeat_with(heartbeat)).boxed());
+        let pause = async |requests: &mut futures::stream::BoxStream<'_, _>| {
+            let begun = Instant::now();
+            requests.next().await;
+            begun.elapsed()
+        };
+        assert_eq!([pause(&mut to_voter).await, pause(&mut to_voter).await], [Duration::ZERO; 2]);
+        assert_eq!([pause(&mut to_learner).await, pause(&mut to_learner).await], [Duration::ZERO, BATCH_EVERY]);
+
+        let id = RequestId { server: ServerId::new(7), incarnation: Incarnation::new(1), sequence: Sequence::new(1) };
+        let request = Some(Request { id, floor: Sequence::new(1), notices_seen: NoticeNumber::new(0) });
+        let entry = Entry { at: LogTime::ZERO, request, command: Command::RenewServer };
+        for (through, expected) in [(learner, Duration::ZERO), (voter, BATCH_EVERY)] {
+            pace.forwarded(through, std::slice::from_ref(&entry));
+            pace.applied(&entry, &[Effect::Parked { to: id }]);
+            assert_eq!(pause(&mut to_learner).await, expected, "a request through {through}");
+        }
+    }
+}

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use comfy_table::{Cell, Color, Table, presets};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::machine::Machine;
 
@@ -36,7 +36,7 @@ pub struct Figure {
 }
 
 /// What is asked of a figure.
-#[derive(Debug, Clone, Copy, Serialize)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Bar {
     /// At least this value.

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use lease::{Effect, Entry, Incarnation, OpenId, Outcome, Rejection, RequestId, ServerId, State};
+use lease::{Effect, Entry, FileKey, Incarnation, OpenId, Outcome, Rejection, RequestId, ServerId, State};
 
 use super::Verdict;
 use super::coherence::Coherence;
 use super::free_use::FreeUse;
+use super::promises::Promises;
 
 /// What the lease table said.
 pub(super) type Answer = Result<Outcome, Rejection>;
@@ -38,6 +39,7 @@ pub struct Witness {
     index: u64,
     coherence: Coherence,
     free_use: FreeUse,
+    promises: Promises,
     requests: BTreeMap<RequestId, Known>,
     /// The last place in the log that anybody was told of.
     told: u64,
@@ -79,6 +81,7 @@ impl Witness {
             }
             self.coherence.entered(index, entry, &effects, &self.state)?;
             self.free_use.entered(&effects, &self.state)?;
+            self.promises.entered(&effects, &self.state);
             all.extend(effects);
         }
         drop(self.state.take_touched());
@@ -98,6 +101,15 @@ impl Witness {
     /// When that is in somebody's way.
     pub fn uses(&mut self, life: (ServerId, Incarnation), open: OpenId, writes: bool) -> Verdict {
         self.free_use.used(life, open, writes, &self.state)
+    }
+
+    /// A server answers from its cache of a file, under the promise of this term.
+    ///
+    /// # Errors
+    ///
+    /// When another server can have written the file.
+    pub fn relies(&mut self, life: (ServerId, Incarnation), file: &FileKey, term: u64) -> Verdict {
+        self.promises.relied(life, file, term, &self.state)
     }
 
     /// A server is lost, with what it was writing.

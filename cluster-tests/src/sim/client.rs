@@ -12,6 +12,7 @@ use std::time::Duration;
 use lease::{ClientGuid, Command, ConnectionId, CreateGuid, FileKey, Generation, LeaseKey, OpenId, SessionId};
 use tokio::sync::mpsc;
 
+pub(super) use self::wish::file;
 use super::dice::Dice;
 use super::server::{Message, Server};
 use super::world::{Phase, World};

@@ -56,6 +56,8 @@ pub const DEMANDED: &[Mark] = &[
     "files written without asking",
     "servers lost while they write",
     "free use ended",
+    "answers from a node's cache",
+    "promises recalled",
     "writes asked about when they were done",
 ];
 

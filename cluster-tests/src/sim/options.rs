@@ -120,6 +120,8 @@ pub struct Options {
     pub think: Duration,
     /// The share of breaks that are never answered.
     pub silent: f64,
+    /// Whether the SMB servers ask for promises, and cache under them.
+    pub promises: bool,
     /// What can go wrong.
     pub faults: Vec<Fault>,
     /// The mean time between two faults.
@@ -184,6 +186,7 @@ impl Options {
             break_timeout: millis(ttl * 2 + dice.pick(&[0, 1000])),
             durable_timeout: millis(dice.pick(&[2000, 6000])),
             drift: dice.pick(&[0.0, 0.01]),
+            promises: dice.chance(0.5),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! A model SMB server: it is attached to some node, renews its life, repeats what has no answer under the same name, passes breaks on, and drops
 //! its clients' connections when it cannot know any more that it lives.
 
+mod caching;
 mod deliver;
 mod freely;
 mod life;
@@ -293,7 +294,9 @@ impl Server {
         let now = self.clock.now();
         self.accept_use(seat.coordinator.progress().borrow().rule_level);
         let renewal = self.life.lock().renewal(now, self.world.options.ttl / 5);
-        if renewal || self.life.lock().free.needs_contact(now) {
+        self.use_caches(dice);
+        let for_promises = self.life.lock().needs_contact_for_promises(now);
+        if renewal || for_promises || self.life.lock().free.needs_contact(now) {
             let id = self.life.lock().ask(self.id, now, Origin::Life { sent: now }, Command::RenewServer);
             self.sent(id);
             self.check_notices();

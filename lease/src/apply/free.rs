@@ -76,6 +76,8 @@ impl Step<'_> {
         let Some(known) = self.state.file(file).and_then(|record| record.open(open)).copied() else { return };
         let Some((to, session)) = self.state.frees(known.session).zip(known.session) else { return };
         let free = self.state.file(file).and_then(|record| record.free_use(&known));
+        // An open that was reconnected through this server has recalled no promise yet. Its first write will.
+        let free = free.filter(|free| *free == FreeUse::Read || !self.state.others_may_cache(file, to.server));
         let Some(free) = free.filter(|_| !self.state.awaits_return(file, Some(to.server))) else { return };
         self.state.edit_file(file).edit_open(open, |open| {
             open.free = Some(free);

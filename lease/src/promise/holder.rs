@@ -101,7 +101,17 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> Promises<T> {
         }
     }
 
-    /// The server answers its client before the table has this request. It may do so only while it has the promises that cover the request.
+    /// True if the promise holds, and for long enough that a deferred request reaches the table before its end.
+    pub fn covers(&mut self, subject: Subject, now: T) -> bool {
+        self.term(subject, now).is_some() && self.held.get(&subject).is_some_and(|promise| now + FREE_USE < promise.until)
+    }
+
+    /// True if a request has been answered before an earlier one that is deferred. That happens only if the earlier one was lost on its way.
+    pub fn has_overtaken(&self, sequence: Sequence) -> bool {
+        self.deferred.first().is_some_and(|first| *first < sequence)
+    }
+
+    /// The server answers its client before the table has this request. It may do so only while its promises [cover](Promises::covers) the request.
     pub fn defer(&mut self, sequence: Sequence) {
         self.deferred.insert(sequence);
     }

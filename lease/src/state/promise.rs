@@ -49,6 +49,13 @@ impl State {
         known.map(|(_, server)| *server).filter(move |server| self.has_promise(*server, subject))
     }
 
+    /// True if another server has the promise for a file, or has yet to confirm its recall.
+    pub(crate) fn others_may_cache(&self, file: &FileKey, asking: ServerId) -> bool {
+        let subject = Subject::file(file);
+        self.has_promises()
+            && (self.holders(subject).any(|server| server != asking) || self.awaits_return(&subject.key(), Some(asking)))
+    }
+
     /// True if another server has a promise on this volume, or has had one a moment ago.
     pub(crate) fn others_have_promises(&self, volume: VolumeId, asking: ServerId) -> bool {
         let first = (Subject { volume, id: FileId::default() }, ServerId::default());
@@ -74,6 +81,8 @@ impl State {
         self.rule_level() >= PROMISES_SINCE
             && has_room
             && !self.awaits_return(&subject.key(), None)
+            // A server whose open has ended without its word may still write.
+            && !self.awaits_return(&subject.file_key(), Some(asking))
             && lent.next().is_none_or(|(folder, _)| folder.volume != subject.volume)
             && !self.index.streams_of(subject.file_key()).any(|stream| self.file(&stream).is_some_and(is_in_use))
     }

@@ -60,7 +60,7 @@ async fn link(responses: Responses) -> (Link, Arc<Mutex<Option<Requests>>>) {
 async fn link_to_laggard(responses: Responses, left_behind: Arc<AtomicU64>) -> (Link, Arc<Mutex<Option<Requests>>>) {
     let requests = Arc::default();
     let connection = Connection { requests: Arc::clone(&requests), responses: Mutex::new(Some(responses)) };
-    let mut links = Links::new(NodeId::new(1), Arc::new(connection), SECOND, SECOND, left_behind, crate::pace::Pace::default());
+    let mut links = Links::new(NodeId::new(1), Arc::new(connection), SECOND, SECOND, left_behind, Pace::default());
     (links.new_client(NodeId::new(2), &Member::default()).await, requests)
 }
 

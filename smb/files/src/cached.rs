@@ -108,10 +108,9 @@ impl Volume {
             return Some(Arc::clone(item));
         }
         let (term, room) = (promised?, Room::for_bytes(size_of::<Item>())?);
-        let item = Arc::new(Item { term, begun: Instant::now(), facts: Mutex::default(), _room: room });
-        if Mutation::SkipsFirstRefresh.is_on() {
-            item.facts().refreshed = Cache::Daemon;
-        }
+        let refreshed = if Mutation::SkipsFirstRefresh.is_on() { Cache::Daemon } else { Cache::Coherent };
+        let facts = Mutex::new(Facts { refreshed, has_new_pages: Mutation::KeepsOldPages.is_on(), ..Facts::default() });
+        let item = Arc::new(Item { term, begun: Instant::now(), facts, _room: room });
         let _closed_outside_the_lock = items.insert(id, Arc::clone(&item));
         drop(items);
         Some(item)

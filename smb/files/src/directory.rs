@@ -158,7 +158,8 @@ impl Directory {
 
     /// Notes a name that was added to it, under the lock of [`changing`](Directory::changing).
     pub(super) fn added(&self, name: &Name, inode: u64) {
-        self.volume.note_change(self.id, |facts| facts.names.change(name, Some(inode)));
+        self.volume
+            .note_change(self.id, |facts| facts.names.change(name, Some(inode).filter(|_| !Mutation::ForgetsOwnName.is_on())));
         let item = self.cached();
         // No node remembers a folder that is small, so one look for an old mark is enough.
         let is_small = |item: &Item| item.facts().names.count().is_some_and(|count| count < ENTRIES_MIN / 2);
@@ -170,9 +171,7 @@ impl Directory {
 
     /// Notes a name that was removed from it, under that lock.
     pub(super) fn removed(&self, name: &Name) {
-        if !Mutation::KeepsRemovedName.is_on() {
-            self.volume.note_change(self.id, |facts| facts.names.change(name, None));
-        }
+        self.volume.note_change(self.id, |facts| facts.names.change(name, None));
     }
 
     /// Forgets the cached names, after a change whose outcome is unknown or unexpected.

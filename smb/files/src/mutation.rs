@@ -31,8 +31,10 @@ pub enum Mutation {
     SkipsFirstRefresh,
     /// A node keeps what it has read ahead when it writes the file itself.
     KeepsReadAhead,
-    /// A node keeps a name cached that it has removed itself.
-    KeepsRemovedName,
+    /// A node reads pages that the kernel has had since before the promise.
+    KeepsOldPages,
+    /// A node does not add a name to its cache that it has made itself.
+    ForgetsOwnName,
 }
 
 #[cfg(feature = "mutations")]
@@ -41,7 +43,7 @@ static CHOSEN: std::sync::OnceLock<Mutation> = std::sync::OnceLock::new();
 #[cfg(feature = "mutations")]
 impl Mutation {
     /// The test has to find each of these.
-    pub const ALL: [Mutation; 14] = [
+    pub const ALL: [Mutation; 15] = [
         Mutation::DropsErrorAtClose,
         Mutation::DropsErrorAtWrite,
         Mutation::ForgetsFailedSync,
@@ -55,7 +57,8 @@ impl Mutation {
         Mutation::CachesAfterRecall,
         Mutation::SkipsFirstRefresh,
         Mutation::KeepsReadAhead,
-        Mutation::KeepsRemovedName,
+        Mutation::KeepsOldPages,
+        Mutation::ForgetsOwnName,
     ];
 
     /// Switches it on for as long as the process lives; the first that is chosen stays.

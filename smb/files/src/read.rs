@@ -1,11 +1,12 @@
 //! Reading an open file, past what this node's mount has cached if another node may have changed that.
 
 use std::fs::File;
+use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use rustix::buffer::spare_capacity;
-use rustix::fs::Statx;
+use rustix::fs::{Advice, Statx, fadvise};
 use rustix::io::{Errno, pread};
 
 use super::cached::Item;
@@ -20,6 +21,8 @@ use super::turns::Turn;
 
 /// The node asks for a file's promise from this read or write of a handle on. A small file is closed before, and would not repay the request.
 const PROMISE_FROM_USE: u64 = 3;
+/// The kernel's default for read-ahead. It fetches no more than this for one advice.
+const PIECE_BYTES: usize = 128 << 10;
 
 impl Handle {
     /// Reads from `offset` until the buffer is full or the stream ends, and says how many bytes that were.
@@ -38,24 +41,44 @@ impl Handle {
     /// # Errors
     /// As for [`read_at`](Handle::read_at).
     pub fn read_into(&self, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> Result<usize> {
-        let (file, item) = (self.data()?, self.cached_data());
+        let item = self.cached_data();
         let _turn = self.refreshed(item.as_deref())?;
         let follows = self.read_until.swap(offset.saturating_add(bytes as u64), Ordering::Relaxed) == offset && offset > 0;
         let Some((item, mut window)) = item.filter(|_| follows).and_then(|item| Some((item, Window::for_read(offset, bytes)?)))
         else {
-            return append_from(file, buffer, bytes, offset);
+            return self.fetch(buffer, bytes, offset);
         };
-        let read = || append_from(file, &mut window.bytes, window.length, offset).map(|_| Arc::new(window));
+        let read = || self.fetch(&mut window.bytes, window.length, offset).map(|_| Arc::new(window));
         // The error may be about bytes that the client has not asked for.
         let Ok(window) = item.fill(read, |facts, window| facts.windows.add(Arc::clone(window))) else {
-            return append_from(file, buffer, bytes, offset);
+            return self.fetch(buffer, bytes, offset);
         };
         let data = window.read(offset, bytes).unwrap_or_default();
         buffer.extend_from_slice(data);
         Ok(data.len())
     }
 
-    /// The same from what the node has read ahead, without a call to the file system. None if that does not have the bytes.
+    /// Reads from the mount. The caller has a turn, and no request of the kernel to the storage outlasts the call.
+    fn fetch(&self, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> Result<usize> {
+        let file = self.data()?;
+        if self.volume.mount().caches().data == Cache::Coherent {
+            return append_from(file, buffer, bytes, offset);
+        }
+        // The kernel's own read-ahead would still be under way when the node next drops the pages.
+        fadvise(file, 0, None, Advice::Random)?;
+        // Without advice the kernel would ask the storage for one piece after the other.
+        let pieces = (offset..offset.saturating_add(bytes as u64)).step_by(PIECE_BYTES).skip(1);
+        let length_at = |piece: u64| NonZeroU64::new((bytes as u64 - (piece - offset)).min(PIECE_BYTES as u64));
+        pieces.clone().for_each(|piece| fadvise(file, piece, length_at(piece), Advice::WillNeed).unwrap_or_default());
+        append_from(file, buffer, bytes, offset).inspect_err(|_| {
+            // The client gets the first error. These reads only wait for the other pieces.
+            for piece in pieces {
+                pread(file, &mut [0], piece).ok();
+            }
+        })
+    }
+
+    /// The same as [`read_into`](Handle::read_into), from what the node has read ahead, without a call to the file system. None if that does not have the bytes.
     pub fn read_from_memory(&self, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> Option<usize> {
         let window = self.cached_data()?.facts().windows.find(offset, bytes)?;
         let data = window.read(offset, bytes)?;

@@ -19,7 +19,8 @@ const OPENS_MAX: usize = 4;
 /// The same few bytes, so that locks meet.
 const RANGE: ByteRange = ByteRange::new(0, 10);
 
-fn file(number: u64) -> FileKey {
+/// The file with this number.
+pub(in crate::sim) fn file(number: u64) -> FileKey {
     FileKey { volume: VolumeId::new(1), file: FileId::from_u128(u128::from(number) + 1), stream: None }
 }
 

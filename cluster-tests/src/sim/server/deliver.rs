@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use lease::{Break, ClientGuid, Command, Effect, Grant, GrantV2, NoticeNumber, Outcome, Rejection, RequestId};
+use lease::{Break, ClientGuid, Command, Effect, Grant, GrantV2, NoticeNumber, Outcome, Rejection, RequestId, Subject};
 use raft::{Answer, Delivery};
 
 use super::life::{Origin, Pending};
@@ -51,7 +51,10 @@ impl Server {
             Effect::Revoked { notice, .. } | Effect::OplockRevoked { notice, .. } | Effect::DelegationRevoked { notice, .. } => {
                 self.is_new(notice);
             }
-            Effect::FreeUse { to, session, open, file, free } => self.free_use(to, session, open, (file, free)),
+            Effect::FreeUse { to, session, open, file, free } => match Subject::of_key(&file) {
+                Some(subject) => self.life.lock().promises.granted(index, subject),
+                None => self.free_use(to, session, open, (file, free)),
+            },
             Effect::FreeUseEnds { file, notice, .. } => self.free_use_ends(file.as_ref(), notice),
             // The clients here have neither oplocks nor delegations, delete nothing, and nobody evicts them.
             Effect::OplockBreak(_)
@@ -89,6 +92,7 @@ impl Server {
         }
         let Some(Pending { origin, asked, .. }) = life.pending.remove(&to.sequence) else { return };
         life.free.hear(asked);
+        life.promises.answered(index.unwrap_or_default(), to.sequence, asked, self.clock.now());
         if let Err(Rejection::StaleIncarnation { .. }) = answer {
             life.over = true;
             return;

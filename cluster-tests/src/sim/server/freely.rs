@@ -7,6 +7,7 @@ use std::time::Duration;
 use lease::limits::FREE_USE;
 use lease::{
     ClientGuid, Command, ConnectionId, FileKey, FreeUse, Incarnation, NoticeNumber, OpenId, Operation, Outcome, Route, SessionId,
+    Subject,
 };
 
 use super::life::{Life, Origin};
@@ -69,6 +70,10 @@ impl Server {
     pub(super) fn free_use_ends(&self, file: Option<&FileKey>, notice: NoticeNumber) {
         let mut life = self.life.lock();
         life.free.end(file);
+        let subject = file.and_then(Subject::of_key);
+        if file.is_none() || subject.is_some() {
+            life.promises.recalled(subject, notice);
+        }
         let known = life.notices_seen >= notice;
         life.notices_seen = life.notices_seen.max(notice);
         if known {
@@ -77,7 +82,7 @@ impl Server {
         let now = self.clock.now();
         let id = life.ask(self.id, now, Origin::Life { sent: now }, Command::RenewServer);
         drop(life);
-        self.world.mark("free use ended");
+        self.world.mark(if subject.is_some() { "promises recalled" } else { "free use ended" });
         self.sent(id);
     }
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use lease::{
-    Break, ClientGuid, Command, ConnectionId, Generation, Incarnation, LeaseKey, NoticeNumber, OpenId, Request, RequestId,
-    Sequence, ServerId,
+    Break, ClientGuid, Command, ConnectionId, Generation, Incarnation, LeaseKey, NoticeNumber, OpenId, Promises, Request,
+    RequestId, Sequence, ServerId,
 };
 use rpc::client::{FreeUses, PendingCall};
 use tokio::sync::mpsc;
@@ -101,6 +101,8 @@ pub(super) struct Life {
     pub(super) missing: BTreeMap<Generation, (u64, Duration)>,
     /// What it may do without asking, if it asks by itself.
     pub(super) free: FreeUses<Duration>,
+    /// What it may cache, if it asks by itself.
+    pub(super) promises: Promises<Duration>,
     /// It has said that it knows what that is.
     pub(super) uses_freely: bool,
     /// By this it asks, if not by itself.
@@ -129,6 +131,7 @@ impl Life {
             told: BTreeSet::new(),
             missing: BTreeMap::new(),
             free: FreeUses::default(),
+            promises: Promises::default(),
             uses_freely: false,
             sdk: None,
             calls: Vec::new(),
@@ -191,6 +194,11 @@ impl Life {
             self.renewed = now;
         }
         due
+    }
+
+    /// True if its promises need a new contact with the cluster, and no request is on its way.
+    pub(super) fn needs_contact_for_promises(&mut self, now: Duration) -> bool {
+        self.promises.tick(now) && self.pending.values().all(|pending| pending.parked)
     }
 
     /// Whether an open under this lease is on its way.

@@ -52,6 +52,7 @@ impl Server {
                 Some(_) = moves.next() => {}
                 () = self.ready.notified() => {}
                 _ = look.tick() => {
+                    self.use_caches(dice);
                     self.release_held();
                     self.repeat_some(dice);
                 }

@@ -40,7 +40,7 @@ impl Server {
         // One lock covers the check and the note, so that no recall is confirmed between them.
         let sequence = self.ask_later(command, asker, |sequence| {
             let (mut uses, now) = (self.inner.free.lock(), Instant::now());
-            let holds = under.iter().all(|subject| uses.promises.term(*subject, now).is_some());
+            let holds = under.iter().all(|subject| uses.promises.covers(*subject, now));
             if holds && !under.is_empty() {
                 uses.promises.defer(sequence);
             }

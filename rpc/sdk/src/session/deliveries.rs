@@ -101,8 +101,15 @@ impl Session {
         let Pending { asker, command, .. } = pending;
         match asker {
             Asker::Caller { answer, .. } => {
+                let is_in_doubt = matches!(outcome, Err(Rejection::SharingViolation | Rejection::AccessDenied))
+                    && self.free.lock().promises.has_overtaken(Sequence::new(sequence));
+                let result = if is_in_doubt {
+                    Err(CallError::Unavailable("the request has overtaken a close, which may be why it was refused".to_owned()))
+                } else {
+                    as_answer(index, outcome)
+                };
                 // If the caller has gone, what was granted comes back.
-                answer.send(Reply::new(as_answer(index, outcome), &command, &self.returns)).ok();
+                answer.send(Reply::new(result, &command, &self.returns)).ok();
             }
             Asker::Listener { answer, .. } => {
                 let reply = convert::reply_to(Sequence::new(sequence), &outcome);

@@ -249,7 +249,9 @@ fn what_the_host_lets_be_read_only_is_not_written() {
         assert_eq!(error(file.write_at(b"x", 0)), Some(Error::AccessDenied));
     }
     // As the host would have opened it for anybody else.
-    let read = Handle::new(share.b, (std::fs::File::open(&name).expect("opened").into(), false), Kind::File, file.location());
+    let opened =
+        crate::directory::OpenEntry::new(std::fs::File::open(&name).expect("opened").into(), false).expect("its attributes");
+    let read = Handle::new(share.b, opened, file.location());
     let read = read.expect("a handle");
     assert_eq!(error(read.write_at(b"x", 0)), Some(Error::AccessDenied));
     assert_eq!(contents(&read), b"data");

@@ -13,7 +13,7 @@ use super::{Changes, Watch, Watches};
 /// Messages that may wait to be written. Who misses some is told so, and lists its directories.
 const QUEUE_MAX: usize = 4096;
 /// How long messages gather before they are written: less than it takes the others to look.
-const GATHERED_FOR: Duration = Duration::from_millis(10);
+const GATHERED_FOR: Duration = Duration::from_millis(40);
 /// Messages that are written at once.
 const BATCH_MAX: usize = 256;
 /// How often the others' files are looked at while a client of this node watches something.

@@ -40,6 +40,10 @@ pub(crate) async fn serve(service: Arc<Service>, client: UnixStream, ended: Canc
     Some(())
 }
 
+fn data_of(bytes: &[u8]) -> Answer {
+    Answer::Data(String::from_utf8_lossy(bytes).replace('\0', "."))
+}
+
 fn answer_of(error: Error) -> Answer {
     if error == FileError::NotFound.into() {
         Answer::NotFound
@@ -58,14 +62,16 @@ impl Session<'_> {
             Request::Create(path) => self.open = Some(self.open(&path, CreateDisposition::Create, all).await?),
             Request::Open(path) => self.open = Some(self.open(&path, CreateDisposition::Open, all).await?),
             Request::OpenAlone(path) => self.open = Some(self.open(&path, CreateDisposition::Open, ShareAccess::empty()).await?),
+            Request::OpenToRead(path) => {
+                let wanted = Wanted::new(SmbPath::parse(&path)?, AccessMask::FILE_GENERIC_READ, CreateDisposition::Open);
+                self.open = Some(self.share.open(caller, wanted).await?.open);
+            }
             Request::Write(offset, letter) => {
                 open().write(caller, WriteAt::Offset(offset as u64), letter.to_string().into(), false).await?;
             }
             Request::SetEnd(end) => open().set_end(caller, end as u64).await?,
-            Request::Read => {
-                let (data, _) = open().read(caller, 0, 2 * FILE_BYTES_MAX, Vec::new).await?;
-                return Ok(Answer::Data(String::from_utf8_lossy(&data).replace('\0', ".")));
-            }
+            Request::Read => return Ok(data_of(&open().read(caller, 0, 2 * FILE_BYTES_MAX, Vec::new).await?.0)),
+            Request::ReadByte(offset) => return Ok(data_of(&open().read(caller, offset as u64, 1, Vec::new).await?.0)),
             Request::Size => return Ok(Answer::Size(open().stat(caller).await?.size.try_into().expect("files are small"))),
             Request::Flush => open().flush(caller).await?,
             Request::Rename(path) => open().rename(caller, SmbPath::parse(&path)?, false).await?,

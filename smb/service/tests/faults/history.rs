@@ -14,11 +14,14 @@ pub(crate) enum Request {
     Open(String),
     /// Opens a file and shares it with nobody, so that a deletion happens at this client's close.
     OpenAlone(String),
+    /// The other nodes can cache the file beside such an open.
+    OpenToRead(String),
     /// Writes one letter at an offset.
     Write(usize, char),
     SetEnd(usize),
     /// Reads the whole file.
     Read,
+    ReadByte(usize),
     Size,
     Flush,
     /// Gives the file a name that has to be free.
@@ -33,7 +36,7 @@ pub(crate) enum Request {
 
 impl Request {
     pub(crate) fn opens(&self) -> bool {
-        matches!(self, Request::Create(_) | Request::Open(_) | Request::OpenAlone(_))
+        matches!(self, Request::Create(_) | Request::Open(_) | Request::OpenAlone(_) | Request::OpenToRead(_))
     }
 }
 

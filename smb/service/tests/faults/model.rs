@@ -46,14 +46,19 @@ fn steps(Exchange { request, answer, .. }: &Exchange) -> Vec<Step> {
         (Request::Create(path) | Request::Rename(path) | Request::Replace(path), Answer::Exists) => {
             Step::SeesName(path.to_lowercase(), true)
         }
-        (Request::Open(path) | Request::OpenAlone(path), Answer::NotFound) => Step::SeesName(path.to_lowercase(), false),
-        (Request::Open(path) | Request::OpenAlone(path), Answer::Done) => Step::Open(path.to_lowercase()),
+        (Request::Open(path) | Request::OpenAlone(path) | Request::OpenToRead(path), Answer::NotFound) => {
+            Step::SeesName(path.to_lowercase(), false)
+        }
+        (Request::Open(path) | Request::OpenAlone(path) | Request::OpenToRead(path), Answer::Done) => {
+            Step::Open(path.to_lowercase())
+        }
         (Request::Create(path), _) => Step::Create(path.to_lowercase()),
         (Request::Write(offset, letter), _) => Step::Write(*offset, *letter),
         (Request::SetEnd(end), _) => Step::SetEnd(*end),
         (Request::Rename(path), _) => Step::Rename { to: path.to_lowercase(), replace: false },
         (Request::Replace(path), _) => Step::Rename { to: path.to_lowercase(), replace: true },
         (Request::Delete, _) => Step::Delete,
+        (Request::ReadByte(offset), Answer::Data(data)) => Step::SeesByte(*offset, data.chars().next()),
         (_, Answer::Size(size)) => Step::SeesSize(*size),
         (_, Answer::Data(data)) => return (0..=FILE_BYTES_MAX).map(|at| Step::SeesByte(at, data.chars().nth(at))).collect(),
         (Request::List(folder), Answer::Names(names)) => {

@@ -62,10 +62,12 @@ impl Plan {
         let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
         let (folders, victim) = (['a', 'b'].map(|letter| format!("{seed}{letter}")), random.random_range(0..NODES));
         let mut planner = Planner { random, folders, victim, letters: 'A'..='Z' };
-        match seed % 5 {
+        match seed % 7 {
             0 | 1 => planner.shared_file(),
             2 => planner.late_error(),
             3 => planner.names(),
+            4 => planner.cached_file(),
+            5 => planner.own_cache(),
             _ => planner.move_to_wanted_name(),
         }
     }
@@ -157,6 +159,36 @@ impl Planner {
         Plan { before, meanwhile: self.uses_of_file(4, Planner::rival), after, ..self.plan(struck, fault) }
     }
 
+    /// The victim gets the promise for a file of which its mount has an old copy. Then another client changes the file.
+    fn cached_file(&mut self) -> Plan {
+        let (path, victim, maker, rival) = (self.path(), self.victim, self.rival(), self.rival());
+        let reading = || [Request::OpenToRead(path.clone()), Request::Read, Request::Size].map(|request| (victim, request));
+        let mut before = vec![(maker, Request::Create(path.clone())), (maker, self.write())];
+        before.extend(reading());
+        before.extend([(maker, self.write()), (maker, Request::Close)]);
+        before.extend(reading());
+        let choices = [self.write(), Request::SetEnd(self.random.random_range(0..FILE_BYTES_MAX))];
+        let meanwhile =
+            [Request::Open(path.clone()), self.write(), self.pick(&choices), Request::Close].map(|request| (rival, request));
+        let after = [Request::Read, Request::Size].map(|request| (victim, request)).into();
+        let (struck, fault) = (self.pick(&[Request::Read, Request::OpenToRead(path.clone())]), self.fault());
+        Plan { before, meanwhile: meanwhile.into(), after, ..self.plan(struck, fault) }
+    }
+
+    /// The victim alone makes a file, reads it byte by byte and changes it, so that it has to keep its own caches right.
+    fn own_cache(&mut self) -> Plan {
+        let (path, victim, rival) = (self.path(), self.victim, self.rival());
+        let bytes = || (0..FILE_BYTES_MAX).map(|offset| (victim, Request::ReadByte(offset)));
+        let mut before = vec![(victim, Request::List(path[..path.len() - 2].to_owned()))];
+        before.extend(self.new_file(victim, &path));
+        before.extend([Request::Open(path.clone()), Request::SetEnd(FILE_BYTES_MAX)].map(|request| (victim, request)));
+        before.extend(bytes());
+        let (struck, fault) = (self.write(), self.fault());
+        let meanwhile = [Request::OpenToRead(path), Request::Read].map(|request| (rival, request)).into();
+        let after = bytes().chain([(victim, self.write())]).chain(bytes()).chain([(rival, Request::Read)]).collect();
+        Plan { before, meanwhile, after, ..self.plan(struck, fault) }
+    }
+
     /// The storage reports an error for a write that the victim has answered.
     fn late_error(&mut self) -> Plan {
         let (path, victim) = (self.path(), self.victim);
@@ -238,13 +270,13 @@ fn calls_of(request: &Request) -> Vec<(Call, u32)> {
     match request {
         Request::Write(..) => vec![(Call::Write, 1), (Call::Close, 1), (Call::Close, 1), (Call::Stat, 2), (Call::GetAttribute, 1)],
         Request::SetEnd(_) => vec![(Call::Stat, 2), (Call::Truncate, 1)],
-        Request::Read => vec![(Call::Punch, 1), (Call::Stat, 1), (Call::Read, 1)],
+        Request::Read | Request::ReadByte(_) => vec![(Call::Punch, 1), (Call::Stat, 1), (Call::Read, 1)],
         Request::Size => vec![(Call::Punch, 1), (Call::Stat, 1)],
         Request::Flush => vec![(Call::Sync, 1)],
         Request::Close => vec![(Call::Close, 1)],
         Request::Create(_) => changing(Call::Create),
         Request::Rename(_) | Request::Replace(_) => changing(Call::Rename),
         Request::Delete => changing(Call::Unlink),
-        Request::Open(_) | Request::OpenAlone(_) | Request::List(_) => finding.into(),
+        Request::Open(_) | Request::OpenAlone(_) | Request::OpenToRead(_) | Request::List(_) => finding.into(),
     }
 }

@@ -1,0 +1,81 @@
+"""The peer of the benchmark: three of Debian's Samba servers with CTDB, each on its own mount."""
+
+import contextlib
+import itertools
+import os
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+from harness.host import PATIENCE, folder, start, until
+
+CLUSTERS = itertools.count(200)
+SAMBA_FOLDERS = ("lock directory", "state directory", "cache directory", "private dir", "pid directory", "ncalrpc dir")
+SAMBA = """
+[global]
+clustering = yes
+ctdbd socket = {home}/run/ctdbd.socket
+netbios name = peer
+disable netbios = yes
+load printers = no
+interfaces = {host}/8
+bind interfaces only = yes
+map to guest = bad user
+guest account = root
+username map = {home}/names
+{folders}
+[share]
+path = {path}
+read only = no
+guest ok = yes
+# These give a share what Tenure's has: one id for a file on all nodes, access lists and named streams.
+vfs objects = fileid acl_xattr streams_xattr
+fileid:algorithm = fsname
+{more}
+"""
+
+
+def through_ctdb(home: Path) -> tuple[str, ...]:
+    """The start of a command that finds the files of CTDB in this folder."""
+    return ("env", "CTDB_TEST_MODE=yes", "CTDB_TEST_HELPER_BINDIR=/usr/libexec/ctdb", f"CTDB_BASE={home}", f"PATH={os.environ['PATH']}:/usr/libexec/ctdb")
+
+
+def configure(home: Path, host: str, hosts: list[str], path: Path, more: str) -> None:
+    folders = {key: home / key.split()[0] for key in SAMBA_FOLDERS}
+    databases = {kind: home / f"db-{kind}" for kind in ("volatile", "persistent", "state")}
+    for own in (*folders.values(), *databases.values(), *(home / name for name in ("run", "var", "events/legacy", "events/notification"))):
+        own.mkdir(parents=True)
+    (home / "nodes").write_text("".join(f"{other}\n" for other in hosts))
+    (home / "names").write_text("root = alice\n")
+    (home / "ctdb.conf").write_text(
+        f"[cluster]\ncluster lock = {home.parent}/cluster.lock\nnode address = {host}\n[failover]\ndisabled = true\n[legacy]\nrealtime scheduling = false\n"
+        + "[database]\n"
+        + "".join(f"{kind} database directory = {own}\n" for kind, own in databases.items())
+    )
+    settings = "\n".join(f"{key} = {own}" for key, own in folders.items())
+    (home / "smb.conf").write_text(SAMBA.format(home=home, host=host, folders=settings, path=path, more=more))
+
+
+def succeeds(*command: str | Path, typed: str = "") -> bool:
+    return subprocess.run(command, input=typed, text=True, capture_output=True, timeout=PATIENCE, check=False).returncode == 0
+
+
+@contextlib.contextmanager
+def samba(paths: list[Path], more: str = "") -> Iterator[list[str]]:
+    """Serves `share` to guests and to alice, with further lines of its configuration. Returns the addresses."""
+    own, number = folder("samba"), next(CLUSTERS)
+    hosts = [f"127.0.{number}.{node + 1}" for node in range(len(paths))]
+    homes = [own / host for host in hosts]
+    for home, host, path in zip(homes, hosts, paths, strict=True):
+        configure(home, host, hosts, path, more)
+    running = [start(home / "log", *through_ctdb(home), "ctdbd", "--interactive") for home in homes]
+    try:
+        until("the nodes of CTDB are healthy", lambda: succeeds(*through_ctdb(homes[0]), "ctdb", "nodestatus", "all"))
+        assert succeeds(*through_ctdb(homes[0]), "smbpasswd", "-c", homes[0] / "smb.conf", "-s", "-a", "root", typed="secret\nsecret\n")
+        running += [start(home / "log", *through_ctdb(home), "smbd", "--foreground", "--debug-stdout", "-s", home / "smb.conf") for home in homes]
+        until("Samba serves", lambda: all(succeeds("smbclient", f"//{host}/share", "-U", "%", "-c", "pwd") for host in hosts))
+        yield hosts
+    finally:
+        for process in reversed(running):
+            process.terminate()
+            process.wait(PATIENCE)

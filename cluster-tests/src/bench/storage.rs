@@ -1,0 +1,42 @@
+//! The nodes beside Samba with CTDB on ext4, GlusterFS and CephFS. The checks in `file-systems` have those mounts, so they measure.
+
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use anyhow::{Context as _, Result, ensure};
+use serde::Deserialize;
+use tempfile::NamedTempFile;
+use tokio::process::Command;
+
+use super::figures::Plan;
+use super::report::{Bar, Figure};
+use crate::cluster;
+
+const UNITS: [&str; 5] = ["µs", "ms", "/s", "times", "calls"];
+
+/// A figure as `file-systems/speed.py` writes it.
+#[derive(Deserialize)]
+struct Written {
+    name: String,
+    tenure: f64,
+    peer: Option<f64>,
+    unit: String,
+    bar: Option<Bar>,
+}
+
+/// Needs root, and what `.ci/long storage` installs. `PYTHON` can name another Python than that of `target/python`.
+pub async fn measure(plan: &Plan) -> Result<Vec<Figure>> {
+    let (tests, written) = (Path::new(env!("CARGO_MANIFEST_DIR")), NamedTempFile::new()?);
+    let python = std::env::var_os("PYTHON").map_or_else(|| tests.join("../target/python/bin/python"), PathBuf::from);
+    let mut command = Command::new(&python);
+    command.arg(tests.join("file-systems")).args(["local", "gluster", "ceph", "--rounds", &plan.rounds.to_string(), "--figures"]);
+    command.arg(written.path()).env("TENURE_BINARY", cluster::tenure()?).stdout(Stdio::from(std::io::stderr())).kill_on_drop(true);
+    let ended =
+        command.status().await.with_context(|| format!("cannot run {}; `.ci/long storage` installs it", python.display()))?;
+    ensure!(ended.success(), "the figures of storage need root, and what `.ci/long storage` installs");
+    let figure = |Written { name, tenure, peer, unit, bar }| {
+        let unit = UNITS.into_iter().find(|known| *known == unit).with_context(|| format!("{name} has the unit {unit}"))?;
+        Ok(Figure { name, tenure, peer, unit, bar, detail: String::new() })
+    };
+    serde_json::from_slice::<Vec<Written>>(&std::fs::read(written.path())?)?.into_iter().map(figure).collect()
+}
