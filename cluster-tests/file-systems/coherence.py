@@ -297,6 +297,14 @@ def changes_by_the_host_show(client: Client, top: Path) -> None:
             on_host.write(b"new")
         (top / "host/g").write_bytes(b"made")
         until("the write shows", lambda: file.read() == b"new", seconds=HOST_SHOWS_WITHIN)
+    with client.open("host/f") as file:
+        for _ in range(20):
+            file.write(b"1234")
+            equal(file.read(), b"1234")
+        with (top / "host/f").open("r+b") as on_host:
+            on_host.write(b"ab")
+        file.write(b"cd", 2)
+        until("a write between two of the client's shows", lambda: file.read() == b"abcd", seconds=HOST_SHOWS_WITHIN)
     until("the new file shows", lambda: status(partial(client.get, "host/g")) == OK, seconds=HOST_SHOWS_WITHIN)
     (top / "host").rename(top / "moved")
     until("the folder has moved", lambda: status(partial(client.get, "moved/g")) == OK, seconds=HOST_SHOWS_WITHIN)

@@ -7,7 +7,7 @@ pub mod coherence;
 pub mod deadlines;
 pub mod epochs;
 pub mod free_use;
-mod promises;
+pub mod promises;
 pub mod replicas;
 pub mod search;
 pub mod witness;

@@ -41,7 +41,7 @@ const CONFINED: [(&str, &str, &[&str], &str); 8] = [
     (
         "smb/service/src/",
         "block_in_place",
-        &["shares/locks.rs"],
+        &["shares/cluster.rs"],
         "file work goes through `Share::run`, and leaves Raft its threads",
     ),
     ("smb/", "PoisonError", &[], "locks are those of parking_lot"),

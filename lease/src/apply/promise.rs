@@ -58,7 +58,7 @@ impl Step<'_> {
         if PromiseMutation::WaitsForNoHolder.is_on() || self.state.index().recalls.is_empty() {
             return None;
         }
-        subjects.into_iter().map(Subject::key).find(|key| self.state.awaits_return(key, Some(asking))).map(|key| key.behind())
+        subjects.into_iter().map(Subject::key).find(|key| self.state.awaits_other_life(key, asking)).map(|key| key.behind())
     }
 
     fn recall_promise(&mut self, server: ServerId, subject: Subject) {

@@ -10,7 +10,7 @@ use crate::mutation::PromiseMutation;
 use crate::oplock::OplockLevel;
 use crate::promise::{PROMISES_SINCE, Subject};
 use crate::snapshot::RecordOf;
-use crate::state::{Deadline, File, Keyed, OpenRecord, Parked, Session, State};
+use crate::state::{Deadline, File, Keyed, OpenRecord, Parked, Server, Session, State};
 use crate::time::LogTime;
 
 /// A file with more opens is not promised, because the check reads each of them.
@@ -49,11 +49,23 @@ impl State {
         known.map(|(_, server)| *server).filter(move |server| self.has_promise(*server, subject))
     }
 
+    /// True while another server, or an earlier life of this one, has yet to confirm the end of a promise or of free use.
+    pub(crate) fn awaits_other_life(&self, key: &FileKey, asking: ServerId) -> bool {
+        let mut of_key = self.index.returning.range((key.clone(), 0)..=(key.clone(), u64::MAX));
+        of_key.any(|(_, notice)| self.is_for_other_life(*notice, asking))
+    }
+
+    /// The process of an earlier life may still run, and does not hear what its successor is told.
+    fn is_for_other_life(&self, (server, notice): (ServerId, NoticeNumber), asking: ServerId) -> bool {
+        let is_earlier = |known: &Server| known.returning.get(&notice).is_some_and(|told| told.incarnation != known.incarnation);
+        server != asking || self.server(server).is_some_and(is_earlier)
+    }
+
     /// True if another server has the promise for a file, or has yet to confirm its recall.
     pub(crate) fn others_may_cache(&self, file: &FileKey, asking: ServerId) -> bool {
         let subject = Subject::file(file);
         self.has_promises()
-            && (self.holders(subject).any(|server| server != asking) || self.awaits_return(&subject.key(), Some(asking)))
+            && (self.holders(subject).any(|server| server != asking) || self.awaits_other_life(&subject.key(), asking))
     }
 
     /// True if another server has a promise on this volume, or has had one a moment ago.
@@ -82,7 +94,7 @@ impl State {
             && has_room
             && !self.awaits_return(&subject.key(), None)
             // A server whose open has ended without its word may still write.
-            && !self.awaits_return(&subject.file_key(), Some(asking))
+            && !self.awaits_other_life(&subject.file_key(), asking)
             && lent.next().is_none_or(|(folder, _)| folder.volume != subject.volume)
             && !self.index.streams_of(subject.file_key()).any(|stream| self.file(&stream).is_some_and(is_in_use))
     }
@@ -148,7 +160,9 @@ impl State {
     pub(crate) fn awaits_promise(&self, parked: &Parked) -> bool {
         let Some(behind) = parked.behind.filter(|_| self.rule_level() >= PROMISES_SINCE) else { return false };
         let recalls = self.index.recalls.range((behind, ServerId::default(), NoticeNumber::new(0))..);
-        recalls.take_while(|(hash, ..)| *hash == behind).any(|(_, server, _)| *server != parked.request.server)
+        recalls
+            .take_while(|(hash, ..)| *hash == behind)
+            .any(|(_, server, notice)| self.is_for_other_life((*server, *notice), parked.request.server))
     }
 
     /// Grants, changes or forgets a promise.

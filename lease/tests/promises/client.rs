@@ -101,6 +101,8 @@ impl World {
                 names,
                 new_names,
                 rename(),
+                // For the table the file has left its folder with the first question.
+                Step::Ask(Operation::Link { parent: Some(from.id) }),
                 Step::Answer,
                 Step::Close { plain: true },
             ],

@@ -40,8 +40,9 @@ fn no_cache_hides_an_answered_change() {
         lease::mutation::PromiseMutation::ALL[bug].choose();
     }
     let (first, mut marks) = (setting("PROMISES_FIRST_SEED").unwrap_or(0), BTreeMap::<&str, u64>::new());
-    for seed in first..first + setting("PROMISES_SEEDS").unwrap_or(100) {
-        let met = std::panic::catch_unwind(|| World::new(seed as u64).run()).unwrap_or_else(|_| panic!("found by seed {seed}"));
+    let seeds = setting("PROMISES_SEEDS").unwrap_or(100);
+    for seed in first..first + seeds {
+        let met = std::panic::catch_unwind(|| World::new(seed as u64, seeds == 1).run()).unwrap_or_else(|_| panic!("found by seed {seed}"));
         for (mark, times) in met {
             *marks.entry(mark).or_default() += times;
         }

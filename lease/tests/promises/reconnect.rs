@@ -43,7 +43,7 @@ impl Table {
 #[test]
 fn the_new_server_recalls_the_promise_before_it_writes() {
     let mut table = Table::default();
-    table.state.apply(&Entry { at: LogTime::ZERO, request: None, command: Command::RaiseRules { level: PROMISES_SINCE } });
+    drop(table.state.apply(&Entry { at: LogTime::ZERO, request: None, command: Command::RaiseRules { level: PROMISES_SINCE } }));
     let (first, second) = (table.start(1), table.start(2));
     let file = FileKey { volume: VolumeId::new(1), file: FileId::from_u128(1), stream: None };
     let (create_guid, lease) =

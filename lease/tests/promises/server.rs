@@ -116,7 +116,8 @@ impl World {
     fn answered(&mut self, number: usize, index: u64, sequence: Sequence, outcome: Result<Outcome, Rejection>) {
         let (clock, server) = (self.clock(), &mut self.servers[number]);
         let Some(sent) = server.pending.remove(&sequence) else { return };
-        server.is_over |= matches!(outcome, Err(Rejection::StaleIncarnation { .. }));
+        // No client here cancels. The table does that to the parked requests of a life that ends.
+        server.is_over |= matches!(outcome, Err(Rejection::StaleIncarnation { .. } | Rejection::Cancelled));
         if server.is_over {
             return;
         }

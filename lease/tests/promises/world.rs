@@ -18,6 +18,7 @@ pub(crate) struct World {
     pub(crate) dice: Rng,
     pub(crate) now: u64,
     faulty: bool,
+    is_traced: bool,
     /// Of a hundred things that a client does so many are changes, and the mean pause between two of them in milliseconds.
     pub(crate) habits: (u64, u64),
     table: State,
@@ -45,7 +46,7 @@ pub(crate) struct Stored {
 }
 
 impl World {
-    pub(crate) fn new(seed: u64) -> World {
+    pub(crate) fn new(seed: u64, is_traced: bool) -> World {
         let mut dice = Rng::new(seed);
         let habits = (dice.pick(&[2, 10, 40]).expect("there are some"), dice.pick(&[10, 60, 400]).expect("there are some"));
         let (now, table, index, underway, leaderless_until, troubled_until, log_time, servers, storage, marks) = Default::default();
@@ -54,6 +55,7 @@ impl World {
             dice,
             now,
             faulty,
+            is_traced,
             habits,
             table,
             index,
@@ -157,7 +159,11 @@ impl World {
     }
 
     fn apply(&mut self, request: Option<Request>, command: Command) {
-        let effects = self.table.apply(&Entry { at: LogTime::from_millis(self.log_time), request, command });
+        let entry = Entry { at: LogTime::from_millis(self.log_time), request, command };
+        let effects = self.table.apply(&entry);
+        if self.is_traced {
+            println!("{} ms: {entry:?}\n    {effects:?}", self.now);
+        }
         drop(self.table.take_touched());
         assert_eq!(self.table.violations(), 0);
         self.index += 1;

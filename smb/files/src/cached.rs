@@ -7,6 +7,7 @@ use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use lease::limits::PROMISE;
 use lease::{FileId, FileKey, Folder, Subject};
 use parking_lot::{Mutex, MutexGuard};
 use rustix::fs::Statx;
@@ -42,7 +43,19 @@ pub(super) struct Item {
     pub(super) term: Term,
     begun: Instant,
     facts: Mutex<Facts>,
+    /// The version of the file that the kernel's pages belong to. The items of one term share it, so that pages last as long as no host changes the file.
+    pages: Arc<Mutex<Option<Version>>>,
     _room: Room,
+}
+
+/// The size, and the times of the last write and the last change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Version(u64, i64, i64);
+
+impl Version {
+    fn of(facts: &Statx) -> Version {
+        Version(facts.stx_size, identity::nanoseconds(facts.stx_mtime), identity::nanoseconds(facts.stx_ctime))
+    }
 }
 
 #[derive(Debug, Default)]
@@ -51,7 +64,7 @@ pub(super) struct Facts {
     changes: u64,
     /// The deepest cache of the mount that the node has refreshed since the item began.
     pub(super) refreshed: Cache,
-    /// The kernel has no page of the file that is older than that refresh.
+    /// The kernel has no page that differs from the file as it was at that refresh, or from this node's later writes.
     pub(super) has_new_pages: bool,
     /// The inode number and the change time, which together tell the file from any other.
     inode: Option<(u64, i64)>,
@@ -79,8 +92,25 @@ impl Item {
         Ok(value)
     }
 
+    /// True if the kernel's pages belong to the file with these attributes.
+    pub(super) fn has_pages_of(&self, facts: &Statx) -> bool {
+        *self.pages.lock() == Some(Version::of(facts))
+    }
+
+    /// Notes the attributes after a refresh or a write. None if the pages may differ from the file.
+    ///
+    /// A write hides what a host has written just before it. GlusterFS, CephFS and NFS notice that themselves, and drop the pages.
+    pub(super) fn note_pages(&self, facts: Option<&Statx>) {
+        *self.pages.lock() = facts.map(Version::of);
+    }
+
     fn is_current(&self) -> bool {
         self.begun.elapsed() < ITEM_LASTS
+    }
+
+    /// True if the next item of its term can still take something over.
+    fn is_of_use(&self) -> bool {
+        self.is_current() || self.begun.elapsed() < ITEM_LASTS + PROMISE && self.pages.lock().is_some()
     }
 }
 
@@ -110,7 +140,8 @@ impl Volume {
         let (term, room) = (promised?, Room::for_bytes(size_of::<Item>())?);
         let refreshed = if Mutation::SkipsFirstRefresh.is_on() { Cache::Daemon } else { Cache::Coherent };
         let facts = Mutex::new(Facts { refreshed, has_new_pages: Mutation::KeepsOldPages.is_on(), ..Facts::default() });
-        let item = Arc::new(Item { term, begun: Instant::now(), facts, _room: room });
+        let pages = items.get(&id).filter(|last| last.term == term).map(|last| Arc::clone(&last.pages)).unwrap_or_default();
+        let item = Arc::new(Item { term, begun: Instant::now(), facts, pages, _room: room });
         let _closed_outside_the_lock = items.insert(id, Arc::clone(&item));
         drop(items);
         Some(item)
@@ -134,7 +165,7 @@ impl Volume {
     /// Frees the items that have expired, and closes their folders. To be called every second or so.
     pub fn expire_cache(&self) {
         let mut items = self.items().by_id.lock();
-        let _closed_outside_the_lock: Vec<_> = items.extract_if(|_, item| !item.is_current()).collect();
+        let _closed_outside_the_lock: Vec<_> = items.extract_if(|_, item| !item.is_of_use()).collect();
         items.shrink_to_fit();
         let mut ids = self.items().ids.lock();
         ids.retain(|_, id| items.contains_key(id));

@@ -115,9 +115,8 @@ impl Handle {
             return Ok(Some(self.volume.turns().share(self.id, REMOTE_WAIT_MAX)));
         }
         let turn = self.without_old_pages(item)?;
-        if turn.is_some() && !item.is_some_and(|item| item.facts().has_new_pages) {
-            self.volume.refresh(self.data()?, item, self.mount_cache(), &self.late_errors)?;
-            item.inspect(|item| item.facts().has_new_pages = true);
+        if turn.is_some() && item.is_none() {
+            self.volume.refresh(self.data()?, None, self.mount_cache(), &self.late_errors)?;
         }
         Ok(turn)
     }
@@ -127,12 +126,16 @@ impl Handle {
         if self.volume.mount().caches().data == Cache::Coherent {
             return Ok(None);
         }
-        let turn = self.volume.turns().wait(self.id, REMOTE_WAIT_MAX);
-        if !item.is_some_and(|item| item.facts().has_new_pages) && !Mutation::KeepsCachedPages.is_on() {
-            mount::drop_pages(self.data()?)?;
-        }
-        if let Some(mut facts) = item.map(Item::facts) {
-            facts.has_new_pages |= facts.refreshed >= self.mount_cache();
+        let (file, turn) = (self.data()?, self.volume.turns().wait(self.id, REMOTE_WAIT_MAX));
+        let drop_pages = || if Mutation::KeepsCachedPages.is_on() { Ok(()) } else { mount::drop_pages(file) };
+        let Some(item) = item else { return drop_pages().map(|()| Some(turn)) };
+        if !item.facts().has_new_pages {
+            let facts = self.volume.refresh(file, Some(item), self.mount_cache(), &self.late_errors)?;
+            if !item.has_pages_of(&facts) {
+                drop_pages()?;
+            }
+            item.note_pages(Some(&facts));
+            item.facts().has_new_pages = true;
         }
         Ok(Some(turn))
     }

@@ -88,23 +88,40 @@ impl Volume {
         self.forget_attributes(id);
         // The mount may not know yet that the file has lost a link.
         self.note_change(id, |facts| facts.refreshed = Cache::Coherent);
-        if let Err(error) = self.remove_belongings(file, id) {
-            // The name is gone all the same, and nobody will ever ask for this id again: what is left takes space, no more.
-            tracing::warn!(%error, file = %id, "cannot remove a deleted file's streams or attributes; they still use space");
+        match self.bury(file) {
+            Ok(false) => {}
+            // Looking for streams takes several round trips, for which the client need not wait.
+            Ok(true) if self.mount().is_remote() => {
+                let volume = self.clone();
+                self.threads()
+                    .run_beside(move || volume.remove_belongings(id).unwrap_or_else(|error| warn_of_leftovers(id, &error)));
+            }
+            Ok(true) => self.remove_belongings(id).unwrap_or_else(|error| warn_of_leftovers(id, &error)),
+            Err(error) => warn_of_leftovers(id, &error),
         }
     }
 
-    fn remove_belongings(&self, file: &File, id: FileId) -> Result<()> {
+    /// True if the file has lost its last name.
+    fn bury(&self, file: &File) -> Result<bool> {
         match identity::synced_facts(file) {
             // Some file systems leave a removed directory its own link to itself.
-            Ok(facts) if facts.stx_nlink > 0 && identity::file_type(&facts) != FileType::Directory => return Ok(()),
+            Ok(facts) if facts.stx_nlink > 0 && identity::file_type(&facts) != FileType::Directory => return Ok(false),
             Ok(facts) => self.graveyard().bury(file.try_clone()?.into(), Stat::new(Kind::File, &facts, None).created),
             // A file server may forget a file with its last name.
             Err(Error::NotFound) => {}
             Err(error) => return Err(error),
         }
+        Ok(true)
+    }
+
+    fn remove_belongings(&self, id: FileId) -> Result<()> {
         self.forget_claim(id);
         self.records().forget(id)?;
         self.forget_streams(id)
     }
+}
+
+/// The name is gone all the same, and nobody will ask for this id again. What is left only takes space.
+fn warn_of_leftovers(id: FileId, error: &Error) {
+    tracing::warn!(%error, file = %id, "cannot remove a deleted file's streams or attributes; they still use space");
 }

@@ -61,6 +61,11 @@ impl Threads {
         if Handle::try_current().is_ok() { self.submit(Box::new(work)) } else { work() }
     }
 
+    /// Runs work on another thread. The caller does it itself if none is free, so that such work cannot pile up.
+    pub(super) fn run_beside(&self, work: impl FnOnce() + Send + 'static) {
+        if self.are_all_busy() { work() } else { self.submit(Box::new(work)) }
+    }
+
     /// True if further work would have to wait.
     pub fn are_all_busy(&self) -> bool {
         let queue = self.0.lock();

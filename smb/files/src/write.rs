@@ -88,6 +88,9 @@ impl Handle {
         if !Mutation::KeepsReadAhead.is_on() {
             self.volume.note_change(self.id, |facts| std::mem::take(&mut facts.windows));
         }
+        if let Some(item) = &item {
+            item.note_pages(published.as_ref().ok().and_then(Option::as_ref).filter(|_| changed.is_ok()));
+        }
         let changed = changed?;
         if let Some(facts) = published.or_else(|error| Mutation::DropsErrorAtWrite.is_on().then_some(None).ok_or(error))? {
             self.volume.note_inode(self.id, item.as_deref(), &facts);

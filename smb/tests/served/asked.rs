@@ -65,6 +65,18 @@ impl Counted {
         }
         least
     }
+
+    /// The same for an operation whose last request shares an entry with the next operation. It does not on a busy machine, so this tries for longer.
+    async fn until(&mut self, expected: u64, what: &str, mut operation: impl AsyncFnMut(&mut Peer, u32)) {
+        let begun = Instant::now();
+        loop {
+            let asked = self.of(&mut operation).await;
+            if asked == expected {
+                return;
+            }
+            assert!(begun.elapsed() < PATIENCE, "{what} takes {asked} entries");
+        }
+    }
 }
 
 /// An open for attributes alone, as Linux and libsmbclient look at a file or set its times.
@@ -108,12 +120,12 @@ async fn what_can_only_be_answered_with_yes_is_not_asked() {
         peer.close(file).await;
     });
     assert_eq!(asked.await, 1, "set times");
-    let asked = counted.of(async |peer, _| {
+    let asked = counted.until(1, "open, read, close", async |peer, _| {
         let file = peer.opened("open").await;
         peer.read_data(file).await;
         peer.close(file).await;
     });
-    assert_eq!(asked.await, 2, "open, read, close");
+    asked.await;
     counted.stage.strike().await;
 }
 
@@ -143,7 +155,7 @@ async fn what_changes_a_folder_is_asked_as_rarely_as_can_be() {
     let last = counted.peer.opened("renamed 0").await;
     counted.peer.close(last).await;
     let mut name = "renamed 0".to_owned();
-    let asked = counted.of(async |peer, number| {
+    let asked = counted.until(2, "rename", async |peer, number| {
         let new = format!("renamed {number}");
         stat(peer, &name).await;
         let file = create_as(peer, &changing(&name)).await;
@@ -151,8 +163,8 @@ async fn what_changes_a_folder_is_asked_as_rarely_as_can_be() {
         peer.close(file).await;
         name = new;
     });
-    assert_eq!(asked.await, 4, "rename");
-    for number in 0..=TIMES * 5 {
+    asked.await;
+    for number in counted.number..=counted.number + TIMES * 2 {
         let file = counted.peer.opened(&format!("old {number}")).await;
         counted.peer.close(file).await;
     }
