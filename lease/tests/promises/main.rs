@@ -42,7 +42,8 @@ fn no_cache_hides_an_answered_change() {
     let (first, mut marks) = (setting("PROMISES_FIRST_SEED").unwrap_or(0), BTreeMap::<&str, u64>::new());
     let seeds = setting("PROMISES_SEEDS").unwrap_or(100);
     for seed in first..first + seeds {
-        let met = std::panic::catch_unwind(|| World::new(seed as u64, seeds == 1).run()).unwrap_or_else(|_| panic!("found by seed {seed}"));
+        let met = std::panic::catch_unwind(|| World::new(seed as u64, seeds == 1).run())
+            .unwrap_or_else(|_| panic!("found by seed {seed}"));
         for (mark, times) in met {
             *marks.entry(mark).or_default() += times;
         }

@@ -94,7 +94,7 @@ impl Abilities {
     pub fn mount(&self) -> Mount {
         let mut mount = Mount::untried(self.remote);
         mount.snapshot_folder.clone_from(&self.declared.snapshot_folder);
-        mount.coherent = self.declared.coherent;
+        (mount.coherent, mount.drops_old_pages) = (self.declared.coherent, self.declared.drops_old_pages);
         self.apply_to(&mount);
         mount
     }

@@ -98,8 +98,6 @@ impl Item {
     }
 
     /// Notes the attributes after a refresh or a write. None if the pages may differ from the file.
-    ///
-    /// A write hides what a host has written just before it. GlusterFS, CephFS and NFS notice that themselves, and drop the pages.
     pub(super) fn note_pages(&self, facts: Option<&Statx>) {
         *self.pages.lock() = facts.map(Version::of);
     }
@@ -160,6 +158,15 @@ impl Volume {
     /// Notes that this node has changed the record or the access list of a file, or has deleted it.
     pub(super) fn forget_attributes(&self, id: FileId) {
         self.note_change(id, |facts| (facts.record, facts.descriptor, facts.inode) = (None, None, None));
+    }
+
+    /// Notes that a write has failed. The kernel's pages and attributes may show it all the same.
+    pub(super) fn forget_data(&self, id: FileId) {
+        self.items().by_id.lock().get(&id).inspect(|item| item.note_pages(None));
+        self.note_change(id, |facts| {
+            (facts.refreshed, facts.has_new_pages) = (Cache::Coherent, false);
+            std::mem::take(&mut facts.windows)
+        });
     }
 
     /// Frees the items that have expired, and closes their folders. To be called every second or so.

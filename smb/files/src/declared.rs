@@ -28,6 +28,8 @@ pub struct Declared {
     pub lacks_inode_limit: bool,
     /// The mount shows each change of another one at once. The kernel's CephFS client does, since the metadata server recalls its capabilities.
     pub coherent: bool,
+    /// The mount drops its pages of a file soon after another one has written it. `ceph-fuse` does.
+    pub(super) drops_old_pages: bool,
 }
 
 impl Declared {
@@ -38,7 +40,7 @@ impl Declared {
         let Some(mount) = mounts.iter().max_by_key(|mount| mount.shows_top) else { return Ok(Declared::default()) };
         let mut declared = Declared { options: mount.options.clone(), ..Declared::default() };
         if mount.file_system == FileSystem::Ceph {
-            (declared.lacks_inode_limit, declared.coherent) = (true, !mount.is_fuse);
+            (declared.lacks_inode_limit, declared.drops_old_pages, declared.coherent) = (true, true, !mount.is_fuse);
             declared.snapshot_folder =
                 mount.options.split(',').find_map(|option| option.strip_prefix("snapdirname=")).map(str::to_owned);
         } else if mount.file_system == FileSystem::Gluster && mount.shows_top {

@@ -15,7 +15,11 @@ use super::mutation::Mutation;
 impl Handle {
     /// Returns once the data is on the disk, as far as the host can tell.
     pub fn flush(&self) -> Result<()> {
-        self.late_errors.sync(|| self.stream.as_ref().map_or(&self.file, |stream| &stream.file).sync_data())
+        self.sync(|| self.stream.as_ref().map_or(&self.file, |stream| &stream.file).sync_data())
+    }
+
+    fn sync(&self, sync: impl FnOnce() -> std::io::Result<()>) -> Result<()> {
+        self.late_errors.sync(sync).inspect_err(|_| self.volume.forget_data(self.id))
     }
 
     /// The present point in the history of this handle's syncs.
@@ -50,18 +54,18 @@ impl Handle {
             // Another node has deleted the file.
             Err(Error::NotFound) => Ok(()),
             _ if Mutation::DropsErrorAtClose.is_on() => Ok(()),
-            closed => closed,
+            closed => closed.inspect_err(|_| self.volume.forget_data(self.id)),
         }
     }
 
     /// Returns once the data, the attributes and every name on the way to the file are on the disk. The sync of a file does not cover its name (fsync(2)).
     pub fn flush_with_names(&self) -> Result<()> {
         if let Some(stream) = &self.stream {
-            self.late_errors.sync(|| stream.file.sync_all())?;
+            self.sync(|| stream.file.sync_all())?;
             self.volume.stream_directory(self.id)?.map_or(Ok(()), sync_folder)?;
             sync_folder(self.volume.streams())?;
         }
-        self.late_errors.sync(|| self.file.sync_all())?;
+        self.sync(|| self.file.sync_all())?;
         match self.locate() {
             // The root has no folder. For a file that is not found, the folders in which it was last are synced.
             Ok(_) | Err(Error::NotFound | Error::AccessDenied) => {}

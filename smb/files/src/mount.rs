@@ -72,6 +72,8 @@ pub struct Mount {
     pub(super) snapshot_folder: Option<String>,
     /// The mount keeps its caches coherent by itself.
     pub(super) coherent: bool,
+    /// It drops its pages of a file soon after another mount has written it.
+    pub(super) drops_old_pages: bool,
     /// Another node sees other inode numbers for the same files.
     inodes_differ: AtomicBool,
     caches: RwLock<Caches>,
@@ -97,6 +99,7 @@ impl Mount {
             attribute_blocks: 0.into(),
             snapshot_folder: None,
             coherent: false,
+            drops_old_pages: false,
             inodes_differ: false.into(),
             caches,
         }
@@ -151,6 +154,11 @@ impl Mount {
         if self.remote {
             *self.caches.write() = found.unwrap_or(Caches::WORST);
         }
+    }
+
+    /// True if pages can be kept across this node's own write, whose times hide what a host has written just before.
+    pub(super) fn keeps_written_pages(&self) -> bool {
+        self.drops_old_pages && !self.remote_below.load(Ordering::Relaxed)
     }
 
     /// True if [`refresh`](Mount::refresh) needs a descriptor that is open for writing.

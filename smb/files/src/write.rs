@@ -89,7 +89,11 @@ impl Handle {
             self.volume.note_change(self.id, |facts| std::mem::take(&mut facts.windows));
         }
         if let Some(item) = &item {
-            item.note_pages(published.as_ref().ok().and_then(Option::as_ref).filter(|_| changed.is_ok()));
+            let keeps_pages = self.volume.mount().keeps_written_pages();
+            item.note_pages(published.as_ref().ok().and_then(Option::as_ref).filter(|_| keeps_pages));
+        }
+        if changed.is_err() || published.is_err() {
+            self.volume.forget_data(self.id);
         }
         let changed = changed?;
         if let Some(facts) = published.or_else(|error| Mutation::DropsErrorAtWrite.is_on().then_some(None).ok_or(error))? {
