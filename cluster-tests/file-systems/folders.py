@@ -165,6 +165,9 @@ def check_a_close_that_waits_for_the_mount_does_not_stop_the_node() -> None:
     count = len(os.sched_getaffinity(0)) + 1
     with Nodes([point]) as nodes, ThreadPoolExecutor(count) as pool:
         files = [nodes.client(0).open(str(number), CREATE) for number in range(count)]
+        # Only the close of a written file waits for the mount.
+        for file in files:
+            file.write(b"x")
         run("pkill", "-STOP", "-f", point)
         try:
             closes = [pool.submit(file.open.close) for file in files]
