@@ -79,7 +79,8 @@ def both(points: list[Path], name: str, ours: str = "", theirs: str = "") -> Ite
 def rows(figures: Figures, label: str, clusters: list[list[str]], clients: int, worst: float | None = None) -> list[float]:
     """The ratios of all operations. Each of many clients has folders of its own."""
     ratios = []
-    for name, operation, where, count in OPERATIONS:
+    # Many long listings at once would outlast the 20 s that the clients wait.
+    for name, operation, where, count in OPERATIONS if clients == 1 else OPERATIONS[:-1]:
         load = partial(loads.operation, name=operation, where=where, count=count if clients == 1 else max(1, count // 6), clients=clients)
         ratios.append(figures.compare(f"{label}: {name}", "µs", clusters, load, worst))
     for command in ("put", "get") if clients == 1 else ():
