@@ -44,8 +44,7 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
     let logged = Logged { purged: state.last_purged_log_id.map(|id| id.index), last: state.last_log_id.map(|id| id.index) };
     let opened = Machine::open(machine_config(&config), checkpoint, snapshots.clone(), logged).await?;
     let Opened { machine, keeper, refills, waiters, progress } = opened;
-    let machine = machine.observed(host.observer);
-    let pace = machine.pace.clone();
+    let (pace, machine) = (machine.pace.clone(), machine.observed(host.observer));
     let links = Links::new(
         config.node,
         Arc::clone(&transport),
