@@ -160,9 +160,10 @@ impl World {
                 for (subject, version) in std::mem::take(&mut server.client.changed) {
                     self.storage.entry(subject).and_modify(|stored| stored.answered = stored.answered.max(version));
                 }
-                return if is_rename {
-                    self.mark("renames")
-                };
+                if is_rename {
+                    self.mark("renames");
+                }
+                return;
             }
             Step::Close { plain } if plain && server.promises.covers(subject, clock) => {
                 self.mark("closes deferred");

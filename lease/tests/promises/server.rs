@@ -109,11 +109,11 @@ impl World {
             }
             self.ask(number, &Command::RenewServer);
         } else if let Effect::Reply { to, outcome } = effect {
-            self.answered(number, index, to.sequence, outcome);
+            self.answered(number, index, to.sequence, &outcome);
         }
     }
 
-    fn answered(&mut self, number: usize, index: u64, sequence: Sequence, outcome: Result<Outcome, Rejection>) {
+    fn answered(&mut self, number: usize, index: u64, sequence: Sequence, outcome: &Result<Outcome, Rejection>) {
         let (clock, server) = (self.clock(), &mut self.servers[number]);
         let Some(sent) = server.pending.remove(&sequence) else { return };
         // No client here cancels. The table does that to the parked requests of a life that ends.
@@ -136,9 +136,9 @@ impl World {
                 self.ask(number, &Command::StartSession { client, connection, user: None, previous: None, id: None });
             }
         } else if let Ok(Outcome::SessionStarted { session }) = outcome {
-            server.session = Some(session);
+            server.session = Some(*session);
         } else {
-            self.client_hears(number, sequence, &outcome);
+            self.client_hears(number, sequence, outcome);
         }
     }
 }

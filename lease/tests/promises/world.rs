@@ -162,7 +162,10 @@ impl World {
         let entry = Entry { at: LogTime::from_millis(self.log_time), request, command };
         let effects = self.table.apply(&entry);
         if self.is_traced {
-            println!("{} ms: {entry:?}\n    {effects:?}", self.now);
+            #[expect(clippy::print_stdout, reason = "the run of one seed shows its log")]
+            {
+                println!("{} ms: {entry:?}\n    {effects:?}", self.now);
+            }
         }
         drop(self.table.take_touched());
         assert_eq!(self.table.violations(), 0);

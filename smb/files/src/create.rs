@@ -56,10 +56,10 @@ impl Volume {
             return Err(Error::Exists);
         }
         let descriptor = descriptor(&above)?;
-        let make = || lock.confirm().and_then(|()| make_entry(&parent, name, kind));
-        let opened = match make() {
+        let attempt = || lock.confirm().and_then(|()| make_entry(&parent, name, kind));
+        let opened = match attempt() {
             // The mount may still have an entry that another node has removed.
-            Err(Error::Exists) => parent.clear(name).and_then(|()| make()),
+            Err(Error::Exists) => parent.clear(name).and_then(|()| attempt()),
             opened => opened,
         }?;
         parent.added(name, opened.facts.stx_ino);

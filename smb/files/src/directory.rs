@@ -118,7 +118,7 @@ impl Directory {
             Presence::Unknown => self.volume.known().read(self),
         };
         let mut entries = 0;
-        let found = self.read_entries(item.as_deref(), |note| {
+        let found = Directory::read_entries(item.as_deref(), |note| {
             scan(&self.fd, name, Name::file, |entry, inode| {
                 entries += 1;
                 note(entry, inode);
@@ -132,7 +132,7 @@ impl Directory {
     }
 
     /// Lets `read` go through all entries, and caches those that it shows if the folder is small.
-    fn read_entries<T>(&self, item: Option<&Item>, read: impl FnOnce(&mut dyn FnMut(&CStr, u64)) -> Result<T>) -> Result<T> {
+    fn read_entries<T>(item: Option<&Item>, read: impl FnOnce(&mut dyn FnMut(&CStr, u64)) -> Result<T>) -> Result<T> {
         let Some(item) = item else { return read(&mut |_, _| ()) };
         let read = || {
             let mut entries = Vec::new();
@@ -259,7 +259,7 @@ impl Directory {
     /// Shows each of those names with its inode number. Returns the item under which the folder is cached, if it is.
     pub(super) fn list(&self, mut show: impl FnMut(Name, u64)) -> Result<Option<Arc<Item>>> {
         let item = self.cached();
-        self.read_entries(item.as_deref(), |note| {
+        Directory::read_entries(item.as_deref(), |note| {
             for entry in rustix::fs::Dir::read_from(&self.fd)? {
                 let entry = entry?;
                 note(entry.file_name(), entry.ino());

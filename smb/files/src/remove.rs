@@ -94,10 +94,10 @@ impl Volume {
             Ok(true) if self.mount().is_remote() => {
                 let volume = self.clone();
                 self.threads()
-                    .run_beside(move || volume.remove_belongings(id).unwrap_or_else(|error| warn_of_leftovers(id, &error)));
+                    .run_beside(move || volume.remove_belongings(id).unwrap_or_else(|error| warn_of_leftovers(id, error)));
             }
-            Ok(true) => self.remove_belongings(id).unwrap_or_else(|error| warn_of_leftovers(id, &error)),
-            Err(error) => warn_of_leftovers(id, &error),
+            Ok(true) => self.remove_belongings(id).unwrap_or_else(|error| warn_of_leftovers(id, error)),
+            Err(error) => warn_of_leftovers(id, error),
         }
     }
 
@@ -122,6 +122,6 @@ impl Volume {
 }
 
 /// The name is gone all the same, and nobody will ask for this id again. What is left only takes space.
-fn warn_of_leftovers(id: FileId, error: &Error) {
+fn warn_of_leftovers(id: FileId, error: Error) {
     tracing::warn!(%error, file = %id, "cannot remove a deleted file's streams or attributes; they still use space");
 }

@@ -72,9 +72,20 @@ impl Service {
             None => None,
         };
         let (attachment, reports) = (table.attachment(), Arc::new(Semaphore::new(REPORTS_MAX)));
-        let (changes, looks, locks, connection_last, stops) = Default::default();
-        let service =
-            Arc::new(Service { shares, table, near, changes, seed, looks, locks, attachment, reports, connection_last, stops });
+        let (changes, looks, unlocked, connection_last, stops) = Default::default();
+        let service = Arc::new(Service {
+            shares,
+            table,
+            near,
+            changes,
+            seed,
+            looks,
+            locks: unlocked,
+            attachment,
+            reports,
+            connection_last,
+            stops,
+        });
         Ok((Arc::clone(&service), Notices::new(service, notices)))
     }
 

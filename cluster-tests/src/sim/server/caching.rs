@@ -31,7 +31,9 @@ impl Server {
                 (life.promises.term(subject, now), asks.then(|| life.ask(self.id, now, Origin::Server, subject.request())))
             };
             drop(life);
-            asked.into_iter().for_each(|id| self.sent(id));
+            if let Some(id) = asked {
+                self.sent(id);
+            }
             if let Some(term) = term {
                 self.world.mark("answers from a node's cache");
                 self.world.tell(|judge| {
