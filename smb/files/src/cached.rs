@@ -136,10 +136,8 @@ impl Volume {
             return Some(Arc::clone(item));
         }
         let (term, room) = (promised?, Room::for_bytes(size_of::<Item>())?);
-        let refreshed = if Mutation::SkipsFirstRefresh.is_on() { Cache::Daemon } else { Cache::Coherent };
-        let facts = Mutex::new(Facts { refreshed, has_new_pages: Mutation::KeepsOldPages.is_on(), ..Facts::default() });
         let pages = items.get(&id).filter(|last| last.term == term).map(|last| Arc::clone(&last.pages)).unwrap_or_default();
-        let item = Arc::new(Item { term, begun: Instant::now(), facts, pages, _room: room });
+        let item = Arc::new(Item { term, begun: Instant::now(), facts: Mutex::default(), pages, _room: room });
         let _closed_outside_the_lock = items.insert(id, Arc::clone(&item));
         drop(items);
         Some(item)

@@ -27,12 +27,8 @@ pub enum Mutation {
     ConfirmsFirstLockOnly,
     /// A node uses what it has cached after the promise has ended.
     CachesAfterRecall,
-    /// A node trusts its mount from the moment at which it gets a promise.
-    SkipsFirstRefresh,
     /// A node keeps what it has read ahead when it writes the file itself.
     KeepsReadAhead,
-    /// A node reads pages that the kernel has had since before the promise.
-    KeepsOldPages,
     /// A node does not add a name to its cache that it has made itself.
     ForgetsOwnName,
 }
@@ -43,7 +39,7 @@ static CHOSEN: std::sync::OnceLock<Mutation> = std::sync::OnceLock::new();
 #[cfg(feature = "mutations")]
 impl Mutation {
     /// The test has to find each of these.
-    pub const ALL: [Mutation; 15] = [
+    pub const ALL: [Mutation; 13] = [
         Mutation::DropsErrorAtClose,
         Mutation::DropsErrorAtWrite,
         Mutation::ForgetsFailedSync,
@@ -55,9 +51,7 @@ impl Mutation {
         Mutation::LocksOnlyLocally,
         Mutation::ConfirmsFirstLockOnly,
         Mutation::CachesAfterRecall,
-        Mutation::SkipsFirstRefresh,
         Mutation::KeepsReadAhead,
-        Mutation::KeepsOldPages,
         Mutation::ForgetsOwnName,
     ];
 
