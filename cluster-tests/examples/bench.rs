@@ -84,7 +84,7 @@ enum Name {
     Create,
     /// File operations over SMB beside Debian's smbd, with Samba's own client.
     Files,
-    /// The same on ext4, GlusterFS and CephFS, beside Samba with CTDB. It needs root, and runs only if it is named.
+    /// File operations on ext4, GlusterFS and CephFS, beside Samba with CTDB. It needs root, and runs only if it is named.
     Storage,
     /// What SMB clients notice when a node is killed or hangs.
     Losses,

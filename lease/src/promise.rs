@@ -18,7 +18,7 @@ pub const PROMISES_SINCE: u32 = 8;
 /// No stream has a colon in its name.
 const STREAM: &str = ":promise";
 
-/// What a promise is about.
+/// The file, or the names or leases of a folder, that a promise covers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Subject {
     pub(crate) volume: VolumeId,

@@ -120,7 +120,7 @@ pub struct Options {
     pub think: Duration,
     /// The share of breaks that are never answered.
     pub silent: f64,
-    /// Whether the SMB servers ask for promises, and cache under them.
+    /// True if the SMB servers ask for promises, and cache under them.
     pub promises: bool,
     /// What can go wrong.
     pub faults: Vec<Fault>,

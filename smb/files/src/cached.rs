@@ -1,4 +1,4 @@
-//! What a node caches of a file or folder while the cluster promises that no other node changes it (docs/caching.md).
+//! A node caches a file or folder while the cluster promises that no other node changes it (docs/caching.md).
 //!
 //! An item lasts for one term of its promise, and for a second at most, because programs on the host tell nobody of their changes.
 
@@ -113,7 +113,7 @@ impl Item {
 }
 
 impl Volume {
-    /// What a promise for this file or folder is about. None if the node does not cache on this mount.
+    /// The subject of the promise for this file or folder. None if the node does not cache on this mount.
     fn subject(&self, id: FileId, kind: Kind) -> Option<Subject> {
         let (mount, key) = (self.mount(), FileKey { volume: self.id(), file: id, stream: None });
         let subject = if kind == Kind::File { Subject::file(&key) } else { Subject::names(Folder::from(key)) };
@@ -209,7 +209,7 @@ impl Volume {
         Ok(facts)
     }
 
-    /// What a client may ask of an open file or folder.
+    /// The sizes, times and attributes of an open file or folder.
     pub(super) fn stat_of(
         &self,
         file: impl AsFd,

@@ -37,7 +37,7 @@ pub(super) struct OpenFolder {
     _room: Arc<Room>,
 }
 
-/// What the cache says about a name.
+/// The result of looking a name up in the cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum CachedName<T> {
     Present(T),

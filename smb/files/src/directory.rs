@@ -53,7 +53,7 @@ impl Directory {
         Ok(Directory::known(Arc::new(fd), id, top, volume))
     }
 
-    /// The same for a directory whose id is known.
+    /// Takes over an open directory whose id is known.
     pub(super) fn known(fd: Arc<OwnedFd>, id: FileId, top: bool, volume: &Volume) -> Directory {
         Directory { fd, id, top, descriptors: Vec::new(), volume: volume.clone() }
     }
@@ -94,7 +94,7 @@ impl Directory {
         item.fill(look_up, |facts, entry| facts.names.note(name, entry.map(|entry| entry.stx_ino)))?.ok_or(Error::NotFound)
     }
 
-    /// The same past all caches. A change that could destroy another file relies on this.
+    /// Looks an entry up past all caches. A change that could destroy another file relies on this.
     pub(super) fn entry_now(&self, name: &Name) -> Result<Statx> {
         self.volume.mount().entry(self, Some(self.id), name)
     }

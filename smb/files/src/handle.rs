@@ -198,7 +198,7 @@ impl Handle {
         self.stat_past(self.mount_cache())
     }
 
-    /// The same, but sizes, times and the number of links may be as old as the cache of a FUSE daemon. It spares a round trip to the storage.
+    /// The attributes of the file. Sizes, times and the number of links may be as old as the cache of a FUSE daemon. It spares a round trip to the storage.
     pub fn stat_roughly(&self) -> Result<Stat> {
         self.stat_past(self.mount_cache().min(Cache::Kernel))
     }

@@ -57,7 +57,7 @@ pub(super) fn facts_at(directory: impl AsFd, name: &Name) -> Result<Statx> {
     Ok(statx(directory, name.on_host(), flags, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
 }
 
-/// The same past the kernel's cache of attributes.
+/// The attributes of an entry, past the kernel's cache.
 pub(super) fn synced_facts_at(directory: impl AsFd, name: &Name) -> Result<Statx> {
     let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::STATX_FORCE_SYNC;
     Ok(statx(directory, name.on_host(), flags, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)

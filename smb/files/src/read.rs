@@ -78,7 +78,7 @@ impl Handle {
         })
     }
 
-    /// The same as [`read_into`](Handle::read_into), from what the node has read ahead, without a call to the file system. None if that does not have the bytes.
+    /// Appends bytes that the node has read ahead to a buffer, without a call to the file system. None if the node does not have them.
     pub fn read_from_memory(&self, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> Option<usize> {
         let window = self.cached_data()?.facts().windows.find(offset, bytes)?;
         let data = window.read(offset, bytes)?;

@@ -172,7 +172,7 @@ impl Records {
         }
     }
 
-    /// What is stored for the file at this path. None if that takes a descriptor, or if the call fails.
+    /// The record of the file at this path. None if that takes a descriptor, or if the call fails.
     #[expect(clippy::option_option, reason = "a file need not have a record")]
     pub(super) fn read_at(&self, path: &Path) -> Option<Option<Record>> {
         let mut bytes = [0; LONG_BYTES];

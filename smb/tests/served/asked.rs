@@ -66,7 +66,7 @@ impl Counted {
         least
     }
 
-    /// The same for an operation whose last request shares an entry with the next operation. It does not on a busy machine, so this tries for longer.
+    /// Repeats an operation until it takes the expected entries. Its last request shares an entry with the next operation, but not on a busy machine.
     async fn until(&mut self, expected: u64, what: &str, mut operation: impl AsyncFnMut(&mut Peer, u32)) {
         let begun = Instant::now();
         loop {

@@ -101,7 +101,7 @@ pub(super) struct Life {
     pub(super) missing: BTreeMap<Generation, (u64, Duration)>,
     /// What it may do without asking, if it asks by itself.
     pub(super) free: FreeUses<Duration>,
-    /// What it may cache, if it asks by itself.
+    /// The server's promises, unless the SDK keeps them.
     pub(super) promises: Promises<Duration>,
     /// It has said that it knows what that is.
     pub(super) uses_freely: bool,
