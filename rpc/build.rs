@@ -7,11 +7,12 @@ use prost::Message as _;
 
 /// Between nodes: the crate `tenure-sdk` has the others.
 const PEER: &str = "proto/tenure/peer/v1/peer.proto";
-const FILES: [&str; 5] = [
+const FILES: [&str; 6] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
     "proto/tenure/v1/admin.proto",
+    "proto/tenure/v1/catalog.proto",
     PEER,
 ];
 

@@ -31,6 +31,7 @@ mod nfs_lock;
 mod open;
 mod operate;
 mod oplock;
+mod order;
 mod parent;
 mod park;
 mod policy;
@@ -99,7 +100,7 @@ impl State {
         step.expire();
         match (&entry.request, &entry.command) {
             (Some(request), command) => step.request(request, command),
-            (None, Command::Configure(settings)) => step.state.configure(settings.clone()),
+            (None, Command::Configure(settings)) => step.state.configure_below_catalog(settings.clone()),
             (None, Command::RaiseRules { level }) => step.state.raise_rules(*level),
             (None, Command::BreakLease { client, key, into }) => step.break_lease(*client, *key, *into),
             (None, Command::Evict { client }) => step.evict(*client),

@@ -3,6 +3,7 @@
 mod address;
 mod caching;
 pub mod case;
+mod catalog;
 mod command;
 mod custody;
 mod effect;
@@ -12,6 +13,7 @@ mod id;
 pub mod limits;
 pub mod mutation;
 mod oplock;
+mod order;
 mod outcome;
 mod promise;
 mod range;
@@ -20,6 +22,7 @@ mod time;
 
 pub use address::{AddressOffer, Loan, address_from_bytes, address_to_bytes};
 pub use caching::{Caching, HANDLE_CACHING, READ_CACHING, UnknownCaching, WRITE_CACHING};
+pub use catalog::{CATALOG_CHANGE_BYTES_MAX, CATALOG_SINCE, Catalog, CatalogChange, CatalogKey, CatalogPiece, CatalogShares};
 pub use command::{
     Access, AppInstance, AppInstanceVersion, Command, Delegation, Disposition, DurableRequest, Entry, ForeignAccess, LeaseRequest,
     LeaseRequestV2, NfsLock, NfsOwner, NfsUnlock, Open, Operation, Reconnect, Request, Share,
@@ -35,6 +38,7 @@ pub use id::{
     NfsOwnerId, NodeId, NoticeNumber, OpenId, RequestId, Sequence, ServerId, SessionId, ShareId, VolumeId,
 };
 pub use oplock::{OPLOCK_LEVEL_LEASE, OplockLevel};
+pub use order::Order;
 pub use outcome::{CreateAction, Durable, Grant, GrantV2, Limit, OpenedAs, Outcome, Rejection};
 pub use promise::{PROMISES_SINCE, Promises, Subject};
 pub use range::{ByteRange, Lock, LockOwner, LockSequence, RangeLock, Unlock};

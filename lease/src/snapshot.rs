@@ -8,15 +8,15 @@ mod restore;
 mod view;
 mod wire;
 
-pub(crate) use encode::RecordOf;
 #[cfg(test)]
 pub(crate) use encode::answer;
+pub(crate) use encode::{RecordOf, share_to_bytes};
 pub(crate) use hash::Digest;
 pub use hash::StateHash;
 pub use key::Group;
 pub use records::Records;
-pub(crate) use restore::each;
 pub use restore::{Piece, RestoreError};
+pub(crate) use restore::{each, share_from_bytes};
 pub use view::View;
 pub(crate) use view::each_of_file;
 
@@ -25,7 +25,7 @@ pub(crate) use view::each_of_file;
 pub struct Record {
     /// Begins with the prefix of the record's group ([`Group::prefix`]) and sorts as the ids do.
     pub key: Vec<u8>,
-    /// A versioned prost message of at most [`VALUE_BYTES_MAX`] bytes.
+    /// A versioned prost message, or a part of a record of the catalog, of at most [`VALUE_BYTES_MAX`] bytes.
     pub value: Vec<u8>,
 }
 

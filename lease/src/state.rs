@@ -2,6 +2,7 @@
 
 mod addresses;
 mod below;
+mod catalog;
 mod client;
 mod clients;
 mod custody;
@@ -36,6 +37,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
+use crate::catalog::Catalog;
 use crate::custody::Folder;
 use crate::id::{ClientGuid, Incarnation, ServerId, ShareId};
 use crate::settings::{Settings, ShareSettings};
@@ -85,7 +87,8 @@ pub use who::{FileInfo, ParkedInfo};
 /// | 6 | folders are lent to servers ([`Custodian`](crate::Custodian)) |
 /// | 7 | a new table gets a [seed](State::seed); `Evict` frees NFS locks; two faults of free use beside NFS are mended; the server of a removed node is [not listed](State::listed_servers) |
 /// | 8 | servers cache files and folders under [promises](crate::Promises) |
-pub const RULE_LEVEL: u32 = 8;
+/// | 9 | the table keeps a [catalog](crate::Catalog), and carries out [orders](crate::Order) |
+pub const RULE_LEVEL: u32 = 9;
 /// From this rule level on a table gets a [seed](State::seed) when its first server starts.
 pub const SEED_SINCE: u32 = 7;
 /// From this rule level on [`Command::Evict`](crate::Command::Evict) also frees the client's NFS locks.
@@ -126,6 +129,7 @@ const CLIENT_GROUPS: usize = 8;
 pub struct State {
     meta: Meta,
     settings: Arc<Settings>,
+    catalog: Catalog,
     /// What ends by itself, and when.
     periods: BTreeMap<Period, LogTime>,
     lent: Arc<BTreeMap<Folder, Custody>>,
@@ -164,6 +168,7 @@ impl State {
         State {
             meta,
             settings: Arc::default(),
+            catalog: Catalog::default(),
             periods: BTreeMap::new(),
             lent: Arc::default(),
             servers: BTreeMap::new(),
@@ -234,6 +239,7 @@ impl State {
         View {
             meta: self.meta,
             settings: Arc::clone(&self.settings),
+            catalog: self.catalog.clone(),
             periods: self.periods.clone(),
             lent: Arc::clone(&self.lent),
             servers: self.servers.clone(),

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod bundle;
+pub(crate) mod catalog;
 mod clients;
 mod contended;
 mod doctor;
@@ -14,7 +15,10 @@ mod leases;
 mod locks;
 mod members;
 mod operator;
+mod overview;
+pub(crate) mod records;
 mod servers;
+mod sessions;
 mod snapshot;
 mod status;
 mod survey;
@@ -28,17 +32,21 @@ use std::path::Path;
 use rpc::Tls;
 use rpc::client::Admin;
 
+use crate::catalog::Kind;
 use crate::cli::{
-    Address, AddressMove, Break, Bundle, Client, File, Leader, Lease, Lock, Member, Node, Remote, Server, Snapshot, State,
-    StatusArgs, Upgrade, Watch,
+    Address, AddressMove, Break, Bundle, Client, DEFAULT_ENDPOINT, File, Leader, Lease, Lock, Member, Node, Remote, Server,
+    Session, Snapshot, State, StatusArgs, Upgrade, Watch,
 };
+use crate::config::LocalNode;
 use crate::exit::Failure;
 use crate::output::print;
 
 pub(crate) use addresses::move_address;
+pub(crate) use catalog::{apply, export, group, import, share, token};
 pub(crate) use domain::domain;
 pub(crate) use hash::compare;
 pub(crate) use leases::{LeaseReport, file_key, pages};
+pub(crate) use overview::{Overview, add_sample, overview};
 pub(crate) use status::ClusterReport;
 use status::MembersReport;
 pub(crate) use survey::survey;
@@ -48,9 +56,24 @@ pub(crate) fn certificates(folder: Option<&Path>) -> Result<Option<Tls>, Failure
     folder.map(Tls::load).transpose().map_err(|error| Failure::Usage(error.to_string()))
 }
 
+/// The cluster that a command is for. On a machine that `tenure init` or `tenure join` has set up, that is its own by default.
 fn cluster(remote: &Remote) -> Result<Admin, Failure> {
+    let remote = with_defaults_of(&LocalNode::of_machine(), remote, false);
     let tls = certificates(remote.tls.as_deref())?;
     Ok(Admin::new(&remote.endpoints, remote.timeout.0).through(tls.map(|tls| tls.dialer())))
+}
+
+/// Fills in the endpoint and the certificate of a node that has an operator's certificate. With `always` any node gives its endpoint.
+pub(crate) fn with_defaults_of(node: &LocalNode, remote: &Remote, always: bool) -> Remote {
+    let (mut remote, operator) = (remote.clone(), node.operator());
+    let is_default = remote.endpoints == [DEFAULT_ENDPOINT];
+    if let Some(own) = node.endpoint.clone().filter(|_| is_default && (always || operator.is_some())) {
+        remote.endpoints = vec![own];
+    }
+    // Another cluster on this machine, such as that of the demo, talks plain text.
+    let may_be_own = |endpoint: &String| !rpc::tls::is_loopback(endpoint) || node.endpoint.as_ref() == Some(endpoint);
+    remote.tls = remote.tls.take().or(operator.filter(|_| remote.endpoints.iter().any(may_be_own)));
+    remote
 }
 
 /// `tenure status`.
@@ -98,17 +121,30 @@ pub(crate) async fn watch(asked: &Watch) -> Result<(), Failure> {
 }
 
 /// `tenure server`.
-pub(crate) async fn server(verb: &Server) -> Result<(), Failure> {
-    let Server::List(remote) = verb;
-    print(&servers::list(&cluster(remote)?, remote.timeout.0).await?, remote.output)
+pub(crate) async fn server(verb: Server) -> Result<(), Failure> {
+    match verb {
+        Server::List(remote) => print(&servers::list(&cluster(&remote)?, remote.timeout.0).await?, remote.output),
+        Server::Set(asked) => catalog::set(Kind::Server, "", asked.settings, &asked.how).await,
+        Server::Show(remote) => records::show(Kind::Server, "", &remote).await,
+    }
+}
+
+/// `tenure session`.
+pub(crate) async fn session(verb: &Session) -> Result<(), Failure> {
+    let Session::List(asked) = verb;
+    print(&sessions::list(&cluster(&asked.remote)?, asked.limit).await?, asked.remote.output)
 }
 
 /// `tenure address`.
-pub(crate) async fn address(verb: &Address) -> Result<(), Failure> {
+pub(crate) async fn address(verb: Address) -> Result<(), Failure> {
     match verb {
-        Address::List(remote) => print(&survey(&cluster(remote)?, remote.timeout.0).await?.pool(), remote.output),
+        Address::Add(asked) => catalog::add_address(&asked).await,
+        Address::Set(asked) => catalog::set(Kind::Address, &asked.record.name, asked.settings, &asked.record.how).await,
+        Address::Remove(asked) => catalog::remove(Kind::Address, &asked.name, &asked.how).await,
+        Address::Show(asked) => records::show(Kind::Address, &asked.name, &asked.remote).await,
+        Address::List(remote) => print(&survey(&cluster(&remote)?, remote.timeout.0).await?.pool(), remote.output),
         Address::Move(AddressMove { address, node, remote }) => {
-            move_address(&cluster(remote)?, *address, node.0, remote.timeout.0).await?;
+            move_address(&cluster(&remote)?, address, node.0, remote.timeout.0).await?;
             print(
                 &members::Done { change: "moved", node: node.to_string(), message: format!("{node} has {address}") },
                 remote.output,
@@ -152,8 +188,10 @@ pub(crate) async fn client(verb: &Client) -> Result<(), Failure> {
 
 /// `tenure file`.
 pub(crate) async fn file(verb: &File) -> Result<(), Failure> {
-    let File::Who(who) = verb;
-    print(&who::who(&cluster(&who.remote)?, who).await?, who.remote.output)
+    match verb {
+        File::Who(who) => print(&who::who(&cluster(&who.remote)?, who).await?, who.remote.output),
+        File::Close(asked) => print(&sessions::close(&cluster(&asked.remote)?, asked).await?, asked.remote.output),
+    }
 }
 
 /// `tenure lock`.

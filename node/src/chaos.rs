@@ -1,5 +1,6 @@
 //! `tenure chaos`: a cluster is broken in every way, while clients fight for files; what they saw is checked, and a report written.
 
+mod catalog;
 mod client;
 mod faults;
 mod figures;
@@ -20,6 +21,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use clap::ValueEnum as _;
+use futures::future::OptionFuture;
 use lease::{ServerId, VolumeId};
 use rand::RngExt as _;
 use rpc::client::Admin;
@@ -197,19 +199,19 @@ async fn own(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> 
             other_build: chaos.other_build.clone(),
             upgrades: 0,
         };
-        let made = trouble.make(until, enough).await;
-        let whole = async {
-            made?;
-            for node in addresses.keys() {
-                caught_up(&stage, &addresses, *node).await?;
-            }
-            Ok(())
+        let (cluster, calm) = (target.operator(PATIENCE), CancellationToken::new());
+        let faults = async {
+            let _calm = calm.drop_guard_ref();
+            recovered(&stage, trouble.make(until, enough).await).await
         };
-        let whole = tokio::time::timeout(PATIENCE, whole).await;
-        (
-            trouble.faults.made,
-            whole.unwrap_or_else(|_| Err(Failure::Refused("the cluster did not fully recover after the last fault".to_owned()))),
-        )
+        // A cluster with a node of another build may be below the rule level of the catalog.
+        let changes = OptionFuture::from(chaos.other_build.is_none().then(|| catalog::churn(&cluster, &calm)));
+        let (whole, changes) = tokio::join!(faults, changes);
+        let changes = changes.transpose().map_err(Failure::Refused);
+        if let Ok(Some(made)) = changes {
+            timeline.tell(format!("The catalog has taken {} meanwhile, and has lost none.", crate::output::count(made, "change")));
+        }
+        (trouble.faults.made, whole.and(changes.map(drop)))
     })
     .await?;
     if let Err(why) = stage.strike().await {
@@ -219,6 +221,20 @@ async fn own(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> 
         outcome.run.logs = stage.save_logs(|node| chaos.report.with_extension(format!("{node}.log")))?;
     }
     outcome.report()
+}
+
+/// Waits until every node has caught up after the last fault, unless making the faults has failed.
+async fn recovered(stage: &Stage, made: Result<(), Failure>) -> Result<(), Failure> {
+    made?;
+    let addresses = stage.addresses();
+    let whole = async {
+        for node in addresses.keys() {
+            caught_up(stage, &addresses, *node).await?;
+        }
+        Ok(())
+    };
+    let whole = tokio::time::timeout(PATIENCE, whole).await;
+    whole.unwrap_or_else(|_| Err(Failure::Refused("the cluster did not fully recover after the last fault".to_owned())))
 }
 
 /// A cluster of somebody else, who breaks it himself unless he has named faults.

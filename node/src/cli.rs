@@ -1,11 +1,14 @@
 //! The command line.
 
+mod catalog;
 mod cert;
 mod chaos;
 mod cluster;
 mod domain;
+mod files;
 mod operator;
 mod serve;
+mod setup;
 mod snapshot;
 mod user;
 mod value;
@@ -19,14 +22,17 @@ use crate::config::{Id, Period};
 pub(crate) use value::FileName;
 use value::{caching, client, endpoint, file_name, key, server};
 
+pub(crate) use catalog::{AddressAdd, Apply, Changing, DomainSet, Export, Group, Import, Share, setting};
 pub(crate) use cert::{Cert, CertInit, CertIssue};
 pub(crate) use chaos::{Chaos, Fault};
 pub(crate) use cluster::{Address, AddressMove, Break, Bundle, Node, NodeOne, Server, StatusArgs, Upgrade, Watch};
-pub(crate) use domain::Domain;
+pub(crate) use domain::{Domain, DomainCheck};
+pub(crate) use files::{File, FileClose, FileWho, Session};
 pub(crate) use operator::{Client, ClientEvict, ClientList, Consent, LeaseBreak};
 pub(crate) use serve::Serve;
+pub(crate) use setup::{Init, Join, Machine};
 pub(crate) use snapshot::{Snapshot, SnapshotRestore, SnapshotSave};
-pub(crate) use user::{User, UserFile, UserOne};
+pub(crate) use user::{User, UserFile};
 
 /// Tenure: leases of SMB clients that survive the loss of a server
 #[derive(Debug, Parser)]
@@ -36,6 +42,9 @@ pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) verb: Verb,
 }
+
+/// The node that a command asks, unless the machine's own configuration names another.
+pub(crate) const DEFAULT_ENDPOINT: &str = "127.0.0.1:7101";
 
 const EXIT_CODES: &str = "\
 Exit codes: 0 done, 1 refused or failed, 2 wrong use or configuration, 3 the cluster or a node could not be reached in time.";
@@ -47,8 +56,33 @@ pub(crate) enum Verb {
     Demo(Demo),
     /// Inject faults into a test cluster on this machine, and check that no client lost anything
     Chaos(Chaos),
+    /// Set this machine up as the first node of a new cluster, and print a token for the next one
+    Init(Init),
+    /// Set this machine up as a further node of the cluster that has made the token
+    Join(Join),
+    /// Print a token with which one more machine can join, within an hour
+    Token(Remote),
     /// Run a node
     Serve(Box<Serve>),
+    /// Add, change, remove or list shares
+    #[command(subcommand)]
+    Share(Share),
+    /// Manage the users that may log on to SMB with a password
+    #[command(subcommand)]
+    User(User),
+    /// Manage groups of those users
+    #[command(subcommand)]
+    Group(Group),
+    /// Print the catalog of shares, users, groups and addresses as TOML
+    Export(Export),
+    /// Make the catalog equal to a file, all of it or nothing
+    Apply(Apply),
+    /// Move records from elsewhere into the catalog
+    #[command(subcommand)]
+    Import(Import),
+    /// List the sessions of SMB clients on all nodes
+    #[command(subcommand)]
+    Session(Session),
     /// Show the cluster: leader, members, how many failures it survives, how many leases it holds
     Status(StatusArgs),
     /// Check the cluster for current and upcoming problems
@@ -69,13 +103,13 @@ pub(crate) enum Verb {
     /// List byte-range locks
     #[command(subcommand)]
     Lock(Lock),
-    /// Show who has a file open
+    /// Show who has a file open, or close an open
     #[command(subcommand)]
     File(File),
-    /// List SMB servers
+    /// List SMB servers, or change the settings of all of them
     #[command(subcommand)]
     Server(Server),
-    /// List the addresses of the pool, or move one
+    /// Add, remove, list or move the addresses of the pool
     #[command(subcommand)]
     Address(Address),
     /// List the nodes, drain one before you stop it, or resume it
@@ -101,10 +135,7 @@ pub(crate) enum Verb {
     /// Make certificates
     #[command(subcommand)]
     Cert(Cert),
-    /// Manage the users that may log on to SMB with a password
-    #[command(subcommand)]
-    User(User),
-    /// Check the setup for Kerberos logons
+    /// Set up and check Kerberos logons
     #[command(subcommand)]
     Domain(Domain),
     /// Print the version
@@ -152,14 +183,14 @@ pub(crate) struct Demo {
 /// How to reach the cluster, and how to print what it says.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Remote {
-    /// A node, as host:port; give several in case one is down
+    /// A node, as host:port; give several in case one is down. After tenure init or join, the default is this machine's node
     #[arg(
         long = "endpoint",
         short = 'e',
         env = "TENURE_ENDPOINTS",
         value_name = "HOST:PORT",
         value_delimiter = ',',
-        default_value = "127.0.0.1:7101",
+        default_value = DEFAULT_ENDPOINT,
         value_parser = endpoint
     )]
     pub(crate) endpoints: Vec<String>,
@@ -270,33 +301,6 @@ pub(crate) struct LockList {
     pub(crate) stale: bool,
     #[command(flatten)]
     pub(crate) remote: Remote,
-}
-
-/// See [`Verb::File`].
-#[derive(Debug, Subcommand)]
-pub(crate) enum File {
-    /// Show who has a file open: its opens, leases, oplocks and waiting requests
-    Who(FileWho),
-}
-
-/// See [`File::Who`].
-#[derive(Debug, Args)]
-pub(crate) struct FileWho {
-    /// A UNC path, an smb:// address, the path on a node or within the share, or vol1/<32 hexadecimal digits>
-    #[arg(value_name = "FILE")]
-    pub(crate) file: String,
-    /// Accept the answer of a single node, even if it is behind or cut off from the majority
-    #[arg(long)]
-    pub(crate) stale: bool,
-    #[command(flatten)]
-    pub(crate) remote: Remote,
-}
-
-impl FileWho {
-    /// The file, if it is written as its id. What is not quite that is a path.
-    pub(crate) fn key(&self) -> Option<lease::FileKey> {
-        value::exact_file(&self.file).ok()
-    }
 }
 
 /// See [`Verb::Member`].

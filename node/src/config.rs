@@ -4,6 +4,7 @@ mod check;
 mod error;
 mod exposure;
 mod file;
+mod local;
 pub(crate) mod log_filter;
 mod loose;
 mod near;
@@ -27,13 +28,15 @@ use raft::types::NodeId;
 pub(crate) use self::check::CLUSTER_BYTES_MAX;
 pub(crate) use error::ConfigError;
 pub(crate) use file::{File, Id, LogFormat};
+pub(crate) use local::{DEFAULT_FILE, LocalNode};
+pub(crate) use near::nearest;
 pub(crate) use overrides::{Overrides, suspicious_variables};
 use place::Place;
 pub(crate) use place::is_address;
 pub(crate) use share::NamedShare;
 use share::Share;
 pub(crate) use smb::Smb;
-pub(crate) use units::{Period, Size};
+pub(crate) use units::{Period, Size, truth};
 
 /// What a node runs with. Each value is possible, and they go together.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,6 +55,8 @@ pub(crate) struct Config {
     pub(crate) join: Vec<String>,
     /// Folder with its certificates; none for plain text.
     pub(crate) tls: Option<PathBuf>,
+    /// The folders below which the catalog may have shares.
+    pub(crate) share_roots: Vec<PathBuf>,
     /// Whether plain text is allowed where other machines reach the node.
     pub(crate) plaintext: bool,
     /// Whether operators may have it break itself.
@@ -133,19 +138,6 @@ impl Config {
         (config, faults)
     }
 
-    /// The file of users that a configuration file names, and the node's data folder. What is wrong with the rest of it does not matter.
-    pub(crate) fn users_of(path: &Path) -> Result<(PathBuf, Option<PathBuf>), ConfigError> {
-        let (file, faults) = read::file(path);
-        let unnamed = || {
-            let (path, example) = (path.display(), "users = \"/etc/tenure/users\" below [smb]");
-            ConfigError::Relation(format!("{path} names no file of users: write {example}, or pass --file"))
-        };
-        match (file.smb.and_then(|smb| smb.users), faults.into_iter().next()) {
-            (Some(users), _) => Ok((users, file.data)),
-            (None, fault) => Err(fault.unwrap_or_else(unnamed)),
-        }
-    }
-
     /// A configuration in which every key has a value, as the documents show it.
     pub(crate) fn example() -> Config {
         let node = NodeId::new;
@@ -158,6 +150,7 @@ impl Config {
             data: PathBuf::from("/var/lib/tenure"),
             join: Vec::new(),
             tls: Some(PathBuf::from("/etc/tenure/tls")),
+            share_roots: check::SHARE_ROOTS.map(PathBuf::from).into(),
             plaintext: false,
             chaos_may_break_this_node: false,
             http: Some(SocketAddr::from(([127, 0, 0, 1], 7102))),
@@ -195,6 +188,7 @@ impl Config {
             data: Some(self.data.clone()),
             join: Some(self.join.clone()),
             tls: self.tls.clone(),
+            share_roots: Some(self.share_roots.clone()),
             plaintext: Some(self.plaintext),
             chaos_may_break_this_node: Some(self.chaos_may_break_this_node),
             break_timeout: Some(Period(self.rules.break_timeout)),

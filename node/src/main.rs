@@ -1,6 +1,8 @@
 //! The binary `tenure`: a node, the operator's commands, and the demonstration.
 
 mod admin;
+mod authority;
+mod catalog;
 mod cert;
 mod chaos;
 mod cli;
@@ -12,13 +14,16 @@ mod file_path;
 mod generate;
 mod html;
 mod interrupt;
+mod kept;
 mod ledger;
 mod nodes;
 mod output;
 mod serve;
+mod setup;
 mod stage;
 mod telemetry;
 mod timeline;
+mod token;
 mod user;
 
 use std::ffi::OsStr;
@@ -68,6 +73,15 @@ fn run(verb: Verb) -> Result<(), Failure> {
     match verb {
         Verb::Demo(demo) => demo::run(&demo),
         Verb::Chaos(chaos) => chaos::run(&chaos),
+        Verb::Init(asked) => setup::init(&asked),
+        Verb::Join(asked) => ask(setup::join(&asked)),
+        Verb::Token(remote) => ask(admin::token(&remote)),
+        Verb::Share(verb) => ask(admin::share(verb)),
+        Verb::Group(verb) => ask(admin::group(verb)),
+        Verb::Export(asked) => ask(admin::export(&asked)),
+        Verb::Apply(asked) => ask(admin::apply(&asked)),
+        Verb::Import(verb) => ask(admin::import(&verb)),
+        Verb::Session(verb) => ask(admin::session(&verb)),
         Verb::Serve(serve) => serve::run(*serve),
         Verb::Status(asked) => ask(admin::status(&asked)),
         Verb::Doctor(remote) => ask(admin::doctor(&remote)),
@@ -80,15 +94,15 @@ fn run(verb: Verb) -> Result<(), Failure> {
         Verb::Client(verb) => ask(admin::client(&verb)),
         Verb::File(verb) => ask(admin::file(&verb)),
         Verb::Lock(verb) => ask(admin::lock(&verb)),
-        Verb::Server(verb) => ask(admin::server(&verb)),
-        Verb::Address(verb) => ask(admin::address(&verb)),
+        Verb::Server(verb) => ask(admin::server(verb)),
+        Verb::Address(verb) => ask(admin::address(verb)),
         Verb::Node(verb) => ask(admin::node(&verb)),
         Verb::Member(verb) => ask(admin::member(&verb)),
         Verb::Leader(verb) => ask(admin::leader(&verb)),
         Verb::State(verb) => ask(admin::state(&verb)),
         Verb::Snapshot(verb) => ask(admin::snapshot(verb)),
         Verb::Cert(verb) => cert::run(&verb),
-        Verb::User(verb) => user::run(&verb),
+        Verb::User(verb) => ask(user::run(verb)),
         Verb::Domain(verb) => ask(admin::domain(verb)),
         Verb::Version => output::line(concat!("tenure ", env!("CARGO_PKG_VERSION"))),
         Verb::Completions { shell } => generate::completions(shell),

@@ -53,13 +53,28 @@ pub(crate) fn table(columns: &[&str], rows: impl IntoIterator<Item = Vec<String>
 }
 
 /// Escapes control characters, with which a name that a user has chosen could steer the terminal.
-fn printable(text: &str) -> String {
+pub(crate) fn printable(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
 }
 
 /// A number and its noun: `1 lease`, `2 leases`.
 pub(crate) fn count(number: u64, noun: &str) -> String {
     if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
+}
+
+/// A number of bytes in its largest unit, with up to three digits: `1.5 MiB`.
+pub(crate) fn bytes(amount: f64) -> String {
+    let units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+    let scaled = std::iter::successors(Some(amount), |amount| Some(amount / 1024.0)).zip(units);
+    let (amount, unit) = scaled.clone().find(|(amount, _)| *amount < 1000.0).or(scaled.last()).unwrap_or((amount, "B"));
+    format!("{} {unit}", if amount < 100.0 && unit != "B" { (amount * 10.0).round() / 10.0 } else { amount.round() })
+}
+
+/// The top of a chart's axis for values up to this one. It and its half are round numbers of their unit.
+pub(crate) fn axis_top(most: f64, of_bytes: bool) -> f64 {
+    let step: f64 = if of_bytes { 1024.0 } else { 1000.0 };
+    let round = [2.0, 4.0, 10.0, 20.0, 40.0, 100.0, 200.0, 400.0, step];
+    (0..6).flat_map(|power| round.map(|top| top * step.powi(power))).find(|top| *top >= most).unwrap_or(most)
 }
 
 /// A length of time in its largest unit.

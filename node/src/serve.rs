@@ -2,6 +2,7 @@
 
 mod absence;
 mod broken;
+mod catalog;
 mod check;
 mod chronicle;
 mod deadline;
@@ -58,7 +59,7 @@ pub(crate) fn run(serve: Serve) -> Result<(), Failure> {
         let _telemetry = telemetry::start(&config)?;
         raise_limit_of_open_files();
         warn_of_variables();
-        life::live(config, serve.lifeline, serve.peer_addresses).await
+        life::live((config, serve.config), serve.lifeline, serve.peer_addresses).await
     });
     // Ending the tasks closes their ports and files. The exit would not, while Linux keeps the process for a file system that hangs.
     runtime.shutdown_timeout(TASKS_END_WITHIN);

@@ -17,8 +17,8 @@ use crate::exit::Failure;
 /// names one of them overrides this.
 const QUIET: &str = "openraft=error,sled=warn,h2=warn,hyper=warn,tower=warn,tonic=warn,opentelemetry=error";
 
-/// No filter hides that lines are missing.
-const ALWAYS: &str = "tenure::telemetry::stderr=warn";
+/// No filter hides the audit lines of shares, or that lines are missing.
+const ALWAYS: &str = "tenure::telemetry::stderr=warn,share_audit=info";
 
 static STOPPING: AtomicBool = AtomicBool::new(false);
 
@@ -47,7 +47,8 @@ pub(crate) fn start(config: &Config) -> Result<Telemetry, Failure> {
     let filter = EnvFilter::builder().parse(format!("{QUIET},{ALWAYS},{}", log_filter::with_aliases(filter))).map_err(|error| {
         Failure::Usage(format!("log.filter ({filter}) is not a valid filter: {error}; write as in \"info\" or \"warn,raft=debug\""))
     })?;
-    let lines = tracing_subscriber::fmt::layer().with_writer(stderr::Lines { wanted: true }).with_span_events(FmtSpan::NONE);
+    let lines =
+        tracing_subscriber::fmt::layer().with_writer(stderr::Lines(Some(stderr::Log::Node))).with_span_events(FmtSpan::NONE);
     let lines = match config.log_format {
         LogFormat::Text => lines.with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr())).boxed(),
         LogFormat::Json => lines.json().flatten_event(true).boxed(),

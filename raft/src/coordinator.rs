@@ -1,6 +1,7 @@
 //! The handle that everything outside works with.
 
 mod look;
+mod orders;
 mod start;
 
 use std::collections::BTreeMap;
@@ -72,6 +73,8 @@ struct Inner {
     peer: PeerEndpoint,
     /// Numbers the attachments, so that a later one cuts off an earlier one.
     attachments: AtomicU64,
+    /// Held while orders are entered.
+    ordering: tokio::sync::Mutex<()>,
     fatal: FatalSignal,
     stop: CancellationToken,
     tasks: TaskTracker,

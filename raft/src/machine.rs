@@ -63,6 +63,8 @@ pub struct Machine {
     /// Whether the state is kept on a disk: then what blocks runs on threads of its own, and what was touched is remembered for the
     /// next checkpoint.
     threads: bool,
+    /// The catalog after its latest change.
+    pub(crate) catalog: watch::Sender<lease::Catalog>,
     /// The last field, since who waits for its end waits for all that the state machine holds to be let go.
     progress: watch::Sender<Progress>,
 }

@@ -53,8 +53,15 @@ pub struct Member {
 
 /// What one Raft log entry carries: a batch of [`lease::Entry`], encoded once by the leader and then passed on as it is, to the
 /// disk, to the peers and to `apply`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Batch(pub Bytes);
+
+impl fmt::Debug for Batch {
+    /// Leaves the bytes out, since a change of the catalog can have secrets.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
 
 impl fmt::Display for Batch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

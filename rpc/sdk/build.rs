@@ -2,11 +2,12 @@
 
 use std::error::Error;
 
-const FILES: [&str; 4] = [
+const FILES: [&str; 5] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
     "proto/tenure/v1/admin.proto",
+    "proto/tenure/v1/catalog.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

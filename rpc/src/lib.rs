@@ -23,8 +23,10 @@ pub use identity::PEER_PROTOCOL;
 pub use near::{ENDANGERS_DATA, NearNames, NearPool, NearShares, NearTable, near_dialer};
 pub use peers::{PeerOptions, PeerTransport};
 pub use readiness::{Readiness, Ready};
-pub use server::{Activity, Incoming, Listener, ServeError, ServeOptions, incoming, serve, serve_connections};
-pub use service::Breakage;
+pub use server::{
+    Activity, Incoming, Listener, ServeError, ServeOptions, caller, for_caller, incoming, serve, serve_connections, serve_with,
+};
+pub use service::{AuditedCommand, Breakage};
 use tenure_sdk::convert;
 pub use tenure_sdk::tls::Tls;
 pub use tenure_sdk::{Connection, Dialer, Stream, text, tls};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-pub use tenure_sdk::limits::{FIELDS_PER_MESSAGE_MAX, MESSAGE_BYTES_MAX, REQUESTS_PER_MESSAGE_MAX};
+pub use tenure_sdk::limits::{CATALOG_MESSAGE_BYTES_MAX, FIELDS_PER_MESSAGE_MAX, MESSAGE_BYTES_MAX, REQUESTS_PER_MESSAGE_MAX};
 
 /// Bytes of one message between nodes: a batch of log entries has at most 1 MiB, and an append may carry several.
 pub const PEER_MESSAGE_BYTES_MAX: usize = 16 << 20;

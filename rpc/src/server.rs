@@ -19,6 +19,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
+use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::transport::server::{Connected, Router};
 use tower::layer::util::{Identity, Stack};
@@ -36,7 +37,7 @@ use crate::readiness::Readiness;
 use crate::service::{Admin, Breakage, Files, Leases, Peers, Shares};
 use crate::tls::Tls;
 use access::Access;
-pub use access::Listener;
+pub use access::{Listener, caller, for_caller};
 pub use activity::Activity;
 pub use incoming::{Incoming, incoming};
 
@@ -141,9 +142,23 @@ pub fn serve(
     options: ServeOptions,
     shutdown: CancellationToken,
 ) -> BoxFuture<'static, Result<(), ServeError>> {
+    serve_with(Routes::default(), listener, coordinator, options, shutdown)
+}
+
+/// Serves as [`serve`] does, and also these routes: the program's own implementations of the services in `catalog.proto`.
+///
+/// # Errors
+/// [`ServeError`]
+pub fn serve_with(
+    routes: Routes,
+    listener: TcpListener,
+    coordinator: Coordinator,
+    options: ServeOptions,
+    shutdown: CancellationToken,
+) -> BoxFuture<'static, Result<(), ServeError>> {
     async move {
         let incoming = incoming(listener, options.connections_max, options.tls.clone()).boxed();
-        serve_connections(incoming, coordinator, options, shutdown).await
+        serve_routes(routes, incoming, coordinator, options, shutdown).await
     }
     .boxed()
 }
@@ -161,8 +176,18 @@ pub async fn serve_connections<C>(
 where
     C: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
 {
+    serve_routes(Routes::default(), incoming, coordinator, options, shutdown).await
+}
+
+async fn serve_routes<C: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static>(
+    routes: Routes,
+    incoming: impl Stream<Item = io::Result<C>>,
+    coordinator: Coordinator,
+    options: ServeOptions,
+    shutdown: CancellationToken,
+) -> Result<(), ServeError> {
     let drain = options.drain;
-    let router = router(&coordinator, &options, &shutdown).await?;
+    let router = router(routes, &coordinator, &options, &shutdown).await?;
     let proving = prove(&coordinator, &options, &shutdown);
     let mut serving = std::pin::pin!(router.serve_with_incoming_shutdown(incoming, shutdown.clone().cancelled_owned()));
     tokio::select! {
@@ -187,6 +212,7 @@ async fn prove(coordinator: &Coordinator, options: &ServeOptions, shutdown: &Can
 
 /// All services with their limits.
 fn router<'a>(
+    routes: Routes,
     coordinator: &'a Coordinator,
     options: &'a ServeOptions,
     shutdown: &'a CancellationToken,
@@ -218,6 +244,7 @@ fn router<'a>(
             .initial_stream_window_size(1 << 20)
             .initial_connection_window_size(4 << 20)
             .layer(Access { listener: options.listener, activity: options.activity.clone() })
+            .add_routes(routes)
             .add_service(health)
             .add_service(reflection)
             .add_service(ShareServiceServer::new(Shares(options.shares.clone())).max_decoding_message_size(MESSAGE_BYTES_MAX))

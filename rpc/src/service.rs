@@ -9,7 +9,7 @@ mod shares;
 mod stopwatch;
 
 pub(crate) use admin::Admin;
-pub use admin::Breakage;
+pub use admin::{AuditedCommand, Breakage};
 pub(crate) use files::Files;
 pub(crate) use leases::Leases;
 pub(crate) use peers::{Peers, verb_to};

@@ -46,6 +46,11 @@ impl Config {
         smb_logon::Accounts { names: &self.names, users: &self.users, domain: self.domain.as_ref() }
     }
 
+    /// A domain that only the catalog has requires signatures too. Without them, a ticket that was copied from the network would work on another node.
+    pub(crate) fn requires_signing(&self) -> bool {
+        self.signing_required || self.domain.is_none() && self.users.domain().is_some()
+    }
+
     /// A server on this address, with defaults for everything else, and nothing served.
     pub fn new(listen: SocketAddr) -> Config {
         Config {

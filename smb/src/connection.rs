@@ -47,6 +47,9 @@ pub(crate) struct Connection {
     pub(crate) local: IpAddr,
     /// The client's own, for the log.
     pub(crate) peer: String,
+    pub(crate) peer_ip: Option<IpAddr>,
+    /// The server requires signatures. That stays as NEGOTIATE has announced it.
+    pub(crate) signing_required: bool,
     /// Room for the named pipes that are opened through it.
     pub(crate) pipes: Arc<tokio::sync::Semaphore>,
     negotiated: OnceLock<Negotiated>,
@@ -129,6 +132,8 @@ impl Connection {
             buffers: Arc::clone(buffers),
             local,
             peer: peer.to_owned(),
+            peer_ip: peer.parse::<std::net::SocketAddr>().ok().map(|peer| peer.ip().to_canonical()),
+            signing_required: config.requires_signing(),
             pipes: Arc::new(tokio::sync::Semaphore::new(crate::dcerpc::PIPES_PER_CONNECTION_MAX)),
             negotiated: OnceLock::new(),
             preauth: Mutex::new(PreauthHash::new()),

@@ -4,6 +4,7 @@ mod socket;
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -101,12 +102,18 @@ fn receive_cancel(life: &Life, connection: &Connection, (header, message): (&Hea
 /// Carries one request out. Returns its response.
 async fn answer(context: &mut Context, message: &[u8]) -> Vec<u8> {
     let mut out = vec![0; HEADER_LENGTH];
+    let (begun, mut share) = (Instant::now(), None);
     let answered = async {
         context.find_session(message)?;
+        share = context.share();
+        context.check_settings(share.as_deref())?;
         context.admit().await?;
         let span = tracing::trace_span!(target: TRACE_TARGET, "command", name = ?context.header.command);
         handler::answer(context, message, &mut out).instrument(span).await
     };
     let answered = answered.await;
+    if let Some(share) = share {
+        context.record(&share, answered.unwrap_or_else(|status| status), begun.elapsed());
+    }
     context.respond(answered, out)
 }

@@ -4,6 +4,7 @@ mod accept;
 mod admission;
 mod buffers;
 pub mod client;
+mod clients;
 mod config;
 mod connection;
 mod dcerpc;
@@ -22,12 +23,15 @@ mod server;
 mod session;
 mod tcp;
 
+pub use clients::{Clients, DIALECT_NAMES};
 pub use config::Config;
 pub use limits::{Limits, Refusal, UNREACHABLE_MAX, UNREACHABLE_MIN};
 pub use server::{Figures, Served, SmbServer, StartError};
-pub use smb_logon::{auth, domain};
+pub use smb_logon::{Accounts, Sid, auth, domain};
 pub use smb_service::budget::descriptor_refusals;
-pub use smb_service::{ShareConfig, Shares};
+pub use smb_service::{
+    AUDIT_TARGET, Fault, LATENCY_BOUNDS_MICROS, ServerRules, ShareConfig, ShareSource, ShareSpec, Shares, TrafficTotals,
+};
 pub use smb_wire::{crypto, inbound, wire};
 
 /// Files of a folder of the host, as SMB sees them.
@@ -41,5 +45,5 @@ pub mod files {
 
 /// The address pool: addresses that go to another node with their clients.
 pub mod pool {
-    pub use smb_pool::{Client, Holdings, Pool, PoolAddress, RESET_AFTER, RESET_WITHIN, check, remove, reset};
+    pub use smb_pool::{Client, Holdings, Pool, PoolAddress, RESET_AFTER, RESET_WITHIN, check, interface_for, remove, reset};
 }

@@ -1,11 +1,11 @@
 //! One life of this node's SMB server: its connections and sessions in one incarnation of the file service. When the life ends, all of them end, and
 //! the next begins with nothing.
 
+pub(crate) mod changes;
 mod channels;
 mod notices;
 mod opening;
 mod sessions;
-pub(crate) mod users;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -70,6 +70,11 @@ impl Life {
     pub(crate) fn counts(&self) -> (usize, usize) {
         let sessions = self.sessions();
         (sessions.len(), sessions.all().map(|session| session.open_count()).sum())
+    }
+
+    /// All sessions, in no order.
+    pub(crate) fn all_sessions(&self) -> Vec<Arc<Session>> {
+        self.sessions().all().cloned().collect()
     }
 
     /// Ends the life in order.

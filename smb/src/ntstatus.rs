@@ -55,6 +55,11 @@ fn of_rejection(rejection: Rejection) -> NtStatus {
     }
 }
 
+/// True for the statuses that say that the file system is full or has failed, or that the cluster has not answered.
+pub(crate) fn is_of_storage(status: NtStatus) -> bool {
+    matches!(status, NtStatus::DISK_FULL | NtStatus::UNEXPECTED_IO_ERROR | NtStatus::FILE_NOT_AVAILABLE)
+}
+
 /// What a client is told when the host says no.
 pub(crate) fn of_file(error: Error) -> NtStatus {
     match error {

@@ -2,13 +2,14 @@
 
 mod find;
 mod reply;
+mod share;
 mod waiting;
 
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use lease::{LeaseKey, OpenId};
-use smb_service::Caller;
+use smb_service::{Audited, Caller};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::find::{check_signature, sealing_session, session_of};
@@ -43,6 +44,8 @@ pub(crate) struct Context {
     last: bool,
     /// Holds up breaks of what a CREATE is granted.
     opening: Option<OpeningGuard>,
+    /// Its actions that the audit log of its share records.
+    audited: Vec<Audited>,
 }
 
 /// What the elements of a compound hand on to those that are related (MS-SMB2 3.3.5.2.7.2).
@@ -66,8 +69,8 @@ impl Context {
             compound.related = Related::default();
         }
         let (life, connection) = (Arc::clone(life), Arc::clone(connection));
-        let (session, signer, tree, outstanding, opening) = Default::default();
-        Context { life, connection, header, frame, cancel, session, signer, tree, compound, outstanding, last, opening }
+        let (session, signer, tree, outstanding, opening, audited) = Default::default();
+        Context { life, connection, header, frame, cancel, session, signer, tree, compound, outstanding, last, opening, audited }
     }
 
     /// The request as the file service sees it.

@@ -9,16 +9,17 @@ use std::time::{Duration, Instant};
 use rpc::client::{Admin, ServerOptions};
 use rpc::{NearPool as _, NearTable, Ready};
 use smb_pool::{Listeners, Pool};
-use smb_service::{CONTENDED_PAUSE, OwnNode, Service, Shares};
+use smb_service::{CONTENDED_PAUSE, OwnNode, Service, ShareSource, Shares};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::accept::Acceptor;
+use crate::clients::Clients;
 use crate::config::Config;
 use crate::dcerpc::{self, MAPPER_PORT, Witness};
-use crate::life::{Life, users};
+use crate::life::{Life, changes};
 use crate::limits::{Refusal, Refusals};
 
 /// How long to wait before another life is tried, when the cluster did not take the last one.
@@ -108,12 +109,15 @@ impl SmbServer {
         let config = &self.acceptor.config;
         let Some(own) = config.witness else { return Ok(()) };
         let ip = match config.listen.ip() {
-            ip if pool.addresses.is_empty() => ip,
-            ip if ip.is_ipv4() && pool.addresses.iter().all(|address| address.ip.is_ipv4()) => Ipv4Addr::UNSPECIFIED.into(),
+            ip if pool.addresses().is_empty() => ip,
+            ip if ip.is_ipv4() && pool.addresses().iter().all(|address| address.ip.is_ipv4()) => Ipv4Addr::UNSPECIFIED.into(),
             std::net::IpAddr::V4(_) | std::net::IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
         };
-        let name =
-            config.domain.as_ref().and_then(|domain| domain.hosts().pop_first()).unwrap_or_else(|| config.names.dns().to_owned());
+        let name = config
+            .accounts()
+            .domain()
+            .and_then(|domain| domain.hosts().pop_first())
+            .unwrap_or_else(|| config.names.dns().to_owned());
         let witness = Arc::new(Witness::new(own.ip(), name));
         for address in [MAPPER_PORT, own.port()].map(|port| SocketAddr::new(ip, port)) {
             let listener = TcpListener::bind(address).await.map_err(|error| StartError::Listen { address, error })?;
@@ -164,7 +168,7 @@ impl SmbServer {
         let own = options.endpoints.first().filter(|_| config.near.is_some());
         let own = own.map(|endpoint| OwnNode { endpoint: endpoint.clone(), ready: pool.ready.clone() });
         tasks.spawn(live(served, (options, own), (alive, registered), stop.clone(), tasks.clone()));
-        tasks.spawn(users::follow(config.users.clone(), life.clone(), stop.clone()));
+        tasks.spawn(changes::follow(config.users.clone(), life.clone(), stop.clone()));
         let acceptor = Acceptor { address, config, counts, refusals, pool, life, closing, connections };
         tasks.spawn(acceptor.closing.clone().run_until_cancelled_owned(acceptor.clone().run(listener)));
         SmbServer { acceptor, service, stop, tasks }
@@ -173,6 +177,11 @@ impl SmbServer {
     /// Where it listens.
     pub fn address(&self) -> SocketAddr {
         self.acceptor.address
+    }
+
+    /// Its clients.
+    pub fn clients(&self) -> Clients {
+        Clients(self.acceptor.life.clone())
     }
 
     /// What it has at the moment.
@@ -202,6 +211,21 @@ impl SmbServer {
 /// Publishes what belongs to the present life. None between two lives.
 type Present<T> = watch::Sender<Option<Arc<T>>>;
 
+/// Registers an incarnation of a node that has caught up with the catalog.
+async fn register(
+    shares: &Arc<Shares>,
+    config: &Config,
+    options: &ServerOptions,
+    pause: Duration,
+) -> Result<(Arc<Service>, smb_service::Notices), rpc::client::ClientError> {
+    let catch_up = || futures::future::OptionFuture::from(shares.source().map(ShareSource::catch_up));
+    catch_up().await;
+    let begun = Service::start(Arc::clone(shares), config.near.clone(), options.clone(), pause).await?;
+    // A change waits only for the nodes that are registered, so one may have come in between.
+    catch_up().await;
+    Ok(begun)
+}
+
 /// Begins one life after the other.
 async fn live(
     (config, shares, refusals): (Arc<Config>, Arc<Shares>, Arc<Refusals>),
@@ -218,7 +242,7 @@ async fn live(
     let mut trying_since = Instant::now();
     while !stop.is_cancelled() {
         let begun = tokio::select! {
-            begun = Service::start(Arc::clone(&shares), config.near.clone(), options.clone(), pause) => begun,
+            begun = register(&shares, &config, &options, pause) => begun,
             () = stop.cancelled() => break,
         };
         let (service, notices) = match begun {
@@ -235,7 +259,12 @@ async fn live(
         registered.send_replace(Some(service));
         alive.send_replace(Some(Arc::clone(&life)));
         let heeding = tasks.spawn(Arc::clone(&life).heed(notices));
+        let mut is_behind = false;
         tokio::select! {
+            Some(()) = futures::future::OptionFuture::from(shares.source().map(ShareSource::fall_behind)) => {
+                tracing::warn!("dropping all SMB connections: the node does not follow the log, so it may miss a change of the catalog");
+                is_behind = true;
+            }
             ended = heeding => if let Err(error) = ended {
                 tracing::error!(%error, "the task that handles breaks and other notices failed; dropping all SMB connections");
             },
@@ -246,7 +275,7 @@ async fn live(
         alive.send_replace(None);
         registered.send_replace(None);
         trying_since = Instant::now();
-        if stop.is_cancelled() {
+        if stop.is_cancelled() || is_behind {
             life.stop().await;
         } else {
             life.drop_connections();

@@ -1,5 +1,7 @@
 //! Sessions and tree connects (MS-SMB2 3.3.1.8, 3.3.1.9).
 
+mod usage;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -11,6 +13,7 @@ use smb_logon::auth::Acceptor;
 use smb_service::Share;
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::usage::Usage;
 use crate::connection::Connection;
 use crate::crypto::{Cipher, Opener, Sealer, Signer, SigningAlgorithm};
 use crate::dcerpc::Pipes;
@@ -44,6 +47,7 @@ pub(crate) struct Session {
     pub(crate) keys: Keys,
     /// Whether what is not signed is refused.
     pub(crate) signing_required: bool,
+    pub(crate) usage: Usage,
     /// Session.ChannelList (MS-SMB2 3.3.1.8).
     channels: Mutex<BTreeMap<ConnectionId, Channel>>,
     /// What ends the requests that go on though their connection is lost; none once the session has ended.
@@ -91,6 +95,8 @@ pub(crate) struct Encryption {
 pub(crate) struct Tree {
     pub(crate) id: u32,
     pub(crate) target: Target,
+    /// The client was told to encrypt its requests on it, or has done so.
+    pub(crate) encrypts: AtomicBool,
 }
 
 /// What a tree connect leads to.
@@ -139,6 +145,7 @@ impl Session {
             settled,
             keys,
             signing_required,
+            usage: Usage::default(),
             channels: Mutex::new(BTreeMap::from([(connection.id, channel)])),
             kept_requests: Mutex::new(Some(Vec::new())),
             trees: Mutex::default(),
@@ -231,13 +238,23 @@ impl Session {
             return Err(NtStatus::INSUFFICIENT_RESOURCES);
         }
         let id = self.tree_last.fetch_add(1, Ordering::Relaxed).checked_add(1).ok_or(NtStatus::INSUFFICIENT_RESOURCES)?;
-        let tree = Arc::new(Tree { id, target });
+        let tree = Arc::new(Tree { id, target, encrypts: AtomicBool::new(false) });
         trees.insert(id, Arc::clone(&tree));
         Ok(tree)
     }
 
     pub(crate) fn tree(&self, id: u32) -> Result<Arc<Tree>, NtStatus> {
         self.trees.lock().get(&id).cloned().ok_or(NtStatus::NETWORK_NAME_DELETED)
+    }
+
+    /// Its tree connects to shares of files.
+    pub(crate) fn disk_trees(&self) -> Vec<(Arc<Tree>, Arc<Share>)> {
+        self.trees.lock().values().filter_map(|tree| Some((Arc::clone(tree), Arc::clone(tree.share().ok()?)))).collect()
+    }
+
+    /// The user's name, for people.
+    pub(crate) fn user_name(&self) -> &str {
+        if self.is_anonymous() { "anonymous" } else { self.usage.ticket_user().unwrap_or(&self.user) }
     }
 
     /// True if the session has a tree connect to a share that the node has stopped serving.

@@ -51,6 +51,8 @@ pub(super) fn digest_matches_records(state: &State) -> Result<(), Violation> {
     state.custodies().for_each(|(folder, custody)| digest.add(&RecordOf::Custody(folder, custody)));
     state.periods().for_each(|(period, until)| digest.add(&RecordOf::Period(period, until)));
     state.settings().shares.iter().for_each(|(id, share)| digest.add(&RecordOf::Share(*id, share)));
+    let catalog = state.catalog().bucket_ids().flat_map(|id| state.catalog().bucket(id));
+    catalog.flat_map(|(key, value)| RecordOf::of_catalog(key, value)).for_each(|record| digest.add(&record));
     state.clients().for_each(|client| digest.add(&RecordOf::Client(client)));
     state.sessions().for_each(|session| digest.add(&RecordOf::Session(session)));
     for file in state.files().iter() {

@@ -13,6 +13,7 @@ use prost::Message;
 
 use super::key::{self, Place};
 use super::wire;
+use crate::catalog::CatalogKey;
 use crate::custody::Folder;
 use crate::effect::Route;
 use crate::id::{Epoch, FileKey, LeaseKey, NoticeNumber, OpenId, Sequence, ServerId, SessionId, ShareId};
@@ -30,6 +31,8 @@ use crate::time::LogTime;
 pub(crate) enum RecordOf<'a> {
     Meta(&'a Meta, &'a Settings),
     Share(ShareId, &'a ShareSettings),
+    /// One part of a record of the catalog, with its number.
+    Catalog(CatalogKey, u64, &'a [u8]),
     Period(Period, LogTime),
     Custody(Folder, &'a Custody),
     Server(ServerId, &'a Server),
@@ -47,12 +50,18 @@ pub(crate) enum RecordOf<'a> {
     Handle(&'a FileKey, OpenId, &'a Handle),
 }
 
-impl RecordOf<'_> {
+impl<'a> RecordOf<'a> {
+    /// A record of the catalog, in parts that fit into a value.
+    pub(crate) fn of_catalog(key: CatalogKey, value: &'a [u8]) -> impl Iterator<Item = RecordOf<'a>> {
+        (0..).zip(value.chunks(super::VALUE_BYTES_MAX)).map(move |(number, part)| RecordOf::Catalog(key, number, part))
+    }
+
     /// Appends the key.
     pub(crate) fn write_key(&self, out: &mut Vec<u8>) {
         match self {
             RecordOf::Meta(..) => super::Group::Meta.write_prefix(out),
             RecordOf::Share(share, _) => key::write_share(*share, out),
+            RecordOf::Catalog(key, ..) => key::write_share(key.bucket(), out),
             RecordOf::Custody(folder, _) => super::Group::Custody(*folder).write_prefix(out),
             RecordOf::Period(period, _) => key::write_period(*period, out),
             RecordOf::Server(server, _)
@@ -80,6 +89,7 @@ impl RecordOf<'_> {
             | RecordOf::Client(_)
             | RecordOf::Session(_)
             | RecordOf::File(_) => Place::Head,
+            RecordOf::Catalog(key, number, _) => Place::Catalog(*key, *number),
             RecordOf::Answer(_, sequence, _) => Place::Answer(*sequence),
             RecordOf::Returning(_, number, _) => Place::Returning(*number),
             RecordOf::Promise(_, subject, _) => Place::Promise(*subject),
@@ -98,6 +108,7 @@ impl RecordOf<'_> {
         match self {
             RecordOf::Meta(part, settings) => write(&settings::meta(part, settings), out),
             RecordOf::Share(_, part) => write(&settings::share(part), out),
+            RecordOf::Catalog(_, _, part) => out.extend_from_slice(part),
             RecordOf::Custody(_, part) => write(&custody(part), out),
             RecordOf::Period(_, until) => write(&foreign::period(*until), out),
             RecordOf::Server(_, part) => write(&server(part), out),
@@ -123,6 +134,11 @@ impl RecordOf<'_> {
         self.write_value(&mut value);
         super::Record { key, value }
     }
+}
+
+/// The settings of a share as the value of its record.
+pub(crate) fn share_to_bytes(share: &ShareSettings) -> Vec<u8> {
+    settings::share(share).encode_to_vec()
 }
 
 fn write(message: &impl Message, out: &mut Vec<u8>) {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::catalog::CatalogKey;
 use crate::custody::Folder;
 use crate::id::{ClientGuid, FileId, FileKey, LeaseKey, NoticeNumber, OpenId, Sequence, ServerId, SessionId, ShareId, VolumeId};
 use crate::promise::Subject;
@@ -20,7 +21,7 @@ pub enum Group {
     Session(SessionId),
     /// A file with its opens, holds, parked requests and locks.
     File(FileKey),
-    /// What is set for a share.
+    /// What is set for a share. Under ids from 2^63 on it is a bucket of the catalog (rule level 9).
     Share(ShareId),
     /// What ends by itself.
     Period(Period),
@@ -127,6 +128,8 @@ fn write_escaped(name: &[u8], out: &mut Vec<u8>) {
 pub(super) enum Place {
     /// The group's own record.
     Head,
+    /// A part of a record of the catalog (rule level 9).
+    Catalog(CatalogKey, u64),
     /// An answer of a server.
     Answer(Sequence),
     /// Free use that a server has yet to give up.
@@ -161,6 +164,11 @@ impl Place {
     pub(super) fn write(&self, out: &mut Vec<u8>) {
         match self {
             Place::Head => out.push(HEAD),
+            Place::Catalog(key, number) => {
+                out.push(FIRST);
+                out.extend_from_slice(&key.0.to_be_bytes());
+                out.extend_from_slice(&number.to_be_bytes());
+            }
             Place::Answer(sequence) => write_number(FIRST, sequence.get(), out),
             Place::Returning(number) => write_number(SECOND, number.get(), out),
             Place::Promise(Subject { volume, id }) => {
@@ -252,6 +260,7 @@ impl Reader<'_> {
     fn place(&mut self, group: &Group) -> Option<Place> {
         match (self.byte()?, group) {
             (HEAD, _) => Some(Place::Head),
+            (FIRST, Group::Share(_)) => Some(Place::Catalog(CatalogKey(u128::from_be_bytes(self.array()?)), self.number()?)),
             (FIRST, Group::Server(_)) => Some(Place::Answer(Sequence::new(self.number()?))),
             (SECOND, Group::Server(_)) => Some(Place::Returning(NoticeNumber::new(self.number()?))),
             (THIRD, Group::Server(_)) => {

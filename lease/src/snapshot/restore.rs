@@ -10,6 +10,7 @@ mod parallel;
 mod piece;
 mod rest;
 
+pub(crate) use decode::share as share_from_bytes;
 pub(super) use decode::{file_id_of, guid_of, v2_of};
 pub(crate) use parallel::each;
 pub use piece::Piece;

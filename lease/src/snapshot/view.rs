@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Group, Record, RecordOf, StateHash};
+use crate::catalog::Catalog;
 use crate::custody::Folder;
 use crate::id::ServerId;
 use crate::settings::Settings;
@@ -16,6 +17,7 @@ use crate::time::LogTime;
 pub struct View {
     pub(crate) meta: Meta,
     pub(crate) settings: Arc<Settings>,
+    pub(crate) catalog: Catalog,
     pub(crate) periods: BTreeMap<Period, LogTime>,
     pub(crate) lent: Arc<BTreeMap<Folder, Custody>>,
     pub(crate) servers: BTreeMap<ServerId, Arc<Server>>,
@@ -35,6 +37,7 @@ impl View {
             .chain(self.sessions.iter().map(|session| Group::Session(session.id)))
             .chain(self.files.iter().map(|file| Group::File(file.key().clone())))
             .chain(self.settings.shares.keys().map(|share| Group::Share(*share)))
+            .chain(self.catalog.bucket_ids().filter(|id| !self.settings.shares.contains_key(id)).map(Group::Share))
             .chain(self.lent.keys().map(|folder| Group::Custody(*folder)))
     }
 
@@ -55,6 +58,7 @@ impl View {
             Group::Meta => visit(RecordOf::Meta(&self.meta, &self.settings)),
             Group::Share(id) => {
                 self.settings.shares.get(id).into_iter().for_each(|share| visit(RecordOf::Share(*id, share)));
+                self.catalog.bucket(*id).flat_map(|(key, value)| RecordOf::of_catalog(key, value)).for_each(visit);
             }
             Group::Period(period) => {
                 self.periods.get(period).into_iter().for_each(|until| visit(RecordOf::Period(*period, *until)));

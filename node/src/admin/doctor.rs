@@ -74,6 +74,7 @@ pub(super) async fn examine(cluster: &Admin) -> Result<Diagnosis, Failure> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let mut findings = whole(&report(first, &answers));
     findings.extend(doctor_shares::differences(&answers, &described));
+    findings.extend(ignored_files(&patient, addresses.iter().filter(|(node, _)| answers.contains_key(node))).await);
     for (node, address) in &addresses {
         match answers.get(node) {
             Some(answer) => {
@@ -93,6 +94,15 @@ pub(super) async fn examine(cluster: &Admin) -> Result<Diagnosis, Failure> {
         }
     }
     Ok(Diagnosis::of(findings))
+}
+
+/// The parts of the nodes' files that the catalog has replaced. A node of an older version names none.
+async fn ignored_files<'a>(cluster: &Admin, nodes: impl Iterator<Item = (&'a u64, &'a String)>) -> Vec<Finding> {
+    let asked = nodes.map(|(_, address)| cluster.describe_file_server(address, pb::DescribeFileServerRequest {}));
+    let of_node = |node: pb::DescribeFileServerResponse| {
+        node.ignored.into_iter().map(move |what| finding(Verdict::Warning, node.node, "catalog", what))
+    };
+    futures::future::join_all(asked).await.into_iter().flatten().flat_map(of_node).collect()
 }
 
 impl Diagnosis {

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use super::Remote;
+use super::catalog::{AddressAdd, RecordChange, RecordOne, RecordSet, ServerSet};
 use crate::config::Id;
 
 /// See [`Verb::Node`](super::Verb::Node).
@@ -60,6 +61,10 @@ pub(crate) enum Server {
     /// List SMB servers, and the nodes that they are attached to
     #[command(alias = "ls")]
     List(Remote),
+    /// Change the settings that hold for all shares, as in: tenure server set encrypt=true
+    Set(ServerSet),
+    /// Show those settings
+    Show(Remote),
 }
 
 /// See [`Verb::Status`](super::Verb::Status).
@@ -100,6 +105,15 @@ pub(crate) enum Address {
     List(Remote),
     /// Move an address and its clients to a node; it stays there until a node starts, stops or is drained
     Move(AddressMove),
+    /// Add an address that moves between the nodes with its clients
+    Add(AddressAdd),
+    /// Change an address, as in: tenure address set 10.0.0.50 interface=bond0
+    Set(RecordSet),
+    /// Remove an address, and disconnect its clients
+    #[command(alias = "rm")]
+    Remove(RecordChange),
+    /// Show the record of an address
+    Show(RecordOne),
 }
 
 /// See [`Address::Move`].

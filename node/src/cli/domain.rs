@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use super::Format;
+use super::{Changing, DomainSet, Format, Remote};
 use crate::config::Overrides;
 
 /// See [`Verb::Domain`](super::Verb::Domain).
@@ -12,6 +12,12 @@ use crate::config::Overrides;
 pub(crate) enum Domain {
     /// Check that this node's keytab and clock, the server's DNS names and the domain controllers agree
     Check(Box<DomainCheck>),
+    /// Store the domain's keytab and settings in the catalog, for all nodes
+    Set(DomainSet),
+    /// Show the domain of the catalog
+    Show(Remote),
+    /// Remove the domain from the catalog
+    Remove(Changing),
 }
 
 /// See [`Domain::Check`].

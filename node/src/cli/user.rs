@@ -1,42 +1,46 @@
-//! The users that may log on to a node's own SMB front end with a password.
+//! The users that may log on to SMB with a password.
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use super::Format;
+use super::Remote;
+use super::catalog::{RecordAdd, RecordChange, RecordOne, RecordSet};
+use crate::config::DEFAULT_FILE;
 
 /// See [`Verb::User`](super::Verb::User).
 #[derive(Debug, Subcommand)]
 pub(crate) enum User {
     /// Add a user or change a user's password; prompts for the password, or reads it from standard input
-    Add(UserOne),
+    Add(OfUser<RecordAdd>),
+    /// Change keys of a user in the catalog, as in: tenure user set alice groups+=staff
+    Set(OfUser<RecordSet>),
     /// List who may log on
-    List(UserFile),
-    /// Remove a user
-    Remove(UserOne),
+    #[command(alias = "ls")]
+    List(OfUser<Remote>),
+    /// Show one user
+    Show(OfUser<RecordOne>),
+    /// Remove a user, and end the user's sessions
+    #[command(alias = "rm")]
+    Remove(OfUser<RecordChange>),
 }
 
-/// See [`User::Add`] and [`User::Remove`].
+/// A command on the catalog's users, or on those of a file.
 #[derive(Debug, Args)]
-pub(crate) struct UserOne {
-    /// The user's name (case-insensitive)
-    #[arg(value_name = "NAME")]
-    pub(crate) name: String,
+pub(crate) struct OfUser<T: Args> {
+    #[command(flatten)]
+    pub(crate) asked: T,
     #[command(flatten)]
     pub(crate) file: UserFile,
 }
 
-/// Where users are, and how to print what was done.
+/// Where a file of users may be.
 #[derive(Debug, Args)]
 pub(crate) struct UserFile {
-    /// The file of users; by default, smb.users from the configuration
+    /// A file of users to use instead of the catalog; by default, smb.users from the configuration until tenure import files has run
     #[arg(long, short, value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
     /// Configuration file of the node
-    #[arg(long, short, env = "TENURE_CONFIG", value_name = "FILE", default_value = "/etc/tenure/tenure.toml")]
+    #[arg(long, short, env = "TENURE_CONFIG", value_name = "FILE", default_value = DEFAULT_FILE)]
     pub(crate) config: PathBuf,
-    /// A table for people, or JSON for scripts
-    #[arg(long, short, value_name = "FORMAT", default_value = "table")]
-    pub(crate) output: Format,
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::num::{NonZeroU32, NonZeroU64, NonZeroUsize};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use lease::Settings;
@@ -35,6 +36,10 @@ const SEGMENT_MAX: u64 = 1 << 30;
 pub(crate) const CLUSTER_BYTES_MAX: usize = 64;
 /// More voters make every answer slower and none safer.
 const MEMBERS_MAX: usize = 9;
+
+/// The usual places of data and of mounts. `package/cluster.conf` lets the service write to the same ones.
+pub(super) const SHARE_ROOTS: [&str; 9] =
+    ["/srv", "/mnt", "/media", "/home", "/data", "/export", "/exports", "/shares", "/volumes"];
 
 /// The faults of a configuration, in the order in which they were found.
 #[derive(Debug, Default)]
@@ -97,6 +102,7 @@ impl Config {
             data,
             join,
             tls: file.tls,
+            share_roots: file.share_roots.unwrap_or_else(|| SHARE_ROOTS.map(PathBuf::from).into()),
             plaintext: file.plaintext.unwrap_or_default(),
             chaos_may_break_this_node: file.chaos_may_break_this_node.unwrap_or_default(),
             http,

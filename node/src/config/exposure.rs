@@ -47,6 +47,11 @@ pub(super) fn others(config: &Config, faults: &mut Faults) {
 
 /// Checks the shares and the address of the SMB front end.
 pub(super) fn clients(config: &Config, faults: &mut Faults) {
+    for root in &config.share_roots {
+        faults.unless(root.is_absolute(), || {
+            format!("share_roots has {}, but takes absolute paths, such as \"/srv\"", root.display())
+        });
+    }
     let served = config.shares.values().find(|share| share.served.is_some());
     match (&config.smb, served) {
         (None, Some(share)) => {

@@ -24,6 +24,7 @@ pub(crate) struct File {
     pub(super) data: Option<PathBuf>,
     pub(super) join: Option<Vec<String>>,
     pub(super) tls: Option<PathBuf>,
+    pub(super) share_roots: Option<Vec<PathBuf>>,
     pub(super) plaintext: Option<bool>,
     pub(super) chaos_may_break_this_node: Option<bool>,
     pub(super) break_timeout: Option<Period>,

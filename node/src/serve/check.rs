@@ -64,7 +64,13 @@ impl Findings {
 
     /// The file of users, and the folders of shares.
     fn front(&mut self, config: &Config) {
-        match config.smb.as_ref().and_then(|smb| smb.users.as_deref()).map(Users::load) {
+        match config
+            .smb
+            .as_ref()
+            .and_then(|smb| smb.users.as_deref())
+            .filter(|_| !crate::kept::files_imported(&config.data))
+            .map(Users::load)
+        {
             Some(Err(error)) => self.faults.push(format!("smb.users: {error}")),
             Some(Ok(users)) if users.is_empty() => self.notes.push(
                 "the file of users names no user, so nobody can log on with a password: tenure user add NAME adds one".to_owned(),

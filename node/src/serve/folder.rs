@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use raft::store::{DataDir, Identity, LogConfig, OpenError};
@@ -16,7 +17,23 @@ use crate::exit::Failure;
 pub(super) fn open(config: &Config, cluster: ClusterId) -> Result<(Store, DataDir), Failure> {
     let log = LogConfig { segment_bytes: config.segment, ..LogConfig::default() };
     let dir = DataDir::open(&config.data, Identity { cluster, node: config.node }).map_err(|error| refused(config, &error))?;
-    Ok((Store::open_in(dir.clone(), &log).map_err(|error| not_started(config, &error))?, dir))
+    let store = Store::open_in(dir.clone(), &log).map_err(|error| not_started(config, &error))?;
+    if let Err(error) = close_to_others(&config.data) {
+        tracing::warn!(%error, "cannot keep other users out of the data folder, whose log and snapshots have the secrets of the catalog");
+    }
+    Ok((store, dir))
+}
+
+/// Lets only their owner into the data folder and the folders in it. One that another user owns, such as a volume of Kubernetes, stays as it is.
+fn close_to_others(data: &Path) -> io::Result<()> {
+    let inside = std::fs::read_dir(data)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<PathBuf>>>()?;
+    for folder in inside.iter().map(PathBuf::as_path).chain([data]).filter(|path| path.is_dir()) {
+        let facts = folder.metadata()?;
+        if facts.uid() == rustix::process::geteuid().as_raw() && facts.mode() & 0o077 != 0 {
+            std::fs::set_permissions(folder, std::fs::Permissions::from_mode(facts.mode() & !0o077))?;
+        }
+    }
+    Ok(())
 }
 
 /// Why the node did not start, and what to do.

@@ -1,17 +1,19 @@
 //! The life of a node: open, form or join, serve, hand over, stop.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use ::smb::SmbServer;
 use raft::store::DataDir;
 use raft::types::ClusterId;
 use raft::{Coordinator, Host};
-use rpc::{Listener, PeerOptions, PeerTransport, ServeError, ServeOptions, Tls, serve};
+use rpc::{Listener, PeerOptions, PeerTransport, ServeError, ServeOptions, Tls, serve_with};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::catalog::CatalogNode;
 use super::chronicle::Chronicle;
 use super::lifeline::Ends;
 use super::meeting::{belong, is_formed, meet};
@@ -28,7 +30,11 @@ pub(crate) fn cluster_id(name: &str) -> ClusterId {
 }
 
 /// Runs the node until a signal, or until it must not go on.
-pub(super) async fn live(config: Config, lifeline: bool, peer_addresses: Vec<(Id, String)>) -> Result<(), Failure> {
+pub(super) async fn live(
+    (config, file): (Config, Option<PathBuf>),
+    lifeline: bool,
+    peer_addresses: Vec<(Id, String)>,
+) -> Result<(), Failure> {
     let mut ends = Ends::listen(lifeline)?;
     deadline::watch()?;
     let cluster = cluster_id(&config.cluster);
@@ -46,9 +52,10 @@ pub(super) async fn live(config: Config, lifeline: bool, peer_addresses: Vec<(Id
     let node = config.node;
     tracing::info!(%node, cluster = config.cluster, data = %config.data.display(), listen = %config.listen, "started");
     tokio::spawn(Arc::clone(&chronicle).follow(coordinator.clone(), options.readiness.clone(), options.activity.clone()));
+    let (cluster_ways, parts) = ((options.clone(), security.others.clone()), front.as_ref().zip(served.as_ref()).map(smb::parts));
+    let catalog = CatalogNode::start((config.clone(), file), coordinator.clone(), cluster_ways.clone(), parts).await?;
     if let Some(listener) = web {
-        let (coordinator, options, cluster) = (coordinator.clone(), options.clone(), security.others.clone());
-        tokio::spawn(web::serve(listener, Web::new(coordinator, options, chronicle, cluster)));
+        tokio::spawn(web::serve(listener, Web::new(coordinator.clone(), cluster_ways, chronicle, Arc::clone(&catalog))));
     }
     notify::listening();
     let mut forming = None;
@@ -69,14 +76,8 @@ pub(super) async fn live(config: Config, lifeline: bool, peer_addresses: Vec<(Id
         forming = met;
     }
     let left = CancellationToken::new();
-    let mut serving = JoinSet::new();
-    let listener = if operators.is_some() { Listener::Members } else { Listener::Only };
-    serving.spawn(serve(members, coordinator.clone(), ServeOptions { listener, ..options.clone() }, left.clone()));
-    if let Some(operators) = operators {
-        let options = ServeOptions { listener: Listener::Operators, ..options.clone() };
-        serving.spawn(serve(operators, coordinator.clone(), options, left.clone()));
-    }
-    let smb = smb::start(front.zip(served), &config, &security, &coordinator, (&options, left.clone())).await?;
+    let mut serving = serve_grpc((members, operators), &coordinator, (&options, &catalog), &left);
+    let smb = smb::start(front.zip(served), (&config, &catalog), &security, &coordinator, (&options, left.clone())).await?;
     let ended = tokio::select! {
         Some(ended) = serving.join_next() => Err(Failure::Refused(match ended {
             Ok(Ok(())) => "the listener ended".to_owned(),
@@ -97,6 +98,20 @@ pub(super) async fn live(config: Config, lifeline: bool, peer_addresses: Vec<(Id
         () = hand_over((coordinator, data), left, serving, smb, why) => end,
         why = ends.next() => Err(Failure::Refused(format!("stopped immediately by a second stop request ({why})"))),
     }
+}
+
+/// Serves gRPC to the members, and to the operators if they have a listener of their own.
+fn serve_grpc(
+    (members, operators): (TcpListener, Option<TcpListener>),
+    coordinator: &Coordinator,
+    (options, catalog): (&ServeOptions, &Arc<CatalogNode>),
+    left: &CancellationToken,
+) -> JoinSet<Result<(), ServeError>> {
+    let members = (members, if operators.is_some() { Listener::Members } else { Listener::Only });
+    let serve = |(socket, listener)| {
+        serve_with(catalog.routes(), socket, coordinator.clone(), ServeOptions { listener, ..options.clone() }, left.clone())
+    };
+    std::iter::once(members).chain(operators.map(|operators| (operators, Listener::Operators))).map(serve).collect()
 }
 
 /// What the node listens on.

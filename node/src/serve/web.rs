@@ -1,8 +1,11 @@
 //! What a node says over HTTP, to browsers, probes and Prometheus. Nothing can be changed here.
 
+mod chart;
+mod files;
 mod metrics;
 mod page;
 mod seldom;
+mod share_metrics;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,8 +28,9 @@ use serde::Deserialize;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
+use super::catalog::CatalogNode;
 use super::chronicle::Chronicle;
-use crate::admin::{ClusterReport, survey};
+use crate::admin::{ClusterReport, Overview, overview, survey};
 use crate::exit::Failure;
 use crate::file_path;
 use seldom::Seldom;
@@ -52,17 +56,31 @@ pub(super) struct Web {
     /// Where the node's listeners count and tell.
     options: ServeOptions,
     chronicle: Arc<Chronicle>,
+    catalog: Arc<CatalogNode>,
     /// Asks the other nodes.
     cluster: Admin,
     /// What they have answered.
     surveyed: Seldom<(), Result<ClusterReport, String>>,
+    /// Their shares and clients.
+    overview: Seldom<(), Option<Overview>>,
     /// Who has the file that somebody looked for.
     found: Seldom<String, Result<Vec<FileInfo>, String>>,
 }
 
 impl Web {
-    pub(super) fn new(coordinator: Coordinator, options: ServeOptions, chronicle: Arc<Chronicle>, cluster: Admin) -> Web {
-        Web { coordinator, options, chronicle, cluster, surveyed: Seldom::every(EVERY), found: Seldom::every(EVERY) }
+    pub(super) fn new(
+        coordinator: Coordinator,
+        (options, cluster): (ServeOptions, Admin),
+        chronicle: Arc<Chronicle>,
+        catalog: Arc<CatalogNode>,
+    ) -> Web {
+        let (surveyed, overview, found) = (Seldom::every(EVERY), Seldom::every(EVERY), Seldom::every(EVERY));
+        Web { coordinator, options, chronicle, catalog, cluster, surveyed, overview, found }
+    }
+
+    /// None if no node answers, which the survey says too.
+    async fn overview(&self) -> Option<Overview> {
+        self.overview.get((), async { overview(&self.cluster, page::ROWS_MAX).await.ok() }).await
     }
 
     async fn survey(&self) -> Result<ClusterReport, String> {

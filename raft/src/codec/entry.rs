@@ -17,7 +17,7 @@ mod settings;
 mod tests;
 
 use bytes::{Buf, Bytes, BytesMut};
-use lease::Entry;
+use lease::{Entry, Order};
 use prost::Message;
 
 pub use command::CommandRecord;
@@ -29,8 +29,10 @@ pub use record::{EntryRecord, RequestRecord};
 use super::{CodecError, has_at_most};
 use crate::types::Batch;
 
-/// The version that this build writes. It reads all versions up to this one.
+/// The version of a batch of entries.
 pub const BATCH_VERSION: u32 = 1;
+/// The version of a batch that has one [`Order`] instead (rule level 9). A build that does not know orders refuses it.
+const ORDER_VERSION: u32 = 2;
 /// The size limit of one encoded entry of the lease table, bytes.
 pub const ENTRY_BYTES_MAX: usize = 64 << 10;
 /// The size limit of a batch, bytes.
@@ -76,6 +78,8 @@ struct BatchRecord {
     check: Option<CheckRecord>,
     #[prost(message, repeated, tag = "3")]
     entries: Vec<EntryRecord>,
+    #[prost(bytes = "bytes", optional, tag = "4")]
+    order: Option<Bytes>,
 }
 
 /// A [`Check`], as it is written.
@@ -138,11 +142,22 @@ impl BatchWriter {
     }
 }
 
-/// Reads a batch back.
+/// The batch that carries an order.
+pub(crate) fn order_batch(order: Order) -> Batch {
+    let record = BatchRecord { version: ORDER_VERSION, order: Some(order.into_bytes().into()), ..BatchRecord::default() };
+    Batch(record.encode_to_vec().into())
+}
+
+/// Reads the entries of a batch back. A batch with an [`Order`] has none.
 ///
 /// # Errors
 /// What is wrong with it. If it is committed, the node has to stop.
 pub fn decode_batch(batch: &Batch) -> Result<Decoded, CodecError> {
+    decode_with_order(batch).map(|(decoded, _)| decoded)
+}
+
+/// Reads all of a batch back.
+pub(crate) fn decode_with_order(batch: &Batch) -> Result<(Decoded, Option<Order>), CodecError> {
     let bytes = batch.0.clone();
     if bytes.remaining() > BATCH_BYTES_MAX {
         return Err(CodecError::TooLarge { what: "batch", bytes: bytes.remaining(), limit: BATCH_BYTES_MAX });
@@ -151,13 +166,14 @@ pub fn decode_batch(batch: &Batch) -> Result<Decoded, CodecError> {
     if !has_at_most(BATCH_ENTRIES_MAX + 2, &bytes) {
         return Err(CodecError::Inconsistent(format!("a batch of more than {BATCH_ENTRIES_MAX} entries")));
     }
-    let BatchRecord { version, check, entries } = BatchRecord::decode(bytes)?;
-    if version == 0 || version > BATCH_VERSION {
+    let BatchRecord { version, check, entries, order } = BatchRecord::decode(bytes)?;
+    if version != if order.is_some() { ORDER_VERSION } else { BATCH_VERSION } {
         return Err(CodecError::Version { found: version, supported: BATCH_VERSION });
     }
     let check = check.map(Check::try_from).transpose()?;
     let entries = entries.into_iter().map(Entry::try_from).collect::<Result<_, _>>()?;
-    Ok(Decoded { check, entries })
+    let order = order.map(|bytes| Order::from_bytes(&bytes).ok_or(CodecError::Missing("order"))).transpose()?;
+    Ok((Decoded { check, entries }, order))
 }
 
 impl TryFrom<CheckRecord> for Check {

@@ -101,6 +101,7 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
         rules,
         peer,
         attachments: AtomicU64::new(1),
+        ordering: tokio::sync::Mutex::default(),
         fatal,
         stop,
         tasks,

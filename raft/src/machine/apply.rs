@@ -7,7 +7,7 @@ use openraft::EntryPayload;
 use openraft::storage::EntryResponder;
 
 use super::Machine;
-use crate::codec::entry::{Decoded, decode_batch};
+use crate::codec::entry::{Decoded, decode_with_order};
 use crate::host::Applied;
 use crate::progress::Progress;
 use crate::trace::Timer;
@@ -65,7 +65,7 @@ impl Machine {
     }
 
     fn apply_batch(&mut self, id: &LogId, batch: &Batch) -> Result<(), io::Error> {
-        let Decoded { check, entries } = decode_batch(batch).map_err(|error| {
+        let (Decoded { check, entries }, order) = decode_with_order(batch).map_err(|error| {
             let what = format!("this version cannot read the committed entry {id}, and must not skip it: {error}");
             io::Error::new(io::ErrorKind::InvalidData, what)
         })?;
@@ -85,6 +85,10 @@ impl Machine {
             self.pace.applied(entry, &effects);
             self.outbox.post(id.index, effects);
         }
+        if let Some(order) = order {
+            let effects = self.state.apply_order(&order);
+            self.outbox.post(id.index, effects);
+        }
         self.applied_bytes += batch.0.len() as u64;
         if self.markers.is_due(id.index, before, self.state.now()) {
             self.markers.remember(id.index, self.hash());
@@ -99,6 +103,10 @@ impl Machine {
 
     /// Says how far the state machine is.
     pub(super) fn publish(&self) {
+        // Before the progress, so that a reader who has waited for an entry finds its change.
+        if self.catalog.borrow().version() != self.state.catalog().version() {
+            self.catalog.send_replace(self.state.catalog().clone());
+        }
         self.progress.send_replace(Progress {
             applied: self.applied,
             now: self.state.now(),

@@ -105,6 +105,7 @@ impl Machine {
             outbox: Outbox::new(config.mailbox_effects_max, waiters.clone(), ask),
             observer: None,
             pace: crate::pace::Pace::default(),
+            catalog: watch::Sender::default(),
             progress,
             kept,
             archive: archive.clone(),

@@ -1,6 +1,7 @@
 //! What operators ask, from a tool's side.
 
 mod call;
+mod catalog;
 mod change;
 mod look;
 mod shares;

@@ -6,3 +6,5 @@ pub const MESSAGE_BYTES_MAX: usize = 4 << 20;
 pub const REQUESTS_PER_MESSAGE_MAX: usize = 4096;
 /// Fields of a message, the elements of its lists counted one by one: more than any has. What has more is not read.
 pub const FIELDS_PER_MESSAGE_MAX: usize = 4 * REQUESTS_PER_MESSAGE_MAX;
+/// The size limit of a message that carries a whole catalog, in bytes.
+pub const CATALOG_MESSAGE_BYTES_MAX: usize = lease::CATALOG_CHANGE_BYTES_MAX + MESSAGE_BYTES_MAX;

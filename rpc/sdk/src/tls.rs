@@ -7,13 +7,14 @@
 mod authority;
 mod credentials;
 mod key;
+mod newcomer;
 mod role;
 
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use futures::FutureExt as _;
@@ -22,11 +23,12 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, watch};
 use tokio::time::MissedTickBehavior;
-use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
 
 use crate::dialer::{Connection, Dialer};
 use credentials::Credentials;
 pub use credentials::trust_domain;
+pub use newcomer::{Reception, ask_as_newcomer};
 pub use role::{Role, is_trust_domain};
 
 /// How often it is looked whether the files have changed.
@@ -63,6 +65,7 @@ pub struct Tls {
     current: Arc<watch::Sender<Arc<Credentials>>>,
     /// Notified when the files are to be looked at now.
     asked: Arc<Notify>,
+    reception: Arc<OnceLock<Reception>>,
 }
 
 impl fmt::Debug for Tls {
@@ -78,7 +81,7 @@ impl Tls {
     /// [`TlsError`]
     pub fn load(folder: &Path) -> Result<Tls, TlsError> {
         let current = Arc::new(watch::Sender::new(Arc::new(Credentials::read(folder)?)));
-        Ok(Tls { folder: folder.into(), current, asked: Arc::default() })
+        Ok(Tls { folder: folder.into(), current, asked: Arc::default(), reception: Arc::default() })
     }
 
     /// Reads the files again whenever they have changed, for as long as this is polled. What makes no sense is logged, and the old ones
@@ -180,13 +183,30 @@ impl Tls {
         Ok(Box::new(stream))
     }
 
-    /// Takes a connection, whose other end proves who it is.
+    /// Answers [newcomers](ask_as_newcomer) from now on. Only the first call counts.
+    pub fn receive_newcomers(&self, reception: Reception) {
+        self.reception.get_or_init(|| reception);
+    }
+
+    /// Takes a connection, whose other end proves who it is. That of a newcomer is answered here, and then counts as aborted.
     pub async fn accept(&self, stream: TcpStream) -> io::Result<(Connection, Vec<Role>)> {
         let own = self.now();
-        let stream = TlsAcceptor::from(Arc::clone(&own.server)).accept(stream).await?;
+        let begun = LazyConfigAcceptor::new(rustls::server::Acceptor::default(), stream).await?;
+        let is_newcomer = begun.client_hello().alpn().is_some_and(|mut names| names.any(|name| name == newcomer::PROTOCOL));
+        if let Some(reception) = self.reception.get().filter(|_| is_newcomer) {
+            newcomer::answer(begun.into_stream(Arc::clone(&own.for_newcomers)).await?, reception).await?;
+            return Err(io::ErrorKind::ConnectionAborted.into());
+        }
+        let stream = begun.into_stream(Arc::clone(&own.server)).await?;
         let roles = own.roles_of(stream.get_ref().1.peer_certificates());
         Ok((Box::new(stream), roles))
     }
+}
+
+/// True if `host:port` is on this machine's loopback interface, where plain text reaches no network.
+pub fn is_loopback(address: &str) -> bool {
+    let by_name = || address.rsplit_once(':').is_some_and(|(host, _)| host.eq_ignore_ascii_case("localhost"));
+    address.parse::<SocketAddr>().map_or_else(|_| by_name(), |address| address.ip().to_canonical().is_loopback())
 }
 
 /// Who is at the other end of a connection to this node.

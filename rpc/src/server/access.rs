@@ -28,7 +28,8 @@ pub enum Listener {
 fn is_served(listener: Listener, service: &str, call: &str) -> bool {
     match (listener, service) {
         (Listener::Members, "tenure.v1.AdminService") => looks(call) || is_of_nodes(call),
-        (Listener::Operators, "tenure.v1.LeaseService" | "tenure.peer.v1.PeerService") => false,
+        (Listener::Members, "tenure.v1.CatalogService" | "tenure.v1.FileServerService") => looks(call),
+        (Listener::Operators, "tenure.v1.LeaseService" | "tenure.v1.MemberService" | "tenure.peer.v1.PeerService") => false,
         (Listener::Only | Listener::Members | Listener::Operators, _) => true,
     }
 }
@@ -54,6 +55,9 @@ fn looks(call: &str) -> bool {
             | "StateHash"
             | "ProbePeers"
             | "WatchEvents"
+            | "ReadCatalog"
+            | "DescribeFileServer"
+            | "ListSessions"
     )
 }
 
@@ -61,7 +65,13 @@ fn looks(call: &str) -> bool {
 fn allows(role: Role, service: &str, call: &str) -> bool {
     match service {
         "grpc.health.v1.Health" | "grpc.reflection.v1.ServerReflection" => true,
-        "tenure.peer.v1.PeerService" => matches!(role, Role::Node(_)),
+        "tenure.peer.v1.PeerService" | "tenure.v1.MemberService" => matches!(role, Role::Node(_)),
+        // ExportCatalog looks at the role again before it shows secrets.
+        "tenure.v1.CatalogService" if matches!(call, "ReadCatalog" | "ExportCatalog") => matches!(role, Role::Admin | Role::Viewer),
+        "tenure.v1.CatalogService" => matches!(call, "ChangeCatalog" | "CreateToken") && role == Role::Admin,
+        // The status page of a node shows the whole cluster.
+        "tenure.v1.FileServerService" if looks(call) => matches!(role, Role::Admin | Role::Viewer | Role::Node(_)),
+        "tenure.v1.FileServerService" => call == "CloseOpen" && role == Role::Admin,
         // A node enters in the log whatever it wants; that of its SMB front end needs no certificate of its own.
         "tenure.v1.LeaseService" => matches!(role, Role::Server(_) | Role::Node(_)),
         "tenure.v1.FileService" => call == "FindFile" && matches!(role, Role::Admin | Role::Viewer),
@@ -98,14 +108,12 @@ tokio::task_local! {
 }
 
 /// Who makes the call that is being answered.
-pub(crate) fn caller() -> Caller {
+pub fn caller() -> Caller {
     CALL.try_with(|(caller, _)| caller.clone()).unwrap_or_default()
 }
 
 /// Has work for a caller go on if he gives up, under his name.
-pub(crate) async fn for_caller<T: Send + 'static>(
-    work: impl Future<Output = Result<T, Status>> + Send + 'static,
-) -> Result<T, Status> {
+pub async fn for_caller<T: Send + 'static>(work: impl Future<Output = Result<T, Status>> + Send + 'static) -> Result<T, Status> {
     let done = match CALL.try_with(Clone::clone) {
         Ok(call) => tokio::spawn(CALL.scope(call, work)),
         Err(_) => tokio::spawn(work),

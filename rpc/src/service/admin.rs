@@ -30,7 +30,7 @@ use crate::events::Event;
 use crate::proto::v1 as pb;
 use crate::server::{ServeOptions, access};
 use crate::status as table;
-use audit::Asked;
+pub use audit::AuditedCommand;
 pub use breakage::Breakage;
 
 /// Pieces of a snapshot, of half a mebibyte each, that are read before they are asked for.
@@ -62,7 +62,7 @@ impl Admin {
     async fn change(&self, what: String, change: impl Future<Output = Result<(), MembershipError>>) -> Result<(), Status> {
         let why = match tokio::time::timeout(self.options.admin_timeout, change).await {
             Ok(Ok(())) => {
-                Asked::new(&self.options.events, "")?.done(&what, None);
+                AuditedCommand::new(&self.options.events, "")?.done(&what, None);
                 return Ok(());
             }
             Ok(Err(why)) => why,
@@ -71,7 +71,7 @@ impl Admin {
         let refusal = table::membership(&why);
         // Another node is asked.
         if !matches!(why, MembershipError::NotLeader { .. }) {
-            Asked::new(&self.options.events, "")?.failed(&what, &refusal);
+            AuditedCommand::new(&self.options.events, "")?.failed(&what, &refusal);
         }
         Err(refusal)
     }
@@ -151,6 +151,9 @@ impl pb::admin_service_server::AdminService for Admin {
         let pb::AddMemberRequest { node, address } = request.into_inner();
         let node = convert::node_id("node", node)?;
         members::check_address(&address)?;
+        if self.options.tls.is_none() && !tenure_sdk::tls::is_loopback(&address) {
+            members::check_no_secrets(&self.coordinator).await?;
+        }
         let what = format!("add {node} at {address}");
         self.to_the_end(|this| async move { this.change(what, this.coordinator.add_learner(node, Member { address })).await })
             .await?;

@@ -35,6 +35,8 @@ pub struct Abilities {
     pub defects: Vec<Defect>,
     /// False if the disk had no room to try anything.
     pub tried: bool,
+    /// The mount is read-only, so the node has tried nothing.
+    pub read_only: bool,
     /// The settings that the mount declares.
     pub declared: Declared,
     punches: bool,
@@ -47,12 +49,23 @@ impl Abilities {
     /// Nothing can be tried on a full disk. That is no defect, because clients have to be able to delete files. A node tries again when there is room.
     pub fn of(path: &Path) -> Result<Abilities> {
         let declared = Abilities::declared_at(path)?;
+        let root = open_root(path)?;
+        let untried =
+            Abilities { remote: mount::is_remote(&root)?, read_only: mount::is_read_only(&root)?, ..Abilities::default() };
+        if untried.read_only {
+            return Ok(Abilities { declared, ..untried });
+        }
         let mut abilities = match Abilities::tried(path) {
-            Err(Error::DiskFull) => Abilities { remote: mount::is_remote(open_root(path)?)?, ..Abilities::default() },
+            Err(Error::DiskFull) => untried,
             tried => tried?,
         };
         abilities.defects.extend(declared.stale_data().map(|_| Defect::StaleData));
         Ok(Abilities { declared, ..abilities })
+    }
+
+    /// True if the folder is on a read-only mount.
+    pub fn is_read_only_at(path: &Path) -> Result<bool> {
+        mount::is_read_only(open_root(path)?)
     }
 
     /// The settings that the mount of a folder declares now.
@@ -84,6 +97,7 @@ impl Abilities {
             renames_without_replacing: works(renamed.map_err(Error::from))?,
             defects,
             tried: true,
+            read_only: false,
             declared: Declared::default(),
             punches: remote && syncs && punching_is_harmless(file)?,
             attribute_blocks,

@@ -44,6 +44,9 @@ impl Volume {
     }
 
     fn stored_descriptor(&self, hash: &[u8]) -> Result<Option<Vec<u8>>> {
+        if self.is_bare() {
+            return Ok(None);
+        }
         let (folder, name) = (hidden::directory(self.hidden(), FOLDER)?, name_of(hash));
         if self.mount().is_remote() {
             entries::look_up_again(&folder, &Name::file(&name)?);

@@ -32,6 +32,15 @@ pub(super) fn directory(parent: impl AsFd, name: &str) -> Result<OwnedFd> {
     Ok(openat(&parent, name, flags, Mode::empty())?)
 }
 
+/// Opens the hidden directory and that of the streams, without making them. None if the folder was never a share.
+pub(super) fn existing(root: impl AsFd) -> Result<Option<(OwnedFd, OwnedFd)>> {
+    match open_directory(root, HIDDEN).and_then(|hidden| Ok((open_directory(&hidden, STREAMS)?, hidden))) {
+        Ok((streams, hidden)) => Ok(Some((hidden, streams))),
+        Err(Errno::NOENT) => Ok(None),
+        Err(errno) => Err(errno.into()),
+    }
+}
+
 /// Whether a folder below the top of the share has a hidden directory that a server has made. It has if it is the top of another share, or a copy of one
 /// that a program of the host has made. A directory that a client has made under this name lacks the server's record.
 pub(super) fn is_kept_in(folder: impl AsFd) -> bool {

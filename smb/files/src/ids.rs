@@ -94,6 +94,12 @@ impl Volume {
 
     fn identify(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<FileId> {
         let inode = self.inode_of(file, facts)?;
+        if self.is_read_only() {
+            let stored = Stored::read(file)?.filter(|stored| stored.inode == inode).map(|stored| stored.id);
+            let mut facts = *facts;
+            facts.stx_ino = inode;
+            return Ok(stored.or(identity::computed_ids(file, &facts)?.next()).unwrap_or(identity::id_of(inode, 0)));
+        }
         let Some(generations) = self.generations().filter(|_| !self.mount().inodes_differ()) else {
             let mut facts = *facts;
             facts.stx_ino = inode;

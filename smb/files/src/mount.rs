@@ -243,6 +243,11 @@ pub(super) fn close(file: impl IntoRawFd) -> Result<()> {
     nix::unistd::close(file).map_err(|errno| Errno::from_raw_os_error(errno as i32).into())
 }
 
+/// True if the file is on a read-only mount.
+pub(super) fn is_read_only(file: impl AsFd) -> Result<bool> {
+    Ok(rustix::fs::fstatvfs(file)?.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY))
+}
+
 /// True if a file is on a network or FUSE file system.
 pub(super) fn is_remote(file: impl AsFd) -> Result<bool> {
     Ok(!LOCAL.contains(&fstatfs(file)?.f_type))

@@ -240,6 +240,9 @@ impl Volume {
 
     /// Where the named streams of a file are; none if it never had any.
     pub(super) fn stream_directory(&self, id: FileId) -> Result<Option<OwnedFd>> {
+        if self.is_bare() {
+            return Ok(None);
+        }
         let name = id.to_string();
         if self.mount().caches().names != Cache::Coherent {
             entries::look_up_again(self.streams(), &Name::file(&name)?);

@@ -60,6 +60,10 @@ struct Inner {
     left_out: LeftOut,
     /// None on a file system without extended attributes, where ids are computed.
     generations: Option<Generations>,
+    /// The mount is read-only, so the volume stores nothing.
+    read_only: bool,
+    /// It has no hidden folder either. `hidden` and `streams` are then the root, and nothing uses them.
+    bare: bool,
     setting: Setting,
 }
 
@@ -91,8 +95,8 @@ impl Volume {
     /// Opens the directory. Its path may lead over symbolic links, as its operator likes; what is below may not.
     ///
     /// # Errors
-    /// [`Error::NotFound`], [`Error::NotDirectory`] and [`Error::AccessDenied`] as the host says; [`Error::WriteProtected`] where the
-    /// directory for what clients do not see can not be made; [`Error::Unsupported`] if the file system neither remembers when a file
+    /// [`Error::NotFound`], [`Error::NotDirectory`] and [`Error::AccessDenied`] as the host says; [`Error::Unsupported`]
+    /// if the file system neither remembers when a file
     /// was born nor has extended attributes to note it in, so that a file could not be told from a later one.
     pub fn open(path: &Path, id: VolumeId) -> Result<Volume> {
         Volume::with_records(path, id, Records::of_volume)
@@ -112,16 +116,27 @@ impl Volume {
     fn new(path: &Path, id: VolumeId, setting: Setting, choose: fn(&OwnedFd) -> Result<Records>) -> Result<Volume> {
         let root = open_root(path)?;
         let facts = identity::facts(&root)?;
-        let hidden = hidden::directory(&root, hidden::HIDDEN)?;
-        let records = choose(&hidden)?;
-        if !identity::has_birth(&facts) && matches!(records, Records::Sidecar(_)) {
-            return Err(Error::Unsupported);
-        }
-        let streams = hidden::directory(&hidden, hidden::STREAMS)?;
-        let generations = match matches!(records, Records::Xattrs).then(|| Generations::open(&hidden)).transpose() {
-            // A share of an older version is served with the ids that it has had, so that clients can make room.
-            Err(Error::DiskFull) if Generations::are_absent(&hidden) => None,
-            generations => generations?,
+        let read_only = mount::is_read_only(&root)?;
+        let (kept, records, generations) = if read_only {
+            (hidden::existing(&root)?, Records::Xattrs, None)
+        } else {
+            let hidden = hidden::directory(&root, hidden::HIDDEN)?;
+            let records = choose(&hidden)?;
+            if !identity::has_birth(&facts) && matches!(records, Records::Sidecar(_)) {
+                return Err(Error::Unsupported);
+            }
+            let streams = hidden::directory(&hidden, hidden::STREAMS)?;
+            let generations = match matches!(records, Records::Xattrs).then(|| Generations::open(&hidden)).transpose() {
+                // A share of an older version is served with the ids that it has had, so that clients can make room.
+                Err(Error::DiskFull) if Generations::are_absent(&hidden) => None,
+                generations => generations?,
+            };
+            (Some((hidden, streams)), records, generations)
+        };
+        let bare = kept.is_none();
+        let (hidden, streams) = match kept {
+            Some(kept) => kept,
+            None => (root.try_clone()?, root.try_clone()?),
         };
         let threads = Threads::new(THREADS_PER_SHARE_MAX);
         Ok(Volume(Arc::new(Inner {
@@ -140,15 +155,32 @@ impl Volume {
             turns: Arc::default(),
             left_out: LeftOut::default(),
             generations,
+            read_only,
+            bare,
             setting,
         })))
     }
 
     /// False if the path leads to another folder by now: something was mounted on it or unmounted, or its contents were replaced.
+    ///
+    /// Also false once a read-only mount has become writable.
     pub fn is_at(&self, path: &Path) -> Result<bool> {
-        let there = rustix::fs::stat(path.join(hidden::HIDDEN).join(hidden::STREAMS))?;
+        if self.0.read_only && !mount::is_read_only(&self.0.root)? {
+            return Ok(false);
+        }
+        let there = rustix::fs::stat(if self.0.bare { path.to_owned() } else { path.join(hidden::HIDDEN).join(hidden::STREAMS) })?;
         let own = rustix::fs::fstat(&self.0.streams)?;
         Ok((there.st_dev, there.st_ino) == (own.st_dev, own.st_ino))
+    }
+
+    /// True if its mount is read-only.
+    pub fn is_read_only(&self) -> bool {
+        self.0.read_only
+    }
+
+    /// True on a read-only mount of a folder that was never a share. No file has streams or a long access list there.
+    pub(super) fn is_bare(&self) -> bool {
+        self.0.bare
     }
 
     /// The volume's id in the lease table.

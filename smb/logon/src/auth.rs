@@ -23,14 +23,15 @@ mod users;
 use std::fmt;
 
 pub use acceptor::{Acceptor, TOKEN_BYTES_MAX};
+pub use kerberos::check_keytab;
 pub use names::ServerNames;
 pub(crate) use ntlm::upper;
 pub use ntlm::{NTLM_MESSAGE_BYTES_MAX, nt_hash};
 pub use protection::Protection;
 pub use spnego::{initial_token, initial_token_in};
-pub(crate) use users::sid_of_user;
 pub use users::{
-    Account, Changed, USER_NAME_CHARS_MAX, USERS_FILE_BYTES_MAX, Users, UsersError, check_user_name, with_password, without_user,
+    Account, Changed, Directory, DirectoryUser, USER_NAME_CHARS_MAX, USERS_FILE_BYTES_MAX, Users, UsersError, check_user_name,
+    sid_of_user, with_password, without_user,
 };
 
 /// Who a session belongs to.

@@ -44,6 +44,10 @@ pub struct DomainConfig {
 #[derive(Debug, Clone)]
 pub struct Domain(Arc<Inner>);
 
+// Each of its locks guards a cache.
+impl std::panic::UnwindSafe for Domain {}
+impl std::panic::RefUnwindSafe for Domain {}
+
 #[derive(Debug)]
 struct Inner {
     config: DomainConfig,
@@ -89,6 +93,17 @@ impl Domain {
             }
             logged = problem;
         }
+    }
+
+    /// Reads both files again now. It blocks.
+    pub fn reload(&self) -> Result<(), String> {
+        self.0.files.send_replace(Arc::new(Files::read(&self.0.config)?));
+        Ok(())
+    }
+
+    /// Its settings.
+    pub fn config(&self) -> &DomainConfig {
+        &self.0.config
     }
 
     fn files(&self) -> Arc<Files> {

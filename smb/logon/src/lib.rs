@@ -20,6 +20,13 @@ pub struct Accounts<'a> {
     pub names: &'a auth::ServerNames,
     /// The users in the file.
     pub users: &'a auth::Users,
-    /// The domain that the server is a member of.
+    /// The domain in the configuration of the server.
     pub domain: Option<&'a domain::Domain>,
+}
+
+impl Accounts<'_> {
+    /// The domain that counts: that of the users' [directory](auth::Directory), or else the configured one.
+    pub fn domain(&self) -> Option<domain::Domain> {
+        self.users.domain().or_else(|| self.domain.cloned())
+    }
 }

@@ -36,6 +36,8 @@ struct Holder<'a> {
     near: &'a NearTable,
     listeners: &'a Listeners,
     service: Arc<Service>,
+    /// The pool as the node has last offered it.
+    listed: Arc<[PoolAddress]>,
     held: BTreeMap<IpAddr, (Handover, JoinHandle<io::Result<()>>)>,
     failed: BTreeMap<IpAddr, (Instant, String)>,
     /// When the node was last seen to follow the log.
@@ -51,18 +53,30 @@ pub(crate) async fn hold(pool: &Arc<Pool>, near: &NearTable, listeners: &Listene
     let mut lives = listeners.service.clone();
     loop {
         let lifeless = |address: &PoolAddress| (address.ip, "its SMB server has no contact with the cluster".to_owned());
-        pool.problems.send_replace(pool.addresses.iter().map(lifeless).collect());
+        pool.problems.send_replace(pool.addresses().iter().map(lifeless).collect());
         let last = pool.holdings.borrow().life;
         let next = lives.wait_for(|service| service.as_ref().is_some_and(|service| Some(service.incarnation()) != last));
         let Some(service) = next.await.ok().and_then(|service| service.clone()) else { return };
         pool.holdings.send_modify(|holdings| holdings.life = Some(service.incarnation()));
         let (mut fence, now) = (service.fence(), Instant::now());
         let (held, failed, logged) = Default::default();
-        let mut holder = Holder { pool, near, listeners, service, held, failed, ready: now, lacking: (0, now), begun: now, logged };
+        let mut holder = Holder {
+            pool,
+            near,
+            listeners,
+            service,
+            listed: pool.addresses(),
+            held,
+            failed,
+            ready: now,
+            lacking: (0, now),
+            begun: now,
+            logged,
+        };
         tokio::select! {
             biased;
             () = async { drop(fence.wait_for(|fence| *fence == Fence::Fenced).await) } => {}
-            () = holder.negotiate(), if !pool.addresses.is_empty() => {}
+            () = holder.negotiate() => {}
         }
         // Clients must stop caching now, so their connections do not wait for the next node.
         holder.held.values().for_each(|(handover, _)| handover.moved.cancel());
@@ -74,7 +88,9 @@ pub(crate) async fn hold(pool: &Arc<Pool>, near: &NearTable, listeners: &Listene
 impl Holder<'_> {
     /// Runs until it is dropped.
     async fn negotiate(&mut self) {
+        self.pool.until_in_use().await;
         let (service, mut drained) = (Arc::clone(&self.service), self.pool.drained.subscribe());
+        let mut addresses = self.pool.addresses.subscribe();
         // The last offer with the index of its entry. None while its outcome is unknown.
         let mut entered = Some((AddressOffer::default(), 0));
         let mut network = Err(String::new());
@@ -86,10 +102,13 @@ impl Holder<'_> {
             // A process does not lose its capabilities, so a later error is a shortage that passes.
             network = block_in_place(Network::read).or_else(|why| network.map_err(|_| why));
             let is_drained = *drained.borrow_and_update();
+            let before = std::mem::replace(&mut self.listed, Arc::clone(&addresses.borrow_and_update()));
+            // An address with another prefix or interface is removed, and taken again in the next round.
+            let changed: BTreeSet<IpAddr> = before.iter().filter(|old| !self.listed.contains(old)).map(|old| old.ip).collect();
             let offer = self.offer(&network, is_drained);
             let recalled = loans.iter().filter(|(_, loan)| matches!(loan, Loan::Recalled { .. }));
             let released: BTreeSet<IpAddr> = recalled.map(|(ip, _)| *ip).collect();
-            let resets = self.give_up(|ip| released.contains(&ip) || !offer.addresses.contains(&ip)).await;
+            let resets = self.give_up(|ip| released.contains(&ip) || changed.contains(&ip) || !offer.addresses.contains(&ip)).await;
             if !released.is_empty() || entered.as_ref().is_none_or(|(last, _)| *last != offer) {
                 self.pool.offering.send_replace(true);
                 let answer = service.offer_addresses(AddressOffer { released, ..offer.clone() }).await;
@@ -103,13 +122,14 @@ impl Holder<'_> {
                     continue;
                 }
             } else if let Ok(network) = &network {
-                for address in self.pool.addresses.iter().filter(|address| loans.get(&address.ip) == Some(&Loan::Held)) {
+                for address in Arc::clone(&self.listed).iter().filter(|address| loans.get(&address.ip) == Some(&Loan::Held)) {
                     self.take(address, network);
                 }
             }
             tokio::select! {
                 () = self.near.loans_change(seen.unwrap_or_default()), if seen.is_some() => {}
                 _ = drained.changed() => {}
+                _ = addresses.changed() => {}
                 () = sleep(LOOK_EVERY) => {}
             }
         }
@@ -137,7 +157,7 @@ impl Holder<'_> {
             let failure = self.failed.get(&address.ip).map(|(_, why)| why.clone());
             Some((address.ip, of_machine.or(failure).or(of_node.map(str::to_owned))?))
         };
-        let problems: BTreeMap<IpAddr, String> = self.pool.addresses.iter().filter_map(problem).collect();
+        let problems: BTreeMap<IpAddr, String> = self.listed.iter().filter_map(problem).collect();
         self.logged.retain(|ip, logged| problems.get(ip) == Some(logged));
         for (ip, problem) in &problems {
             let expected = of_node == Some(problem) && (drained || self.begun.elapsed() < QUIET_FOR);
@@ -146,7 +166,7 @@ impl Holder<'_> {
             }
         }
         let addresses: BTreeSet<IpAddr> =
-            self.pool.addresses.iter().map(|address| address.ip).filter(|ip| !problems.contains_key(ip)).collect();
+            self.listed.iter().map(|address| address.ip).filter(|ip| !problems.contains_key(ip)).collect();
         self.pool.problems.send_replace(problems);
         let unserved_shares = if addresses.is_empty() { 0 } else { u32::try_from(self.lacking.0).unwrap_or(u32::MAX) };
         AddressOffer { addresses, released: BTreeSet::new(), unserved_shares }

@@ -33,7 +33,7 @@ pub use self::address::PoolAddress;
 use self::clients::Handover;
 pub use self::clients::{Client, reset};
 pub use self::netlink::remove;
-pub use self::network::check;
+pub use self::network::{check, interface_for};
 
 /// How long the next node has to reset the connections of an address. Then the old node does.
 pub const RESET_AFTER: Duration = Duration::from_millis(250);
@@ -48,8 +48,7 @@ type Reported = BTreeMap<NodeId, Vec<(SocketAddr, SocketAddr)>>;
 /// The pool of one node. It may have no addresses.
 #[derive(Debug)]
 pub struct Pool {
-    /// The addresses that any node may take.
-    pub addresses: Vec<PoolAddress>,
+    addresses: watch::Sender<Arc<[PoolAddress]>>,
     /// The SMB server of this node.
     pub server: ServerId,
     /// Whether the node follows the log.
@@ -99,12 +98,37 @@ impl Pool {
     /// The pool of an SMB server, whose node says through `ready` whether it follows the log.
     pub fn new(addresses: Vec<PoolAddress>, server: ServerId, ready: watch::Receiver<Ready>) -> Pool {
         let (drained, offering, problems, holdings, reported) = Default::default();
-        Pool { addresses, server, ready, drained, offering, problems, holdings, reported }
+        Pool { addresses: watch::Sender::new(addresses.into()), server, ready, drained, offering, problems, holdings, reported }
+    }
+
+    /// The addresses that any node may take.
+    pub fn addresses(&self) -> Arc<[PoolAddress]> {
+        Arc::clone(&self.addresses.borrow())
+    }
+
+    /// Replaces them. Those that stay keep their clients.
+    pub fn set_addresses(&self, addresses: Vec<PoolAddress>) {
+        if *self.addresses() != *addresses {
+            self.addresses.send_replace(addresses.into());
+        }
+    }
+
+    /// Waits until the pool has an address.
+    async fn until_in_use(&self) {
+        // The sender lives as long as the pool.
+        drop(self.addresses.subscribe().wait_for(|addresses| !addresses.is_empty()).await);
+    }
+
+    /// Waits until the machine has no address that has left the pool.
+    pub async fn settled(&self) {
+        let listed = self.addresses();
+        let is_settled = |holdings: &Holdings| holdings.addresses().all(|held| listed.contains(held));
+        drop(self.holdings.subscribe().wait_for(is_settled).await);
     }
 
     /// Removes the addresses that an earlier process has left, before a client can connect to one that is about to expire.
     pub fn remove_leftovers(&self) {
-        for address in &self.addresses {
+        for address in self.addresses().iter() {
             // A node that may not do this says so when it looks at its interfaces.
             remove(address).ok();
         }
@@ -143,11 +167,12 @@ impl NearPool for Pool {
             connections: holdings.clients.values().filter(|client| client.local.ip() == *ip).count() as u64,
             problem: problems.get(ip).cloned().unwrap_or_default(),
         };
-        self.addresses.iter().map(status).collect()
+        self.addresses().iter().map(status).collect()
     }
 
     fn note_connections(&self, node: NodeId, mut connections: Vec<(SocketAddr, SocketAddr)>) {
-        connections.retain(|(local, _)| self.addresses.iter().any(|address| address.ip == local.ip()));
+        let addresses = self.addresses();
+        connections.retain(|(local, _)| addresses.iter().any(|address| address.ip == local.ip()));
         let mut reported = self.reported();
         if connections.is_empty() {
             reported.remove(&node);

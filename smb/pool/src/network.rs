@@ -21,6 +21,15 @@ pub fn check(address: &PoolAddress) -> Result<(), String> {
     Network::read()?.check(address)
 }
 
+/// The interface that has an address of its own in the network of this one.
+pub fn interface_for(address: &PoolAddress) -> Option<String> {
+    let ip_of = |found: &nix::sys::socket::SockaddrStorage| {
+        found.as_sockaddr_in().map(|v4| v4.ip().into()).or_else(|| found.as_sockaddr_in6().map(|v6| v6.ip().into()))
+    };
+    let is_near = |ip: std::net::IpAddr| ip != address.ip && address.is_near(ip);
+    getifaddrs().ok()?.find(|found| found.address.as_ref().and_then(ip_of).is_some_and(is_near)).map(|found| found.interface_name)
+}
+
 impl Network {
     /// The error says what this process lacks for any address.
     pub(super) fn read() -> Result<Network, String> {

@@ -20,9 +20,10 @@ const REPEAT_EVERY: Duration = Duration::from_secs(1);
 /// The pause after a report that has failed.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// Runs until it is dropped. It returns at once for a pool without addresses.
+/// Runs until it is dropped.
 pub(crate) async fn report_connections(pool: &Pool, near: &NearTable, others: Admin) {
-    while !pool.addresses.is_empty() {
+    pool.until_in_use().await;
+    loop {
         let members = near.other_members().await.unwrap_or_default();
         pool.reported().retain(|node, _| members.iter().any(|(name, _)| *name == node.to_string()));
         let changed = async {

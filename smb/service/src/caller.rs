@@ -11,6 +11,7 @@ use tenure_sdk::PendingRequest;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use crate::audit::Audited;
 use crate::budget::{self, Descriptors};
 use crate::error::{Error, Result};
 use crate::open::Open;
@@ -70,6 +71,9 @@ pub trait Waiter: Debug + Send + Sync {
 
     /// The table has granted this open at this log index, so breaks of its lease may follow. None if the service asks again.
     fn note_granted(&self, _granted: Option<(OpenId, u64)>) {}
+
+    /// The request does something that the audit log of its share records.
+    fn note_audited(&mut self, _audited: Audited) {}
 
     /// The service closes this open.
     fn note_closing(&self, _open: &Open) {}

@@ -4,8 +4,6 @@ use std::path::PathBuf;
 
 use lease::{ShareId, VolumeId};
 
-use crate::terms::AccessMask;
-
 /// The share of named pipes, which every server has.
 pub const PIPES: &str = "IPC$";
 /// What a share's name has none of (MS-FSCC 2.1.6).
@@ -13,7 +11,7 @@ const NOT_IN_NAMES: &[char] = &['"', '\\', '/', '[', ']', ':', '|', '<', '>', '+
 
 /// One share.
 #[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own, as an operator writes it")]
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShareConfig {
     /// What clients call it, in whatever case.
     pub name: String,
@@ -46,10 +44,5 @@ impl ShareConfig {
             return Some("that is the share of named pipes");
         }
         name.contains(NOT_IN_NAMES).then_some("the name of a share has none of \" \\ / [ ] : | < > + = ; , * ?")
-    }
-
-    /// What anybody may do on it at most (MS-SMB2 2.2.10, MaximalAccess).
-    pub fn allows(&self) -> AccessMask {
-        if self.read_only { AccessMask::FILE_GENERIC_READ | AccessMask::FILE_GENERIC_EXECUTE } else { AccessMask::FILE_ALL }
     }
 }

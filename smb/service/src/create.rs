@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 pub use self::again::Reconnecting;
 use self::target::Target;
 pub use self::wanted::Wanted;
+use crate::audit::Audited;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::extended;
@@ -55,7 +56,26 @@ pub struct Created {
 impl Share {
     /// Opens or creates a file, a folder or a named stream.
     pub async fn open(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Created> {
-        let wanted = Arc::new(wanted.checked(&self.config, &caller.token)?);
+        let audited = self.config().audit.then(|| (wanted.path.clone(), wanted.options.contains(CreateOptions::DELETE_ON_CLOSE)));
+        let opened = self.open_file(caller, wanted).await;
+        if let Some((path, deletes)) = audited {
+            let made = opened.as_ref().is_ok_and(|created| created.action == CreateAction::Created);
+            for (action, applies) in [(Audited::OPEN, opened.is_err()), ("create", made), ("delete", deletes && opened.is_ok())] {
+                if applies {
+                    caller.audit(
+                        self,
+                        action,
+                        || opened.as_ref().map_or_else(|_| path.clone(), |created| created.open.path()),
+                        None,
+                    );
+                }
+            }
+        }
+        opened
+    }
+
+    async fn open_file(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Created> {
+        let wanted = Arc::new(wanted.checked(&self.config(), &caller.token)?);
         if let Some(opened) = ask::ask_replay(caller, self, &wanted).await? {
             return again::replayed(caller, self, &wanted, opened).await;
         }

@@ -12,6 +12,7 @@
 //!
 //! The rules are those of MS-FSA. Programs use the crate `smb`; this one is no stable API.
 
+mod audit;
 pub mod budget;
 mod caller;
 mod config;
@@ -20,19 +21,24 @@ mod error;
 mod extended;
 mod notify;
 mod open;
+mod rules;
 mod security;
 mod service;
 mod share;
 mod shares;
 mod terms;
+mod traffic;
 
+pub use audit::{AUDIT_TARGET, Audited};
 pub use caller::{Caller, SilentWaiter, TooManyWaiting, Waiter};
 pub use config::{PIPES, ShareConfig};
 pub use create::{Created, Reconnecting, Wanted};
 pub use error::{Error, Result};
 pub use notify::{Notification, Watch};
 pub use open::{Copied, Details, Extent, FILE_BYTES_MAX, ListRequest, Open, WriteAt};
+pub use rules::{ServerRules, ShareSpec};
 pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
 pub use share::Share;
-pub use shares::{Member, Shares, Slot};
+pub use shares::{Member, ShareSource, Shares, Slot};
 pub use terms::*;
+pub use traffic::{Fault, LATENCY_BOUNDS_MICROS, Traffic, TrafficTotals};

@@ -64,6 +64,7 @@ pub struct Open {
     /// False if it is known not to forbid a rename into a folder.
     pub(crate) guards_folder: bool,
     has_locked: AtomicBool,
+    has_audited_write: AtomicBool,
     kept: AtomicBool,
     position: AtomicU64,
     deleting: AtomicBool,
@@ -95,6 +96,7 @@ impl Open {
             look,
             guards_folder: true,
             has_locked: false.into(),
+            has_audited_write: false.into(),
             kept,
             position,
             deleting,
@@ -123,6 +125,11 @@ impl Open {
     /// Fails unless the open has one of these rights.
     fn require_any(&self, access: AccessMask) -> Result<()> {
         if self.access.intersects(access) { Ok(()) } else { Err(FileError::AccessDenied.into()) }
+    }
+
+    /// Fails if the share's settings let this user change nothing now, whatever the open was granted.
+    fn require_writable(&self, caller: &Caller<'_>) -> Result<()> {
+        if self.share.is_read_only_for(&caller.token) { Err(FileError::AccessDenied.into()) } else { Ok(()) }
     }
 
     fn require_kind(&self, kind: Kind) -> Result<()> {

@@ -64,9 +64,8 @@ impl Service {
         contended_pause: Duration,
     ) -> std::result::Result<(Arc<Service>, Notices), ClientError> {
         let (table, notices) = Server::start(options).await?;
-        if shares.have_early_answers() {
-            table.set_custodian(Custodian::new(contended_pause));
-        }
+        // A share with early answers may be added at any time, and the custodian has to have seen every request.
+        table.set_custodian(Custodian::new(contended_pause));
         let seed = match &near {
             Some(near) => near.seed().await.map_err(|why| ClientError::Unavailable(why.to_string()))?,
             None => None,

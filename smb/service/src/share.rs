@@ -4,26 +4,37 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use smb_files::{self as files, Abilities, InlineCall, Journal, Setting, SmbPath, Space, Stat, Volume};
 use smb_logon::Token;
 use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
 
 use crate::budget::{self, Descriptors};
 use crate::caller::Caller;
-use crate::config::ShareConfig;
 use crate::error::Result;
 use crate::notify::Changes;
+use crate::rules::ShareSpec;
 use crate::security;
 use crate::terms::AccessMask;
+use crate::traffic::Traffic;
 
 /// Names that listings hold at a time in all: of 255 characters each they have half a gigabyte.
 const LISTED_MAX: usize = 1 << 20;
 
+/// What a node has of a share for as long as it lists it, served or not.
+#[derive(Debug)]
+pub(crate) struct Registration {
+    pub(crate) spec: RwLock<Arc<ShareSpec>>,
+    /// Cancelled when the share has left the list, or needs to be opened anew.
+    pub(crate) removed: CancellationToken,
+    pub(crate) traffic: Traffic,
+}
+
 /// A share that is served.
 #[derive(Debug)]
 pub struct Share {
-    /// Its settings.
-    pub config: ShareConfig,
+    registration: Arc<Registration>,
     pub(crate) volume: Volume,
     /// Who wants to hear what changes in it.
     pub(crate) changes: Changes,
@@ -55,25 +66,58 @@ impl Share {
     pub const HANGS_AFTER: Duration = Duration::from_secs(10);
 
     /// Opens a share that only processes of this machine serve.
-    pub(crate) fn open_alone(config: ShareConfig) -> files::Result<Share> {
+    pub(crate) fn open_alone(registration: Arc<Registration>) -> files::Result<Share> {
+        let config = Arc::clone(&registration.spec.read());
         let mount = Arc::new(Abilities::of(&config.path)?.mount());
         let setting = Setting { mount, cluster: None, follow_symlinks: config.follow_symlinks };
         let volume = Volume::open_in(&config.path, config.volume, setting)?;
-        let journal = volume.journal();
-        Ok(Share::new(config, volume, journal))
+        let journal = Share::journal_of(&volume);
+        Ok(Share::new(registration, volume, journal))
+    }
+
+    /// The journal through which nodes tell each other of changes. A read-only mount has none. It blocks.
+    pub(crate) fn journal_of(volume: &Volume) -> Option<files::Result<Journal>> {
+        (!volume.is_read_only()).then(|| volume.journal())
     }
 
     /// Called within the runtime.
-    pub(crate) fn new(config: ShareConfig, volume: Volume, journal: files::Result<Journal>) -> Share {
+    pub(crate) fn new(registration: Arc<Registration>, volume: Volume, journal: Option<files::Result<Journal>>) -> Share {
+        let config = Arc::clone(&registration.spec.read());
         let changes = match journal {
-            Ok(journal) => Changes::shared(journal, volume.threads()),
-            Err(error) => {
+            None => Changes::default(),
+            Some(Ok(journal)) => Changes::shared(journal, volume.threads()),
+            Some(Err(error)) => {
                 tracing::warn!(share = config.name, %error, "cannot open the change journal; clients miss other nodes' changes");
                 Changes::default()
             }
         };
         let (listed, descriptors) = (Arc::new(Semaphore::new(LISTED_MAX)), Descriptors::in_use(budget::OF_SHARE));
-        Share { config, volume, changes, listed, withdrawn: false.into(), _descriptors: descriptors }
+        Share { registration, volume, changes, listed, withdrawn: false.into(), _descriptors: descriptors }
+    }
+
+    /// Its settings at this moment.
+    pub fn config(&self) -> Arc<ShareSpec> {
+        Arc::clone(&self.registration.spec.read())
+    }
+
+    /// True once an operator has removed the share, or has changed it so that clients have to connect again.
+    pub fn is_removed(&self) -> bool {
+        self.registration.removed.is_cancelled()
+    }
+
+    /// True if this user may change nothing on it now. That includes the deletions which its open handles have asked for.
+    pub(crate) fn is_read_only_for(&self, token: &Token) -> bool {
+        self.is_read_only() || self.config().is_read_only_for(token)
+    }
+
+    /// True if nobody may.
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.config().read_only || self.is_removed() || self.volume.is_read_only()
+    }
+
+    /// The counters of its requests.
+    pub fn traffic(&self) -> &Traffic {
+        &self.registration.traffic
     }
 
     /// Runs file work on the share's own threads. Short work on a local disk that answers quickly stays on this thread.
@@ -116,7 +160,7 @@ impl Share {
     /// True if this user may list the top folder.
     pub(crate) async fn may_list(self: Arc<Self>, token: Arc<Token>) -> bool {
         let share = Arc::clone(&self);
-        let allowed = move || security::allowed(&share.config, &token, &share.volume.open_existing(&SmbPath::default())?, &[]);
+        let allowed = move || security::allowed(&share.config(), &token, &share.volume.open_existing(&SmbPath::default())?, &[]);
         self.run(Cost::Long, allowed).await.is_ok_and(|allowed| allowed.contains(AccessMask::READ_DATA))
     }
 }

@@ -9,30 +9,35 @@ mod describe;
 mod find;
 mod folder;
 mod ids;
+mod list;
 mod members;
 mod supervisor;
 mod users;
 mod verdict;
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use futures::future::{BoxFuture, join_all};
+use futures::future::BoxFuture;
 use lease::{ShareId, VolumeId};
 use parking_lot::Mutex;
 use rpc::proto::v1 as pb;
 use rpc::{NearShares, NearTable};
-use smb_files::{self as files, Threads, fold};
+use smb_files::{self as files, Threads};
 use smb_logon::Token;
 use smb_logon::auth::Users;
 use tenure_sdk::Admin;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Notify, watch};
 
+use self::list::List;
+pub use self::list::ShareSource;
 pub use self::members::Member;
 use crate::config::ShareConfig;
+use crate::rules::{ServerRules, ShareSpec};
 use crate::service::Service;
-use crate::share::Share;
+use crate::share::{Registration, Share};
+use crate::traffic::Traffic;
 
 /// How long a client that connects waits for a node that is still comparing its folder.
 const COMPARISON_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -41,15 +46,19 @@ const USERS_WITHIN: Duration = Duration::from_secs(2);
 /// Probes of one share that a node answers at a time. On a file system that hangs each keeps a thread.
 const PROBES_MAX: usize = 8;
 
-/// The shares in a node's configuration.
+/// The shares of a node: those in its configuration, and those in the cluster's catalog.
 #[derive(Debug)]
 pub struct Shares {
-    slots: Vec<Slot>,
-    /// The position of the first slot with each folded name, id and volume.
-    by_name: BTreeMap<String, usize>,
-    by_id: BTreeMap<u64, usize>,
-    by_volume: BTreeMap<VolumeId, usize>,
+    list: watch::Sender<Arc<List>>,
+    /// The volumes of the shares that have left the list.
+    removed: Mutex<BTreeSet<VolumeId>>,
+    server_rules: watch::Sender<ServerRules>,
+    source: OnceLock<Arc<dyn ShareSource>>,
+    /// See [`Shares::grant_no_folder_leases`].
+    no_folder_leases: bool,
     members: watch::Sender<members::Members>,
+    /// Notified when the other members are to be asked now.
+    members_wanted: Notify,
     /// Changes whenever a share is withdrawn.
     withdrawals: watch::Sender<()>,
     running: OnceLock<Running>,
@@ -71,13 +80,10 @@ struct Running {
 /// One of them.
 #[derive(Debug)]
 pub struct Slot {
-    /// Its settings.
-    pub config: ShareConfig,
+    registration: Arc<Registration>,
     state: watch::Sender<State>,
     probes: Threads,
     findings: Arc<Mutex<answer::Findings>>,
-    /// See [`Shares::with_settings`].
-    further_settings: Vec<(&'static str, String)>,
 }
 
 /// See [`pb::ShareStatus`].
@@ -99,65 +105,26 @@ struct State {
 impl Shares {
     /// None of them is served yet.
     pub fn new(configs: &[ShareConfig]) -> Shares {
-        let state =
-            State { undecided: true, problems: vec!["the node has not looked at its folder yet".to_owned()], ..State::default() };
-        let slot = |config: &ShareConfig| Slot {
-            config: config.clone(),
-            state: watch::Sender::new(state.clone()),
-            probes: Threads::new(PROBES_MAX),
-            findings: Arc::default(),
-            further_settings: Vec::new(),
-        };
-        let positions = || configs.iter().enumerate().rev();
-        Shares {
-            slots: configs.iter().map(slot).collect(),
-            by_name: positions().map(|(position, config)| (fold(&config.name), position)).collect(),
-            by_id: positions().map(|(position, config)| (config.share.get(), position)).collect(),
-            by_volume: positions().map(|(position, config)| (config.volume, position)).collect(),
-            members: watch::Sender::default(),
-            withdrawals: watch::Sender::default(),
-            running: OnceLock::new(),
-        }
+        let (list, removed, server_rules, source, members, members_wanted, withdrawals, running) = Default::default();
+        let no_folder_leases = !configs.is_empty() && configs.iter().all(|config| config.early_answers);
+        let shares =
+            Shares { list, removed, server_rules, source, no_folder_leases, members, members_wanted, withdrawals, running };
+        shares.replace(configs.iter().cloned().map(ShareSpec::from).collect());
+        shares
     }
 
     /// Serves all shares without asking any other node. The error has the name of the share that cannot be opened.
     pub fn serve_alone(&self) -> Result<(), (String, files::Error)> {
         for slot in self.iter() {
-            let share = Share::open_alone(slot.config.clone()).map_err(|error| (slot.config.name.clone(), error))?;
+            let share = Share::open_alone(Arc::clone(&slot.registration)).map_err(|error| (slot.config().name.clone(), error))?;
             slot.state.send_replace(State { served: Some(Arc::new(share)), established: true, ..State::default() });
         }
         Ok(())
     }
 
-    /// Adds keys and values of each share's configuration that the SMB server does not use, so that `tenure doctor` compares them too.
-    #[must_use]
-    pub fn with_settings(mut self, settings: impl Fn(ShareId) -> Vec<(&'static str, String)>) -> Shares {
-        for slot in &mut self.slots {
-            slot.further_settings = settings(slot.config.share);
-        }
-        self
-    }
-
-    fn slot(&self, id: u64) -> Result<&Slot, &'static str> {
-        self.by_id.get(&id).map(|position| &self.slots[*position]).ok_or("the node has no such share")
-    }
-
-    /// The share that clients call so, in whatever case.
-    pub fn named(&self, name: &str) -> Option<&Slot> {
-        self.by_name.get(&fold(name)).map(|position| &self.slots[*position])
-    }
-
-    pub(crate) fn of_volume(&self, volume: VolumeId) -> Option<&Slot> {
-        self.by_volume.get(&volume).map(|position| &self.slots[*position])
-    }
-
-    /// All shares, in the order of the configuration.
-    pub fn iter(&self) -> impl Iterator<Item = &Slot> {
-        self.slots.iter()
-    }
-
-    pub(crate) fn have_early_answers(&self) -> bool {
-        self.iter().any(|slot| slot.config.early_answers)
+    /// True if all shares in the node's configuration have early answers. It never changes, since clients drop a server whose capabilities do.
+    pub fn grant_no_folder_leases(&self) -> bool {
+        self.no_folder_leases
     }
 
     pub(crate) fn withdrawals(&self) -> watch::Receiver<()> {
@@ -171,7 +138,7 @@ impl Shares {
 
     /// The number of shares that work on another node and not on this one.
     pub fn lacking(&self) -> usize {
-        self.iter().filter(|slot| !slot.is_working() && self.is_served_elsewhere(slot.config.volume)).count()
+        self.iter().filter(|slot| !slot.is_working() && self.is_served_elsewhere(slot.config().volume)).count()
     }
 
     /// True if another node has lately said that it serves this volume. A node numbers a volume as its share.
@@ -196,23 +163,48 @@ impl Shares {
             service,
         });
         Box::pin(async move {
-            let turns = Semaphore::new(supervisor::LOOKS_AT_ONCE);
-            let supervisors = self.iter().map(|slot| supervisor::run(self, slot, &cluster, &others, &turns));
-            tokio::join!(members::follow(self, &near, &others), join_all(supervisors));
+            tokio::join!(members::follow(self, &near, &others), supervisor::run_all(self, &cluster, &others));
         })
     }
 }
 
 impl Slot {
-    /// True if this user may use the share.
-    pub fn admits(&self, token: &Token) -> bool {
-        self.config.anonymous || !token.is_anonymous()
+    fn new(spec: ShareSpec) -> Slot {
+        let problems = vec!["the node has not looked at its folder yet".to_owned()];
+        let (spec, removed, traffic) = (Arc::new(spec).into(), tokio_util::sync::CancellationToken::new(), Traffic::default());
+        Slot {
+            registration: Arc::new(Registration { spec, removed, traffic }),
+            state: watch::Sender::new(State { undecided: true, problems, ..State::default() }),
+            probes: Threads::new(PROBES_MAX),
+            findings: Arc::default(),
+        }
     }
 
-    /// True if the list of shares shows it to this user. That may wait for its file system.
+    /// Its settings at this moment.
+    pub fn config(&self) -> Arc<ShareSpec> {
+        Arc::clone(&self.registration.spec.read())
+    }
+
+    /// The counters of its requests.
+    pub fn traffic(&self) -> &Traffic {
+        &self.registration.traffic
+    }
+
+    /// The space of its file system, if the node knows it.
+    pub fn space(&self) -> Option<pb::ShareSpace> {
+        self.state.borrow().space
+    }
+
+    /// Waits until the node serves the share or knows why it cannot. The error says why it does not serve it.
+    pub async fn decided(&self) -> Result<(), String> {
+        self.served().await.map(drop).ok_or_else(|| self.state.borrow().problems.join("; "))
+    }
+
+    /// True if this user may see the share in a list. That may wait for its file system.
     pub async fn is_shown_to(&self, token: &Arc<Token>) -> bool {
-        if !self.admits(token) || !self.config.hide_if_denied {
-            return self.admits(token);
+        let config = self.config();
+        if !config.admits(token) || !config.hide_if_denied {
+            return config.admits(token);
         }
         let Some(share) = self.served_now().filter(|_| self.is_working()) else { return false };
         share.may_list(Arc::clone(token)).await
@@ -225,7 +217,7 @@ impl Slot {
     }
 
     /// True if the share is served and its file system answers.
-    pub(crate) fn is_working(&self) -> bool {
+    pub fn is_working(&self) -> bool {
         let state = self.state.borrow();
         state.served.is_some() && !state.hangs
     }
@@ -238,10 +230,10 @@ impl Slot {
 
 impl NearShares for Shares {
     fn statuses(&self) -> Vec<pb::ShareStatus> {
-        let status = |slot: &Slot| {
+        let status = |slot: Arc<Slot>| {
             let State { served, undecided: _, hangs, confirmed, established, problems, file_system, space: _ } =
                 slot.state.borrow().clone();
-            let (id, name) = (slot.config.share.get(), slot.config.name.clone());
+            let (id, name) = (slot.config().share.get(), slot.config().name.clone());
             pb::ShareStatus { id, name, served: served.is_some(), hangs, confirmed, established, problems, file_system }
         };
         self.iter().map(status).collect()
@@ -257,7 +249,7 @@ impl NearShares for Shares {
     }
 
     fn all_work(&self) -> bool {
-        self.iter().all(Slot::is_working)
+        self.iter().all(|slot| slot.is_working())
     }
 
     fn probe(&self, request: pb::ProbeShareRequest) -> BoxFuture<'_, Result<pb::ProbeShareResponse, String>> {

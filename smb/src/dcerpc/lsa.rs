@@ -119,7 +119,7 @@ fn translations(operation: u16, queries: &[Query], found: &[Option<Named>]) -> W
 async fn domain_information(config: &Config, class: u16) -> Writer {
     let ((name, sid), own) = (workstation::domain(config), config.names.netbios());
     let (name, sid) = (Counted(name), sid.map_or(Null, Field::Sid));
-    let dns = Counted(config.domain.as_ref().map(|domain| domain.realm().to_lowercase()).unwrap_or_default());
+    let dns = Counted(config.accounts().domain().map(|domain| domain.realm().to_lowercase()).unwrap_or_default());
     let fields = match class {
         3 => vec![name, sid],
         5 => vec![Counted(own.to_owned()), account_domain(config.accounts()).map_or(Null, Field::Sid)],

@@ -51,14 +51,20 @@ async fn list(shares: &Shares, token: &Arc<Token>, operation: u16, arguments: &m
     let (_preferred_bytes, resumes) = (arguments.u32()?, arguments.pointer()?);
     let (mut names, deadline) = (Vec::new(), Instant::now() + ACCESS_CHECKS_WITHIN);
     for slot in shares.iter() {
-        if !slot.config.name.ends_with('$') && is_shown(slot, token, deadline).await {
-            names.push(slot.config.name.as_str());
+        let config = slot.config();
+        if config.browseable && !config.name.ends_with('$') && is_shown(&slot, token, deadline).await {
+            names.push(config);
         }
     }
     let rows: Result<Vec<_>, u32> = match level {
         501 if operation == SHARE_ENUM_STICKY => Err(win32::INVALID_LEVEL),
         501 if !token.is_administrator() => Err(win32::ACCESS_DENIED),
-        _ => names.into_iter().chain([PIPES]).map(|name| share(name, level, token)).collect(),
+        _ => names
+            .iter()
+            .map(|config| (&*config.name, &*config.comment))
+            .chain([(PIPES, "")])
+            .map(|name| share(name, level, token))
+            .collect(),
     };
     let (result, rows) = (rows.as_ref().err().copied().unwrap_or(win32::SUCCESS), rows.unwrap_or_default());
     let out = Writer::default().u32(level).u32(level).pointer().list(&rows).count(rows.len());
@@ -69,8 +75,10 @@ async fn one(shares: &Shares, token: &Arc<Token>, arguments: &mut Reader<'_>) ->
     let (name, level) = (arguments.text()?, arguments.u32()?);
     let slot = shares.named(&name);
     let fields = match slot {
-        Some(slot) if is_shown(slot, token, Instant::now() + ACCESS_CHECKS_WITHIN).await => share(&slot.config.name, level, token),
-        None if name.eq_ignore_ascii_case(PIPES) => share(PIPES, level, token),
+        Some(slot) if is_shown(&slot, token, Instant::now() + ACCESS_CHECKS_WITHIN).await => {
+            share((&slot.config().name, &slot.config().comment), level, token)
+        }
+        None if name.eq_ignore_ascii_case(PIPES) => share((PIPES, ""), level, token),
         Some(_) | None => Err(win32::NET_NAME_NOT_FOUND),
     };
     Some(Writer::information(level, fields))
@@ -92,13 +100,13 @@ async fn is_shown(slot: &Slot, token: &Arc<Token>, deadline: Instant) -> bool {
 }
 
 /// SHARE_INFO of a level (MS-SRVS 2.2.4.22 and following). The path is made up, since that of the host is of no use to a client.
-fn share(name: &str, level: u32, token: &Token) -> Result<Vec<Field>, u32> {
+fn share((name, comment): (&str, &str), level: u32, token: &Token) -> Result<Vec<Field>, u32> {
     let (kind, path) = if name == PIPES { (PIPES_TYPE, String::new()) } else { (0, format!("C:\\{name}")) };
     // Name, type, remark, permissions or flags, most users, users, path, password, length of the descriptor, descriptor.
     let all = [
         Text(name.to_owned()),
         Number(kind),
-        Text(String::new()),
+        Text(comment.to_owned()),
         Number(0),
         Number(u32::MAX),
         Number(0),

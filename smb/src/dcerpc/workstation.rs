@@ -16,12 +16,12 @@ const MEMBER_SERVER: u32 = 3;
 
 /// The short name and the SID of the server's domain.
 pub(super) fn domain(config: &Config) -> (String, Option<Sid>) {
-    config.domain.as_ref().map_or_else(|| ("WORKGROUP".to_owned(), None), smb_logon::domain::Domain::identity)
+    config.accounts().domain().as_ref().map_or_else(|| ("WORKGROUP".to_owned(), None), smb_logon::domain::Domain::identity)
 }
 
 /// The DNS name of the forest that the server's domain is in.
 pub(super) async fn forest(config: &Config) -> Option<String> {
-    Some(config.domain.as_ref()?.forest().await)
+    Some(config.accounts().domain()?.forest().await)
 }
 
 /// NetrWkstaGetInfo (MS-WKST 3.2.4.1).
@@ -37,7 +37,7 @@ pub(super) async fn role(config: &Config, arguments: &mut Reader<'_>) -> Option<
         return Some(Writer::default().u32(0).u32(win32::INVALID_PARAMETER));
     }
     let (role, dns) =
-        config.domain.as_ref().map_or((STANDALONE_SERVER, Null), |domain| (MEMBER_SERVER, Text(domain.realm().to_lowercase())));
+        config.accounts().domain().map_or((STANDALONE_SERVER, Null), |domain| (MEMBER_SERVER, Text(domain.realm().to_lowercase())));
     let forest = forest(config).await.map_or(Null, Text);
     Some(
         Writer::default()

@@ -9,7 +9,6 @@ use rand::RngExt as _;
 
 use super::{Answer, malformed};
 use crate::auth;
-use crate::config::Config;
 use crate::connection::{Connection, Negotiated};
 use crate::crypto::{Cipher, SigningAlgorithm};
 use crate::life::Life;
@@ -41,17 +40,18 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     if request.dialects.is_empty() {
         return Err(NtStatus::INVALID_PARAMETER);
     }
-    let dialect = best(&request.dialects).ok_or(NtStatus::NOT_SUPPORTED)?;
+    let lowest = context.life.service.shares.server_rules().min_dialect;
+    let dialect = best(&request.dialects).filter(|dialect| dialect.0 >= lowest).ok_or(NtStatus::NOT_SUPPORTED)?;
     let (cipher, signing, contexts) = settle(dialect, &request)?;
     let connection = Arc::clone(&context.connection);
     let is_nameless = dialect == Dialect::SMB_2_0_2 && request.client_guid == ClientGuid::default();
     let client = if is_nameless { nameless() } else { request.client_guid };
     let mut capabilities = capabilities(dialect, request.capabilities, cipher);
-    if context.life.service.shares.iter().all(|slot| slot.config.early_answers) {
+    if context.life.service.shares.grant_no_folder_leases() {
         // No share would grant a directory lease, and Linux would ask for one in vain before each read of a folder.
         capabilities = capabilities.difference(Capabilities::DIRECTORY_LEASING);
     }
-    let body = response(&context.life, dialect, capabilities, contexts);
+    let body = response((&context.life, &connection), dialect, capabilities, contexts);
     let negotiated = Negotiated {
         dialect,
         client,
@@ -82,9 +82,9 @@ pub(super) fn best(offered: &[Dialect]) -> Option<Dialect> {
 }
 
 /// What the server says of signing (MS-SMB2 2.2.4).
-pub(super) fn security_mode(config: &Config) -> SecurityMode {
+pub(super) fn security_mode(connection: &Connection) -> SecurityMode {
     let mut mode = SecurityMode::SIGNING_ENABLED;
-    mode.set(SecurityMode::SIGNING_REQUIRED, config.signing_required);
+    mode.set(SecurityMode::SIGNING_REQUIRED, connection.signing_required);
     mode
 }
 
@@ -164,7 +164,12 @@ fn capabilities(dialect: Dialect, client: Capabilities, cipher: Option<Cipher>) 
     capabilities
 }
 
-fn response(life: &Life, dialect: Dialect, capabilities: Capabilities, contexts: Vec<NegotiateContext>) -> NegotiateResponse {
+fn response(
+    (life, connection): (&Life, &Connection),
+    dialect: Dialect,
+    capabilities: Capabilities,
+    contexts: Vec<NegotiateContext>,
+) -> NegotiateResponse {
     let config = &life.config;
     let transfer = if capabilities.contains(Capabilities::LARGE_MTU) {
         config.transfer_bytes_max
@@ -172,7 +177,7 @@ fn response(life: &Life, dialect: Dialect, capabilities: Capabilities, contexts:
         config.transfer_bytes_max.min(TRANSFER_BYTES_SINGLE)
     };
     NegotiateResponse {
-        security_mode: security_mode(config),
+        security_mode: security_mode(connection),
         dialect,
         server_guid: life.identity.guid,
         capabilities,
@@ -181,18 +186,18 @@ fn response(life: &Life, dialect: Dialect, capabilities: Capabilities, contexts:
         max_write_size: transfer,
         system_time: FileTime::from_system(SystemTime::now()),
         server_start_time: FileTime::default(),
-        security_buffer: auth::initial_token_in(config.domain.as_ref()),
+        security_buffer: auth::initial_token_in(config.accounts().domain().as_ref()),
         contexts,
     }
 }
 
 /// The answer to a NEGOTIATE of SMB 1 that offers SMB 2 too (MS-SMB2 3.3.5.3.1): 2.0.2, or whatever a second NEGOTIATE comes to.
-/// None if the client offers only SMB 1.
+/// None if the client offers no dialect that the server takes.
 pub(crate) fn answer_smb1(life: &Life, connection: &Connection, frame: &[u8]) -> Result<Option<Vec<u8>>, WireError> {
     let offered = Smb1Negotiate::decode(frame)?;
     let dialect = if offered.smb_2_wildcard {
         Dialect::WILDCARD
-    } else if offered.smb_2_002 {
+    } else if offered.smb_2_002 && Dialect::SMB_2_0_2.0 >= life.service.shares.server_rules().min_dialect {
         Dialect::SMB_2_0_2
     } else {
         return Ok(None);
@@ -223,6 +228,6 @@ pub(crate) fn answer_smb1(life: &Life, connection: &Connection, frame: &[u8]) ->
     };
     let mut message = Vec::with_capacity(HEADER_LENGTH);
     header.encode(&mut message);
-    response(life, dialect, Capabilities::empty(), Vec::new()).encode(&mut message);
+    response((life, connection), dialect, Capabilities::empty(), Vec::new()).encode(&mut message);
     Ok(Some(message))
 }

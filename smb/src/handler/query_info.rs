@@ -28,7 +28,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let budget = usize::try_from(request.output_length).unwrap_or(usize::MAX);
     let dialect = context.connection.negotiated().map(|negotiated| negotiated.dialect);
     let newest = dialect == Some(Dialect::SMB_3_1_1);
-    let serial = context.identity().serial_number(open.share.config.volume);
+    let serial = context.identity().serial_number(open.share.config().volume);
     let information = match InfoType::from_code(request.info_type).ok_or(NtStatus::INVALID_PARAMETER)? {
         InfoType::File => file::query(&mut context.caller()?, &open, request.class, serial, newest, budget).await?,
         InfoType::FileSystem => filesystem::query(&mut context.caller()?, &open.share, request.class, serial).await?,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use lease::SessionId;
 use parking_lot::Mutex;
 use rand::RngExt as _;
+use smb_logon::Token;
 use smb_logon::auth::{Acceptor, AuthError, Identity, Step};
 
 use super::{Answer, malformed};
@@ -25,7 +26,7 @@ use crate::wire::simple::Empty;
 pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let request = SessionSetupRequest::decode(message).map_err(malformed)?;
     let connection = Arc::clone(&context.connection);
-    let negotiated = connection.negotiated().ok_or(NtStatus::INVALID_PARAMETER)?;
+    connection.negotiated().ok_or(NtStatus::INVALID_PARAMETER)?;
     if request.flags.contains(SessionSetupFlags::BINDING) {
         return bind::answer(context, message, &request, out).await;
     }
@@ -72,31 +73,53 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
             context.sign(channel.signer);
         }
     } else {
-        let anonymous = identity == Identity::Anonymous;
-        let keys = keys(negotiated, id, &session_key, &setup);
-        let required = connection.config.signing_required || request.security_mode.contains(SecurityMode::SIGNING_REQUIRED);
-        let user = if let Identity::User(name) = &identity { name.as_str() } else { ANONYMOUS };
-        let previous = Some(SessionId::new(request.previous_session_id)).filter(|previous| previous.get() != 0 && *previous != id);
-        enter(context, negotiated, id, user, previous).await?;
-        let (user, client) = (Arc::from(user), (negotiated.client, settled(negotiated)));
-        let session = Arc::new(Session::new(id, client, &connection, (user, security_context), keys, required && !anonymous));
-        session.note_logon(&setup.acceptor);
-        context.life.add_session(&session);
-        if connection.has_ended() {
-            // The loss was noted before the session was there.
-            context.life.lose_connection(connection.id).await;
-            return Err(NtStatus::USER_SESSION_DELETED);
-        }
-        if anonymous {
-            // A client that has named somebody expects to be let in as a guest at most.
-            let named = setup.acceptor.user().is_some_and(|user| !user.is_empty());
-            flags |= if named { SessionFlags::IS_GUEST } else { SessionFlags::IS_NULL };
-        } else {
-            context.sign(Arc::clone(&session.keys.signer));
-        }
+        flags = start(context, &request, (&setup, &identity, &session_key), security_context).await?;
     }
     SessionSetupResponse { flags, security_buffer: &token }.encode(out);
     Ok(NtStatus::SUCCESS)
+}
+
+/// Starts the session of a client that has logged on.
+async fn start(
+    context: &mut Context,
+    request: &SessionSetupRequest<'_>,
+    (setup, identity, session_key): (&Setup, &Identity, &[u8; 16]),
+    security_context: Token,
+) -> Result<SessionFlags, NtStatus> {
+    let (connection, id) = (Arc::clone(&context.connection), SessionId::new(context.header.session_id));
+    let negotiated = connection.negotiated().ok_or(NtStatus::INVALID_PARAMETER)?;
+    let (anonymous, encrypt) = (*identity == Identity::Anonymous, context.life.service.shares.server_rules().encrypt);
+    if encrypt && (anonymous || negotiated.cipher.is_none()) {
+        tracing::info!(
+            client = connection.peer,
+            "a logon failed: the server requires encryption, which needs SMB 3 and a user's key"
+        );
+        return Err(NtStatus::ACCESS_DENIED);
+    }
+    let mut flags = if encrypt { SessionFlags::ENCRYPT_DATA } else { SessionFlags::empty() };
+    let keys = keys(negotiated, id, session_key, setup);
+    let required = connection.signing_required || request.security_mode.contains(SecurityMode::SIGNING_REQUIRED);
+    let user = if let Identity::User(name) = identity { name.as_str() } else { ANONYMOUS };
+    let previous = Some(SessionId::new(request.previous_session_id)).filter(|previous| previous.get() != 0 && *previous != id);
+    enter(context, negotiated, id, user, previous).await?;
+    let (user, client) = (Arc::from(user), (negotiated.client, settled(negotiated)));
+    let session = Arc::new(Session::new(id, client, &connection, (user, security_context), keys, required && !anonymous));
+    session.note_logon(&setup.acceptor);
+    session.usage.note_logon(setup.acceptor.ticket_user(), encrypt);
+    context.life.add_session(&session);
+    if connection.has_ended() {
+        // The loss was noted before the session was there.
+        context.life.lose_connection(connection.id).await;
+        return Err(NtStatus::USER_SESSION_DELETED);
+    }
+    if anonymous {
+        // A client that has named somebody expects to be let in as a guest at most.
+        let named = setup.acceptor.user().is_some_and(|user| !user.is_empty());
+        flags |= if named { SessionFlags::IS_GUEST } else { SessionFlags::IS_NULL };
+    } else {
+        context.sign(Arc::clone(&session.keys.signer));
+    }
+    Ok(flags)
 }
 
 /// What who is not let in is told.

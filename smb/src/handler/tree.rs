@@ -1,15 +1,16 @@
 //! TREE_CONNECT and TREE_DISCONNECT (MS-SMB2 3.3.5.7, 3.3.5.8).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use smb_service::PIPES;
+use smb_service::{Audited, Fault, PIPES, Slot};
 
 use super::{Answer, malformed};
 use crate::dcerpc::Pipes;
 use crate::limits::Refusal;
 use crate::ntstatus::status;
 use crate::request::Context;
-use crate::session::Target;
+use crate::session::{Session, Target};
 use crate::wire::negotiate::Dialect;
 use crate::wire::simple::Empty;
 use crate::wire::tree_connect::{ShareCapabilities, ShareFlags, ShareType, TreeConnectRequest, TreeConnectResponse};
@@ -29,29 +30,43 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
         context.connection.end();
         return Err(NtStatus::ACCESS_DENIED);
     }
-    let shares = &context.life.service.shares;
     let (target, body) = if name.eq_ignore_ascii_case(PIPES) {
         (Target::Pipes(Pipes::default()), response(ShareType::Pipe, ShareCapabilities::empty(), PIPES_ALLOW))
     } else {
-        let slot = shares.named(name).ok_or(NtStatus::BAD_NETWORK_NAME)?;
-        if !slot.admits(&session.token()) {
-            return Err(NtStatus::ACCESS_DENIED);
+        let slot = context.life.service.shares.named(name).ok_or(NtStatus::BAD_NETWORK_NAME)?;
+        let connected = connect_to_disk(context, &session, &slot).await;
+        if slot.config().audit {
+            let result = connected.as_ref().err().copied().unwrap_or(NtStatus::SUCCESS);
+            context.log_audited(&slot.config().name, &Audited { action: "connect", path: String::new(), to: None }, result);
         }
-        let share = slot.served().await.ok_or(NtStatus::BAD_NETWORK_NAME)?;
-        let mut capabilities = ShareCapabilities::empty();
-        capabilities.set(ShareCapabilities::CONTINUOUS_AVAILABILITY, share.config.continuously_available);
-        capabilities.set(ShareCapabilities::SCALEOUT, share.config.scale_out);
-        let has_witness = context.life.config.witness.is_some() && context.connection.is_3x();
-        capabilities.set(ShareCapabilities::CLUSTER, has_witness && share.config.continuously_available);
-        (Target::Disk(Arc::clone(&share)), response(ShareType::Disk, capabilities, share.config.allows().bits()))
+        connected?
     };
     let connected = session.connect_tree(target, context.life.config.limits.trees_per_session_max);
     let tree = connected.inspect_err(|_| context.connection.refuse(Refusal::TreesPerSession, "too many tree connects"))?;
+    tree.encrypts.store(body.flags.contains(ShareFlags::ENCRYPT_DATA), Ordering::Relaxed);
     if let Addressed::Sync { tree_id, .. } = &mut context.header.target {
         *tree_id = tree.id;
     }
     body.encode(out);
     Ok(NtStatus::SUCCESS)
+}
+
+async fn connect_to_disk(context: &Context, session: &Session, slot: &Slot) -> Result<(Target, TreeConnectResponse), NtStatus> {
+    let (config, token) = (slot.config(), session.token());
+    let can_encrypt = session.keys.encryption.is_some() && !session.is_anonymous();
+    if !config.admits(&token) || !config.admits_host(context.connection.peer_ip) || config.encrypt && !can_encrypt {
+        slot.traffic().count(None, Some(Fault::Denied));
+        return Err(NtStatus::ACCESS_DENIED);
+    }
+    let share = slot.served().await.ok_or(NtStatus::BAD_NETWORK_NAME)?;
+    let mut capabilities = ShareCapabilities::empty();
+    capabilities.set(ShareCapabilities::CONTINUOUS_AVAILABILITY, config.continuously_available);
+    capabilities.set(ShareCapabilities::SCALEOUT, config.scale_out);
+    let has_witness = context.life.config.witness.is_some() && context.connection.is_3x();
+    capabilities.set(ShareCapabilities::CLUSTER, has_witness && config.continuously_available);
+    let mut body = response(ShareType::Disk, capabilities, config.allows(&token).bits());
+    body.flags.set(ShareFlags::ENCRYPT_DATA, config.encrypt);
+    Ok((Target::Disk(share), body))
 }
 
 fn response(share_type: ShareType, capabilities: ShareCapabilities, maximal_access: u32) -> TreeConnectResponse {

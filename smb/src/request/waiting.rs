@@ -103,6 +103,10 @@ impl Waiter for Context {
         }
     }
 
+    fn note_audited(&mut self, audited: smb_service::Audited) {
+        self.audited.push(audited);
+    }
+
     fn note_closing(&self, open: &Open) {
         if let Some(session) = &self.session {
             self.life.forget_breaks(session.client, open);

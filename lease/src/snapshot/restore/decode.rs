@@ -46,7 +46,7 @@ pub(super) fn meta(value: &[u8]) -> Option<(Meta, Settings)> {
     versioned(value, |meta: &wire::Meta| meta.version).map(|meta| settings::meta_from(&meta))
 }
 
-pub(super) fn share(value: &[u8]) -> Option<ShareSettings> {
+pub(crate) fn share(value: &[u8]) -> Option<ShareSettings> {
     versioned(value, |share: &wire::Share| share.version).map(settings::share_from)
 }
 

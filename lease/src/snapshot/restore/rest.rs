@@ -6,6 +6,7 @@ use prost::Message;
 
 use super::RestoreError;
 use super::decode::{client, custody, meta, period, promise, returning, server, session, share};
+use crate::catalog::CatalogKey;
 use crate::id::{NoticeNumber, RequestId, Sequence, ServerId, ShareId};
 use crate::promise::Subject;
 use crate::settings::{Settings, ShareSettings};
@@ -20,6 +21,7 @@ pub(super) struct Rest {
     state: State,
     meta: Option<(Meta, Settings)>,
     shares: BTreeMap<ShareId, ShareSettings>,
+    catalog: BTreeMap<CatalogKey, BTreeMap<u64, Vec<u8>>>,
     answers: BTreeMap<(ServerId, Sequence), Answer>,
     returning: BTreeMap<(ServerId, NoticeNumber), Returning>,
     promises: BTreeMap<(ServerId, Subject), Promise>,
@@ -45,6 +47,9 @@ impl Rest {
         Some(match (group, place) {
             (Group::Meta, Place::Head) => self.meta.replace(meta(value)?).is_none(),
             (Group::Share(id), Place::Head) => self.shares.insert(*id, share(value)?).is_none(),
+            (Group::Share(_), Place::Catalog(key, part)) => {
+                self.catalog.entry(key).or_default().insert(part, value.to_vec()).is_none()
+            }
             (Group::Period(known), Place::Head) => {
                 let until = period(value)?;
                 state.period(*known).is_none() && {
@@ -74,13 +79,16 @@ impl Rest {
 
     /// The state without its files.
     pub(super) fn finish(self) -> Result<State, RestoreError> {
-        let Rest { mut state, meta, shares, answers, returning, promises, bytes } = self;
+        let Rest { mut state, meta, shares, catalog, answers, returning, promises, bytes } = self;
         let (meta, settings) = meta.ok_or(RestoreError::Missing("the settings"))?;
         if meta.rule_level == 0 || meta.rule_level > RULE_LEVEL {
             return Err(RestoreError::UnknownRules(meta.rule_level));
         }
         *state.meta_mut() = meta;
         state.configure(Settings { shares, ..settings });
+        for (key, parts) in catalog {
+            state.put_in_catalog(key, &parts.into_values().collect::<Vec<_>>().concat());
+        }
         for ((server, sequence), answer) in answers {
             let incarnation = state.server(server).ok_or(RestoreError::Missing("the server of an answer"))?.incarnation;
             state.remember(RequestId { server, incarnation, sequence }, answer);

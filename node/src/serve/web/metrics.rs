@@ -14,6 +14,7 @@ use raft::{MemberStatus, Role, Status, Times};
 use rpc::Ready;
 
 use super::Web;
+use super::share_metrics::ShareMetrics;
 
 /// Times are told apart up to about a minute.
 const BUCKETS: usize = 24;
@@ -23,6 +24,14 @@ pub(super) async fn text(web: &Web) -> String {
     let mut registry = Registry::with_prefix("tenure");
     node(&mut registry, web);
     addresses(&mut registry, web);
+    if let Some(front) = web.catalog.front() {
+        let clients = front.clients.get();
+        gauge(&mut registry, "smb_sessions", "Sessions of SMB clients on this node", clients.map_or(0, smb::Clients::count) as u64);
+        registry.register_collector(Box::new(ShareMetrics::of(
+            &front.shares,
+            &clients.map(smb::Clients::connections).unwrap_or_default(),
+        )));
+    }
     if let Ok(status) = web.coordinator.status().await {
         cluster(&mut registry, &status);
         table(&mut registry, &status);
@@ -52,6 +61,12 @@ fn node(registry: &mut Registry, web: &Web) {
     counter(registry, "leader_changes", "Leader changes that this node has seen", chronicle.leaders());
     counter(registry, "refused_calls", "Calls refused for the caller's identity or the listener used", options.activity.refused());
     counter(registry, "log_lines_dropped", "Log lines that standard error did not take", crate::telemetry::stderr::dropped());
+    counter(
+        registry,
+        "audit_lines_dropped",
+        "Audit lines that standard error did not take",
+        crate::telemetry::stderr::dropped_of_audit(),
+    );
     let refusals = smb::descriptor_refusals();
     counter(registry, "descriptor_refusals", "Opens and connections of clients refused at the limit of open files", refusals);
     counter(registry, "smb_servers_expired", "SMB servers that stopped responding and timed out", chronicle.expired());
@@ -59,7 +74,7 @@ fn node(registry: &mut Registry, web: &Web) {
     gauge(registry, "smb_servers_attached", "SMB servers attached to this node", attached);
     let shares: Vec<_> = options.shares.iter().flat_map(|shares| shares.statuses()).collect();
     let unserved = shares.iter().filter(|share| !share.served).count() as u64;
-    gauge(registry, "shares_unserved", "Shares of this node's configuration that it does not serve", unserved);
+    gauge(registry, "shares_unserved", "Shares that this node lists and does not serve", unserved);
     let warned = shares.iter().filter(|share| share.served && !share.problems.is_empty()).count() as u64;
     gauge(registry, "shares_with_warnings", "Shares that this node serves with a warning", warned);
     let custody = options.shares.as_ref().map(|shares| shares.custody()).unwrap_or_default();

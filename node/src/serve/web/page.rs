@@ -1,4 +1,4 @@
-//! The status page: one sentence, then what it comes from. It can be read without scripts.
+//! The status page: the cluster's name and state, the file server, and then Raft. It can be read without scripts.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -8,16 +8,16 @@ use raft::Consistency;
 use rpc::Event;
 
 use super::Web;
+use super::chart::{Chart, Line};
 use crate::admin::ClusterReport;
 use crate::html::escaped;
 use crate::output::{clock, count, roughly};
-use crate::serve::chronicle::Sample;
-use crate::timeline::spoken;
+use crate::serve::chronicle::{SAMPLE_EVERY, Sample};
 
 pub(super) const STYLE: &str = include_str!("status.css");
 
 /// Rows of a table; who wants more asks the command line.
-const ROWS_MAX: usize = 50;
+pub(super) const ROWS_MAX: usize = 50;
 /// Events that are shown.
 const EVENTS_MAX: usize = 20;
 
@@ -44,22 +44,26 @@ pub(super) async fn page(web: &Web, file: Option<&str>) -> String {
             None => None,
         }
     };
-    let (surveyed, shown, found) = tokio::join!(web.survey(), web.coordinator.read(Consistency::Stale, Shown::of), find);
+    let (surveyed, overview, shown, found) =
+        tokio::join!(web.survey(), web.overview(), web.coordinator.read(Consistency::Stale, Shown::of), find);
     let (mood, summary) = match &surveyed {
         Ok(report) => (mood(report), report.summary.as_str()),
         Err(why) => ("bad", why.as_str()),
     };
-    let (summary, node) = (escaped(summary), web.coordinator.node());
+    let (name, summary, node) = (escaped(web.catalog.cluster_name()), escaped(summary), web.coordinator.node());
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n\
-         <title>{summary}</title>\n<link rel=\"stylesheet\" href=\"page.css\">\n<script src=\"live.js\" defer></script>\n\
+         <title>{name}: {summary}</title>\n<link rel=\"stylesheet\" href=\"page.css\">\n<script src=\"live.js\" defer></script>\n\
          <noscript><meta http-equiv=\"refresh\" content=\"5\"></noscript>\n</head>\n<body>\n\
          <p id=\"silent\" class=\"bad\" role=\"status\" hidden>{node} does not answer: what you see is old.</p>\n\
-         <div id=\"cluster\" data-live>\n<h1 class=\"{mood}\">{summary}</h1>\n"
+         <div id=\"cluster\" data-live>\n<h1>{name}</h1>\n<p id=\"summary\" class=\"{mood}\">{summary}</p>\n"
     );
+    if let Some(overview) = &overview {
+        super::files::file_server(&mut page, overview);
+    }
     if let Ok(report) = &surveyed {
-        nodes(&mut page, report);
         addresses(&mut page, report);
+        nodes(&mut page, report);
         figures(&mut page, report);
     }
     grants(&mut page, &web.chronicle.samples());
@@ -87,7 +91,12 @@ fn mood(report: &ClusterReport) -> &'static str {
 
 /// A table; a column whose title ends in `#` holds numbers, one in `@` times, and one in `~` what may be long and have no spaces. Each cell has the name of
 /// its column too, which stands before it where there is no room for columns.
-fn table(page: &mut String, columns: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
+pub(super) fn table(page: &mut String, columns: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
+    table_of_html(page, columns, rows.into_iter().map(|row| row.iter().map(|cell| escaped(cell)).collect()));
+}
+
+/// A [`table`] whose cells are HTML already.
+pub(super) fn table_of_html(page: &mut String, columns: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
     let class = |column: &str| match column.chars().last() {
         Some('#') => " class=\"number\"",
         Some('@') => " class=\"time\"",
@@ -103,8 +112,7 @@ fn table(page: &mut String, columns: &[&str], rows: impl IntoIterator<Item = Vec
     for row in rows {
         page.push_str("<tr>");
         for (column, cell) in columns.iter().zip(row) {
-            write!(page, "<td{} data-name=\"{}\">{}</td>", class(column), name(column), escaped(&cell))
-                .expect("writing to a string");
+            write!(page, "<td{} data-name=\"{}\">{}</td>", class(column), name(column), cell).expect("writing to a string");
         }
         page.push_str("</tr>\n");
     }
@@ -160,31 +168,21 @@ fn figures(page: &mut String, report: &ClusterReport) {
     page.push_str("</dl>\n");
 }
 
-/// How long grants took lately, as a line.
+/// How long grants took lately.
 fn grants(page: &mut String, samples: &[Sample]) {
-    let Some(last) = samples.last().filter(|_| samples.iter().any(|sample| sample.rate > 0.0)) else { return };
-    let most = samples.iter().map(|sample| sample.mean.as_secs_f64()).fold(0.0, f64::max);
-    let mut line = String::new();
-    for (place, sample) in samples.iter().enumerate() {
-        let command = if place == 0 { 'M' } else { 'L' };
-        write!(line, "{command}{place} {:.1}", 38.0 - 36.0 * sample.mean.as_secs_f64() / most).expect("writing to a string");
+    if samples.iter().any(|sample| sample.rate > 0.0) {
+        let lines = &[Line { name: "now", values: samples.iter().map(|sample| sample.mean.as_secs_f64() * 1000.0).collect() }];
+        page.push_str("<h2>Grants through this node</h2>\n");
+        Chart {
+            title: "Mean time of an open",
+            lines,
+            every: SAMPLE_EVERY,
+            minutes: 10,
+            of_bytes: false,
+            label: |millis| format!("{millis:.1} ms"),
+        }
+        .draw(page);
     }
-    write!(
-        page,
-        "<h2>Grants through this node</h2>\n<svg viewBox=\"0 0 {width} 40\" preserveAspectRatio=\"none\" role=\"img\" aria-label=\"How long opens \
-         took in the last {minutes}\"><path d=\"{line}\"/></svg>\n<p class=\"small\">An open takes {now} on average now, {rate:.0} a second are timed; \
-         {most} at the highest in {minutes}.</p>\n",
-        width = samples.len().max(2) - 1,
-        minutes = spoken(super::super::chronicle::SAMPLE_EVERY * u32::try_from(samples.len()).unwrap_or(u32::MAX)),
-        now = millis(last.mean),
-        rate = last.rate,
-        most = millis(Duration::from_secs_f64(most)),
-    )
-    .expect("writing to a string");
-}
-
-fn millis(time: Duration) -> String {
-    format!("{:.2} ms", time.as_secs_f64() * 1000.0)
 }
 
 /// Who has a file.

@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use rustls::client::Resumption;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
@@ -26,6 +26,8 @@ pub(super) struct Credentials {
     /// The bytes of the three files.
     pub(super) files: [Vec<u8>; 3],
     pub(super) server: Arc<ServerConfig>,
+    /// The server's side for a machine that has no certificate yet.
+    pub(super) for_newcomers: Arc<ServerConfig>,
     pub(super) client: Arc<ClientConfig>,
     pub(super) cluster: String,
     pub(super) roles: Vec<Role>,
@@ -59,6 +61,7 @@ impl Credentials {
         // Who comes again proves again who he is: a certificate may have ended meanwhile.
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
+        let for_newcomers = for_newcomers(&provider, [&chain[..], &authorities].concat(), secret.clone_key());
         let any_node = Arc::new(AnyNode::new(roots, provider.signature_verification_algorithms));
         let mut client = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])
@@ -82,6 +85,7 @@ impl Credentials {
         let last_authority = authorities.iter().filter_map(ends).max();
         Ok(Credentials {
             server: Arc::new(server),
+            for_newcomers: for_newcomers.map_err(|error| wrong(&key, &error))?,
             client: Arc::new(client),
             cluster,
             roles: named.into_iter().map(|(_, role)| role).collect(),
@@ -107,12 +111,24 @@ impl Credentials {
     }
 }
 
+/// Asks for no certificate, and shows the authorities too.
+fn for_newcomers(
+    provider: &Arc<rustls::crypto::CryptoProvider>,
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+) -> Result<Arc<ServerConfig>, rustls::Error> {
+    let builder = ServerConfig::builder_with_provider(Arc::clone(provider)).with_protocol_versions(&[&rustls::version::TLS13])?;
+    let mut server = builder.with_no_client_auth().with_single_cert(chain, key)?;
+    (server.alpn_protocols, server.send_tls13_tickets) = (vec![super::newcomer::PROTOCOL.to_vec()], 0);
+    Ok(Arc::new(server))
+}
+
 #[expect(
     deprecated,
     reason = "ring has no key exchange that withstands quantum computers; what would take its place takes a minute to build, and the traffic of leases \
               is worth nothing to those who read it in twenty years"
 )]
-fn provider() -> rustls::crypto::CryptoProvider {
+pub(super) fn provider() -> rustls::crypto::CryptoProvider {
     rustls::crypto::ring::default_provider()
 }
 
@@ -164,7 +180,7 @@ fn certificates(path: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>
 }
 
 /// The members of clusters that a certificate names.
-fn named(certificate: &CertificateDer<'_>) -> Vec<(String, Role)> {
+pub(super) fn named(certificate: &CertificateDer<'_>) -> Vec<(String, Role)> {
     let Ok((_, certificate)) = X509Certificate::from_der(certificate) else { return Vec::new() };
     let Ok(Some(names)) = certificate.subject_alternative_name() else { return Vec::new() };
     let ids = names.value.general_names.iter().filter_map(|name| if let GeneralName::URI(id) = name { Role::of(id) } else { None });

@@ -43,8 +43,16 @@ const TABLE: &str = "
     tenure.v1.AdminService/TransferLeadership              admin
     tenure.v1.AdminService/WatchEvents                     admin viewer
     tenure.v1.AdminService/WhoHasFile                      admin viewer
+    tenure.v1.CatalogService/ChangeCatalog                 admin
+    tenure.v1.CatalogService/CreateToken                   admin
+    tenure.v1.CatalogService/ExportCatalog                 admin viewer
+    tenure.v1.CatalogService/ReadCatalog                   admin viewer
+    tenure.v1.FileServerService/CloseOpen                  admin
+    tenure.v1.FileServerService/DescribeFileServer         node admin viewer
+    tenure.v1.FileServerService/ListSessions               node admin viewer
     tenure.v1.FileService/FindFile                         admin viewer
     tenure.v1.LeaseService/*                               node server
+    tenure.v1.MemberService/*                              node
     tenure.v1.ShareService/CompareUsers                    node
     tenure.v1.ShareService/DescribeShares                  admin viewer
     tenure.v1.ShareService/TakeProbeTurn                   node
@@ -120,8 +128,12 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
         let (service, verb) = call.split_once('/').expect("a service and a call");
         let looks = super::looks(verb) || super::is_of_nodes(verb);
         match service {
-            "tenure.v1.AdminService" => assert!(operators && members == looks, "{call}"),
-            "tenure.v1.LeaseService" | "tenure.peer.v1.PeerService" => assert!(members && !operators, "{call}"),
+            "tenure.v1.AdminService" | "tenure.v1.CatalogService" | "tenure.v1.FileServerService" => {
+                assert!(operators && members == looks, "{call}")
+            }
+            "tenure.v1.LeaseService" | "tenure.v1.MemberService" | "tenure.peer.v1.PeerService" => {
+                assert!(members && !operators, "{call}")
+            }
             _ => assert!(members && operators, "{call}"),
         }
     }

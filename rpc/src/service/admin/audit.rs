@@ -7,29 +7,31 @@ use crate::events::{EventKind, Events};
 use crate::limits::REASON_BYTES_MAX;
 use crate::server::access;
 
-/// An operator's command, and why he gives it.
-pub(super) struct Asked<'a> {
+/// An operator's command with its reason, for the audit log and the events.
+#[derive(Debug)]
+pub struct AuditedCommand<'a> {
     events: &'a Events,
     reason: &'a str,
 }
 
-impl<'a> Asked<'a> {
-    pub(super) fn new(events: &'a Events, reason: &'a str) -> Result<Asked<'a>, BadField> {
+impl<'a> AuditedCommand<'a> {
+    /// Fails if the reason is too long.
+    pub fn new(events: &'a Events, reason: &'a str) -> Result<AuditedCommand<'a>, BadField> {
         if reason.len() > REASON_BYTES_MAX {
             return Err(BadField::new("reason", format!("must have at most {REASON_BYTES_MAX} bytes, got {}", reason.len())));
         }
-        Ok(Asked { events, reason })
+        Ok(AuditedCommand { events, reason })
     }
 
     /// It was carried out.
-    pub(super) fn done(&self, what: &str, index: Option<u64>) {
+    pub fn done(&self, what: &str, index: Option<u64>) {
         let caller = access::caller();
         tracing::info!(target: "audit", what, from = caller.place(), who = caller.names(), reason = self.reason, index, "an operator's command");
         self.events.tell(EventKind::Operator, self.sentence(what, ""));
     }
 
     /// It may still be carried out, or was refused.
-    pub(super) fn failed(&self, what: &str, why: &Status) {
+    pub fn failed(&self, what: &str, why: &Status) {
         let (caller, why) = (access::caller(), why.message());
         tracing::warn!(target: "audit", what, from = caller.place(), who = caller.names(), reason = self.reason, why, "an operator's command that failed");
         self.events.tell(EventKind::Operator, self.sentence(what, &format!(" failed: {why}")));

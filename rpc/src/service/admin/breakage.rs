@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tonic::Status;
 
-use super::audit::Asked;
+use super::audit::AuditedCommand;
 use crate::convert::BadField;
 use crate::proto::v1 as pb;
 use crate::server::ServeOptions;
@@ -43,7 +43,7 @@ pub(super) fn ask(options: &ServeOptions, request: pb::BreakNodeRequest) -> Resu
     };
     let begun = begin(options, breakage, only_ask);
     if !only_ask {
-        let asked = Asked::new(&options.events, "")?;
+        let asked = AuditedCommand::new(&options.events, "")?;
         match &begun {
             Ok(()) => asked.done(&what, None),
             Err(refusal) => asked.failed(&what, refusal),

@@ -4,7 +4,7 @@ use lease::{Command, FAILOVER_SINCE, NoticeNumber, Request, RequestId, Sequence}
 use raft::{Consistency, Coordinator};
 use tonic::Status;
 
-use super::audit::Asked;
+use super::audit::AuditedCommand;
 use super::operator::{entered, read};
 use crate::convert::{self, BadField};
 use crate::events::{EventKind, Events};
@@ -26,8 +26,12 @@ pub(super) async fn move_address(
             "{server} does not offer to take {address}, or serves fewer shares than another server"
         )));
     }
-    entered(&Asked::new(events, "")?, &format!("move {address} to {server}"), coordinator.move_address(address, server).await)
-        .map(drop)
+    entered(
+        &AuditedCommand::new(events, "")?,
+        &format!("move {address} to {server}"),
+        coordinator.move_address(address, server).await,
+    )
+    .map(drop)
 }
 
 pub(super) fn note_connections(options: &ServeOptions, request: &pb::ReportConnectionsRequest) -> Result<(), Status> {

@@ -41,3 +41,13 @@ pub(super) async fn next_leader(
         Err(_) => Err(status::membership(&MembershipError::Unknown)),
     }
 }
+
+/// Refuses to send the log in plain text to another machine if the catalog has secrets.
+pub(super) async fn check_no_secrets(coordinator: &raft::Coordinator) -> Result<(), Status> {
+    if super::operator::read(coordinator, raft::Consistency::Linearizable, |state| state.catalog().has_secrets()).await? {
+        return Err(Status::failed_precondition(
+            "the catalog has password hashes or keys, and this member would get them in plain text over the network: set tls on all nodes",
+        ));
+    }
+    Ok(())
+}

@@ -4,7 +4,7 @@ use lease::{Caching, NFS_EVICTION_SINCE};
 use raft::{Consistency, Coordinator, Unavailable};
 use tonic::{Code, Status};
 
-use super::audit::Asked;
+use super::audit::AuditedCommand;
 use super::{clients, list};
 use crate::convert::{self, BadField};
 use crate::events::Events;
@@ -17,7 +17,7 @@ fn not_taken(why: &Unavailable) -> bool {
 }
 
 /// Tells the audit log, unless it is certain that nothing was entered: then another node is asked.
-pub(super) fn entered(asked: &Asked<'_>, what: &str, outcome: Result<u64, Unavailable>) -> Result<u64, Status> {
+pub(super) fn entered(asked: &AuditedCommand<'_>, what: &str, outcome: Result<u64, Unavailable>) -> Result<u64, Status> {
     match outcome {
         Ok(index) => {
             asked.done(what, Some(index));
@@ -42,7 +42,7 @@ pub(super) async fn break_lease(
     let pb::BreakLeaseRequest { client, key, state, reason } = request;
     let (client, key) = (convert::client_guid(client)?, convert::lease_key("key", key)?);
     let into = Caching::from_bits(*state).ok_or_else(|| BadField::new("state", format!("{state} is not a lease state")))?;
-    let asked = Asked::new(events, reason)?;
+    let asked = AuditedCommand::new(events, reason)?;
     let look = move |state: &lease::State| state.lease(client, key).map(|info| list::entry(state, &info));
     let before = read(coordinator, Consistency::Linearizable, look).await?;
     let before = before.ok_or_else(|| Status::new(Code::NotFound, format!("client {client} has no lease with the key {key}")))?;
@@ -61,7 +61,7 @@ pub(super) async fn evict(
 ) -> Result<pb::EvictClientResponse, Status> {
     let pb::EvictClientRequest { client, reason } = request;
     let client = convert::client_guid(client)?;
-    let asked = Asked::new(events, reason)?;
+    let asked = AuditedCommand::new(events, reason)?;
     let had = read(coordinator, Consistency::Linearizable, move |state| state.client_info(client)).await?;
     let had = had.ok_or_else(|| Status::new(Code::NotFound, format!("no client {client} is known")))?;
     let level = coordinator.progress().borrow().rule_level;

@@ -103,7 +103,7 @@ impl Acceptor {
 
     /// An acceptor that takes tickets too, if the server is in a domain.
     pub fn of(accounts: crate::Accounts<'_>) -> Self {
-        Self { domain: accounts.domain.cloned(), ..Self::new(accounts.names) }
+        Self { domain: accounts.domain(), ..Self::new(accounts.names) }
     }
 
     /// When the client's ticket ends, in seconds since 1970.
@@ -119,6 +119,11 @@ impl Acceptor {
     /// The client's ticket, once it has logged on with one.
     pub(crate) fn ticket(&self) -> Option<&Accepted> {
         if let State::Kerberos(accepted) = &self.state { Some(accepted) } else { None }
+    }
+
+    /// The name in the client's ticket, as `EXAMPLE\alice`.
+    pub fn ticket_user(&self) -> Option<String> {
+        self.ticket().map(|ticket| format!("{}\\{}", ticket.member.domain, ticket.member.name))
     }
 
     /// The SIDs of the client that has logged on.
@@ -261,7 +266,7 @@ impl Negotiation {
     ///
     /// It may be missing where NTLMSSP was the first choice, and from clients that are too old (or too anonymous) to protect anything.
     fn check(&self, client: &Authenticated, mic: Option<&[u8]>) -> Result<Option<[u8; MIC_BYTES]>, AuthError> {
-        let Some(mic) = mic else {
+        let Some(mic) = mic.filter(|_| !client.is_guest) else {
             return if self.needs_mic && client.has_mic { Err(AuthError::LogonFailure) } else { Ok(None) };
         };
         if !client.verify(Side::Client, &self.mechanisms, mic)? {

@@ -196,3 +196,8 @@ fn key_in(key: Value<'_>) -> Result<Key, KerberosError> {
 fn encrypt(key: &Key, usage: u8, plain: &[u8]) -> Vec<u8> {
     fields(&[number(key.kind() as u32), Vec::new(), encode(Tag::OctetString, &key.encrypt(usage, plain))])
 }
+
+/// Says why these bytes are no keytab that a server can use, if they are none.
+pub fn check_keytab(bytes: &[u8]) -> Result<(), String> {
+    Ok(read_keytab(bytes).map(drop)?)
+}

@@ -1,6 +1,7 @@
 //! The file of local users.
 
 mod digest;
+mod directory;
 mod edit;
 mod table;
 
@@ -11,15 +12,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use directory::{Directory, DirectoryUser};
 pub use edit::{Changed, check_user_name, with_password, without_user};
 pub use table::Account;
-pub(crate) use table::sid_of_user;
+pub use table::sid_of_user;
 use table::{User, UserList};
 use tokio::sync::{Notify, watch};
 use tokio::time::MissedTickBehavior;
 
 use super::{Identity, ntlm};
-use crate::{Sid, Token};
+use crate::Token;
+use crate::domain::{Domain, Query};
 
 /// The largest file of users, in bytes: enough for 100,000 users with a SID and ten groups each.
 pub const USERS_FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
@@ -42,6 +45,7 @@ pub struct Users {
     /// The file that they come from; none if they come from nowhere.
     path: Option<Arc<Path>>,
     current: Arc<watch::Sender<Arc<UserList>>>,
+    directory: Arc<watch::Sender<Option<Arc<dyn Directory>>>>,
     /// Notified when the file is to be looked at now.
     asked: Arc<Notify>,
 }
@@ -90,7 +94,7 @@ impl Users {
     /// [`UsersError`]; on Unix a file that others than its owner and group may touch is refused.
     pub fn load(path: &Path) -> Result<Self, UsersError> {
         let current = Arc::new(watch::Sender::new(read(path, &Arc::default())?));
-        Ok(Self { path: Some(path.into()), current, asked: Arc::default() })
+        Ok(Self { path: Some(path.into()), current, ..Self::default() })
     }
 
     /// Reads the text of a file.
@@ -114,6 +118,9 @@ impl Users {
                 _ = look.tick() => {}
                 // An operator who asks for a look wants to read again in the log what is wrong.
                 () = self.asked.notified() => refused = None,
+            }
+            if self.directory().is_some_and(|directory| directory.replaces_file()) {
+                return;
             }
             match self.read_settled(&path).await {
                 Ok(read) if read != self.now() => {
@@ -142,7 +149,7 @@ impl Users {
         self.asked.notify_one();
     }
 
-    /// How many users can log in.
+    /// The number of users in the file.
     pub fn len(&self) -> usize {
         self.now().len()
     }
@@ -157,24 +164,80 @@ impl Users {
         self.now().accounts()
     }
 
-    /// The user of this name, in any case.
-    pub(crate) fn account_named(&self, name: &str) -> Option<Account> {
-        self.now().find(name).map(User::account)
+    /// The users of the file, with their hashes.
+    pub fn with_hashes(&self) -> Vec<DirectoryUser> {
+        self.now().users().map(User::with_hash).collect()
     }
 
-    /// The user with this SID.
-    pub(crate) fn account_of(&self, sid: &Sid) -> Option<Account> {
-        self.now().find_sid(sid).map(User::account)
+    /// True if the file has a user of this name, in any case.
+    pub fn is_in_file(&self, name: &str) -> bool {
+        self.now().find(name).is_some()
     }
 
-    /// A user's name as the file has it, and the NT hash.
+    /// Looks names up in this directory first, from now on.
+    pub fn set_directory(&self, directory: Arc<dyn Directory>) {
+        let replaces = directory.replaces_file();
+        self.directory.send_replace(Some(directory));
+        self.current.send_modify(|file| {
+            if replaces {
+                *file = Arc::default();
+            }
+        });
+    }
+
+    fn directory(&self) -> Option<Arc<dyn Directory>> {
+        self.directory.borrow().clone()
+    }
+
+    /// The domain of the directory.
+    pub fn domain(&self) -> Option<Domain> {
+        self.directory()?.domain()
+    }
+
+    /// True if a client that names this user logs on as a guest, whatever its password.
+    pub(super) fn is_guest(&self, name: &str) -> bool {
+        let by_name = Query::Name { domain: String::new(), name: name.to_owned() };
+        self.directory().is_some_and(|directory| directory.admits_guests()) && self.account(&by_name).is_none()
+    }
+
+    /// The name and the SID of a user or a group, and true for a group.
+    pub fn account(&self, query: &Query) -> Option<(String, crate::Sid, bool)> {
+        self.either(
+            |directory| directory.account(query),
+            |file| {
+                let user = match query {
+                    Query::Sid(sid) => file.find_sid(sid),
+                    Query::Name { name, .. } => file.find(name),
+                };
+                user.map(|user| (user.name.clone(), user.token.user().clone(), false))
+            },
+        )
+    }
+
+    /// A user's name as it is written, and the NT hash.
     pub(super) fn find(&self, name: &str) -> Option<(String, [u8; 16])> {
-        self.now().find(name).map(|user| (user.name.clone(), user.hash))
+        self.user(name).map(|user| (user.name, user.hash))
     }
 
-    /// The identity of a user for access lists; none if the file does not name the user any more.
+    /// The identity of a user for access lists. None if the user may no longer log on.
     pub fn known(&self, name: &str) -> Option<Token> {
-        self.now().find(name).map(|user| user.token.clone())
+        self.user(name).map(|user| Token::of_user(user.sid, &user.groups))
+    }
+
+    fn user(&self, name: &str) -> Option<DirectoryUser> {
+        self.either(|directory| directory.user(name), |file| file.find(name).map(User::with_hash))
+    }
+
+    /// Asks the directory, and then the file if that still counts.
+    fn either<T>(
+        &self,
+        directory: impl FnOnce(&dyn Directory) -> Option<T>,
+        file: impl FnOnce(&UserList) -> Option<T>,
+    ) -> Option<T> {
+        // In this order, since the directory replaces the file before the file's users are dropped.
+        let (of_file, known) = (self.now(), self.directory());
+        let counts = known.as_ref().is_none_or(|known| !known.replaces_file());
+        known.and_then(|known| directory(&*known)).or_else(|| file(&of_file).filter(|_| counts))
     }
 
     /// Who somebody is that has logged on, for access lists.

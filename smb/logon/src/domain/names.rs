@@ -158,11 +158,13 @@ pub async fn look_up(accounts: Accounts<'_>, queries: &[Query], anonymous: bool)
     let named = |sid: &str, domain: &str, name: &str, kind| {
         Some(Named { sid: sid.parse().ok()?, domain: domain.to_owned(), name: name.to_owned(), kind })
     };
-    let users = queries.iter().filter(|_| !anonymous).filter_map(|query| match query {
-        Query::Sid(sid) => accounts.users.account_of(sid),
-        Query::Name { name, .. } => accounts.users.account_named(name),
+    let users = queries.iter().filter(|_| !anonymous).filter_map(|query| accounts.users.account(query));
+    let users = users.map(|(name, sid, is_group)| Named {
+        sid,
+        domain: accounts.names.netbios().to_owned(),
+        name,
+        kind: if is_group { SidType::Alias } else { SidType::User },
     });
-    let users = users.filter_map(|user| named(&user.sid, accounts.names.netbios(), &user.name, SidType::User));
     let kind = |domain, name| match (domain, name) {
         (_, "") => SidType::Domain,
         ("BUILTIN", _) => SidType::Alias,
@@ -180,7 +182,7 @@ pub async fn look_up(accounts: Accounts<'_>, queries: &[Query], anonymous: bool)
     // Clients ask for the domain BUILTIN by its own name, and by the empty name.
     local.add(local.get(&Query::of_name("")).as_ref(), vec![Query::of_name("BUILTIN")]);
     let mut found: Vec<Option<Named>> = queries.iter().map(|query| local.get(query)).collect();
-    if let Some(domain) = accounts.domain.filter(|_| !anonymous) {
+    if let Some(domain) = accounts.domain().filter(|_| !anonymous) {
         let open: Vec<_> = queries.iter().zip(&mut found).filter(|(_, found)| found.is_none()).collect();
         domain.look_up(open).await;
     }

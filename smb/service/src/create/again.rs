@@ -108,8 +108,8 @@ async fn serve_again(caller: &mut Caller<'_>, share: &Arc<Share>, regranted: Reg
     };
     let (mut access, mut options) =
         (AccessMask::from_bits_retain(before.access.0), CreateOptions::from_bits_retain(before.options));
-    if share.config.read_only {
-        access &= share.config.allows() | AccessMask::ACCESS_SYSTEM_SECURITY;
+    if share.is_read_only_for(&caller.token) {
+        access &= share.config().allows(&caller.token) | AccessMask::ACCESS_SYSTEM_SECURITY;
         options.remove(CreateOptions::DELETE_ON_CLOSE);
     }
     let mut open = Open::new(id, share, handle, access, options);

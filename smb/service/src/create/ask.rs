@@ -37,18 +37,18 @@ pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted,
     // The folder's promise brings one for the file, under which its close need not wait.
     service.want_promise(Subject::names(Folder::beside(&open.file, handle.parent())));
     // Another name of the file may lie in a folder that this node does not have.
-    let early = if share.config.early_answers && !linked { service.open_early(&open).await } else { None };
+    let early = if share.config().early_answers && !linked { service.open_early(&open).await } else { None };
     let is_early = early.is_some();
     let opened = match early {
         Some(opened) => opened,
         None => caller.answer_to(service.table.begin_open(open)).await?,
     };
     caller.waiter.note_granted(Some((opened.open, opened.index)));
-    if share.config.early_answers {
+    if share.config().early_answers {
         // Custody protects a file by its folder. If the file has moved since it was looked up, the open has named the wrong one.
         let handle = Arc::clone(handle);
         if caller.run(share, Cost::Short, move || Ok(handle.stays_in(parent, is_early))).await != Ok(true) {
-            let recalled = service.recall_folders(share.config.volume).await;
+            let recalled = service.recall_folders(share.config().volume).await;
             let confirmed = if is_early { service.confirm(caller.session, opened.open).await } else { Ok(()) };
             // Nobody could close the open if its client does not get it.
             recalled.map_err(Error::from).and(confirmed).inspect_err(|_| caller.waiter.disconnect())?;
@@ -64,7 +64,7 @@ pub(super) async fn ask_replay(caller: &Caller<'_>, share: &Share, wanted: &Want
     }
     let open = Open {
         // Any file will do.
-        file: FileKey { volume: share.config.volume, file: FileId::from_u128(0), stream: None },
+        file: FileKey { volume: share.config().volume, file: FileId::from_u128(0), stream: None },
         name: Arc::from("replay"),
         access: Access(wanted.desired.difference(AccessMask::MAXIMUM_ALLOWED).bits()),
         only_replay: true,
@@ -84,7 +84,7 @@ pub(super) async fn ask_replay(caller: &Caller<'_>, share: &Share, wanted: &Want
 fn asked(caller: &Caller<'_>, share: &Share, wanted: &Wanted, directory: bool) -> Open {
     // A client that cannot cache folders gets no lease on one, but may still not name a key that is another file's.
     // A share with early answers grants none either: the table lends no folder that a client caches.
-    let leased = !directory || wanted.directory_leases && !share.config.early_answers;
+    let leased = !directory || wanted.directory_leases && !share.config().early_answers;
     Open {
         session: caller.session,
         directory,
@@ -92,7 +92,7 @@ fn asked(caller: &Caller<'_>, share: &Share, wanted: &Wanted, directory: bool) -
         delete_on_close: wanted.options.contains(CreateOptions::DELETE_ON_CLOSE),
         lease: wanted.lease.map(|lease| LeaseRequest { v2: lease.v2.filter(|_| leased), ..lease }),
         oplock: wanted.oplock,
-        share_id: share.config.share,
+        share_id: share.config().share,
         options: wanted.options.bits(),
         durable: wanted.durable,
         replay: wanted.replay,

@@ -32,7 +32,7 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Targ
         Err(error) => return Err(error.into()),
     };
     if let Some(handle) = existing {
-        if wanted.replay && !share.config.read_only && is_made_by(&handle, wanted)? {
+        if wanted.replay && !share.is_read_only_for(token) && is_made_by(&handle, wanted)? {
             // Its node was lost before the table knew of it.
             let rights = rights::of_new(share, token, wanted, &handle)?;
             return Ok(Some(Target::new(handle, rights, true, None)));
@@ -71,7 +71,7 @@ fn is_made_by(handle: &Handle, wanted: &Wanted) -> files::Result<bool> {
 
 fn make(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>> {
     let directory = wanted.options.contains(CreateOptions::DIRECTORY_FILE);
-    if share.config.read_only {
+    if share.is_read_only_for(token) {
         return Err(Error::AccessDenied.into());
     }
     if directory && wanted.overwrites() {

@@ -22,7 +22,7 @@ pub(super) struct Rights {
 
 /// All that somebody may do with a file below these folders, of what its share allows.
 pub(super) fn maximal(share: &Share, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> files::Result<AccessMask> {
-    Ok(security::allowed(&share.config, token, handle, above)? & share.config.allows())
+    Ok(security::allowed(&share.config(), token, handle, above)? & share.config().allows(token))
 }
 
 /// Checks what is wanted of a file that is there.
@@ -37,7 +37,7 @@ pub(super) fn of_existing(share: &Share, token: &Token, wanted: &Wanted, handle:
 fn within(share: &Share, token: &Token, wanted: &Wanted, (handle, stat): (&Handle, &Stat), needed: AccessMask) -> Result<Rights> {
     let mut maximal = maximal(share, token, handle, handle.above())?;
     if privileged(token, wanted) {
-        maximal = share.config.allows();
+        maximal = share.config().allows(token);
     }
     if handle.is_through_symlink() {
         maximal.remove(AccessMask::DELETE);
@@ -60,7 +60,7 @@ fn within(share: &Share, token: &Token, wanted: &Wanted, (handle, stat): (&Handl
 pub(super) fn of_new(share: &Share, token: &Token, wanted: &Wanted, handle: &Handle) -> Result<Rights> {
     let mut granted = wanted.desired.difference(AccessMask::MAXIMUM_ALLOWED);
     if wanted.desired.contains(AccessMask::MAXIMUM_ALLOWED) {
-        granted |= share.config.allows();
+        granted |= share.config().allows(token);
     }
     let maximal = if wanted.tells_maximal { maximal(share, token, handle, handle.above())? } else { granted };
     Ok(Rights { granted, maximal })
@@ -73,7 +73,7 @@ pub(super) fn descriptor_of_new(
     wanted: &Wanted,
     (folders, kind): (&[Vec<u8>], Kind),
 ) -> files::Result<Vec<u8>> {
-    if !security::may_add(&share.config, token, folders, kind) && !privileged(token, wanted) {
+    if !security::may_add(&share.config(), token, folders, kind) && !privileged(token, wanted) {
         return Err(Error::AccessDenied);
     }
     Ok(security::of_new(token, folders, kind, wanted.security.as_deref().and_then(Descriptor::asked).as_ref()).to_keep())

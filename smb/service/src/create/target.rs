@@ -55,14 +55,14 @@ async fn take_back(caller: &mut Caller<'_>, share: &Arc<Share>, handle: Arc<Hand
         directory: handle.kind() == Kind::Directory,
         access: Access(AccessMask::DELETE.bits()),
         share: ShareMode(0),
-        share_id: share.config.share,
+        share_id: share.config().share,
         parent: Some(handle.parent()),
         ..lease::Open::default()
     };
     let mut pending = caller.service.table.begin_open(alone);
     let id = if pending.parked().await {
         // Unless it waits for a lent folder or a promise, somebody has the file open. Dropping the request takes it back.
-        let patience = 2 * if share.config.early_answers { lease::limits::CUSTODY } else { lease::limits::FREE_USE };
+        let patience = 2 * if share.config().early_answers { lease::limits::CUSTODY } else { lease::limits::FREE_USE };
         let Ok(opened) = tokio::time::timeout(patience, pending.answer()).await else { return Ok(()) };
         opened?.open
     } else {

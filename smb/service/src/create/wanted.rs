@@ -5,8 +5,8 @@ use smb_files::Error::{AccessDenied, InvalidParameter, IsDirectory, NotDirectory
 use smb_files::{Attributes, Kind, SmbPath, Stat};
 use smb_logon::Token;
 
-use crate::config::ShareConfig;
 use crate::error::{Error, Result};
+use crate::rules::ShareSpec;
 use crate::security::Descriptor;
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions, FullEa, ShareAccess};
 
@@ -95,14 +95,14 @@ impl Wanted {
     }
 
     /// Checks the request against the user and the share, in the order of Windows. Generic rights become the specific ones.
-    pub(super) fn checked(mut self, share: &ShareConfig, token: &Token) -> Result<Wanted> {
+    pub(super) fn checked(mut self, share: &ShareSpec, token: &Token) -> Result<Wanted> {
         if self.desired.contains(AccessMask::ACCESS_SYSTEM_SECURITY) && !token.is_administrator() {
             return Err(Error::NotPrivileged);
         }
         self.desired = self.desired.mapped();
         let may_delete = self.desired.intersects(AccessMask::DELETE | AccessMask::MAXIMUM_ALLOWED);
         if self.desired.is_empty()
-            || share.read_only && self.desired.intersects(ACCESS_CHANGES)
+            || share.is_read_only_for(token) && (self.desired.intersects(ACCESS_CHANGES) || self.overwrites())
             || self.options.contains(CreateOptions::DELETE_ON_CLOSE) && !may_delete
         {
             return Err(AccessDenied.into());

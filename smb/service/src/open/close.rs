@@ -78,7 +78,7 @@ impl Open {
             caller.service.tell_looks_at(&self.key).await;
         }
         let mut unlinked = Ok(false);
-        if self.deletes_one_name() {
+        if self.deletes_one_name() && !self.share.is_read_only_for(&caller.token) {
             unlinked = self.delete_one_name(caller).await;
             let told: &[Operation] = match (unlinked == Ok(true), self.linked) {
                 // The file stays, and its directory has changed.
@@ -100,8 +100,9 @@ impl Open {
             }
             return unlinked.map(drop);
         }
-        if self.share.config.read_only {
+        if self.share.is_read_only() || self.deletes() && self.share.is_read_only_for(&caller.token) {
             // The open that asked for the deletion is older than this setting, so the file stays.
+            caller.audit_open(self, "undelete", None);
             return Ok(caller.service.table.report_deleted(self.key.clone()).await?);
         }
         self.delete_file(caller, early_until).await
@@ -133,8 +134,10 @@ impl Open {
                 return Ok(());
             }
             // A directory in which something was made meanwhile stays, and who wanted it gone is not told (MS-FSA 2.1.5.5).
-            Err(files::Error::NotFound | files::Error::NotEmpty) => {}
+            Err(files::Error::NotEmpty) => caller.audit_open(self, "undelete", None),
+            Err(files::Error::NotFound) => {}
             Err(error) => {
+                caller.audit_open(self, "delete", None);
                 tracing::warn!(file = %self.key, %error, "cannot delete a file at its last close; the file remains");
                 service.table.report_deleted(self.key.clone()).await.ok();
                 return Err(error.into());

@@ -12,8 +12,10 @@ use crate::terms::{AccessMask, FileError};
 impl Open {
     /// Sets whether the file is deleted at its last close. A read-only file is refused, unless `even_read_only`.
     pub async fn set_disposition(&self, caller: &mut Caller<'_>, delete: bool, even_read_only: bool) -> Result<()> {
+        caller.audit_open(self, if delete { "delete" } else { "undelete" }, None);
         self.require(AccessMask::DELETE)?;
         if delete {
+            self.require_writable(caller)?;
             self.check_deletable(caller, even_read_only).await?;
             caller.service.tell_looks_at(&self.key).await;
         }

@@ -1,6 +1,7 @@
 //! The steps that keep a file coherent: ask the lease table, check the fence, change the file, ask again (MS-FSA 2.1.4.12, docs/rules.md).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use lease::{Folder, ForeignAccess, Operation, Rejection, Subject};
@@ -79,8 +80,11 @@ impl Open {
         mut asked: Instant,
         mut change: impl FnOnce(&Handle) -> files::Result<T> + Send + 'static,
     ) -> Result<Result<T>> {
-        if self.share.config.read_only {
-            return Err(files::Error::AccessDenied.into());
+        self.require_writable(caller)?;
+        if matches!(operation, Operation::Write { .. } | Operation::Resize { .. })
+            && !self.has_audited_write.swap(true, Ordering::Relaxed)
+        {
+            caller.audit_open(self, "write", None);
         }
         let archive = Archive::after(operation, self.handle.file_kind());
         let mut holds = ANSWER_HOLDS;
@@ -100,7 +104,11 @@ impl Open {
                 Ok(Attempt::TooLate(again)) => change = again,
                 Ok(Attempt::Made(made)) => return Ok(Ok(made)),
                 Ok(Attempt::Fenced) => return Ok(Err(Error::Unavailable)),
-                Err(error) => return Ok(Err(error.into())),
+                Err(error) => {
+                    // The audit log also records the first write after a failure.
+                    self.has_audited_write.store(false, Ordering::Relaxed);
+                    return Ok(Err(error.into()));
+                }
             }
             // Twice as long, so that a node that is slow all the time comes to an end too; the fence holds whatever this is.
             holds *= 2;
@@ -152,7 +160,7 @@ impl Open {
     /// Reports what was done through an open that the table does not know, or not any more.
     pub(crate) async fn report_foreign(&self, caller: &Caller<'_>, operation: &Operation) -> Result<()> {
         let parent = self.handle.parent();
-        if self.share.config.early_answers && *operation == Operation::SetAttributes {
+        if self.share.config().early_answers && *operation == Operation::SetAttributes {
             caller.service.borrow_folder(Folder::beside(&self.key, parent)).await;
         }
         let access = ForeignAccess { file: self.key.clone(), parent: Some(parent), operation: operation.clone() };

@@ -33,7 +33,9 @@ impl Open {
 
     /// Moves the file or folder to this path. With `replace`, a file that has the name is deleted.
     pub async fn rename(&self, caller: &mut Caller<'_>, path: SmbPath, replace: bool) -> Result<()> {
+        caller.audit_open(self, "rename", Some(&path));
         self.require(AccessMask::DELETE)?;
+        self.require_writable(caller)?;
         if self.is_stream() {
             return Err(InvalidParameter.into());
         }
@@ -79,6 +81,7 @@ impl Open {
 
     /// Gives the stream another name in its file. With `replace`, a stream of that name loses it, and its opens go on without one.
     pub async fn rename_stream(&self, caller: &mut Caller<'_>, name: Name, replace: bool) -> Result<()> {
+        caller.audit_open(self, "rename", None);
         self.require(AccessMask::DELETE)?;
         let rename = move |handle: &Handle| {
             let old = handle.path();
@@ -93,16 +96,17 @@ impl Open {
     }
 
     /// Fails unless the file may get one more name.
-    pub fn check_linking(&self) -> Result<()> {
+    pub fn check_linking(&self, token: &Token) -> Result<()> {
         if self.kind() == Kind::Directory {
             return Err(IsDirectory.into());
         }
-        if self.share.config.read_only { Err(AccessDenied.into()) } else { Ok(()) }
+        if self.share.is_read_only_for(token) { Err(AccessDenied.into()) } else { Ok(()) }
     }
 
     /// Makes a hard link. It replaces no file, and `replace` only decides which error says so.
     pub async fn link(&self, caller: &mut Caller<'_>, path: SmbPath, replace: bool) -> Result<()> {
-        self.check_linking()?;
+        caller.audit_open(self, "link", Some(&path));
+        self.check_linking(&caller.token)?;
         // Only a rename can ask the clients that have the other file open.
         let Destination { parent, replaces: None } = self.destination(caller, &path, replace).await? else {
             return Err(AccessDenied.into());
@@ -129,7 +133,7 @@ impl Open {
         // A directory is searched for paths that would become too long.
         let looked = self.run(caller, Cost::short_if(self.kind() == Kind::File), move |handle| {
             let looked = share.volume.lookup(&path)?;
-            may_put(&share.config, &token, handle, (&path, &looked), replace)?;
+            may_put(&share.config(), &token, handle, (&path, &looked), replace)?;
             handle.check_move(&path)?;
             Ok(looked)
         });

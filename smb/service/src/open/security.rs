@@ -25,11 +25,12 @@ impl Open {
         needed.set(AccessMask::ACCESS_SYSTEM_SECURITY, parts.contains(SecurityInformation::SACL));
         self.require(needed)?;
         let share = Arc::clone(&self.share);
-        Ok(self.run(caller, Cost::Long, move |handle| security::keeps(&share.config, handle)).await?.encode(parts))
+        Ok(self.run(caller, Cost::Long, move |handle| security::keeps(&share.config(), handle)).await?.encode(parts))
     }
 
     /// Sets these parts of the descriptor. It holds for what is opened from then on.
     pub async fn set_security(&self, caller: &mut Caller<'_>, parts: SecurityInformation, descriptor: &[u8]) -> Result<()> {
+        caller.audit_open(self, "permissions", None);
         let mut needed = AccessMask::empty();
         needed.set(AccessMask::WRITE_OWNER, parts.intersects(OF_OWNER));
         needed.set(AccessMask::WRITE_DAC, parts.contains(SecurityInformation::DACL));

@@ -31,7 +31,7 @@ impl Open {
         if data.is_empty() {
             return Ok(());
         }
-        let (through, available) = (through || self.writes_through(), self.share.config.continuously_available);
+        let (through, available) = (through || self.writes_through(), self.share.config().continuously_available);
         let cost = Cost::short_if(!through && data.len() <= SHORT_BYTES_MAX);
         // Where the end is shows when it is written: until then it may be anywhere.
         let range = if let WriteAt::Offset(offset) = at { Some(ByteRange::new(offset, length)) } else { None };
@@ -55,6 +55,7 @@ impl Open {
             Ok(offset.saturating_add(length))
         };
         self.note_position(self.change(caller, (&Operation::Write { range }, cost), write).await?);
+        self.share.traffic().count_written(length);
         self.share.changes.tell(&[Event::written(&self.handle)]);
         Ok(())
     }
@@ -74,7 +75,7 @@ impl Open {
 
     /// True if each write has to be on disk before its answer: the open says so, or its share is to survive its node (LS-186).
     pub(super) fn writes_through(&self) -> bool {
-        self.options.contains(CreateOptions::WRITE_THROUGH) || self.share.config.continuously_available
+        self.options.contains(CreateOptions::WRITE_THROUGH) || self.share.config().continuously_available
     }
 
     /// Makes all bytes from one offset up to the other zero. The file gets no longer.
@@ -103,7 +104,7 @@ impl Open {
         if self.kind() == Kind::File {
             self.ask(caller, &Operation::Read { range: None }).await?;
         }
-        let available = self.share.config.continuously_available;
+        let available = self.share.config().continuously_available;
         if available {
             self.follow_rename(caller).await;
         }

@@ -10,7 +10,6 @@ use tenure_sdk::Deletion;
 use super::Service;
 use crate::notify::Event;
 use crate::share::{Cost, Share};
-use crate::shares::Slot;
 
 /// How often the service looks again for a node that serves the share of a file that it has to delete.
 const UNSERVED_RETRY: Duration = Duration::from_millis(500);
@@ -19,13 +18,16 @@ impl Service {
     /// Carries out the table's order. If only other nodes serve the file's share, the table is asked to pass it on.
     pub(super) async fn delete_for_table(self: Arc<Self>, deletion: Deletion) {
         let volume = deletion.file.volume;
-        let slot = self.shares.of_volume(volume);
-        if slot.is_none() {
+        if self.shares.of_volume(volume).is_none() && !self.shares.has_removed(volume) {
             tracing::warn!(name = %deletion.name, "cannot delete a file for the cluster: no share of this node has its volume");
         }
         let decline = Command::DeclineDeletion { file: deletion.file.clone() };
         while self.allows() {
-            if let Some(share) = slot.and_then(Slot::served_now) {
+            // The removal of a share touches none of its files.
+            if self.shares.has_removed(volume) && self.table.report_deleted(deletion.file.clone()).await.is_ok() {
+                return;
+            }
+            if let Some(share) = self.shares.of_volume(volume).and_then(|slot| slot.served_now()) {
                 return self.delete(&share, deletion.file, &deletion.name).await;
             }
             tokio::time::sleep(UNSERVED_RETRY).await;
@@ -39,7 +41,7 @@ impl Service {
     /// Deletes a file that has lost its last open, unless its name means another file by now.
     pub(crate) async fn delete(self: &Arc<Self>, share: &Share, file: FileKey, name: &str) {
         let (service, volume, path, wanted) = (Arc::clone(self), share.volume.clone(), name.to_owned(), file.clone());
-        let read_only = share.config.read_only;
+        let read_only = share.is_read_only();
         let deleted = share.run(Cost::Long, move || {
             // Checked on the thread, since the work may have waited in the share's queue.
             if !service.allows() {

@@ -91,7 +91,7 @@ impl Service {
 
     /// Waits for a lock. A `frequent` one is taken many times in a row.
     pub(crate) async fn lock(self: &Arc<Self>, file: FileKey, frequent: bool) -> Result<Lock, CallError> {
-        let early = frequent && self.shares.of_volume(file.volume).is_some_and(|slot| slot.config.early_answers);
+        let early = frequent && self.shares.of_volume(file.volume).is_some_and(|slot| slot.config().early_answers);
         let key = (frequent && !early && self.has_promises()).then(|| self.begin_lease(&file)).flatten();
         let lock = self.open_lock(file.clone(), early, key).await;
         if !lock.as_ref().is_ok_and(|lock| lock.lease.is_some()) {
@@ -127,8 +127,10 @@ impl Service {
                 break self.table.begin_call(&Command::Close { session, open });
             }
         };
-        if let Ok(closing) = idle {
-            closing.finish().await.ok();
+        if let Ok(closing) = idle
+            && let Err(error) = closing.finish().await
+        {
+            tracing::debug!(%error, "the table has not confirmed the release of a kept lock; it ends with this incarnation at the latest");
         }
     }
 
@@ -183,7 +185,9 @@ impl Service {
 
     /// Gives a lock back. If that fails, the lock ends with the life.
     pub(crate) async fn unlock(&self, lock: Lock) {
-        self.close(lock.session, lock.open).await.ok();
+        if let Err(error) = self.close(lock.session, lock.open).await {
+            tracing::debug!(%error, "the table has not confirmed the release of a folder's lock; it ends with this incarnation at the latest");
+        }
     }
 
     /// Takes up the break of a lock's lease. False if the lease is a client's.

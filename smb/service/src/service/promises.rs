@@ -20,7 +20,7 @@ impl Service {
 
     /// Asks for a promise in the background. A share with early answers takes none, because the table lends no folder beside them.
     pub(crate) fn want_promise(&self, subject: Subject) {
-        let is_early = self.shares.of_volume(subject.volume()).is_none_or(|slot| slot.config.early_answers);
+        let is_early = self.shares.of_volume(subject.volume()).is_none_or(|slot| slot.config().early_answers);
         if !is_early && self.has_promises() {
             self.table.want_promise(subject);
         }

@@ -35,7 +35,7 @@ impl Slot {
 
     /// Carries out `ProbeShare`.
     pub(super) async fn answer_probe(&self, request: pb::ProbeShareRequest) -> Result<pb::ProbeShareResponse, String> {
-        let path = self.config.path.clone();
+        let path = self.config().path.clone();
         let changed = self.for_probe(move || Probe::answer(&path, request.probe)).await?;
         let Some(Changed { written, inode, lock_refused, remote }) = changed else {
             return Ok(pb::ProbeShareResponse::default());
@@ -54,7 +54,7 @@ impl Slot {
         if turn >= TURNS {
             return Err(format!("a probe has {TURNS} turns"));
         }
-        let (path, findings) = (self.config.path.clone(), Arc::clone(&self.findings));
+        let (path, findings) = (self.config().path.clone(), Arc::clone(&self.findings));
         // Descriptors are closed on that thread and outside the lock, since close(2) can wait for the file system.
         self.for_probe(move || {
             let lock = || findings.lock();

@@ -9,7 +9,7 @@ use crate::config::ShareConfig;
 
 impl Shares {
     pub(super) async fn description(&self) -> pb::DescribeSharesResponse {
-        let shares = self.iter().map(Slot::description).collect();
+        let shares = self.iter().map(|slot| slot.description()).collect();
         pb::DescribeSharesResponse { serves_smb: true, shares, user_differences: self.user_differences().await.unwrap_or_default() }
     }
 
@@ -31,6 +31,7 @@ impl Shares {
 
 impl Slot {
     fn description(&self) -> pb::ShareDescription {
+        let spec = self.config();
         let ShareConfig {
             name,
             path,
@@ -43,7 +44,7 @@ impl Slot {
             early_answers,
             continuously_available,
             scale_out,
-        } = &self.config;
+        } = &spec.config;
         let settings = [
             ("id", share.get().to_string()),
             ("path", path.display().to_string()),
@@ -55,7 +56,7 @@ impl Slot {
             ("continuously_available", continuously_available.to_string()),
             ("scale_out", scale_out.to_string()),
         ];
-        let settings = settings.into_iter().chain(self.further_settings.clone()).map(|(key, value)| (key.to_owned(), value));
+        let settings = settings.into_iter().chain(spec.further_settings.clone()).map(|(key, value)| (key.to_owned(), value));
         pb::ShareDescription { name: name.clone(), settings: settings.collect(), space: self.state.borrow().space }
     }
 }

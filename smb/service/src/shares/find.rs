@@ -1,7 +1,7 @@
 //! Looks an operator's path up in the shares, as a client's open would.
 
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -23,7 +23,7 @@ pub(super) async fn find(shares: &Shares, request: pb::FindFileRequest) -> pb::F
     let pb::FindFileRequest { share, path } = request;
     let mut places = if share.is_empty() && path.starts_with('/') { on_host(shares, Path::new(&path)).await } else { Vec::new() };
     if places.is_empty() {
-        let named = shares.iter().filter(|slot| share.is_empty() || case::same(&slot.config.name, &share));
+        let named = shares.iter().filter(|slot| share.is_empty() || case::same(&slot.config().name, &share));
         places = named.map(|slot| (slot, path.clone())).collect();
     }
     let places = join_all(places.iter().map(|(slot, path)| place(slot, path))).await;
@@ -31,12 +31,13 @@ pub(super) async fn find(shares: &Shares, request: pb::FindFileRequest) -> pb::F
 }
 
 /// The shares whose folder a path of the host leads into, each with the rest of the path. Either may be written with symbolic links.
-async fn on_host<'a>(shares: &'a Shares, path: &Path) -> Vec<(&'a Slot, String)> {
+async fn on_host(shares: &Shares, path: &Path) -> Vec<(Arc<Slot>, String)> {
     let real = real_path(path).await;
-    let below = async |slot: &'a Slot| {
-        let rest = match path.strip_prefix(&slot.config.path) {
+    let real = &real;
+    let below = |slot: Arc<Slot>| async move {
+        let rest = match path.strip_prefix(&slot.config().path) {
             Ok(rest) => rest,
-            Err(_) if slot.is_working() => real.as_ref()?.strip_prefix(real_path(&slot.config.path).await?).ok()?,
+            Err(_) if slot.is_working() => real.as_ref()?.strip_prefix(real_path(&slot.config().path).await?).ok()?,
             Err(_) => return None,
         };
         Some((slot, rest.to_str()?.to_owned()))
@@ -61,8 +62,8 @@ async fn place(slot: &Slot, path: &str) -> pb::FilePlace {
     };
     let problem = found.as_ref().err().cloned().unwrap_or_default();
     pb::FilePlace {
-        share: slot.config.name.clone(),
-        volume: slot.config.volume.get(),
+        share: slot.config().name.clone(),
+        volume: slot.config().volume.get(),
         path,
         file: found.ok().flatten().map(file),
         problem,

@@ -79,6 +79,9 @@ impl Folder {
     pub(super) fn describe(&self) -> String {
         let Abilities { remote, attribute_bytes, renames_without_replacing, .. } = self.abilities;
         let mut parts = vec![if remote { "remote" } else { "local" }.to_owned()];
+        if self.abilities.read_only {
+            return format!("{}, mounted read-only", parts.concat());
+        }
         if !self.abilities.tried {
             return format!("{}, too full to be tried", parts.concat());
         }

@@ -15,7 +15,7 @@ use super::Shares;
 
 /// How long a member may take before it counts as silent.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
-/// The pause between two rounds while a share is not served or a member is silent. It grows with the time since the start, from the first to the second.
+/// The pause between two rounds while a share is not served or a member is silent. It grows with the time since a share was added, from the first to the second.
 const PAUSE_UNSETTLED: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 /// The pause otherwise.
 const PAUSE_SETTLED: Duration = Duration::from_secs(3);
@@ -62,7 +62,7 @@ pub(crate) type Members = Option<Arc<[Member]>>;
 
 /// Asks them in rounds, and publishes the answers of each round.
 pub(super) async fn follow(shares: &Shares, near: &NearTable, others: &Admin) {
-    let (others, begun) = (&others.clone().within(ANSWER_WITHIN), Instant::now());
+    let (others, mut begun) = (&others.clone().within(ANSWER_WITHIN), Instant::now());
     loop {
         let ask = |(name, address): (String, String)| async move {
             let status = others.status_of(&address).await.ok().filter(|status| status.formed);
@@ -76,6 +76,8 @@ pub(super) async fn follow(shares: &Shares, near: &NearTable, others: &Admin) {
         shares.members.send_replace(members);
         let settled = all_answer && shares.iter().all(|slot| slot.state.borrow().served.is_some());
         let pause = if settled { PAUSE_SETTLED } else { (begun.elapsed() / 10).clamp(PAUSE_UNSETTLED.0, PAUSE_UNSETTLED.1) };
-        tokio::time::sleep(pause).await;
+        if tokio::time::timeout(pause, shares.members_wanted.notified()).await.is_ok() {
+            begun = Instant::now();
+        }
     }
 }

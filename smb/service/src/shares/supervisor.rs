@@ -2,10 +2,13 @@
 
 mod compare;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use rpc::proto::v1 as pb;
 use smb_files::{self as files, Abilities, Caches, History, Setting, Threads, Volume};
 use tenure_sdk::Admin;
@@ -27,7 +30,7 @@ const PROBE_WITHIN: Duration = Duration::from_secs(12);
 const QUIET_FOR: Duration = Duration::from_secs(10);
 
 /// Shares that the node looks at at a time. Each look takes a thread, so that all of them at once would take one for each share.
-pub(super) const LOOKS_AT_ONCE: usize = 4;
+const LOOKS_AT_ONCE: usize = 4;
 /// A look that takes longer lets the next share have its turn, so that a share that hangs delays no other.
 const TURN_MAX: Duration = Duration::from_millis(100);
 
@@ -44,8 +47,29 @@ struct Supervisor<'a> {
     migrated: bool,
 }
 
-/// Runs until it is dropped.
-pub(super) async fn run(shares: &Shares, slot: &Slot, cluster: &NodeCluster, others: &Admin, turns: &Semaphore) {
+/// Supervises each share for as long as it is in the list. It runs until it is dropped.
+pub(super) async fn run_all(shares: &Shares, cluster: &NodeCluster, others: &Admin) {
+    let (turns, mut list) = (&Semaphore::new(LOOKS_AT_ONCE), shares.list.subscribe());
+    let (mut running, mut known) = (FuturesUnordered::new(), Vec::<Arc<Slot>>::new());
+    loop {
+        let slots = list.borrow_and_update().slots.clone();
+        let supervised: BTreeSet<usize> = known.iter().map(|slot| Arc::as_ptr(slot).addr()).collect();
+        for slot in slots.iter().filter(|slot| !supervised.contains(&Arc::as_ptr(slot).addr())).cloned() {
+            shares.members_wanted.notify_one();
+            running.push(
+                async move { slot.registration.removed.run_until_cancelled(run(shares, &slot, cluster, others, turns)).await },
+            );
+        }
+        known = slots;
+        tokio::select! {
+            _ = list.changed() => {}
+            () = async { while running.next().await.is_some() {} std::future::pending().await } => {}
+        }
+    }
+}
+
+/// Supervises one share until it is dropped.
+async fn run(shares: &Shares, slot: &Slot, cluster: &NodeCluster, others: &Admin, turns: &Semaphore) {
     let (others, thread, mut members) = (others.clone().within(PROBE_WITHIN), Threads::new(1), shares.members.subscribe());
     let mut supervisor =
         Supervisor { shares, slot, cluster, others, thread, logged: Vec::new(), begun: Instant::now(), migrated: false };
@@ -65,7 +89,7 @@ pub(super) async fn run(shares: &Shares, slot: &Slot, cluster: &NodeCluster, oth
             }
             Ok(None) => {}
             Err(error) => {
-                let problem = format!("its folder {} cannot be used: {error}", slot.config.path.display());
+                let problem = format!("its folder {} cannot be used: {error}", slot.config().path.display());
                 supervisor.report(State { problems: vec![problem], ..State::default() });
             }
         }
@@ -87,6 +111,10 @@ async fn in_turn<F: Future>(turns: &Semaphore, look: impl FnOnce() -> F) -> F::O
 impl Supervisor<'_> {
     /// Opens the share if the node may serve it. Otherwise it reports why not.
     async fn begin(&mut self, members: Members) -> files::Result<Option<(Folder, Arc<Share>)>> {
+        if let Err(refusal) = self.check_folder().await? {
+            self.report(State { problems: vec![refusal], ..State::default() });
+            return Ok(None);
+        }
         let looked = self.on_path(look_at).await;
         if looked.map_or_else(|error| error == files::Error::NotFound, |(identity, _)| !self.slot.findings().are_of(identity)) {
             // The file system is unmounted, so the next mount may have other options.
@@ -104,7 +132,10 @@ impl Supervisor<'_> {
             self.report(unserved(false, vec![conflict]));
             return Ok(None);
         }
-        let has_share = |member: &&Member| member.share(self.slot.config.share).is_some_and(|share| share.established);
+        if self.on_path(Abilities::is_read_only_at).await? {
+            return self.begin_read_only(identity, history).await;
+        }
+        let has_share = |member: &&Member| member.share(self.slot.config().share).is_some_and(|share| share.established);
         let holders: Vec<&str> = members.iter().filter(has_share).map(|member| member.name.as_str()).collect();
         if !established && !holders.is_empty() {
             // No probe is needed. Its files could keep a file system from being mounted here.
@@ -123,7 +154,9 @@ impl Supervisor<'_> {
         }
         let relations = self.compare(&mut folder, &members, false).await;
         let refusals = self.refusals(&folder).await?;
-        let state = match verdict::decide(history, &relations) {
+        // An operator has named a folder of the catalog a moment ago, and the nodes have found it. So it is no forgotten mount point.
+        let named = history == History::Empty && self.slot.config().of_catalog;
+        let state = match verdict::decide(if named { History::Unserved } else { history }, &relations) {
             Verdict::Wait(why) => unserved(true, vec![why]),
             Verdict::Refuse(why) => unserved(false, vec![why]),
             Verdict::Serve if !refusals.is_empty() => unserved(false, refusals),
@@ -131,7 +164,7 @@ impl Supervisor<'_> {
             Verdict::Serve if self.on_path(look_at).await?.0 != identity => return Ok(None),
             Verdict::Serve => {
                 let share = self.open(&folder).await?;
-                tracing::info!(share = self.slot.config.name, file_system = folder.describe(), "the share is served");
+                tracing::info!(share = self.slot.config().name, file_system = folder.describe(), "the share is served");
                 self.report(folder.state(&share, &relations, self.space(&folder).await));
                 return Ok(Some((folder, share)));
             }
@@ -140,8 +173,31 @@ impl Supervisor<'_> {
         Ok(None)
     }
 
+    /// Opens a share on a read-only mount. No probe can be written there, so the node cannot compare its folder with those of the others.
+    async fn begin_read_only(&mut self, identity: (u64, u64), history: History) -> files::Result<Option<(Folder, Arc<Share>)>> {
+        let refusal = match (self.slot.config().read_only, history) {
+            (false, _) => "its file system is mounted read-only; set read_only = true, or mount it writable",
+            (true, History::Empty) => "its folder is empty and read-only; is the file system mounted?",
+            (true, History::Unserved | History::Unprobed | History::Probed) => {
+                let folder = Folder::new(identity, history, self.on_path(Abilities::of).await?);
+                let share = self.open(&folder).await?;
+                self.report(folder.state(&share, &[], self.space(&folder).await));
+                return Ok(Some((folder, share)));
+            }
+        };
+        self.report(State { problems: vec![refusal.to_owned()], ..State::default() });
+        Ok(None)
+    }
+
+    /// The inner error says why the node's configuration forbids the folder of a share in the catalog.
+    async fn check_folder(&self) -> files::Result<Result<(), String>> {
+        let spec = self.slot.config();
+        let Some(source) = self.shares.source.get().filter(|_| spec.of_catalog).cloned() else { return Ok(Ok(())) };
+        self.on_file_system(move || Ok(source.check_folder(&spec))).await
+    }
+
     fn id_conflict(&self, serves: bool, members: &[Member]) -> Option<String> {
-        ids::conflict(&self.slot.config.name, self.slot.config.share.get(), serves, members)
+        ids::conflict(&self.slot.config().name, self.slot.config().share.get(), serves, members)
     }
 
     /// Adds the defects that earlier probes have found, unless the mount has changed since.
@@ -193,7 +249,7 @@ impl Supervisor<'_> {
     }
 
     async fn open(&self, folder: &Folder) -> files::Result<Arc<Share>> {
-        let (config, established) = (self.slot.config.clone(), folder.history.is_established());
+        let (config, established) = (self.slot.config(), folder.history.is_established() || folder.abilities.read_only);
         let (mount, follow_symlinks) = (Arc::clone(&folder.mount), config.follow_symlinks);
         let setting = Setting { mount, cluster: Some(Arc::new(self.cluster.clone())), follow_symlinks };
         let id = config.volume;
@@ -202,10 +258,15 @@ impl Supervisor<'_> {
                 History::note_probed(path)?;
             }
             let volume = Volume::open_in(path, id, setting)?;
-            Ok((volume.journal(), volume))
+            Ok((Share::journal_of(&volume), volume))
         });
         let (journal, volume) = opened.await?;
-        Ok(Arc::new(Share::new(config, volume, journal)))
+        // A user of the host may have put a symbolic link into the path since the last look.
+        let (opened, is_allowed) = (volume.clone(), self.check_folder().await?.is_ok());
+        if !is_allowed || !self.on_path(move |path| opened.is_at(path)).await? {
+            return Err(files::Error::NotFound);
+        }
+        Ok(Arc::new(Share::new(Arc::clone(&self.slot.registration), volume, journal)))
     }
 
     /// Looks at a share that is served. The error says why it must not be served any longer.
@@ -225,8 +286,15 @@ impl Supervisor<'_> {
         if let Some(conflict) = self.id_conflict(true, &members) {
             return Err(vec![conflict]);
         }
+        if folder.abilities.read_only {
+            if !share.config().read_only {
+                return Err(vec!["its file system is mounted read-only".to_owned()]);
+            }
+            self.report(folder.state(share, &[], self.space(folder).await));
+            return Ok(());
+        }
         if let Err(error) = self.try_again(folder).await {
-            tracing::debug!(share = self.slot.config.name, %error, "cannot try the file system; the node tries again in a second");
+            tracing::debug!(share = self.slot.config().name, %error, "cannot try the file system; the node tries again in a second");
         }
         let relations = self.compare(folder, &members, true).await;
         let refusals = self.refusals(folder).await.map_err(unusable)?;
@@ -252,7 +320,7 @@ impl Supervisor<'_> {
     }
 
     async fn on_path<T: Send + 'static>(&self, work: impl FnOnce(&Path) -> files::Result<T> + Send + 'static) -> files::Result<T> {
-        let path = self.slot.config.path.clone();
+        let path = self.slot.config().path.clone();
         self.on_file_system(move || work(&path)).await
     }
 
@@ -265,7 +333,7 @@ impl Supervisor<'_> {
         if let Ok(done) = timeout(Share::HANGS_AFTER, &mut working).await {
             return done;
         }
-        tracing::warn!(share = self.slot.config.name, "the share's file system does not answer");
+        tracing::warn!(share = self.slot.config().name, "the share's file system does not answer");
         self.slot
             .state
             .send_modify(|state| (state.hangs, state.problems) = (true, vec!["its file system does not answer".to_owned()]));
@@ -277,7 +345,7 @@ impl Supervisor<'_> {
         if !state.undecided || self.begun.elapsed() > QUIET_FOR {
             let how = if state.served.is_some() { "served with a warning" } else { "not served" };
             for problem in state.problems.iter().filter(|problem| !self.logged.contains(problem)) {
-                tracing::warn!(share = self.slot.config.name, "the share is {how}: {problem}");
+                tracing::warn!(share = self.slot.config().name, "the share is {how}: {problem}");
             }
             self.logged.clone_from(&state.problems);
         }
@@ -293,6 +361,6 @@ fn look_at(path: &Path) -> files::Result<((u64, u64), History)> {
 
 fn migrate(share: &Share) {
     if let Err(error) = share.volume.migrate() {
-        tracing::warn!(share = share.config.name, %error, "not all files with named streams have their ids stored; the node tries again at its next start");
+        tracing::warn!(share = share.config().name, %error, "not all files with named streams have their ids stored; the node tries again at its next start");
     }
 }

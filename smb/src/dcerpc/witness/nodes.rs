@@ -48,7 +48,7 @@ impl Witness {
             };
             let of_nodes = nodes.values().map(|(ip, server, drained)| (*ip, (health(alive.contains(server), *drained), true)));
             let now: Addresses = of_nodes
-                .chain(pool.addresses.iter().map(|address| (address.ip, (health(lent.contains(&address.ip), false), false))))
+                .chain(pool.addresses().iter().map(|address| (address.ip, (health(lent.contains(&address.ip), false), false))))
                 .collect();
             self.addresses.send_if_modified(|before| std::mem::replace(before, now) != *before);
         }

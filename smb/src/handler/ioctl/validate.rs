@@ -24,7 +24,7 @@ pub(super) fn answer(context: &Context, request: &IoctlRequest<'_>) -> Result<Ve
     let response = ValidateNegotiateResponse {
         capabilities: Capabilities::from_bits_retain(negotiated.capabilities),
         server_guid: context.life.identity.guid,
-        security_mode: negotiate::security_mode(&connection.config),
+        security_mode: negotiate::security_mode(connection),
         dialect: negotiated.dialect,
     };
     let mut output = Vec::with_capacity(ValidateNegotiateResponse::LENGTH);

@@ -42,7 +42,7 @@ fn of_class(share: &Share, class: FileSystemClass, serial: u64, space: Space, ro
         FileSystemClass::FullSize => full_size(space).encode(out),
         FileSystemClass::Device => {
             let mut characteristics = DeviceCharacteristics::IS_MOUNTED;
-            characteristics.set(DeviceCharacteristics::READ_ONLY_DEVICE, share.config.read_only);
+            characteristics.set(DeviceCharacteristics::READ_ONLY_DEVICE, share.config().read_only);
             Device { device_type: Device::DISK, characteristics }.encode(out);
         }
         FileSystemClass::Attribute => {
@@ -69,7 +69,7 @@ fn volume(share: &Share, serial: u64, root: &Stat) -> Volume {
         creation_time: FileTime::from_system(root.created),
         serial_number: number.first_chunk().map_or(0, |low| u32::from_le_bytes(*low)),
         supports_objects: false,
-        label: share.config.name.clone(),
+        label: share.config().name.clone(),
     }
 }
 
@@ -106,7 +106,7 @@ fn attribute(share: &Share) -> Attribute {
         | FileSystemAttributes::SUPPORTS_SPARSE_FILES
         | FileSystemAttributes::SUPPORTS_HARD_LINKS
         | FileSystemAttributes::SUPPORTS_EXTENDED_ATTRIBUTES;
-    attributes.set(FileSystemAttributes::READ_ONLY_VOLUME, share.config.read_only);
+    attributes.set(FileSystemAttributes::READ_ONLY_VOLUME, share.config().read_only);
     Attribute { attributes, maximum_component_length: COMPONENT_CHARACTERS_MAX, name: FILE_SYSTEM.to_owned() }
 }
 

@@ -19,7 +19,7 @@ pub(super) async fn rename(caller: &mut Caller<'_>, open: &Open, asked: &Rename)
 }
 
 pub(super) async fn link(caller: &mut Caller<'_>, open: &Open, asked: &Rename) -> Result<(), NtStatus> {
-    open.check_linking().map_err(status)?;
+    open.check_linking(&caller.token).map_err(status)?;
     open.link(caller, path(asked)?, asked.replace_if_exists).await.map_err(status)
 }
 

@@ -25,6 +25,8 @@ pub(crate) struct Challenged {
 
 /// A client that proved who it is, or that it is nobody.
 pub(crate) struct Authenticated {
+    /// The client has named an unknown user. The server cannot know its keys, so it checks no signature of this exchange.
+    pub(crate) is_guest: bool,
     pub(crate) identity: Identity,
     /// ExportedSessionKey.
     pub(crate) session_key: [u8; 16],
@@ -71,7 +73,7 @@ impl Challenged {
         if client.user.is_empty() && client.nt.is_empty() && matches!(client.lm, [] | [0]) {
             // An anonymous client's key is zeros (MS-NLMP 3.3.2 has no response to make one of), before the exchange.
             let session_key = exchange_key([0; 16], flags, client.encrypted_key)?;
-            return Ok(Authenticated { identity: Identity::Anonymous, session_key, has_mic: false, flags });
+            return Ok(Authenticated { identity: Identity::Anonymous, session_key, has_mic: false, flags, is_guest: false });
         }
         if client.nt.len() <= VERSION_1_RESPONSE_BYTES {
             return Err(if client.nt.is_empty() && client.lm.len() <= 1 { NtlmError::NoResponse } else { NtlmError::Version1 });
@@ -87,6 +89,15 @@ impl Challenged {
         let identity = match known {
             Some((name, _)) if proved => Identity::User(name),
             None if proved && upper(&user) == GUEST => Identity::Anonymous,
+            None if users.is_guest(&user) => {
+                return Ok(Authenticated {
+                    identity: Identity::Anonymous,
+                    session_key: [0; 16],
+                    has_mic: false,
+                    flags,
+                    is_guest: true,
+                });
+            }
             Some(_) => return Err(NtlmError::WrongPassword),
             None => return Err(NtlmError::UnknownUser),
         };
@@ -97,7 +108,7 @@ impl Challenged {
                 return Err(NtlmError::Modified);
             }
         }
-        Ok(Authenticated { identity, session_key, has_mic: response.has_mic, flags })
+        Ok(Authenticated { identity, session_key, has_mic: response.has_mic, flags, is_guest: false })
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use lease::case;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::{USER_NAME_CHARS_MAX, UsersError, ntlm};
+use super::{DirectoryUser, USER_NAME_CHARS_MAX, UsersError, ntlm};
 use crate::{Sid, Token};
 
 /// Adds an example to the description of a fault.
@@ -59,7 +59,7 @@ pub(super) fn content(line: &str) -> &str {
 }
 
 /// The SID of a user whose line names none. Stored access lists have it, so it keeps the capitals with which it was first derived.
-pub(crate) fn sid_of_user(name: &str) -> Sid {
+pub fn sid_of_user(name: &str) -> Sid {
     Sid::of_name(&ntlm::unicode_upper(name))
 }
 
@@ -69,6 +69,10 @@ pub(super) fn second_sid(name: &str) -> Sid {
 }
 
 impl User {
+    pub(super) fn with_hash(&self) -> DirectoryUser {
+        DirectoryUser::new(self.name.clone(), self.hash, self.token.user().clone(), self.groups.clone())
+    }
+
     pub(super) fn account(&self) -> Account {
         let groups = self.groups.iter().map(ToString::to_string).collect();
         Account { name: self.name.clone(), sid: self.token.user().to_string(), groups }
@@ -106,6 +110,10 @@ impl UserList {
 
     pub(super) fn find_sid(&self, sid: &Sid) -> Option<&User> {
         self.by_name.get(self.by_sid.get(sid)?)
+    }
+
+    pub(super) fn users(&self) -> impl Iterator<Item = &User> {
+        self.by_name.values()
     }
 
     pub(super) fn accounts(&self) -> Vec<Account> {

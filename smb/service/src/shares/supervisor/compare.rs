@@ -20,8 +20,12 @@ impl Supervisor<'_> {
     pub(super) async fn compare<'m>(&self, folder: &mut Folder, members: &'m [Member], serves: bool) -> Vec<(&'m str, Relation)> {
         let mut relations = Vec::new();
         for member in members {
-            let relation = match (&member.status, member.share(self.slot.config.share)) {
+            let relation = match (&member.status, member.share(self.slot.config().share)) {
                 (None, _) => Relation::Silent,
+                // A member with a file service is about to list a share of the catalog. One without answers every probe.
+                (Some(_), None) if !serves && self.slot.config().of_catalog && !self.answers_empty_probe(member).await => {
+                    Relation::Silent
+                }
                 (Some(status), None) if status.reports_shares => Relation::Without,
                 (Some(_), None) => Relation::Incomparable,
                 // A member that does not serve probes by itself.
@@ -34,7 +38,7 @@ impl Supervisor<'_> {
                     Ok(Some(false)) => Relation::OtherNew,
                     Ok(None) => Relation::Incomparable,
                     Err(error) => {
-                        tracing::debug!(share = self.slot.config.name, member = member.name, error, "a probe has failed");
+                        tracing::debug!(share = self.slot.config().name, member = member.name, error, "a probe has failed");
                         Relation::Silent
                     }
                 },
@@ -43,6 +47,11 @@ impl Supervisor<'_> {
         }
         folder.defects.extend(&self.slot.findings().defects);
         relations
+    }
+
+    /// True if the member has no file service. One that has refuses a probe of a share that no node has.
+    async fn answers_empty_probe(&self, member: &Member) -> bool {
+        self.others.probe_share(&member.address, pb::ProbeShareRequest::default()).await.is_ok()
     }
 
     /// None if the disk has no room for a probe.
@@ -55,7 +64,7 @@ impl Supervisor<'_> {
             Err(files::Error::DiskFull) => return Ok(None),
             probe => probe.map_err(|error| error.to_string())?,
         };
-        let request = pb::ProbeShareRequest { share: self.slot.config.share.get(), probe: probe.number(), remote };
+        let request = pb::ProbeShareRequest { share: self.slot.config().share.get(), probe: probe.number(), remote };
         let begun = Instant::now();
         let answer = self.others.probe_share(&member.address, request).await;
         let pb::ProbeShareResponse { found, written, inode, lock_refused, remote } = answer.clone().unwrap_or_default();
@@ -76,7 +85,7 @@ impl Supervisor<'_> {
         if let Some(probe) = probe
             && let Err(error) = self.take_turns(folder, member, probe).await
         {
-            tracing::debug!(share = self.slot.config.name, member = member.name, %error, "the turns of a probe have failed");
+            tracing::debug!(share = self.slot.config().name, member = member.name, %error, "the turns of a probe have failed");
         }
         let probes = folder.probes.entry(member.name.clone()).or_default();
         *probes = Probes { all: probes.all + 1, quick: probes.quick + u32::from(quick), lock_refused };
@@ -85,7 +94,7 @@ impl Supervisor<'_> {
 
     /// Takes turns with a member that has answered the probe, and notes the defects that this node sees. The member notes its own.
     async fn take_turns(&self, folder: &Folder, member: &Member, probe: DropOnThreads<Probe>) -> files::Result<()> {
-        let (share, number) = (self.slot.config.share.get(), probe.number());
+        let (share, number) = (self.slot.config().share.get(), probe.number());
         // The files are closed before the probe removes them.
         let mut files: (ProbeTurns, DropOnThreads<Probe>) = self.on_file_system(move || Ok((probe.begin_turns()?, probe))).await?;
         for turn in (0..TURNS).step_by(2) {
@@ -108,7 +117,7 @@ impl Supervisor<'_> {
 
     /// Says so if a member serves this folder under a name and an id that this node does not have.
     pub(super) async fn served_as_other(&self, members: &[Member]) -> files::Result<Option<String>> {
-        for member in members.iter().filter(|member| member.share(self.slot.config.share).is_none()) {
+        for member in members.iter().filter(|member| member.share(self.slot.config().share).is_none()) {
             for theirs in member.shares().filter(|theirs| theirs.served && self.shares.slot(theirs.id).is_err()) {
                 let probe = match self.prepare_probe().await {
                     Err(files::Error::DiskFull) => return Ok(None),

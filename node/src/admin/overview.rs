@@ -1,0 +1,123 @@
+//! The file server as a whole: its shares, traffic and clients on all nodes, for the status page and `tenure top`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::future::join_all;
+use lease::case;
+use raft::types::NodeId;
+use rpc::client::Admin;
+use rpc::proto::v1 as pb;
+
+use super::sessions::{self, SessionsReport};
+use crate::exit::Failure;
+use crate::nodes;
+use crate::output::{bytes, count};
+
+/// How long a node may take before it is left out.
+const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+
+/// What the nodes that answer report together.
+#[derive(Debug, Clone)]
+pub(crate) struct Overview {
+    /// The name of the cluster. It is empty if all nodes run an older version.
+    pub(crate) cluster: String,
+    /// Those that lack a node first, then those with clients.
+    pub(crate) shares: Vec<ShareOverview>,
+    /// Oldest first.
+    pub(crate) samples: Vec<pb::TrafficSample>,
+    pub(crate) session_count: u64,
+    pub(crate) sessions: SessionsReport,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ShareOverview {
+    pub(crate) name: String,
+    /// The nodes that list the share and do not serve it.
+    pub(crate) lacking: Vec<String>,
+    serving: u64,
+    pub(crate) size_bytes: u64,
+    pub(crate) free_bytes: u64,
+    connections: u64,
+    traffic: pb::TrafficSample,
+}
+
+pub(crate) fn add_sample(sum: &mut pb::TrafficSample, sample: &pb::TrafficSample) {
+    sum.unix_seconds = sample.unix_seconds;
+    sum.requests += sample.requests;
+    sum.read_bytes += sample.read_bytes;
+    sum.written_bytes += sample.written_bytes;
+    sum.sessions += sample.sessions;
+}
+
+/// Asks all members. It lists at most `sessions_max` sessions.
+pub(crate) async fn overview(cluster: &Admin, sessions_max: usize) -> Result<Overview, Failure> {
+    let (_, addresses) = nodes::members(cluster).await.map_err(Failure::unanswered)?;
+    let quick = cluster.clone().within(ANSWER_WITHIN);
+    let described =
+        join_all(addresses.values().map(|address| quick.describe_file_server(address, pb::DescribeFileServerRequest {})));
+    let (described, sessions) = tokio::join!(described, sessions::of_nodes(&quick, &addresses, sessions_max));
+    Ok(Overview::of(&described.into_iter().flatten().collect::<Vec<_>>(), sessions))
+}
+
+impl Overview {
+    fn of(nodes: &[pb::DescribeFileServerResponse], sessions: SessionsReport) -> Overview {
+        let (mut shares, mut samples) = (BTreeMap::<String, ShareOverview>::new(), BTreeMap::<u64, pb::TrafficSample>::new());
+        for node in nodes {
+            for share in &node.shares {
+                let all = shares
+                    .entry(case::fold(&share.name))
+                    .or_insert_with(|| ShareOverview { name: share.name.clone(), ..Default::default() });
+                all.serving += u64::from(share.working);
+                all.lacking.extend((!share.working).then(|| NodeId::new(node.node).to_string()));
+                (all.size_bytes, all.free_bytes) = (all.size_bytes, all.free_bytes).max((share.size_bytes, share.free_bytes));
+                all.connections += share.connections;
+                add_sample(&mut all.traffic, &share.traffic.unwrap_or_default());
+            }
+            for sample in &node.samples {
+                add_sample(samples.entry(sample.unix_seconds).or_default(), sample);
+            }
+        }
+        // A node may have been asked just before it took the newest sample.
+        let newest = nodes.iter().filter_map(|node| Some(node.samples.last()?.unix_seconds)).min();
+        samples.retain(|second, _| Some(*second) <= newest);
+        let mut shares: Vec<ShareOverview> = shares.into_values().collect();
+        shares.sort_by_key(|share| (share.lacking.is_empty(), share.connections == 0));
+        Overview {
+            cluster: nodes.first().map(|node| node.cluster.clone()).unwrap_or_default(),
+            shares,
+            samples: samples.into_values().collect(),
+            session_count: nodes.iter().map(|node| node.sessions).sum(),
+            sessions,
+        }
+    }
+
+    /// As `3 shares, 12 sessions`.
+    pub(crate) fn summary(&self) -> String {
+        format!("{}, {}", count(self.shares.len() as u64, "share"), count(self.session_count, "session"))
+    }
+}
+
+impl ShareOverview {
+    /// Name, state, used and free space, connections, requests, and bytes read and written.
+    pub(crate) fn row(&self) -> Vec<String> {
+        let state = match (self.serving, self.lacking.is_empty()) {
+            (0, _) => "not served".to_owned(),
+            (serving, true) => format!("on {}", count(serving, "node")),
+            (_, false) => format!("not on {}", self.lacking.join(", ")),
+        };
+        #[expect(clippy::cast_precision_loss, reason = "a size for people")]
+        let space = |amount: u64| if self.size_bytes == 0 { "–".to_owned() } else { bytes(amount as f64) };
+        let pb::TrafficSample { requests, read_bytes, written_bytes, .. } = self.traffic;
+        vec![
+            self.name.clone(),
+            state,
+            space(self.size_bytes.saturating_sub(self.free_bytes)),
+            space(self.free_bytes),
+            self.connections.to_string(),
+            format!("{requests:.0}/s"),
+            format!("{}/s", bytes(read_bytes)),
+            format!("{}/s", bytes(written_bytes)),
+        ]
+    }
+}

@@ -1,0 +1,123 @@
+//! A small certificate authority, for `tenure cert`, `tenure init` and the nodes that renew their certificates.
+
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::Path;
+
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, PublicKeyData, SanType,
+};
+use rpc::tls::{Role, is_trust_domain};
+use serde::{Deserialize, Serialize};
+use time::{Duration, OffsetDateTime};
+
+use crate::config::CLUSTER_BYTES_MAX;
+use crate::exit::Failure;
+
+/// Below a node's `tls` folder: the certificate that commands on its machine use.
+pub(crate) const OPERATOR_FOLDER: &str = "operator";
+
+/// How long an authority lasts.
+const AUTHORITY_LASTS: Duration = Duration::days(3650);
+/// A name for clients that cannot read URIs, as grpcio: it is that of every node.
+const DNS_NAME: &str = "tenure-node";
+/// Clocks differ: a certificate holds a little before it was made.
+const BEFORE: Duration = Duration::HOUR;
+
+/// An authority, in PEM. It has no `Debug`, because of its key.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Authority {
+    pub(crate) cluster: String,
+    pub(crate) certificate: String,
+    pub(crate) key: String,
+}
+
+/// The name, the text and the mode of a file.
+pub(crate) type CertificateFile = (&'static str, String, u32);
+
+impl Authority {
+    /// Makes a new one.
+    pub(crate) fn new(cluster: &str) -> Result<Authority, Failure> {
+        if cluster.len() > CLUSTER_BYTES_MAX {
+            return Err(Failure::Usage(format!(
+                "--cluster has {} bytes, and a node accepts at most {CLUSTER_BYTES_MAX}",
+                cluster.len()
+            )));
+        }
+        if !is_trust_domain(cluster) {
+            return Err(Failure::Usage(format!(
+                "--cluster '{cluster}' may have only lower case letters, digits, '.', '-' and '_', because it is used in certificates"
+            )));
+        }
+        let mut params = params(&format!("{cluster} authority"), &[format!("spiffe://{cluster}")], AUTHORITY_LASTS)?;
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        let key = KeyPair::generate()?;
+        Ok(Authority { cluster: cluster.to_owned(), certificate: params.self_signed(&key)?.pem(), key: key.serialize_pem() })
+    }
+
+    /// A certificate for the holder of this key, in PEM.
+    pub(crate) fn sign(
+        &self,
+        key: &impl PublicKeyData,
+        roles: &[Role],
+        lasts: std::time::Duration,
+    ) -> Result<String, rcgen::Error> {
+        let issuer = Issuer::from_ca_cert_pem(&self.certificate, KeyPair::from_pem(&self.key)?)?;
+        let names: Vec<String> = roles.iter().map(ToString::to_string).collect();
+        let ids: Vec<String> = roles.iter().map(|role| role.id(&self.cluster)).collect();
+        let mut params = params(&names.join(" "), &ids, lasts.try_into().map_err(|_| rcgen::Error::Time)?)?;
+        if roles.iter().any(|role| matches!(role, Role::Node(_))) {
+            params.subject_alt_names.push(SanType::DnsName(DNS_NAME.try_into()?));
+        }
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+        params.use_authority_key_identifier_extension = true;
+        Ok(params.signed_by(key, &issuer)?.pem())
+    }
+
+    /// The files of a folder of certificates, with a new key.
+    pub(crate) fn issue(&self, roles: &[Role], lasts: std::time::Duration) -> Result<[CertificateFile; 3], rcgen::Error> {
+        let key = KeyPair::generate()?;
+        Ok(files(self.certificate.clone(), &key, self.sign(&key, roles, lasts)?))
+    }
+}
+
+/// The files of a folder of certificates.
+pub(crate) fn files(authority: String, key: &KeyPair, certificate: String) -> [CertificateFile; 3] {
+    [("ca.crt", authority, 0o644), ("tls.key", key.serialize_pem(), 0o600), ("tls.crt", certificate, 0o644)]
+}
+
+/// Writes files into a folder, which only its owner can enter if it is new.
+pub(crate) fn write(folder: &Path, files: &[CertificateFile]) -> Result<(), Failure> {
+    let made = DirBuilder::new().recursive(true).mode(0o700).create(folder);
+    made.map_err(|error| Failure::Refused(format!("cannot make {}: {error}", folder.display())))?;
+    files.iter().try_for_each(|(name, text, mode)| {
+        let path = folder.join(name);
+        crate::kept::replace(&path, text.as_bytes(), *mode)
+            .map_err(|error| Failure::Refused(format!("cannot write {}: {error}", path.display())))
+    })
+}
+
+/// What authorities and others have in common.
+fn params(name: &str, ids: &[String], lasts: Duration) -> Result<CertificateParams, rcgen::Error> {
+    let mut params = CertificateParams::new(Vec::new())?;
+    let mut subject = DistinguishedName::new();
+    subject.push(DnType::OrganizationName, "Tenure");
+    // A common name has at most 64 characters.
+    subject.push(DnType::CommonName, name.chars().take(64).collect::<String>());
+    params.distinguished_name = subject;
+    for id in ids {
+        params.subject_alt_names.push(SanType::URI(id.as_str().try_into()?));
+    }
+    let now = OffsetDateTime::now_utc();
+    (params.not_before, params.not_after) = (now - BEFORE, now.checked_add(lasts).ok_or(rcgen::Error::Time)?);
+    Ok(params)
+}
+
+impl From<rcgen::Error> for Failure {
+    fn from(error: rcgen::Error) -> Failure {
+        Failure::Refused(format!("cannot make a certificate: {error}"))
+    }
+}

@@ -1,0 +1,209 @@
+//! Users and groups: their SIDs, who is in which group, and the lookups of a logon.
+
+use std::collections::BTreeSet;
+
+use lease::{Catalog, case};
+use smb::Sid;
+use smb::auth::{Directory, DirectoryUser, sid_of_user};
+use smb::domain::{Domain, Query};
+
+use super::edit::{How, changed_list};
+use super::shares::LISTS;
+use super::{Draft, Kind, Record, Refusal, from_hex, hex, quoted};
+
+/// The null SID (MS-DTYP 2.4.2.4), which no user has.
+pub(super) const NOBODY: &str = "S-1-0-0";
+/// The group that needs no record, and its SID.
+const ADMINISTRATORS: (&str, &str) = ("administrators", "S-1-5-32-544");
+
+impl Draft {
+    /// The user or the group with this name.
+    pub(super) fn account(&self, name: &str) -> Option<Record> {
+        self.get(Kind::User, name).or_else(|| self.get(Kind::Group, name))
+    }
+
+    pub(super) fn set_members(&mut self, group: &str, how: How, names: &[String]) -> Result<(), Refusal> {
+        let mut users = Vec::new();
+        if how == How::Replace {
+            let named: BTreeSet<String> = names.iter().map(|name| case::fold(name)).collect();
+            users.extend(
+                self.members(group)
+                    .into_iter()
+                    .filter(|user| !named.contains(&case::fold(&user.name)))
+                    .map(|user| (user, How::Take)),
+            );
+        }
+        for name in names {
+            let unknown = || Refusal::Conflict(format!("group {}: the catalog has no user {}", quoted(group), quoted(name)));
+            users.push((self.get(Kind::User, name).ok_or_else(unknown)?, if how == How::Take { How::Take } else { How::Add }));
+        }
+        for (mut user, how) in users {
+            if user.list("groups").iter().any(|known| case::same(known, group)) != (how == How::Add) {
+                user.set_list("groups", changed_list("groups", user.list("groups"), how, vec![group.to_owned()]));
+                self.put(user);
+            }
+        }
+        Ok(())
+    }
+
+    /// The users in a group, which is named as its record has it.
+    pub(crate) fn members(&self, group: &str) -> Vec<Record> {
+        let mut users = self.all_with(Kind::User, group);
+        users.retain(|user| user.list("groups").iter().any(|known| case::same(known, group)));
+        users
+    }
+
+    /// Takes removed accounts out of the records that name them. Records of the kinds in `described` stay as their document has them.
+    pub(super) fn forget(&mut self, removed: &[Record], described: &BTreeSet<Kind>) {
+        let names_of = |kinds: &[Kind]| -> BTreeSet<String> {
+            removed.iter().filter(|record| kinds.contains(&record.kind)).map(|record| case::fold(&record.name)).collect()
+        };
+        let only = if let [only] = removed { only.name.as_str() } else { "" };
+        for (kind, keys, names, text) in [
+            (Kind::Share, &LISTS[..], names_of(&[Kind::User, Kind::Group]), ""),
+            (Kind::User, &["groups"], names_of(&[Kind::Group]), only),
+        ] {
+            if names.is_empty() || described.contains(&kind) {
+                continue;
+            }
+            for mut record in self.all_with(kind, text) {
+                let before = record.clone();
+                for key in keys {
+                    let gone = record.list(key).iter().filter(|name| names.contains(&case::fold(name))).cloned().collect();
+                    record.set_list(key, changed_list(key, record.list(key), How::Take, gone));
+                }
+                if record != before {
+                    self.put(record);
+                }
+            }
+        }
+    }
+
+    /// Gives new accounts their SIDs, checks the users' groups, and keeps the records that find an account by its SID.
+    pub(super) fn check_accounts(&mut self) -> Result<(), Refusal> {
+        for mut account in self.written(Kind::Group).chain(self.written(Kind::User)).cloned().collect::<Vec<_>>() {
+            let other = if account.kind == Kind::User { Kind::Group } else { Kind::User };
+            if let Some(other) = self.get(other, &account.name) {
+                return Err(Refusal::Conflict(format!(
+                    "{account} has the name of {other}, and a share's lists could not tell them apart"
+                )));
+            }
+            if account.text("sid").is_none() {
+                let sid = derived_sid(&account);
+                account = account.with("sid", sid);
+            }
+            let groups: Result<Vec<String>, Refusal> =
+                account.list("groups").iter().map(|group| self.group_name(&account, group)).collect();
+            account.set_list("groups", groups?);
+            self.put(account);
+        }
+        self.index_sids()
+    }
+
+    fn group_name(&self, user: &Record, written: &str) -> Result<String, Refusal> {
+        let is_known = || written.parse::<Sid>().is_ok() || case::same(written, ADMINISTRATORS.0);
+        self.get(Kind::Group, written).map(|group| group.name).or_else(|| is_known().then(|| written.to_owned())).ok_or_else(|| {
+            Refusal::Conflict(format!("{user}: the catalog has no group {}; tenure group add makes one", quoted(written)))
+        })
+    }
+
+    fn index_sids(&mut self) -> Result<(), Refusal> {
+        let (mut freed, mut taken) = (Vec::new(), Vec::new());
+        let sid = |record: &Record| Some((record.text("sid")?.to_owned(), record.name.clone()));
+        for (before, after) in self.changed() {
+            let (before, after) = (before.as_ref().and_then(sid), after.and_then(sid));
+            if before != after {
+                freed.extend(before);
+                taken.extend(after);
+            }
+        }
+        for (sid, name) in freed {
+            if self.get(Kind::Sid, &sid).is_some_and(|index| index.text("account") == Some(&name)) {
+                self.delete(Kind::Sid, &sid);
+            }
+        }
+        // A file of users may give two users one SID.
+        let imports = self.files_imported() && !Record::single(&self.base, Kind::Cluster).flag("files_imported");
+        for (sid, name) in taken {
+            match self.get(Kind::Sid, &sid).as_ref().and_then(|index| index.text("account")) {
+                None => self.put(Record::new(Kind::Sid, sid).with("account", name)),
+                Some(other) if imports || other == name => {}
+                Some(other) => {
+                    return Err(Refusal::Conflict(format!(
+                        "{} and {} have the same SID {sid}: set another with sid=",
+                        quoted(&name),
+                        quoted(other)
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The SID of an account whose operator names none. A user gets the one that a file of users would give, so that access lists go on working.
+fn derived_sid(account: &Record) -> String {
+    match (account.kind == Kind::User, case::same(&account.name, ADMINISTRATORS.0)) {
+        (true, _) => sid_of_user(&account.name).to_string(),
+        (false, true) => ADMINISTRATORS.1.to_owned(),
+        (false, false) => Sid::of_name(&format!("group:{}", case::fold(&account.name))).to_string(),
+    }
+}
+
+/// A user of a file as a record.
+pub(crate) fn user_record(user: &DirectoryUser) -> Record {
+    let mut record = Record::new(Kind::User, &user.name).with("sid", &user.sid).with("password_hash", hex(&user.hash));
+    record.set_list("groups", user.groups.iter().map(ToString::to_string).collect::<BTreeSet<_>>().into_iter().collect());
+    record
+}
+
+/// The accounts of one version of the catalog, for logons. Each lookup decodes only the records that it needs.
+#[derive(Debug)]
+pub(crate) struct Accounts {
+    catalog: Catalog,
+    domain: Option<Domain>,
+    files_imported: bool,
+    admits_guests: bool,
+}
+
+impl Accounts {
+    pub(crate) fn new(catalog: Catalog, domain: Option<Domain>) -> Accounts {
+        let files_imported = Record::single(&catalog, Kind::Cluster).flag("files_imported");
+        let admits_guests = Record::single(&catalog, Kind::Server).flag("unknown_users_as_guests");
+        Accounts { catalog, domain, files_imported, admits_guests }
+    }
+
+    fn group_sid(&self, group: &str) -> Option<Sid> {
+        let built_in = || if case::same(group, ADMINISTRATORS.0) { ADMINISTRATORS.1 } else { group }.parse().ok();
+        Record::find(&self.catalog, Kind::Group, group).and_then(|group| group.parsed("sid")).or_else(built_in)
+    }
+}
+
+impl Directory for Accounts {
+    fn user(&self, name: &str) -> Option<DirectoryUser> {
+        let user = Record::find(&self.catalog, Kind::User, name)?;
+        let groups = user.list("groups").iter().filter_map(|group| self.group_sid(group)).collect();
+        Some(DirectoryUser::new(user.name.clone(), from_hex(user.text("password_hash")?)?, user.parsed("sid")?, groups))
+    }
+
+    fn account(&self, query: &Query) -> Option<(String, Sid, bool)> {
+        let name = match query {
+            Query::Sid(sid) => Record::find(&self.catalog, Kind::Sid, &sid.to_string())?.text("account")?.to_owned(),
+            Query::Name { name, .. } => name.clone(),
+        };
+        let account = [Kind::User, Kind::Group].into_iter().find_map(|kind| Record::find(&self.catalog, kind, &name))?;
+        Some((account.name.clone(), account.parsed("sid")?, account.kind == Kind::Group))
+    }
+
+    fn replaces_file(&self) -> bool {
+        self.files_imported
+    }
+
+    fn admits_guests(&self) -> bool {
+        self.admits_guests
+    }
+
+    fn domain(&self) -> Option<Domain> {
+        self.domain.clone()
+    }
+}

@@ -1,0 +1,142 @@
+//! The catalog as TOML, for `tenure export` and `tenure apply`.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use lease::{Catalog, case};
+use rpc::proto::v1 as pb;
+use toml::Value;
+
+use super::{Kind, Record, Refusal, Type, quoted};
+
+/// The size limit of a document, in bytes.
+pub(crate) const BYTES_MAX: usize = 64 << 20;
+/// The key that lists the kinds of which the document has every record, even if that is none.
+const COMPLETE: &str = "complete";
+const EXAMPLE: &str = "a right file has lines such as [[share]], name = \"projects\" and path = \"/srv/projects\"";
+
+/// A document whose records are not checked yet.
+pub(crate) struct Document {
+    /// The kinds that it describes. The records of the others stay as they are.
+    pub(super) kinds: BTreeSet<Kind>,
+    pub(super) records: Vec<(Kind, pb::CatalogRecord)>,
+}
+
+/// The whole catalog. It has password hashes and the keytab only with `secrets`.
+pub(crate) fn write(catalog: &Catalog, secrets: bool) -> String {
+    let mut text = "# tenure apply removes the records of these kinds that this file lacks.\n".to_owned();
+    writeln!(text, "{COMPLETE} = {}", Value::from(Kind::OF_OPERATORS.map(Kind::name).to_vec())).expect("writing to a string");
+    for kind in Kind::OF_OPERATORS {
+        let mut records: Vec<Record> = Record::all(catalog, kind).collect();
+        records.sort_by_cached_key(|record| case::fold(&record.name));
+        for record in records {
+            let head = if kind.is_single() {
+                format!("[{}]", kind.name())
+            } else {
+                format!("[[{}]]\nname = {}", kind.name(), Value::from(&*record.name))
+            };
+            writeln!(text, "\n{head}").expect("writing to a string");
+            for (key, of_type) in
+                kind.keys().iter().filter(|(key, of_type)| !record.list(key).is_empty() && (secrets || !of_type.is_secret()))
+            {
+                writeln!(text, "{key} = {}", value(*of_type, record.list(key))).expect("writing to a string");
+            }
+        }
+    }
+    text
+}
+
+/// The values of a key with the type that TOML and JSON give them.
+pub(crate) fn value(of_type: Type, values: &[String]) -> Value {
+    let text = values.first().map_or("", String::as_str);
+    if let Type::Flag(default) = of_type {
+        text.parse().unwrap_or(default).into()
+    } else if of_type == Type::Id {
+        text.parse::<i64>().unwrap_or_default().into()
+    } else if of_type.is_list() {
+        values.to_vec().into()
+    } else {
+        text.into()
+    }
+}
+
+/// True if a line of a document may set a password, its hash or a keytab. It is quick, and errs towards yes.
+pub(crate) fn may_set_secret(line: &str) -> bool {
+    let is_secret = |key: &str| {
+        ["password", "hash", "keytab"]
+            .iter()
+            .any(|end| key.trim_end_matches([' ', '\t', '"', '\'']).to_ascii_lowercase().ends_with(end))
+    };
+    line.rsplit('=').skip(1).any(is_secret)
+}
+
+/// Reads a document. No error quotes a line, since that may have a secret.
+pub(crate) fn read(text: &str) -> Result<Document, Refusal> {
+    if text.len() > BYTES_MAX {
+        return Err(Refusal::Invalid(format!("the file has more than {} MiB", BYTES_MAX >> 20)));
+    }
+    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+    let table: toml::Table = text.parse().map_err(|error| no_toml(&text, &error))?;
+    let mut document = Document { kinds: BTreeSet::new(), records: Vec::new() };
+    for (key, value) in table {
+        if key.eq_ignore_ascii_case(COMPLETE) {
+            for name in texts(value).unwrap_or_default().iter().flat_map(|names| names.split([',', ';'])) {
+                document.kinds.insert(Kind::named(name)?);
+            }
+            continue;
+        }
+        let kind = Kind::named(&key).map_err(|refusal| Refusal::Invalid(format!("{refusal}; {EXAMPLE}")))?;
+        document.kinds.insert(kind);
+        for (place, item) in (1..).zip(if let Value::Array(items) = value { items } else { vec![value] }) {
+            let wrong = |why| Refusal::Invalid(format!("{} number {place} of the file {why}; {EXAMPLE}", kind.name()));
+            document.records.push((kind, record(kind, item).map_err(wrong)?));
+        }
+    }
+    if document.kinds.is_empty() {
+        return Err(Refusal::Invalid(format!("the file has no record; {EXAMPLE}")));
+    }
+    Ok(document)
+}
+
+fn record(kind: Kind, item: Value) -> Result<pb::CatalogRecord, String> {
+    let mut record = pb::CatalogRecord { kind: kind.name().to_owned(), ..pb::CatalogRecord::default() };
+    let table = match item {
+        // As the key smb.addresses of a node's file has them.
+        Value::String(name) if kind == Kind::Address => return Ok(pb::CatalogRecord { name, ..record }),
+        Value::Table(table) => table,
+        Value::String(_) | Value::Integer(_) | Value::Float(_) | Value::Boolean(_) | Value::Datetime(_) | Value::Array(_) => {
+            return Err("is no table".to_owned());
+        }
+    };
+    for (key, value) in table {
+        let values = texts(value).ok_or_else(|| format!("has a table in place of a value for {}", quoted(&key)))?;
+        if key.eq_ignore_ascii_case("name") && !kind.is_single() {
+            record.name = values.concat();
+        } else {
+            record.settings.push(pb::CatalogSetting { key, values });
+        }
+    }
+    if record.name.is_empty() && !kind.is_single() { Err("has no name".to_owned()) } else { Ok(record) }
+}
+
+/// A value or a list as texts. None for a table.
+fn texts(value: Value) -> Option<Vec<String>> {
+    match value {
+        Value::String(text) => Some(vec![text]),
+        Value::Array(items) => items.into_iter().map(texts).collect::<Option<Vec<_>>>().map(|lists| lists.concat()),
+        Value::Table(_) => None,
+        Value::Integer(_) | Value::Float(_) | Value::Boolean(_) | Value::Datetime(_) => Some(vec![value.to_string()]),
+    }
+}
+
+fn no_toml(text: &str, error: &toml::de::Error) -> Refusal {
+    let before = text.get(..error.span().map_or(0, |span| span.start)).unwrap_or_default();
+    let number = before.matches('\n').count();
+    let line = text.lines().nth(number).unwrap_or_default();
+    let advice = match line {
+        line if line.contains('\\') => "put a name with a backslash into single quotes, as in allow = ['EXAMPLE\\staff']",
+        line if line.contains(['“', '”', '„', '‘', '’']) => "use straight quotation marks, as in name = \"projects\"",
+        _ => EXAMPLE,
+    };
+    Refusal::Invalid(format!("line {} of the file is no TOML ({}); {advice}", number + 1, error.message().trim()))
+}

@@ -1,0 +1,134 @@
+//! A catalog with edits that are not made yet, and the checks of the whole.
+
+use std::collections::BTreeMap;
+
+use lease::{Catalog, CatalogChange, CatalogKey, CatalogShares};
+use prost::Message as _;
+
+use super::values::LIST_ITEMS_MAX;
+use super::{Kind, Record, Refusal, shares};
+
+/// The catalog as it would be after a change.
+#[derive(Debug, Clone)]
+pub(crate) struct Draft {
+    pub(super) base: Catalog,
+    /// The new records with their kinds. None removes one.
+    pub(super) edits: BTreeMap<CatalogKey, (Kind, Option<Record>)>,
+}
+
+impl Draft {
+    pub(crate) fn new(base: Catalog) -> Draft {
+        Draft { base, edits: BTreeMap::new() }
+    }
+
+    pub(crate) fn base(&self) -> &Catalog {
+        &self.base
+    }
+
+    pub(crate) fn get(&self, kind: Kind, name: &str) -> Option<Record> {
+        self.edits.get(&kind.place(name)).map_or_else(|| Record::find(&self.base, kind, name), |(_, record)| record.clone())
+    }
+
+    /// The one record of a kind, with its defaults if there is none.
+    pub(crate) fn single(&self, kind: Kind) -> Record {
+        self.get(kind, "").unwrap_or_else(|| Record::new(kind, ""))
+    }
+
+    pub(crate) fn all(&self, kind: Kind) -> Vec<Record> {
+        self.all_with(kind, "")
+    }
+
+    /// The records of a kind in which this text may occur. It decodes no others, since there may be 100,000.
+    pub(crate) fn all_with(&self, kind: Kind, text: &str) -> Vec<Record> {
+        let has_text = |bytes: &[u8]| text.is_empty() || bytes.windows(text.len()).any(|part| part == text.as_bytes());
+        let stored = self
+            .base
+            .from(CatalogKey::first_of(kind as u8))
+            .filter(|(key, bytes)| has_text(bytes) && !self.edits.contains_key(key));
+        stored.filter_map(|(_, bytes)| Record::decode(kind, bytes)).chain(self.written(kind).cloned()).collect()
+    }
+
+    /// The records of a kind that the change writes, even if they stay as they are.
+    pub(super) fn written(&self, kind: Kind) -> impl Iterator<Item = &Record> {
+        let edits = self.edits.range(CatalogKey::first_of(kind as u8)..CatalogKey::first_of(kind as u8 + 1));
+        edits.filter_map(|(_, (_, record))| record.as_ref())
+    }
+
+    pub(crate) fn put(&mut self, record: Record) {
+        let (kind, key) = (record.kind, record.place());
+        self.edits.insert(key, (kind, Some(record).filter(|record| !kind.is_single() || !record.has_defaults())));
+    }
+
+    pub(crate) fn delete(&mut self, kind: Kind, name: &str) {
+        self.edits.insert(kind.place(name), (kind, None));
+    }
+
+    /// True if the nodes' files no longer count after this change.
+    pub(crate) fn files_imported(&self) -> bool {
+        self.single(Kind::Cluster).flag("files_imported")
+    }
+
+    /// Each record that differs after the change, as it was and as it will be.
+    pub(crate) fn changed(&self) -> impl Iterator<Item = (Option<Record>, Option<&Record>)> {
+        let both = self
+            .edits
+            .iter()
+            .map(|(key, (kind, after))| (self.base.get(*key).and_then(|bytes| Record::decode(*kind, bytes)), after.as_ref()));
+        both.filter(|(before, after)| before.as_ref() != *after)
+    }
+
+    /// Checks the limits and how the records go together. `file_shares` are the shares in the node's file.
+    pub(crate) fn check(&mut self, file_shares: &[Record]) -> Result<(), Refusal> {
+        let file_shares = if self.files_imported() { &[] } else { file_shares };
+        self.check_limits(file_shares.len())?;
+        self.check_accounts()?;
+        if self.written(Kind::Share).next().is_some() {
+            self.check_shares(file_shares)?;
+        }
+        if self.written(Kind::Domain).any(|domain| domain.text("keytab").is_none()) {
+            return Err(Refusal::Invalid("the domain needs a keytab: tenure domain set --keytab FILE".to_owned()));
+        }
+        Ok(())
+    }
+
+    fn check_limits(&self, file_shares: usize) -> Result<(), Refusal> {
+        let mut counts = BTreeMap::new();
+        for (key, (kind, after)) in &self.edits {
+            let count = counts.entry(*kind).or_insert_with(|| self.base.count(*kind as u8));
+            *count = *count + usize::from(after.is_some()) - usize::from(self.base.get(*key).is_some());
+            let Some(record) = after else { continue };
+            if let Some((key, _)) = kind.keys().iter().find(|(key, _)| record.list(key).len() > LIST_ITEMS_MAX) {
+                return Err(Refusal::Invalid(format!(
+                    "{record}: {key} has more than the {LIST_ITEMS_MAX} items that a list can have"
+                )));
+            }
+        }
+        for (kind, count) in counts {
+            let count = count + if kind == Kind::Share { file_shares } else { 0 };
+            if count > kind.limit() && count > self.base.count(kind as u8) {
+                let (name, limit) = (kind.name(), kind.limit());
+                return Err(Refusal::Conflict(format!(
+                    "there would be {count} records of the kind {name}, and a cluster has at most {limit}"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// The change for the table. None if nothing differs.
+    pub(crate) fn into_change(self, id: u64) -> Option<CatalogChange> {
+        let mut change = CatalogChange::default();
+        (change.id, change.base) = (id, self.base.version());
+        if self.edits.values().any(|(kind, _)| matches!(kind, Kind::Share | Kind::Cluster)) {
+            let settings = self.all(Kind::Share).iter().filter_map(shares::lease_settings).collect();
+            change.shares = Some(CatalogShares::new(settings, self.files_imported()));
+        }
+        for (key, (_, record)) in self.edits {
+            let bytes = record.map(|record| record.into_message().encode_to_vec());
+            if bytes.as_deref() != self.base.get(key) {
+                change.edits.insert(key, bytes);
+            }
+        }
+        Some(change).filter(|change| !change.edits.is_empty())
+    }
+}

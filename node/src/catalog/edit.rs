@@ -1,0 +1,149 @@
+//! An operator's commands on a draft: add, set, remove, and make it equal to a document.
+
+use std::collections::BTreeSet;
+
+use lease::case;
+use rpc::proto::v1 as pb;
+
+use super::accounts::NOBODY;
+use super::document::Document;
+use super::{Draft, Kind, Record, Refusal, Type, quoted, values};
+
+/// How a setting changes a list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum How {
+    Replace,
+    Add,
+    Take,
+}
+
+/// The members that a command gives a group. The draft sets them once it has all users.
+type Members = Vec<(String, How, Vec<String>)>;
+
+/// A name without spaces at its ends, and without the byte order mark that a script passes on from the first line of a list.
+fn trimmed(name: &str) -> &str {
+    name.trim_start_matches('\u{feff}').trim()
+}
+
+impl Draft {
+    /// Adds a record. A user that exists gets the settings, as in a file of users.
+    pub(crate) fn add(&mut self, asked: &pb::CatalogRecord) -> Result<(), Refusal> {
+        let (kind, name) = (Kind::named(&asked.kind)?, trimmed(&asked.name));
+        match self.get(kind, name) {
+            Some(record) if kind == Kind::User => self.write(record, &asked.settings),
+            Some(record) => Err(Refusal::Conflict(format!("{record} exists already: tenure {} set changes it", kind.name()))),
+            None => self.write(values::named(kind, name).map_err(Refusal::Invalid)?, &asked.settings),
+        }
+    }
+
+    pub(crate) fn set(&mut self, asked: &pb::CatalogRecord) -> Result<(), Refusal> {
+        let kind = Kind::named(&asked.kind)?;
+        let mut record = if kind.is_single() { self.single(kind) } else { self.existing(kind, &asked.name)? };
+        if kind == Kind::Address && asked.name.contains('/') {
+            record.name = values::named(kind, trimmed(&asked.name)).map_err(Refusal::Invalid)?.name;
+        }
+        self.write(record, &asked.settings)
+    }
+
+    pub(crate) fn remove(&mut self, asked: &pb::CatalogRecord) -> Result<(), Refusal> {
+        let record = self.existing(Kind::named(&asked.kind)?, &asked.name)?;
+        self.delete(record.kind, &record.name);
+        self.forget(&[record], &BTreeSet::new());
+        Ok(())
+    }
+
+    /// Makes the records of each kind that the document describes equal to those in it. Ids, SIDs and secrets that it leaves out stay.
+    pub(crate) fn apply(&mut self, document: &Document) -> Result<(), Refusal> {
+        let (mut listed, mut members) = (BTreeSet::new(), Members::new());
+        for (kind, asked) in &document.records {
+            let (name, before) = (trimmed(&asked.name), self.get(*kind, trimmed(&asked.name)));
+            let mut record = match &before {
+                // Lists name an account as it was first written.
+                Some(before) if matches!(kind, Kind::User | Kind::Group) => Record::new(*kind, &before.name),
+                Some(_) | None => values::named(*kind, name).map_err(Refusal::Invalid)?,
+            };
+            if !listed.insert(record.place()) {
+                return Err(Refusal::Invalid(format!("the file has {record} twice")));
+            }
+            for (before, key) in
+                before.iter().flat_map(|before| ["id", "sid", "password_hash", "keytab", "resolved"].map(|key| (before, key)))
+            {
+                record.set_list(key, before.list(key).to_vec());
+            }
+            members.extend(self.write_keys(record, &asked.settings)?);
+        }
+        let described = document.kinds.iter().flat_map(|kind| self.all(*kind));
+        let gone: Vec<Record> = described.filter(|record| !listed.contains(&record.place())).collect();
+        for record in &gone {
+            self.delete(record.kind, &record.name);
+        }
+        self.forget(&gone, &document.kinds);
+        // The keys `groups` of the users count too.
+        let only_adds = document.kinds.contains(&Kind::User);
+        members
+            .into_iter()
+            .try_for_each(|(group, how, names)| self.set_members(&group, if only_adds { How::Add } else { how }, &names))
+    }
+
+    fn existing(&self, kind: Kind, name: &str) -> Result<Record, Refusal> {
+        let missing =
+            || if kind.is_single() { String::new() } else { format!(" {}: tenure {} list shows all", quoted(name), kind.name()) };
+        self.get(kind, trimmed(name)).ok_or_else(|| Refusal::Conflict(format!("the catalog has no {}{}", kind.name(), missing())))
+    }
+
+    fn write(&mut self, record: Record, settings: &[pb::CatalogSetting]) -> Result<(), Refusal> {
+        self.write_keys(record, settings)?.into_iter().try_for_each(|(group, how, names)| self.set_members(&group, how, &names))
+    }
+
+    fn write_keys(&mut self, mut record: Record, settings: &[pb::CatalogSetting]) -> Result<Members, Refusal> {
+        let (id, mut members) = (record.parsed::<u64>("id"), Members::new());
+        for setting in settings {
+            let (key, how, values) = read(record.kind, setting).map_err(|why| Refusal::Invalid(format!("{record}: {why}")))?;
+            match key {
+                "members" => members.push((record.name.clone(), how, values)),
+                "password" => record.set_list("password_hash", values),
+                key => {
+                    let list = changed_list(key, record.list(key), how, values);
+                    record.set_list(key, list);
+                }
+            }
+        }
+        if let Some(id) = id.filter(|id| record.parsed("id") != Some(*id)) {
+            return Err(Refusal::Conflict(format!(
+                "{record} has the id {id}, by which the cluster knows its open files; an id cannot change"
+            )));
+        }
+        self.put(record);
+        Ok(members)
+    }
+}
+
+/// A setting's key, what it does, and its values.
+fn read(kind: Kind, setting: &pb::CatalogSetting) -> Result<(&'static str, How, Vec<String>), String> {
+    let written = setting.key.trim();
+    let (name, how) = [('+', How::Add), ('-', How::Take)]
+        .into_iter()
+        .find_map(|(sign, how)| Some((written.strip_suffix(sign)?, how)))
+        .unwrap_or((written, How::Replace));
+    let (key, of_type) = kind.key(name)?;
+    if how != How::Replace && !Type::is_list(of_type) {
+        return Err(format!("{key} is no list, so it takes = and neither += nor -="));
+    }
+    Ok((key, how, values::read((key, of_type), &setting.values).map_err(|why| format!("{key} {why}"))?))
+}
+
+/// A list after a change. Taking the last name from `allow`, or the last network from `hosts`, must not let everybody in.
+pub(super) fn changed_list(key: &str, before: &[String], how: How, values: Vec<String>) -> Vec<String> {
+    let nobody = [("allow", NOBODY), ("hosts", "0.0.0.0/32")].into_iter().find(|(of, _)| *of == key).map(|(_, nobody)| nobody);
+    let named: BTreeSet<String> = values.iter().map(|value| case::fold(value)).collect();
+    let others = before.iter().filter(|item| !named.contains(&case::fold(item)) && Some(item.as_str()) != nobody).cloned();
+    let mut list: Vec<String> = match how {
+        How::Replace => return values,
+        How::Add => others.chain(values).collect(),
+        How::Take => others.collect(),
+    };
+    if list.is_empty() && !before.is_empty() {
+        list.extend(nobody.map(str::to_owned));
+    }
+    list
+}

@@ -1,0 +1,187 @@
+//! The kinds of records, and the keys of each. `docs/catalog.md` describes them.
+
+use lease::limits::{ADDRESSES_MAX, SHARES_MAX};
+use lease::{CatalogKey, case};
+
+use super::{Refusal, quoted};
+use crate::config::nearest;
+
+/// A kind of record. The table stores its number, so that must never change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[repr(u8)]
+pub(crate) enum Kind {
+    Share = 1,
+    Group = 2,
+    Address = 3,
+    Server = 4,
+    /// The name of the user or group with a SID.
+    Sid = 5,
+    /// The next ids, and whether the nodes' files still count.
+    Cluster = 6,
+    /// A node that has joined with a token. The leader adds and promotes it.
+    Newcomer = 7,
+    User = CatalogKey::FIRST_SECRET_KIND,
+    Domain = CatalogKey::FIRST_SECRET_KIND + 1,
+    /// The certificate authority that `tenure init` has made.
+    Authority = CatalogKey::FIRST_SECRET_KIND + 2,
+    /// A join token, named by its hash.
+    Token = CatalogKey::FIRST_SECRET_KIND + 3,
+}
+
+/// The type of a key's value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Type {
+    /// With its default.
+    Flag(bool),
+    Id,
+    Text,
+    Path,
+    Time,
+    Sid,
+    Dialect,
+    Interface,
+    /// Users and groups.
+    Names,
+    Networks,
+    Hosts,
+    /// An NT hash, which is a secret.
+    Hash,
+    /// A keytab in Base64, which is a secret.
+    Keytab,
+    /// A password. Only its hash is stored.
+    Password,
+}
+
+impl Type {
+    pub(crate) fn is_list(self) -> bool {
+        matches!(self, Type::Names | Type::Networks | Type::Hosts)
+    }
+
+    pub(crate) fn is_secret(self) -> bool {
+        matches!(self, Type::Hash | Type::Keytab | Type::Password)
+    }
+}
+
+const OFF: Type = Type::Flag(false);
+
+const OF_SHARE: &[(&str, Type)] = &[
+    ("id", Type::Id),
+    ("path", Type::Path),
+    ("comment", Type::Text),
+    ("browseable", Type::Flag(true)),
+    ("allow", Type::Names),
+    ("read", Type::Names),
+    ("deny", Type::Names),
+    ("hosts", Type::Networks),
+    ("anonymous", OFF),
+    ("read_only", OFF),
+    ("encrypt", OFF),
+    ("audit", OFF),
+    ("follow_symlinks", OFF),
+    ("hide_if_denied", OFF),
+    ("early_answers", OFF),
+    ("continuously_available", OFF),
+    ("scale_out", OFF),
+    ("force_level2_oplock", OFF),
+    ("restrict_exclusive_opens", OFF),
+    ("force_shared_delete", OFF),
+    ("stages_share_epoch", OFF),
+    ("break_timeout", Type::Time),
+    ("persistent_lease_break_timeout", Type::Time),
+    ("persistent_oplock_break_timeout", Type::Time),
+    ("durable_timeout", Type::Time),
+];
+const OF_USER: &[(&str, Type)] =
+    &[("sid", Type::Sid), ("groups", Type::Names), ("password_hash", Type::Hash), ("password", Type::Password)];
+/// The users store their groups, so `members` is only a way to change them.
+const OF_GROUP: &[(&str, Type)] = &[("sid", Type::Sid), ("members", Type::Names)];
+const OF_ADDRESS: &[(&str, Type)] = &[("interface", Type::Interface)];
+const OF_SERVER: &[(&str, Type)] = &[("encrypt", OFF), ("min_dialect", Type::Dialect), ("unknown_users_as_guests", OFF)];
+const OF_DOMAIN: &[(&str, Type)] =
+    &[("keytab", Type::Keytab), ("controllers", Type::Hosts), ("winbind", OFF), ("ntlm", Type::Flag(true))];
+
+impl Kind {
+    /// The kinds that operators edit, in the order of an export.
+    pub(crate) const OF_OPERATORS: [Kind; 6] = [Kind::Server, Kind::Domain, Kind::Share, Kind::Address, Kind::Group, Kind::User];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Kind::Share => "share",
+            Kind::Group => "group",
+            Kind::Address => "address",
+            Kind::Server => "server",
+            Kind::Sid => "sid",
+            Kind::Cluster => "cluster",
+            Kind::Newcomer => "newcomer",
+            Kind::User => "user",
+            Kind::Domain => "domain",
+            Kind::Authority => "authority",
+            Kind::Token => "token",
+        }
+    }
+
+    /// The kind that an operator names, in any case, and also in the plural.
+    pub(crate) fn named(text: &str) -> Result<Kind, Refusal> {
+        let name = text.trim().to_ascii_lowercase();
+        let is_meant = |kind: &Kind| name.strip_prefix(kind.name()).is_some_and(|end| ["", "s", "es"].contains(&end));
+        Kind::OF_OPERATORS.into_iter().find(is_meant).ok_or_else(|| {
+            Refusal::Invalid(format!(
+                "{} is no kind of record: write {}",
+                quoted(text),
+                Kind::OF_OPERATORS.map(Kind::name).join(", ")
+            ))
+        })
+    }
+
+    /// True if the catalog has at most one such record, without a name.
+    pub(crate) fn is_single(self) -> bool {
+        matches!(self, Kind::Server | Kind::Domain | Kind::Cluster | Kind::Authority)
+    }
+
+    /// The most records of this kind.
+    pub(super) fn limit(self) -> usize {
+        match self {
+            Kind::Share => SHARES_MAX,
+            Kind::Address => ADDRESSES_MAX,
+            Kind::User => 200_000,
+            Kind::Group => 20_000,
+            Kind::Token | Kind::Newcomer => 1_000,
+            Kind::Server | Kind::Sid | Kind::Cluster | Kind::Domain | Kind::Authority => usize::MAX,
+        }
+    }
+
+    /// The keys that operators set.
+    pub(crate) fn keys(self) -> &'static [(&'static str, Type)] {
+        match self {
+            Kind::Share => OF_SHARE,
+            Kind::User => OF_USER,
+            Kind::Group => OF_GROUP,
+            Kind::Address => OF_ADDRESS,
+            Kind::Server => OF_SERVER,
+            Kind::Domain => OF_DOMAIN,
+            Kind::Sid | Kind::Cluster | Kind::Newcomer | Kind::Authority | Kind::Token => &[],
+        }
+    }
+
+    /// The key that an operator names, in any case, with `-` or spaces for `_`.
+    pub(crate) fn key(self, text: &str) -> Result<(&'static str, Type), String> {
+        let name = text.trim().to_ascii_lowercase().replace(['-', ' '], "_").replace("browsable", "browseable");
+        self.keys().iter().find(|(key, _)| *key == name).copied().ok_or_else(|| {
+            let names = || self.keys().iter().map(|(key, _)| *key);
+            let advice = nearest(&name, names()).map_or_else(
+                || format!("the keys are {}", names().collect::<Vec<_>>().join(", ")),
+                |near| format!("did you mean {near}?"),
+            );
+            format!("there is no key {}; {advice}", quoted(text))
+        })
+    }
+
+    /// Where the table stores the record with this name. An address is known by its IP alone.
+    pub(crate) fn place(self, name: &str) -> CatalogKey {
+        let ip = || name.split(['/', ' ']).next()?.trim_matches(['[', ']']).parse::<std::net::IpAddr>().ok();
+        match (self == Kind::Address).then(ip).flatten() {
+            Some(ip) => CatalogKey::new(self as u8, &ip.to_canonical().to_string()),
+            None => CatalogKey::new(self as u8, &case::fold(name)),
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! One record of the catalog.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use lease::{Catalog, CatalogKey};
+use prost::Message as _;
+use rpc::proto::v1 as pb;
+
+use super::{Kind, Type, quoted};
+
+/// A record with checked values in their usual spelling. It lacks the keys that have their default.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Record {
+    pub(crate) kind: Kind,
+    pub(crate) name: String,
+    values: BTreeMap<String, Vec<String>>,
+}
+
+/// As `share 'projects'`.
+impl fmt::Display for Record {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.kind.is_single() { f.write_str(self.kind.name()) } else { write!(f, "{} {}", self.kind.name(), quoted(&self.name)) }
+    }
+}
+
+/// Leaves the values out, since some are secret.
+impl fmt::Debug for Record {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+impl Record {
+    pub(crate) fn new(kind: Kind, name: impl Into<String>) -> Record {
+        Record { kind, name: name.into(), values: BTreeMap::new() }
+    }
+
+    /// The record with this name, in any case.
+    pub(crate) fn find(catalog: &Catalog, kind: Kind, name: &str) -> Option<Record> {
+        Record::decode(kind, catalog.get(kind.place(name))?)
+    }
+
+    /// The one record of a kind, with its defaults if the catalog has none.
+    pub(crate) fn single(catalog: &Catalog, kind: Kind) -> Record {
+        Record::find(catalog, kind, "").unwrap_or_else(|| Record::new(kind, ""))
+    }
+
+    /// All records of a kind, in no useful order.
+    pub(crate) fn all(catalog: &Catalog, kind: Kind) -> impl Iterator<Item = Record> {
+        catalog.from(CatalogKey::first_of(kind as u8)).filter_map(move |(_, bytes)| Record::decode(kind, bytes))
+    }
+
+    pub(crate) fn decode(kind: Kind, bytes: &[u8]) -> Option<Record> {
+        pb::CatalogRecord::decode(bytes).ok().map(|message| Record::of_message(kind, message))
+    }
+
+    /// Takes a message from a node, without checking it.
+    pub(crate) fn of_message(kind: Kind, message: pb::CatalogRecord) -> Record {
+        Record {
+            kind,
+            name: message.name,
+            values: message.settings.into_iter().map(|setting| (setting.key, setting.values)).collect(),
+        }
+    }
+
+    /// The whole record, with its secrets.
+    pub(crate) fn into_message(self) -> pb::CatalogRecord {
+        let settings = self.values.into_iter().map(|(key, values)| pb::CatalogSetting { key, values }).collect();
+        pb::CatalogRecord { kind: self.kind.name().to_owned(), name: self.name, settings }
+    }
+
+    /// Only the keys that operators may see.
+    pub(crate) fn without_secrets(mut self) -> Record {
+        let keys = self.kind.keys();
+        self.values.retain(|name, _| keys.iter().any(|(key, of_type)| key == name && !of_type.is_secret()));
+        self
+    }
+
+    pub(crate) fn has_secret(&self) -> bool {
+        self.kind == Kind::Authority
+            || self.kind.keys().iter().any(|(key, of_type)| of_type.is_secret() && !self.list(key).is_empty())
+    }
+
+    pub(crate) fn place(&self) -> CatalogKey {
+        self.kind.place(&self.name)
+    }
+
+    pub(super) fn has_defaults(&self) -> bool {
+        self.values.is_empty()
+    }
+
+    pub(crate) fn list(&self, key: &str) -> &[String] {
+        self.values.get(key).map_or(&[], Vec::as_slice)
+    }
+
+    pub(crate) fn text(&self, key: &str) -> Option<&str> {
+        self.list(key).first().map(String::as_str)
+    }
+
+    pub(crate) fn parsed<T: std::str::FromStr>(&self, key: &str) -> Option<T> {
+        self.text(key)?.parse().ok()
+    }
+
+    pub(crate) fn flag(&self, key: &str) -> bool {
+        self.parsed(key).unwrap_or_else(|| self.kind.keys().contains(&(key, Type::Flag(true))))
+    }
+
+    /// Sets a key. No values set its default.
+    pub(crate) fn set_list(&mut self, key: &str, values: Vec<String>) {
+        if values.is_empty() {
+            self.values.remove(key);
+        } else {
+            self.values.insert(key.to_owned(), values);
+        }
+    }
+
+    /// The record with one more value.
+    pub(crate) fn with(mut self, key: &str, value: impl fmt::Display) -> Record {
+        self.set_list(key, vec![value.to_string()]);
+        self
+    }
+}

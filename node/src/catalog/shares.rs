@@ -1,0 +1,207 @@
+//! Shares and addresses: their ids, the names in their lists, and the settings that the SMB server and the table get from their records.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use lease::{Catalog, ShareId, ShareSettings, VolumeId, case};
+use smb::pool::PoolAddress;
+use smb::{DIALECT_NAMES, ServerRules, ShareConfig, ShareSpec, Sid};
+
+use super::{Draft, Kind, Record, Refusal, quoted, values};
+use crate::config::{NamedShare, Period};
+
+/// The keys that name users and groups.
+pub(super) const LISTS: [&str; 3] = ["allow", "read", "deny"];
+/// The first id that the cluster picks. Operators count the shares in their files from 1.
+const FIRST_ID: u64 = 1001;
+
+/// The SID that a node has looked up for a name which is not in the catalog. The key `resolved` has them as `NAME=SID`, so that no logon needs a domain controller.
+fn resolved<'a>(share: &'a Record, name: &str) -> Option<&'a String> {
+    share.list("resolved").iter().find(|pair| pair.rsplit_once('=').is_some_and(|(known, _)| case::same(known, name)))
+}
+
+fn listed(share: &Record) -> impl Iterator<Item = &String> {
+    LISTS.into_iter().flat_map(|key| share.list(key))
+}
+
+impl Draft {
+    fn is_foreign(&self, name: &str) -> bool {
+        name.parse::<Sid>().is_err() && self.account(name).is_none()
+    }
+
+    /// The names in the shares' lists that a node has to look up: those of the domain, of a file of users, and well-known ones.
+    pub(crate) fn foreign_names(&self) -> BTreeSet<String> {
+        let unresolved = self.written(Kind::Share).flat_map(|share| listed(share).filter(|name| resolved(share, name).is_none()));
+        let is_removed = |name: &str| [Kind::User, Kind::Group].iter().any(|kind| self.base.get(kind.place(name)).is_some());
+        unresolved.filter(|name| self.is_foreign(name) && !is_removed(name)).cloned().collect()
+    }
+
+    /// Stores the SIDs of those names with the shares.
+    pub(crate) fn resolve(&mut self, found: &BTreeMap<String, Sid>) -> Result<(), Refusal> {
+        for mut share in self.written(Kind::Share).cloned().collect::<Vec<_>>() {
+            let mut pairs = BTreeSet::new();
+            for name in listed(&share).filter(|name| self.is_foreign(name)) {
+                let pair = resolved(&share, name).cloned().or_else(|| Some(format!("{name}={}", found.get(name)?)));
+                pairs.insert(pair.ok_or_else(|| {
+                    Refusal::Conflict(format!(
+                        "{share}: neither the catalog nor the domain has a user or group {}. Add it first, or write a name of the domain as \
+                         EXAMPLE\\staff, or a SID",
+                        quoted(name)
+                    ))
+                })?);
+            }
+            share.set_list("resolved", pairs.into_iter().collect());
+            self.put(share);
+        }
+        Ok(())
+    }
+
+    /// The ids of the shares that the change alters or removes.
+    pub(crate) fn replaced_shares(&self) -> Vec<u64> {
+        let differs = |share: &Record| self.edits.get(&share.place()).is_some_and(|(_, after)| after.as_ref() != Some(share));
+        Record::all(&self.base, Kind::Share).filter(differs).filter_map(|share| share.parsed("id")).collect()
+    }
+
+    /// Gives new shares their ids, and checks that no two shares have an id, a name or a file in common.
+    pub(super) fn check_shares(&mut self, file_shares: &[Record]) -> Result<(), Refusal> {
+        let all: Vec<Record> = self.all(Kind::Share).into_iter().chain(file_shares.iter().cloned()).collect();
+        let mut ids = BTreeMap::new();
+        for (id, share) in all.iter().filter_map(|share| Some((share.parsed::<u64>("id")?, share))) {
+            if let Some(other) = ids.insert(id, share) {
+                return Err(Refusal::Conflict(format!("{share} and {other} have the same id {id}")));
+            }
+        }
+        if let Some((outer, inner)) =
+            overlap(all.iter().filter_map(|share| Some((Path::new(share.text("path")?), share))).collect())
+        {
+            return Err(Refusal::Conflict(format!(
+                "the folders of {outer} and {inner} overlap: a file may belong to only one share"
+            )));
+        }
+        let mut written: Vec<Record> = self.written(Kind::Share).cloned().collect();
+        written.sort_by(|one, other| one.name.cmp(&other.name));
+        for share in written {
+            if share.flag("early_answers") && share.flag("continuously_available") {
+                return Err(Refusal::Invalid(format!(
+                    "{share} has both early_answers and continuously_available, but an early answer can be lost with its node"
+                )));
+            }
+            if share.text("id").is_none() {
+                let cluster = self.single(Kind::Cluster);
+                let id = (cluster.parsed("next_share").unwrap_or(FIRST_ID)..u64::MAX)
+                    .find(|id| !ids.contains_key(id))
+                    .unwrap_or_default();
+                self.put(cluster.with("next_share", id + 1));
+                self.put(share.with("id", id));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Two of these whose paths are equal, or of which the first contains the second.
+pub(crate) fn overlap<T: Copy>(mut paths: Vec<(&Path, T)>) -> Option<(T, T)> {
+    paths.sort_by_key(|(path, _)| *path);
+    paths.windows(2).find(|pair| pair[1].0.starts_with(pair[0].0)).map(|pair| (pair[0].1, pair[1].1))
+}
+
+/// The keys that the lease rules use.
+pub(super) fn lease_settings(share: &Record) -> Option<(ShareId, ShareSettings)> {
+    let time = |key| share.parsed(key).map(|Period(time)| time);
+    let settings = ShareSettings {
+        force_level2_oplock: share.flag("force_level2_oplock"),
+        restrict_exclusive_opens: share.flag("restrict_exclusive_opens"),
+        force_shared_delete: share.flag("force_shared_delete"),
+        continuously_available: share.flag("continuously_available"),
+        scale_out: share.flag("scale_out"),
+        stages_share_epoch: share.flag("stages_share_epoch"),
+        break_timeout: time("break_timeout"),
+        persistent_lease_break_timeout: time("persistent_lease_break_timeout"),
+        persistent_oplock_break_timeout: time("persistent_oplock_break_timeout"),
+        durable_timeout: time("durable_timeout"),
+    };
+    Some((ShareId::new(share.parsed("id")?), settings))
+}
+
+/// The settings for the SMB server. None for a share without a path, which only other SMB servers serve.
+pub(crate) fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
+    let id = share.parsed("id")?;
+    let mut spec = ShareSpec::from(ShareConfig {
+        name: share.name.clone(),
+        path: PathBuf::from(share.text("path")?),
+        volume: VolumeId::new(id),
+        share: ShareId::new(id),
+        anonymous: share.flag("anonymous"),
+        read_only: share.flag("read_only"),
+        follow_symlinks: share.flag("follow_symlinks"),
+        hide_if_denied: share.flag("hide_if_denied"),
+        early_answers: share.flag("early_answers"),
+        continuously_available: share.flag("continuously_available"),
+        scale_out: share.flag("scale_out"),
+    });
+    let sid = |name: &String| -> Option<Sid> {
+        let account = [Kind::User, Kind::Group].into_iter().find_map(|kind| Record::find(catalog, kind, name));
+        let of_catalog = account.and_then(|account| account.parsed("sid"));
+        resolved(share, name).and_then(|pair| pair.rsplit_once('=')?.1.parse().ok()).or(of_catalog).or_else(|| name.parse().ok())
+    };
+    let sids = |key| share.list(key).iter().filter_map(sid).collect::<Vec<Sid>>();
+    (spec.allow, spec.read, spec.deny) = (share.text("allow").map(|_| sids("allow")), sids("read"), sids("deny"));
+    spec.hosts = share.list("hosts").iter().filter_map(|network| network.parse().ok()).collect();
+    (spec.encrypt, spec.audit, spec.browseable) = (share.flag("encrypt"), share.flag("audit"), share.flag("browseable"));
+    share.text("comment").unwrap_or_default().clone_into(&mut spec.comment);
+    let flags = ["force_level2_oplock", "restrict_exclusive_opens", "force_shared_delete", "stages_share_epoch"];
+    let times = ["break_timeout", "persistent_lease_break_timeout", "persistent_oplock_break_timeout", "durable_timeout"];
+    let time = |key| share.parsed(key).map_or_else(|| "the default".to_owned(), |Period(time)| format!("{time:?}"));
+    spec.further_settings =
+        flags.map(|key| (key, share.flag(key).to_string())).into_iter().chain(times.map(|key| (key, time(key)))).collect();
+    Some(spec)
+}
+
+/// A share of a node's file as a record.
+pub(crate) fn share_record(id: ShareId, share: &NamedShare) -> Record {
+    let NamedShare { name, settings, served } = share;
+    let mut record = Record::new(Kind::Share, name).with("id", id.get());
+    let mut flags = vec![
+        ("force_level2_oplock", settings.force_level2_oplock),
+        ("restrict_exclusive_opens", settings.restrict_exclusive_opens),
+        ("force_shared_delete", settings.force_shared_delete),
+        ("continuously_available", settings.continuously_available),
+        ("scale_out", settings.scale_out),
+        ("stages_share_epoch", settings.stages_share_epoch),
+    ];
+    if let Some(served) = served {
+        record = record.with("path", served.path.components().collect::<PathBuf>().display());
+        flags.extend([
+            ("anonymous", served.anonymous),
+            ("read_only", served.read_only),
+            ("follow_symlinks", served.follow_symlinks),
+            ("hide_if_denied", served.hide_if_denied),
+            ("early_answers", served.early_answers),
+        ]);
+    }
+    let times = [
+        ("break_timeout", settings.break_timeout),
+        ("persistent_lease_break_timeout", settings.persistent_lease_break_timeout),
+        ("persistent_oplock_break_timeout", settings.persistent_oplock_break_timeout),
+        ("durable_timeout", settings.durable_timeout),
+    ];
+    let record = flags.into_iter().filter(|(_, on)| *on).fold(record, |record, (key, on)| record.with(key, on));
+    times
+        .into_iter()
+        .filter_map(|(key, time)| Some((key, Period(time?))))
+        .fold(record, |record, (key, time)| record.with(key, time))
+}
+
+/// The address of a record. Its interface is empty if each node is to choose its own.
+pub(crate) fn address_of(record: &Record) -> Option<PoolAddress> {
+    let interface = record.text("interface").unwrap_or_default().to_owned();
+    Some(PoolAddress { interface, ..values::parse_without_interface(&record.name).ok()? })
+}
+
+pub(crate) fn server_rules(catalog: &Catalog) -> ServerRules {
+    let (server, mut rules) = (Record::single(catalog, Kind::Server), ServerRules::default());
+    rules.encrypt = server.flag("encrypt");
+    rules.min_dialect =
+        DIALECT_NAMES.iter().find(|(_, name)| Some(*name) == server.text("min_dialect")).map_or(0, |(dialect, _)| dialect.0);
+    rules
+}

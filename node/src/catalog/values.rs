@@ -1,0 +1,188 @@
+//! Checks names and values as operators write them, and gives each its usual spelling.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::net::IpAddr;
+use std::path::{Component, Path, PathBuf};
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use ipnet::IpNet;
+use lease::case;
+use lease::limits::{BREAK_TIMEOUT_MAX, BREAK_TIMEOUT_MIN, DURABLE_TIMEOUT_MAX};
+use smb::auth::{check_keytab, check_user_name, nt_hash};
+use smb::pool::PoolAddress;
+use smb::{DIALECT_NAMES, ShareConfig, Sid};
+
+use super::{Kind, Record, Type, quoted};
+use crate::config::{Period, truth};
+
+/// The items of one list.
+pub(super) const LIST_ITEMS_MAX: usize = 1024;
+/// A share's name, a comment, a name in a list or a password, in bytes.
+const TEXT_BYTES_MAX: usize = 1024;
+const SHARE_NAME_BYTES_MAX: usize = 256;
+const PATH_BYTES_MAX: usize = 4096;
+const KEYTAB_BYTES_MAX: usize = 256 << 10;
+
+/// A new record with this name. The error says what is wrong with the name.
+pub(super) fn named(kind: Kind, name: &str) -> Result<Record, String> {
+    let fault = match kind {
+        Kind::Address => return address(name),
+        Kind::Share if name.is_empty() || name.len() > SHARE_NAME_BYTES_MAX || name.contains(char::is_control) => {
+            Some(format!("must be 1 to {SHARE_NAME_BYTES_MAX} bytes of printable text"))
+        }
+        Kind::Share => ShareConfig::unreachable_as(name).map(|why| format!("is no name that a client can connect to: {why}")),
+        Kind::User | Kind::Group if name.starts_with('@') || name.to_ascii_uppercase().parse::<Sid>().is_ok() => {
+            Some("begins with @ or is a SID, so a share's lists could not name it".to_owned())
+        }
+        Kind::User | Kind::Group => check_user_name(name).err().map(str::to_owned),
+        Kind::Server | Kind::Sid | Kind::Cluster | Kind::Newcomer | Kind::Domain | Kind::Authority | Kind::Token => None,
+    };
+    match fault {
+        Some(why) => Err(format!("the name {} of a {} {why}", quoted(name), kind.name())),
+        None => Ok(Record::new(kind, if kind.is_single() { "" } else { name })),
+    }
+}
+
+/// Reads `10.0.0.50/24`, with or without an interface.
+fn address(text: &str) -> Result<Record, String> {
+    let has_interface = text.split_whitespace().count() > 1;
+    let address: PoolAddress = if has_interface { text.parse()? } else { parse_without_interface(text)? };
+    let record = Record::new(Kind::Address, format!("{}/{}", address.ip, address.prefix));
+    Ok(if has_interface { record.with("interface", address.interface) } else { record })
+}
+
+pub(super) fn parse_without_interface(text: &str) -> Result<PoolAddress, String> {
+    format!("{text} on -").parse().map_err(|why: String| why.replace(" on -", ""))
+}
+
+/// The values of a key in their usual spelling. None of them means the default.
+pub(super) fn read((key, of_type): (&str, Type), written: &[String]) -> Result<Vec<String>, String> {
+    if !of_type.is_list() {
+        return match written {
+            [] => Ok(Vec::new()),
+            [text] if text.trim().is_empty() => Ok(Vec::new()),
+            [text] if of_type == Type::Password => one(key, of_type, text).map(|hash| vec![hash]),
+            [text] => {
+                one(key, of_type, text.trim()).map(|value| if is_default(of_type, &value) { Vec::new() } else { vec![value] })
+            }
+            _ => Err("takes one value, and no list".to_owned()),
+        };
+    }
+    // A name may have spaces.
+    let separates = |c: char| ",;\n".contains(c) || of_type != Type::Names && c.is_whitespace();
+    let items = written
+        .iter()
+        .flat_map(|text| text.split(separates))
+        .map(|item| item.trim().trim_matches('"'))
+        .filter(|item| !item.is_empty());
+    let (mut seen, mut values) = (BTreeSet::new(), Vec::new());
+    for item in items {
+        let value = one(key, of_type, item)?;
+        if seen.insert(case::fold(&value)) {
+            values.push(value);
+        }
+    }
+    Ok(values)
+}
+
+fn is_default(of_type: Type, value: &str) -> bool {
+    value.parse().is_ok_and(|flag| of_type == Type::Flag(flag))
+}
+
+/// One value, or one item of a list. The error follows the key in a sentence, and shows no secret.
+fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
+    let wrong = |example: &str| format!("cannot be {}: write {example}", quoted(text));
+    let is_text = |bytes_max: usize| text.len() <= bytes_max && !text.contains(char::is_control);
+    match of_type {
+        Type::Flag(_) => truth(text).map(|flag| flag.to_string()).map_err(|_| wrong("true or false")),
+        Type::Id => {
+            text.parse::<i64>().ok().filter(|id| *id > 0).map(|id| id.to_string()).ok_or_else(|| wrong("a number from 1 on"))
+        }
+        Type::Text | Type::Names if !is_text(TEXT_BYTES_MAX) => Err(wrong(&format!("one line of at most {TEXT_BYTES_MAX} bytes"))),
+        Type::Text => Ok(text.to_owned()),
+        // Samba marks a group so.
+        Type::Names => Ok(text
+            .to_ascii_uppercase()
+            .parse::<Sid>()
+            .map_or_else(|_| text.trim_start_matches(['@', '+']).trim_matches('"').to_owned(), |sid| sid.to_string())),
+        Type::Path => {
+            let path = Path::new(text);
+            let is_plain =
+                is_text(PATH_BYTES_MAX) && path.is_absolute() && path.components().all(|part| part != Component::ParentDir);
+            let path = is_plain.then(|| path.components().collect::<PathBuf>().display().to_string());
+            path.ok_or_else(|| wrong("an absolute path without .., such as /srv/projects"))
+        }
+        Type::Time => {
+            let (least, most) = (BREAK_TIMEOUT_MIN, if key == "durable_timeout" { DURABLE_TIMEOUT_MAX } else { BREAK_TIMEOUT_MAX });
+            let time = text.parse::<Period>().ok().filter(|time| (least..=most).contains(&time.0));
+            time.map(|time| time.to_string())
+                .ok_or_else(|| wrong(&format!("a time from {} to {}, such as 35s", Period(least), Period(most))))
+        }
+        Type::Sid => text
+            .to_ascii_uppercase()
+            .parse::<Sid>()
+            .map(|sid| sid.to_string())
+            .map_err(|_| wrong("a SID, such as S-1-5-21-1-2-3-1001")),
+        Type::Dialect => dialect(text).map(str::to_owned).ok_or_else(|| wrong("2.0.2, 2.1, 3.0, 3.0.2 or 3.1.1")),
+        Type::Interface => format!("10.0.0.1/8 on {text}")
+            .parse()
+            .map(|address: PoolAddress| address.interface)
+            .map_err(|_| wrong("the name of one interface, such as eth0")),
+        Type::Networks => network(text)
+            .map(|network| network.to_string())
+            .ok_or_else(|| wrong("addresses or networks, such as 10.0.0.0/24; host names do not work")),
+        Type::Hosts => {
+            let is_name = is_text(253)
+                && text.contains(char::is_alphabetic)
+                && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+            is_name.then(|| text.to_owned()).ok_or_else(|| wrong("DNS names, such as dc1.example.net"))
+        }
+        Type::Hash => {
+            from_hex::<16>(text).map(|hash| hex(&hash)).ok_or_else(|| "must be an NT hash of 32 hexadecimal digits".to_owned())
+        }
+        Type::Password if text.len() > TEXT_BYTES_MAX => Err(format!("has more than {TEXT_BYTES_MAX} bytes")),
+        Type::Password => Ok(hex(&nt_hash(text))),
+        Type::Keytab => keytab(text),
+    }
+}
+
+/// Reads `3.1.1`, and Samba's `SMB3_11` and `SMB3`.
+fn dialect(text: &str) -> Option<&'static str> {
+    let digits = |text: &str| text.chars().filter(char::is_ascii_digit).collect::<String>().trim_end_matches('0').to_owned();
+    let is_plain = text.to_ascii_lowercase().trim_start_matches("smb").chars().all(|c| c.is_ascii_digit() || "._ ".contains(c));
+    let wanted = if digits(text) == "2" { "202".to_owned() } else { digits(text) };
+    DIALECT_NAMES.iter().map(|(_, name)| *name).find(|name| is_plain && digits(name) == wanted)
+}
+
+/// Reads an address, a network with its prefix, or one with its mask.
+fn network(text: &str) -> Option<IpNet> {
+    let (ip, rest) = text.split_once('/').map_or((text, None), |(ip, rest)| (ip, Some(rest)));
+    let ip: IpAddr = ip.trim_matches(['[', ']']).parse().ok()?;
+    let Some(rest) = rest else { return Some(ip.to_canonical().into()) };
+    let network =
+        rest.parse().map_or_else(|_| IpNet::with_netmask(ip, rest.parse().ok()?).ok(), |prefix| IpNet::new(ip, prefix).ok());
+    network.as_ref().map(IpNet::trunc)
+}
+
+fn keytab(text: &str) -> Result<String, String> {
+    let bytes = BASE64_STANDARD.decode(text.split_whitespace().collect::<String>());
+    let bytes =
+        bytes.map_err(|_| "must be the bytes of a keytab in Base64; tenure domain set --keytab FILE reads a file".to_owned())?;
+    if bytes.len() > KEYTAB_BYTES_MAX {
+        return Err(format!("has more than {KEYTAB_BYTES_MAX} bytes"));
+    }
+    check_keytab(&bytes).map(|()| BASE64_STANDARD.encode(&bytes)).map_err(|why| format!("cannot be used: {why}"))
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().fold(String::new(), |mut text, byte| {
+        write!(text, "{byte:02x}").expect("writing to a string");
+        text
+    })
+}
+
+pub(crate) fn from_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
+    let is_hex = text.len() == 2 * N && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    is_hex.then(|| std::array::from_fn(|place| u8::from_str_radix(&text[2 * place..2 * place + 2], 16).unwrap_or_default()))
+}

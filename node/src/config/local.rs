@@ -1,0 +1,50 @@
+//! The facts in a node's configuration that an operator's commands on its machine need. Faults in the rest of the file do not matter.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use super::{ConfigError, read};
+
+/// The configuration of the packaged service.
+pub(crate) const DEFAULT_FILE: &str = "/etc/tenure/tenure.toml";
+
+/// The node of this machine.
+#[derive(Debug, Default)]
+pub(crate) struct LocalNode {
+    /// Where operators reach it.
+    pub(crate) endpoint: Option<String>,
+    pub(crate) data: Option<PathBuf>,
+    pub(crate) tls: Option<PathBuf>,
+    /// Its file of users.
+    pub(crate) users: Option<PathBuf>,
+    /// The file names a cluster, unlike the one that the package installs.
+    pub(crate) is_configured: bool,
+    /// The first fault of the file.
+    pub(crate) fault: Option<ConfigError>,
+}
+
+impl LocalNode {
+    pub(crate) fn read(path: &Path) -> LocalNode {
+        let (file, faults) = read::file(path);
+        let endpoint = file.admin.listen.or(file.listen).map(|place| match place.to_string().parse::<SocketAddr>() {
+            Ok(any) if any.ip().is_unspecified() => SocketAddr::from((Ipv4Addr::LOCALHOST, any.port())).to_string(),
+            Ok(_) | Err(_) => place.to_string(),
+        });
+        let (users, is_configured) = (file.smb.and_then(|smb| smb.users), file.cluster.is_some());
+        LocalNode { endpoint, data: file.data, tls: file.tls, users, is_configured, fault: faults.into_iter().next() }
+    }
+
+    /// The node whose configuration is in `TENURE_CONFIG`, or in the default place.
+    pub(crate) fn of_machine() -> LocalNode {
+        LocalNode::read(
+            &std::env::var_os("TENURE_CONFIG").filter(|path| !path.is_empty()).map_or_else(|| DEFAULT_FILE.into(), PathBuf::from),
+        )
+    }
+
+    /// The folder with an operator's certificate, on a machine that `tenure init` or `tenure join` has set up.
+    pub(crate) fn operator(&self) -> Option<PathBuf> {
+        // For a user who may not look into it, the command then says so.
+        let is_there = |folder: &PathBuf| folder.try_exists().unwrap_or(true);
+        Some(self.tls.as_ref()?.join(crate::authority::OPERATOR_FOLDER)).filter(is_there)
+    }
+}

@@ -1,0 +1,62 @@
+//! The parts of the catalog that a node keeps as files in its data folder, for its next start, for `kinit` and for commands on its machine.
+
+use std::io::{self, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use prost::Message as _;
+use smb::domain::DomainConfig;
+
+use crate::catalog::{Kind, Record};
+use crate::config::Config;
+
+const FILES_IMPORTED: &str = "files-imported";
+const KEYTAB: &str = "domain.keytab";
+/// The record of the domain, without the keytab.
+const DOMAIN: &str = "domain";
+
+/// True if the node has seen that the catalog has replaced the shares, users and addresses in its files.
+pub(crate) fn files_imported(data: &Path) -> bool {
+    data.join(FILES_IMPORTED).exists()
+}
+
+pub(crate) fn note_files_imported(data: &Path) -> io::Result<()> {
+    if files_imported(data) { Ok(()) } else { replace(&data.join(FILES_IMPORTED), b"", 0o600) }
+}
+
+/// Stores the catalog's domain, or removes the stored one.
+pub(crate) fn store_domain(data: &Path, domain: Option<&Record>) -> io::Result<()> {
+    let Some(domain) = domain else {
+        return [DOMAIN, KEYTAB].iter().map(|name| data.join(name)).filter(|path| path.exists()).try_for_each(std::fs::remove_file);
+    };
+    replace(
+        &data.join(KEYTAB),
+        &BASE64_STANDARD.decode(domain.text("keytab").unwrap_or_default()).map_err(io::Error::other)?,
+        0o600,
+    )?;
+    replace(&data.join(DOMAIN), &domain.clone().without_secrets().into_message().encode_to_vec(), 0o600)
+}
+
+/// The stored domain. Its SID map is the one in the node's configuration.
+pub(crate) fn domain(config: &Config) -> Option<DomainConfig> {
+    let record = Record::decode(Kind::Domain, &std::fs::read(config.data.join(DOMAIN)).ok()?)?;
+    Some(DomainConfig {
+        keytab: config.data.join(KEYTAB),
+        ntlm: record.flag("ntlm"),
+        sid_map: config.smb.as_ref().and_then(|smb| smb.domain.as_ref()?.sid_map.clone()),
+        controllers: record.list("controllers").to_vec(),
+        winbind: record.flag("winbind"),
+    })
+}
+
+/// Writes a file durably and in one step, so that a reader finds the old one or the new one.
+pub(crate) fn replace(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
+    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let mut file = tempfile::NamedTempFile::new_in(folder)?;
+    file.write_all(bytes)?;
+    file.as_file().set_permissions(std::fs::Permissions::from_mode(mode))?;
+    file.as_file().sync_all()?;
+    file.persist(path)?;
+    std::fs::File::open(folder)?.sync_all()
+}

@@ -1,0 +1,133 @@
+//! The catalog in a running node: changes through the log, the SMB server that follows them, and the machines that join with a token.
+
+mod activity;
+mod change;
+mod enrol;
+mod files;
+mod follow;
+mod members;
+mod service;
+mod upkeep;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+
+use lease::Catalog;
+use parking_lot::Mutex;
+use raft::Coordinator;
+use rpc::ServeOptions;
+use rpc::client::Admin;
+use smb::auth::{ServerNames, Users};
+use smb::domain::Domain;
+use smb::pool::Pool;
+use smb::{Clients, Shares};
+use tokio::sync::watch;
+
+pub(super) use self::activity::SAMPLE_EVERY;
+pub(super) use self::follow::file_specs;
+use crate::config::Config;
+use crate::exit::Failure;
+
+/// The catalog's view of this node.
+pub(super) struct CatalogNode {
+    config: Config,
+    /// The file that the configuration came from. No share may contain it.
+    config_file: Option<PathBuf>,
+    coordinator: Coordinator,
+    /// Asks other nodes.
+    others: Admin,
+    options: ServeOptions,
+    /// The catalog as this node has applied it. Only a linearizable read shows that it is the newest.
+    applied: watch::Receiver<Catalog>,
+    front: Option<Front>,
+    /// The catalog that the SMB server follows. None until the node has caught up once.
+    followed: tokio::sync::Mutex<Option<Catalog>>,
+    /// Held during a change, so that the changes through one node do not refute each other.
+    changing: tokio::sync::Mutex<()>,
+    /// The folders of the shares without symbolic links, by id.
+    real_paths: Mutex<BTreeMap<u64, PathBuf>>,
+    activity: Mutex<activity::Activity>,
+}
+
+/// The parts of the node's SMB server.
+pub(super) struct Front {
+    pub(super) shares: Arc<Shares>,
+    pub(super) pool: Arc<Pool>,
+    pub(super) users: Users,
+    pub(super) names: ServerNames,
+    /// The domain in the node's configuration.
+    pub(super) domain: Option<Domain>,
+    /// Set when the server has started.
+    pub(super) clients: OnceLock<Clients>,
+}
+
+impl fmt::Debug for CatalogNode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CatalogNode").field("node", &self.config.node).finish_non_exhaustive()
+    }
+}
+
+impl CatalogNode {
+    /// Starts the tasks, which run until the process ends.
+    pub(super) async fn start(
+        (config, config_file): (Config, Option<PathBuf>),
+        coordinator: Coordinator,
+        (options, others): (ServeOptions, Admin),
+        front: Option<Front>,
+    ) -> Result<Arc<CatalogNode>, Failure> {
+        let applied =
+            coordinator.catalog().await.map_err(|error| Failure::Refused(format!("the node stopped during startup: {error}")))?;
+        let (followed, changing, real_paths, activity) = Default::default();
+        let node = CatalogNode {
+            config,
+            config_file,
+            coordinator,
+            others,
+            options,
+            applied,
+            front,
+            followed,
+            changing,
+            real_paths,
+            activity,
+        };
+        let node = Arc::new(node);
+        if node.config.rule_level.get() >= lease::CATALOG_SINCE {
+            if let Some(front) = &node.front {
+                front.shares.set_source(Arc::new(follow::Source(Arc::clone(&node))));
+            }
+            if let Some(tls) = &node.options.tls {
+                let node = Arc::clone(&node);
+                tls.receive_newcomers(Arc::new(move |request| Box::pin(Arc::clone(&node).receive(request))));
+            }
+            tokio::spawn(Arc::clone(&node).follow());
+            tokio::spawn(Arc::clone(&node).keep_up());
+        }
+        tokio::spawn(Arc::clone(&node).sample());
+        Ok(node)
+    }
+
+    pub(super) fn front(&self) -> Option<&Front> {
+        self.front.as_ref()
+    }
+
+    pub(super) fn cluster_name(&self) -> &str {
+        &self.config.cluster
+    }
+
+    fn clients(&self) -> Option<&Clients> {
+        self.front.as_ref()?.clients.get()
+    }
+
+    /// The catalog as this node has applied it.
+    fn applied(&self) -> Catalog {
+        self.applied.borrow().clone()
+    }
+}
+
+/// Runs work on a thread that serves no client. It must not wait for a share.
+async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, tonic::Status> {
+    tokio::task::spawn_blocking(work).await.map_err(|_| tonic::Status::unavailable("the node is stopping"))
+}

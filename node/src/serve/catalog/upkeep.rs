@@ -1,0 +1,178 @@
+//! The recurring work of a cluster that `tenure init` has made: the leader adds and promotes newcomers, and each member renews its certificates.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use raft::types::{Member, NodeId};
+use raft::{MemberStatus, Role};
+use rcgen::KeyPair;
+use rpc::Tls;
+use rpc::tls::Role as Holder;
+
+use super::CatalogNode;
+use crate::authority::{self, OPERATOR_FOLDER};
+use crate::catalog::{Draft, Kind, Record};
+
+/// The pause between two rounds.
+const EVERY: Duration = Duration::from_millis(250);
+/// Rounds between two looks at the certificates that have shown nothing to do.
+const ROUNDS_PER_LOOK: u32 = 8;
+/// More voters would make every entry slower. Five survive the loss of two.
+const VOTERS_MAX: usize = 5;
+/// How long the leader looks for a newcomer whose node has not started, in seconds.
+const NEWCOMER_WAITS: u64 = 7 * 24 * 60 * 60;
+/// How long a newcomer may take to answer.
+const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+
+impl CatalogNode {
+    /// Runs until the process ends. It logs each new problem once.
+    pub(super) async fn keep_up(self: Arc<Self>) {
+        let (Some(tls), Some(folder)) = (&self.options.tls, &self.config.tls) else { return };
+        let (mut founded, mut logged, mut round) = (false, None, 0);
+        loop {
+            tokio::time::sleep(EVERY).await;
+            let Some(leader) = self.coordinator.leader().borrow().as_ref().map(|(leader, _)| *leader) else { continue };
+            let work = async {
+                if !founded {
+                    self.found().await.map_err(|status| status.message().to_owned())?;
+                    founded = true;
+                }
+                if self.applied().count(Kind::Authority as u8) > 0 {
+                    round += 1;
+                    if round % ROUNDS_PER_LOOK == 1 {
+                        self.renew(tls, folder).await.map_err(|why| format!("cannot renew the certificates: {why}"))?;
+                    }
+                }
+                if leader == self.config.node { self.admit_newcomers().await } else { Ok(()) }
+            };
+            match work.await {
+                Err(problem) if logged.as_ref() != Some(&problem) => {
+                    tracing::warn!("{}; the node tries again", logged.insert(problem))
+                }
+                Err(_) | Ok(()) => {}
+            }
+        }
+    }
+
+    /// Renews the node's certificate and the operator's once a third of their life is over. The key stays, so that one file changes.
+    async fn renew(&self, tls: &Tls, folder: &Path) -> Result<(), String> {
+        let Some((_, lifetime)) = self.authority(&self.applied()) else { return Ok(()) };
+        for (folder, holder) in [(folder.to_owned(), Holder::Node(self.config.node)), (folder.join(OPERATOR_FOLDER), Holder::Admin)]
+        {
+            let loaded = Tls::load(&folder).ok();
+            if loaded.as_ref().is_some_and(|loaded| loaded.expires() > SystemTime::now() + lifetime * 2 / 3) {
+                continue;
+            }
+            // A removed node gets no further entries, so it fails here.
+            let catalog = self.newest().await.map_err(|status| status.message().to_owned())?;
+            let is_member = self.members().await.is_ok_and(|members| members.iter().any(|member| member.node == self.config.node));
+            let (authority, lifetime) =
+                self.authority(&catalog).filter(|_| is_member).ok_or("the node is no member of the cluster")?;
+            let key = std::fs::read_to_string(folder.join("tls.key"))
+                .ok()
+                .and_then(|key| KeyPair::from_pem(&key).ok())
+                .filter(|_| loaded.is_some());
+            let files = match key {
+                Some(key) => authority.sign(&key, &[holder], lifetime).map(|certificate| vec![("tls.crt", certificate, 0o644)]),
+                None => authority.issue(&[holder], lifetime).map(Vec::from),
+            };
+            tokio::task::block_in_place(|| authority::write(&folder, &files?)).map_err(|failure| failure.to_string())?;
+            tls.look_now();
+            // The end of the authority also ends its certificates, and no renewal helps against that.
+            if Tls::load(&folder).is_ok_and(|renewed| renewed.expires() < SystemTime::now() + lifetime * 2 / 3) {
+                return Err("the cluster's authority ends soon".to_owned());
+            }
+            tracing::info!(%holder, "the node has renewed a certificate");
+        }
+        Ok(())
+    }
+
+    /// Adds the newcomers whose nodes have started, and gives them votes where that helps.
+    async fn admit_newcomers(&self) -> Result<(), String> {
+        let newcomers: Vec<Record> = Record::all(&self.applied(), Kind::Newcomer).collect();
+        if newcomers.is_empty() {
+            return Ok(());
+        }
+        let members = self.members().await.map_err(|status| status.message().to_owned())?;
+        for newcomer in &newcomers {
+            let (Ok(node), Some(address)) = (newcomer.name.parse::<NodeId>(), newcomer.text("address")) else { continue };
+            let is_late = newcomer.parsed("since") < Some(smb::domain::now() - NEWCOMER_WAITS);
+            match (members.iter().any(|member| member.node == node), newcomer.flag("added")) {
+                (true, true) => {}
+                (true, false) => self.replace_newcomer(newcomer, Some(newcomer.clone().with("added", true))).await?,
+                // An operator has removed it.
+                (false, added) if added || is_late => self.replace_newcomer(newcomer, None).await?,
+                (false, _) => self.add_if_started(node, address).await?,
+            }
+        }
+        let has_joined = |member: &MemberStatus| newcomers.iter().any(|newcomer| newcomer.name == member.node.to_string());
+        for node in to_promote(&members, has_joined) {
+            self.coordinator.promote(node).await.map_err(|error| format!("cannot make {node} a voter: {error}"))?;
+            tracing::info!(%node, "a node that has joined with a token votes now");
+        }
+        Ok(())
+    }
+
+    async fn add_if_started(&self, node: NodeId, address: &str) -> Result<(), String> {
+        let status = self.others.clone().within(ANSWER_WITHIN).status_of(address).await;
+        if status.is_ok_and(|status| status.node == node.get() && status.ready && !status.formed) {
+            let added = self.coordinator.add_learner(node, Member { address: address.to_owned() }).await;
+            added.map_err(|error| format!("cannot add {node} at {address}: {error}"))?;
+            tracing::info!(%node, address, "a node that has joined with a token is a learner now");
+        }
+        Ok(())
+    }
+
+    async fn replace_newcomer(&self, old: &Record, new: Option<Record>) -> Result<(), String> {
+        let prepare = |mut draft: Draft| {
+            match new.clone() {
+                Some(new) => draft.put(new),
+                None => draft.delete(Kind::Newcomer, &old.name),
+            }
+            std::future::ready(Ok((draft, ())))
+        };
+        self.transact(rand::random(), prepare).await.map(drop).map_err(|status| status.message().to_owned())
+    }
+}
+
+/// The learners that bring the voters to the next odd number. An even number survives no more failures than one less, and has one more node that can fail.
+fn to_promote(members: &[MemberStatus], has_joined: impl Fn(&MemberStatus) -> bool) -> Vec<NodeId> {
+    let voters = members.iter().filter(|member| member.role != Role::Learner).count();
+    let wanted = if voters % 2 == 0 { 1 } else { 2 };
+    let is_ready = |member: &&MemberStatus| {
+        member.role == Role::Learner && member.reachable == Some(true) && member.matched.is_some() && has_joined(member)
+    };
+    let ready: Vec<NodeId> = members.iter().filter(is_ready).map(|member| member.node).take(wanted).collect();
+    if ready.len() == wanted && voters + wanted <= VOTERS_MAX { ready } else { Vec::new() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_voters_stay_an_odd_number_of_at_most_five() {
+        // V votes, L is a learner that is up, and l one that is down.
+        for (cluster, expected) in [
+            ("VL", vec![]),
+            ("VLL", vec![2, 3]),
+            ("VLl", vec![]),
+            ("VVL", vec![3]),
+            ("VVVL", vec![]),
+            ("VVVlLL", vec![5, 6]),
+            ("VVVVVLL", vec![]),
+        ] {
+            let member = |(node, kind)| MemberStatus {
+                node: NodeId::new(node),
+                member: Member::default(),
+                role: if kind == 'V' { Role::Voter } else { Role::Learner },
+                matched: Some(1),
+                lag: Some(0),
+                reachable: Some(kind != 'l'),
+            };
+            let members: Vec<MemberStatus> = (1..).zip(cluster.chars()).map(member).collect();
+            assert_eq!(to_promote(&members, |_| true).iter().map(|node| node.get()).collect::<Vec<u64>>(), expected, "{cluster}");
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! The metrics of each share, and of the node's clients.
+
+use std::fmt;
+use std::time::Duration;
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::DescriptorEncoder;
+use prometheus_client::metrics::MetricType;
+use rpc::proto::v1::ShareSpace;
+use smb::{Fault, LATENCY_BOUNDS_MICROS, Shares, TrafficTotals};
+
+/// The shares at one moment.
+#[derive(Debug)]
+pub(super) struct ShareMetrics(Vec<Share>);
+
+#[derive(Debug)]
+struct Share {
+    /// As the value of a label. The client library escapes nothing.
+    name: String,
+    working: bool,
+    space: ShareSpace,
+    connections: u64,
+    totals: TrafficTotals,
+}
+
+type Value = fn(&Share) -> u64;
+
+const GAUGES: [(&str, &str, Value); 4] = [
+    ("share_working", "1 if this node serves the share and its file system answers", |share| share.working.into()),
+    ("share_size_bytes", "Size of the share's file system; 0 if it is unknown", |share| share.space.size_bytes),
+    ("share_free_bytes", "Free space of the share's file system", |share| share.space.free_bytes),
+    ("share_connections", "Tree connects of clients to the share on this node", |share| share.connections),
+];
+const COUNTERS: [(&str, &str, Value); 3] = [
+    ("share_requests", "SMB requests that this node has answered for the share", |share| share.totals.requests),
+    ("share_read_bytes", "Data that clients have read from the share", |share| share.totals.read_bytes),
+    ("share_written_bytes", "Data that clients have written to the share", |share| share.totals.written_bytes),
+];
+
+impl ShareMetrics {
+    pub(super) fn of(shares: &Shares, connections: &std::collections::BTreeMap<u64, u64>) -> ShareMetrics {
+        let shares = shares.iter().map(|slot| Share {
+            name: slot.config().name.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"),
+            working: slot.is_working(),
+            space: slot.space().unwrap_or_default(),
+            connections: connections.get(&slot.config().share.get()).copied().unwrap_or_default(),
+            totals: slot.traffic().totals(),
+        });
+        ShareMetrics(shares.collect())
+    }
+}
+
+impl Collector for ShareMetrics {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
+        for (name, help, value) in GAUGES {
+            let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            for share in &self.0 {
+                family.encode_family(&[("share", &*share.name)])?.encode_gauge(&i64::try_from(value(share)).unwrap_or(i64::MAX))?;
+            }
+        }
+        for (name, help, value) in COUNTERS {
+            let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
+            for share in &self.0 {
+                family
+                    .encode_family(&[("share", &*share.name)])?
+                    .encode_counter::<[(&str, &str); 0], _, u64>(&value(share), None)?;
+            }
+        }
+        let mut family = encoder.encode_descriptor(
+            "share_errors",
+            "SMB requests for the share that have failed, by cause",
+            None,
+            MetricType::Counter,
+        )?;
+        for share in &self.0 {
+            for (cause, errors) in Fault::LABELS.into_iter().zip(share.totals.errors) {
+                family
+                    .encode_family(&[("share", &*share.name), ("cause", cause)])?
+                    .encode_counter::<[(&str, &str); 0], _, u64>(&errors, None)?;
+            }
+        }
+        let help = "Time until this node answered an SMB request for the share, without locks and watches of folders";
+        let mut family = encoder.encode_descriptor("share_request_seconds", help, None, MetricType::Histogram)?;
+        for Share { name, totals, .. } in &self.0 {
+            let seconds = |micros| Duration::from_micros(micros).as_secs_f64();
+            let buckets: Vec<(f64, u64)> =
+                LATENCY_BOUNDS_MICROS.map(seconds).into_iter().chain([f64::MAX]).zip(totals.latency).collect();
+            let count = totals.latency.iter().sum();
+            family.encode_family(&[("share", &**name)])?.encode_histogram::<[(&str, &str); 0]>(
+                seconds(totals.latency_micros),
+                count,
+                &buckets,
+                None,
+            )?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,78 @@
+//! Calls of `catalog.proto`.
+
+use futures::FutureExt as _;
+use tokio::time::{Instant, sleep};
+
+use super::{Admin, AdminError, Asked, RETRY_PAUSE};
+use crate::limits::CATALOG_MESSAGE_BYTES_MAX;
+use crate::proto::v1 as pb;
+use crate::proto::v1::catalog_service_client::CatalogServiceClient;
+use crate::proto::v1::file_server_service_client::FileServerServiceClient;
+use crate::proto::v1::member_service_client::MemberServiceClient;
+
+/// Defines methods that each make one call to one node.
+macro_rules! calls {
+    ($client:ident: $($(#[$doc:meta])* $call:ident($request:ident) -> $response:ident;)*) => {$(
+        $(#[$doc])*
+        pub fn $call<'a>(&'a self, endpoint: &'a str, request: pb::$request) -> Asked<'a, pb::$response> {
+            self.on_channel(endpoint, move |channel| {
+                async move { $client::new(channel).max_decoding_message_size(CATALOG_MESSAGE_BYTES_MAX).$call(request).await }.boxed()
+            })
+        }
+    )*};
+}
+
+impl Admin {
+    calls! { CatalogServiceClient:
+        /// One page of the catalog's records.
+        read_catalog(ReadCatalogRequest) -> ReadCatalogResponse;
+        /// The catalog as TOML.
+        export_catalog(ExportCatalogRequest) -> ExportCatalogResponse;
+        /// Changes the catalog. A request with an id may be repeated.
+        change_catalog(ChangeCatalogRequest) -> ChangeCatalogResponse;
+        /// Makes a token for `tenure join`.
+        create_token(CreateTokenRequest) -> CreateTokenResponse;
+    }
+
+    calls! { FileServerServiceClient:
+        /// The shares and the traffic of one node.
+        describe_file_server(DescribeFileServerRequest) -> DescribeFileServerResponse;
+        /// One page of one node's sessions.
+        list_sessions(ListSessionsRequest) -> ListSessionsResponse;
+        /// Closes an open of any node.
+        close_open(CloseOpenRequest) -> CloseOpenResponse;
+    }
+
+    calls! { MemberServiceClient:
+        /// Has the leader enter orders in the log. Only nodes may call it.
+        enter_orders(EnterOrdersRequest) -> EnterOrdersResponse;
+        /// Asks whether one node can follow a change of the catalog. Only nodes may call it.
+        check_change(CheckChangeRequest) -> CheckChangeResponse;
+        /// Waits until one node follows a version of the catalog. Only nodes may call it.
+        await_catalog(AwaitCatalogRequest) -> AwaitCatalogResponse;
+        /// The records in one node's files. Only nodes may call it.
+        read_node_files(ReadNodeFilesRequest) -> ReadNodeFilesResponse;
+        /// Closes an open of one node. Only nodes may call it.
+        close_own_open(CloseOwnOpenRequest) -> CloseOwnOpenResponse;
+    }
+
+    /// Makes a call at the best informed node, and again while no node can answer and this client's time lasts. The call has to be safe to repeat.
+    pub fn repeating<'a, A: Send + 'a>(&'a self, call: impl Fn(&'a str) -> Asked<'a, A> + Send + 'a) -> Asked<'a, A> {
+        async move {
+            // A call may take longer than this client's time. The time for repeats counts from its first failure.
+            let mut deadline = None;
+            loop {
+                let (place, _) = self.newest().await?;
+                match call(&self.endpoints[place]).await {
+                    Err(AdminError::Unavailable(_) | AdminError::Unknown(_))
+                        if Instant::now() < *deadline.get_or_insert_with(|| Instant::now() + self.timeout) =>
+                    {
+                        sleep(RETRY_PAUSE).await;
+                    }
+                    answered => return answered,
+                }
+            }
+        }
+        .boxed()
+    }
+}

@@ -1,0 +1,46 @@
+//! The audit log of a share. The service tells the front end what a request does, and the front end logs it with the result that the client gets.
+
+use smb_files::SmbPath;
+
+use crate::caller::Caller;
+use crate::open::Open;
+use crate::share::Share;
+
+/// The `tracing` target of the lines. A node gives them a queue of their own, and no filter hides them.
+pub const AUDIT_TARGET: &str = "share_audit";
+
+/// What a request does to a file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Audited {
+    /// `connect`, `open`, `create`, `write`, `rename`, `link`, `delete`, `undelete` or `permissions`. A refusal can name any other request.
+    pub action: &'static str,
+    /// The path in the share.
+    pub path: String,
+    /// The new path, for `rename` and `link`.
+    pub to: Option<String>,
+}
+
+impl Audited {
+    /// The action of an open that has failed. It is logged only if it was refused.
+    pub const OPEN: &str = "open";
+
+    /// Writes the line. Each name is a quoted field, so that no name can forge another line or field.
+    pub fn log(&self, share: &str, (user, address): (&str, &str), result: &str) {
+        let Audited { action, path, to } = self;
+        tracing::info!(target: AUDIT_TARGET, action, user, address, share, path = path.as_str(), to = to.as_deref(), result);
+    }
+}
+
+impl Caller<'_> {
+    /// Notes the action for the audit log, if the share has one.
+    pub(crate) fn audit(&mut self, share: &Share, action: &'static str, path: impl FnOnce() -> SmbPath, to: Option<&SmbPath>) {
+        if share.config().audit {
+            self.waiter.note_audited(Audited { action, path: path().to_string(), to: to.map(ToString::to_string) });
+        }
+    }
+
+    /// Notes an action through an open for the audit log.
+    pub(crate) fn audit_open(&mut self, open: &Open, action: &'static str, to: Option<&SmbPath>) {
+        self.audit(&open.share, action, || open.path(), to);
+    }
+}

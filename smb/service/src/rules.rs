@@ -1,0 +1,117 @@
+//! The settings that can change while a share is served, and who may use it.
+
+use std::net::IpAddr;
+use std::ops::Deref;
+
+use ipnet::IpNet;
+use smb_logon::{Sid, Token};
+
+use crate::config::ShareConfig;
+use crate::terms::AccessMask;
+
+/// All settings of a share. It derefs to those that a node's file can have.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own, as an operator writes it")]
+pub struct ShareSpec {
+    /// The settings that a node's file can have.
+    pub config: ShareConfig,
+    /// Only these users and groups, and those in `read`, may use the share. None lets everybody in.
+    pub allow: Option<Vec<Sid>>,
+    /// These may only read, even if `allow` has them.
+    pub read: Vec<Sid>,
+    /// These may not use it, whatever the other lists say.
+    pub deny: Vec<Sid>,
+    /// The networks of its clients. An empty list lets all in.
+    pub hosts: Vec<IpNet>,
+    /// Clients have to encrypt.
+    pub encrypt: bool,
+    /// The list of shares shows it.
+    pub browseable: bool,
+    /// Its remark in that list.
+    pub comment: String,
+    /// The node logs who changes which file, and each refusal.
+    pub audit: bool,
+    /// It is a record of the cluster's catalog, so every node with a file service has it, or is about to.
+    pub of_catalog: bool,
+    /// Keys and values that only the lease table uses. `tenure doctor` compares them too.
+    pub further_settings: Vec<(&'static str, String)>,
+}
+
+/// Settings of the whole server that can change while it runs.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ServerRules {
+    /// Every session has to encrypt.
+    pub encrypt: bool,
+    /// The lowest dialect of SMB, as its number on the wire.
+    pub min_dialect: u16,
+}
+
+impl From<ShareConfig> for ShareSpec {
+    fn from(config: ShareConfig) -> ShareSpec {
+        let (allow, read, deny, hosts, comment, further_settings) = Default::default();
+        ShareSpec {
+            config,
+            allow,
+            read,
+            deny,
+            hosts,
+            encrypt: false,
+            browseable: true,
+            comment,
+            audit: false,
+            of_catalog: false,
+            further_settings,
+        }
+    }
+}
+
+impl Deref for ShareSpec {
+    type Target = ShareConfig;
+
+    fn deref(&self) -> &ShareConfig {
+        &self.config
+    }
+}
+
+fn names(list: &[Sid], token: &Token) -> bool {
+    list.iter().any(|sid| token.is(sid.as_bytes()))
+}
+
+impl ShareSpec {
+    /// True if the lists let this user in.
+    pub fn lists_admit(&self, token: &Token) -> bool {
+        !names(&self.deny, token) && self.allow.as_ref().is_none_or(|allow| names(allow, token) || names(&self.read, token))
+    }
+
+    /// True if this user may connect to the share.
+    pub fn admits(&self, token: &Token) -> bool {
+        (self.anonymous || !token.is_anonymous()) && self.lists_admit(token)
+    }
+
+    /// True if a client with this address may use the share.
+    pub fn admits_host(&self, address: Option<IpAddr>) -> bool {
+        self.hosts.is_empty() || address.is_some_and(|address| self.hosts.iter().any(|network| network.contains(&address)))
+    }
+
+    /// True if this user may change nothing on the share.
+    pub fn is_read_only_for(&self, token: &Token) -> bool {
+        self.read_only || names(&self.read, token) || !self.lists_admit(token)
+    }
+
+    /// The most that this user may do on the share (MS-SMB2 2.2.10, MaximalAccess).
+    pub fn allows(&self, token: &Token) -> AccessMask {
+        if self.is_read_only_for(token) {
+            AccessMask::FILE_GENERIC_READ | AccessMask::FILE_GENERIC_EXECUTE
+        } else {
+            AccessMask::FILE_ALL
+        }
+    }
+
+    /// True if a share that is served with these settings can go on with the others, without closing its opens.
+    pub(crate) fn can_become(&self, other: &ShareSpec) -> bool {
+        let fixed = |spec: &ShareSpec| (spec.share, spec.volume, spec.follow_symlinks, spec.early_answers, spec.scale_out);
+        fixed(self) == fixed(other) && self.path == other.path && lease::case::same(&self.name, &other.name)
+    }
+}

@@ -1,0 +1,96 @@
+//! What the settings of a share mean for each request on it: whether the client may make it, its counters, and its lines in the audit log.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use smb_service::{Audited, Fault, Share};
+
+use super::Context;
+use crate::wire::{Command, HeaderFlags, NtStatus};
+
+impl Context {
+    /// The share of files that the request is for.
+    pub(crate) fn share(&mut self) -> Option<Arc<Share>> {
+        use Command::{Cancel, Echo, Logoff, Negotiate, OplockBreak, SessionSetup, TreeConnect};
+        // The acknowledgement of a break belongs to no share, and other clients wait for it.
+        if matches!(self.header.command, Negotiate | SessionSetup | Logoff | TreeConnect | Echo | Cancel | OplockBreak) {
+            return None;
+        }
+        self.tree().ok()?.share().ok().cloned()
+    }
+
+    /// Checks the request against the present settings of the server and of its share (MS-SMB2 3.3.5.2.9, 3.3.5.2.11).
+    pub(crate) fn check_settings(&self, share: Option<&Share>) -> Result<(), NtStatus> {
+        let Some(session) = self.session.as_ref().filter(|_| self.header.command != Command::SessionSetup) else { return Ok(()) };
+        let sealed = self.compound.sealed.is_some();
+        if !sealed && (session.usage.is_told_to_encrypt() || self.life.service.shares.server_rules().encrypt) {
+            return Err(NtStatus::ACCESS_DENIED);
+        }
+        let Some((share, tree)) = share.zip(self.tree.as_ref()) else { return Ok(()) };
+        if share.is_removed() {
+            return Err(NtStatus::NETWORK_NAME_DELETED);
+        }
+        session.usage.note_request(self.header.flags.contains(HeaderFlags::SIGNED), sealed);
+        if sealed && !tree.encrypts.load(Ordering::Relaxed) {
+            tree.encrypts.store(true, Ordering::Relaxed);
+        }
+        let config = share.config();
+        let admitted = config.admits_host(self.connection.peer_ip) && config.lists_admit(&session.token());
+        if admitted && (sealed || !config.encrypt) { Ok(()) } else { Err(NtStatus::ACCESS_DENIED) }
+    }
+
+    /// Counts the answered request, and writes its lines of the audit log.
+    pub(crate) fn record(&mut self, share: &Share, status: NtStatus, took: Duration) {
+        let (command, fault) = (self.header.command, fault(status));
+        share.traffic().count((!matches!(command, Command::ChangeNotify | Command::Lock)).then_some(took), fault);
+        let refused = fault == Some(Fault::Denied);
+        if refused && self.audited.is_empty() && share.config().audit {
+            let open = self.compound.related.open.and_then(|open| self.session.as_ref()?.open(open));
+            self.audited.push(Audited {
+                action: action(command),
+                path: open.map(|open| open.path().to_string()).unwrap_or_default(),
+                to: None,
+            });
+        }
+        for audited in std::mem::take(&mut self.audited) {
+            if refused || audited.action != Audited::OPEN {
+                self.log_audited(&share.config().name, &audited, status);
+            }
+        }
+    }
+
+    /// Writes one line of the audit log.
+    pub(crate) fn log_audited(&self, share: &str, audited: &Audited, status: NtStatus) {
+        let user = self.session.as_ref().map_or("", |session| session.user_name());
+        let result = if status == NtStatus::SUCCESS { "ok".into() } else { std::borrow::Cow::from(status.to_string()) };
+        audited.log(share, (user, &self.connection.peer), &result);
+    }
+}
+
+/// The kind of a failure. None for a success or a warning.
+fn fault(status: NtStatus) -> Option<Fault> {
+    match status {
+        NtStatus::ACCESS_DENIED | NtStatus::PRIVILEGE_NOT_HELD | NtStatus::CANNOT_DELETE | NtStatus::MEDIA_WRITE_PROTECTED => {
+            Some(Fault::Denied)
+        }
+        status if crate::ntstatus::is_of_storage(status) => Some(Fault::Storage),
+        status => status.is_error().then_some(Fault::Other),
+    }
+}
+
+/// The action in the audit log for a request that was refused before the file service has named one.
+fn action(command: Command) -> &'static str {
+    let actions = [
+        (Command::Create, Audited::OPEN),
+        (Command::Read, "read"),
+        (Command::Write, "write"),
+        (Command::Flush, "write"),
+        (Command::QueryDirectory, "list"),
+        (Command::ChangeNotify, "watch"),
+        (Command::QueryInfo, "query"),
+        (Command::SetInfo, "set"),
+        (Command::Lock, "lock"),
+    ];
+    actions.into_iter().find(|(known, _)| *known == command).map_or("other", |(_, action)| action)
+}
