@@ -159,3 +159,104 @@ tests:
           - {labels: '{alertname="TenureDiskFills", instance="n2", severity="warning"}', value: 1}
           - {labels: '{alertname="TenureDiskFills", instance="n2", severity="critical"}', value: 1}
           - {labels: '{alertname="TenureVersionsDiffer", severity="warning"}', value: 1}
+
+  - name: One share fails on a node and another on all; a short fault is nothing, and another cluster's share hides none.
+    interval: 30s
+    input_series:
+      - {series: 'tenure_share_working{job="nas", instance="n1", share="one"}', values: "0x40"}
+      - {series: 'tenure_share_working{job="nas", instance="n2", share="one"}', values: "1x40"}
+      - {series: 'tenure_share_working{job="nas", instance="n1", share="all"}', values: "0x40"}
+      - {series: 'tenure_share_working{job="nas", instance="n2", share="all"}', values: "0x40"}
+      - {series: 'tenure_share_working{job="nas", instance="n1", share="short"}', values: "1x8 0x5 1x30"}
+      - {series: 'tenure_share_working{job="nas", instance="n2", share="short"}', values: "1x40"}
+      - {series: 'tenure_share_working{job="other", instance="n1", share="all"}', values: "1x40"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30s}
+      - expr: count by (alertname, instance, share, severity) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="TenureShareNotWorking", instance="n1", share="one", severity="warning"}', value: 1}
+          - {labels: '{alertname="TenureShareDown", share="all", severity="critical"}', value: 1}
+
+  - name: Shares fill, with one alert for all nodes; a share of unknown size is nothing.
+    interval: 30s
+    input_series:
+      - {series: 'tenure_share_free_bytes{job="nas", instance="n1", share="tight"}', values: "10x40"}
+      - {series: 'tenure_share_size_bytes{job="nas", instance="n1", share="tight"}', values: "100x40"}
+      - {series: 'tenure_share_free_bytes{job="nas", instance="n2", share="tight"}', values: "10x40"}
+      - {series: 'tenure_share_size_bytes{job="nas", instance="n2", share="tight"}', values: "100x40"}
+      - {series: 'tenure_share_free_bytes{job="nas", instance="n1", share="full"}', values: "2x40"}
+      - {series: 'tenure_share_size_bytes{job="nas", instance="n1", share="full"}', values: "100x40"}
+      - {series: 'tenure_share_free_bytes{job="nas", instance="n1", share="roomy"}', values: "20x40"}
+      - {series: 'tenure_share_size_bytes{job="nas", instance="n1", share="roomy"}', values: "100x40"}
+      - {series: 'tenure_share_free_bytes{job="nas", instance="n1", share="unknown"}', values: "0x40"}
+      - {series: 'tenure_share_size_bytes{job="nas", instance="n1", share="unknown"}', values: "0x40"}
+    promql_expr_test:
+      - expr: count by (alertname, share, severity) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TenureShareFills", share="tight", severity="warning"}', value: 1}
+          - {labels: '{alertname="TenureShareFills", share="full", severity="warning"}', value: 1}
+          - {labels: '{alertname="TenureShareFills", share="full", severity="critical"}', value: 1}
+
+  - name: The storage fails a request, and audit lines are lost; refusals and missing files are nothing.
+    interval: 30s
+    input_series:
+      - {series: 'tenure_share_errors_total{job="nas", instance="n1", share="a", cause="storage"}', values: "0x10 1x60"}
+      - {series: 'tenure_share_errors_total{job="nas", instance="n2", share="a", cause="storage"}', values: "3x70"}
+      - {series: 'tenure_share_errors_total{job="nas", instance="n2", share="a", cause="denied"}', values: "0+9x70"}
+      - {series: 'tenure_share_errors_total{job="nas", instance="n2", share="a", cause="other"}', values: "0+9x70"}
+      - {series: 'tenure_audit_lines_dropped_total{job="nas", instance="n1"}', values: "0x70"}
+      - {series: 'tenure_audit_lines_dropped_total{job="nas", instance="n2"}', values: "0x10 40x60"}
+    promql_expr_test:
+      - expr: count by (alertname, instance, severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="TenureShareStorageErrors", instance="n1", severity="warning"}', value: 1}
+          - {labels: '{alertname="TenureAuditLinesDropped", instance="n2", severity="warning"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m}
+
+  - name: A share is slow; one slow request in a thousand, and an idle share, are nothing.
+    interval: 30s
+    input_series:
+      - {series: 'tenure_share_request_seconds_bucket{job="nas", instance="n1", share="slow", le="1"}', values: "0+950x40"}
+      - {series: 'tenure_share_request_seconds_bucket{job="nas", instance="n1", share="slow", le="10"}', values: "0+1000x40"}
+      - {series: 'tenure_share_request_seconds_bucket{job="nas", instance="n1", share="slow", le="+Inf"}', values: "0+1000x40"}
+      - {series: 'tenure_share_request_seconds_bucket{job="nas", instance="n1", share="fast", le="1"}', values: "0+999x40"}
+      - {series: 'tenure_share_request_seconds_bucket{job="nas", instance="n1", share="fast", le="10"}', values: "0+1000x40"}
+      - {series: 'tenure_share_request_seconds_bucket{job="nas", instance="n1", share="fast", le="+Inf"}', values: "0+1000x40"}
+      - {series: 'tenure_share_request_seconds_bucket{job="nas", instance="n1", share="idle", le="1"}', values: "0+0x40"}
+      - {series: 'tenure_share_request_seconds_bucket{job="nas", instance="n1", share="idle", le="10"}', values: "0+0x40"}
+      - {series: 'tenure_share_request_seconds_bucket{job="nas", instance="n1", share="idle", le="+Inf"}', values: "0+0x40"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5m}
+      - expr: count by (alertname, share, severity) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TenureSlowShare", share="slow", severity="warning"}', value: 1}
+
+  - name: Nobody holds one address, and only one node can take another; a move, and a cluster of one node, are nothing.
+    interval: 30s
+    input_series:
+      - {series: 'tenure_voters{job="nas", instance="n1"}', values: "3x40"}
+      - {series: 'tenure_address_held{job="nas", instance="n1", address="10.0.0.50"}', values: "0x40"}
+      - {series: 'tenure_address_usable{job="nas", instance="n1", address="10.0.0.50"}', values: "0x40"}
+      - {series: 'tenure_address_held{job="nas", instance="n2", address="10.0.0.50"}', values: "0x40"}
+      - {series: 'tenure_address_usable{job="nas", instance="n2", address="10.0.0.50"}', values: "0x40"}
+      - {series: 'tenure_address_held{job="nas", instance="n1", address="10.0.0.51"}', values: "1x40"}
+      - {series: 'tenure_address_usable{job="nas", instance="n1", address="10.0.0.51"}', values: "1x40"}
+      - {series: 'tenure_address_held{job="nas", instance="n2", address="10.0.0.51"}', values: "0x40"}
+      - {series: 'tenure_address_usable{job="nas", instance="n2", address="10.0.0.51"}', values: "0x40"}
+      - {series: 'tenure_address_held{job="nas", instance="n1", address="10.0.0.52"}', values: "1x28 0x11"}
+      - {series: 'tenure_address_usable{job="nas", instance="n1", address="10.0.0.52"}', values: "1x40"}
+      - {series: 'tenure_address_held{job="nas", instance="n2", address="10.0.0.52"}', values: "0x30 1x9"}
+      - {series: 'tenure_address_usable{job="nas", instance="n2", address="10.0.0.52"}', values: "1x40"}
+      - {series: 'tenure_voters{job="single", instance="n1"}', values: "1x40"}
+      - {series: 'tenure_address_held{job="single", instance="n1", address="10.0.0.50"}', values: "1x40"}
+      - {series: 'tenure_address_usable{job="single", instance="n1", address="10.0.0.50"}', values: "1x40"}
+    promql_expr_test:
+      - expr: count by (alertname, address, severity) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TenureAddressNotHeld", address="10.0.0.50", severity="critical"}', value: 1}
+          - {labels: '{alertname="TenureAddressNoStandby", address="10.0.0.51", severity="warning"}', value: 1}

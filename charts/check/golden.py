@@ -3,12 +3,12 @@
 import difflib
 import textwrap
 
-from chart import CHARTS
+from chart import CHARTS, Example
 
 FOLDER = CHARTS / "golden"
 
 
-def check(name, example, write):
+def check(name: str, example: Example, write: bool) -> list[str]:
     """Compares an example with its file, or writes that."""
     path = FOLDER / f"{name}.yaml"
     text = "".join(f"---\n# {path}\n{as_yaml(path, text)}\n\n" for path, text in example.texts.items())
@@ -22,10 +22,10 @@ def check(name, example, write):
     return [f"{difference}\nif that is as it should be, write it with --write"] if difference else []
 
 
-def as_yaml(path, text):
+def as_yaml(path: str, text: str) -> str:
     """The notes are comments, so that the whole file can be applied."""
     return textwrap.indent(text, "# ") if path.endswith(".txt") else text
 
 
-def leftover(examples):
+def leftover(examples: dict[str, Example]) -> list[str]:
     return [f"{path.name} belongs to no example" for path in FOLDER.iterdir() if path.stem not in examples]

@@ -3,10 +3,10 @@
 import jsonschema
 import kubernetes_validate
 import yaml
-from chart import CHARTS
+from chart import CHARTS, Example
 
 
-def check(example, versions):
+def check(example: Example, versions: list[str]) -> list[str]:
     custom = yaml.safe_load((CHARTS / "check/resources.yaml").read_text())
     found = []
     for one in example.objects:

@@ -13,3 +13,10 @@
 - {values: {terminationGracePeriodSeconds: 5}, says: "at '/terminationGracePeriodSeconds': minimum: got 5, want 20"}
 - {values: {networkPolicy: {smbServers: [{}]}}, says: "at '/networkPolicy/smbServers/0': minProperties: got 0, want 1"}
 - {values: {persistence: {enabled: false}}, says: "at '/persistence': additional properties 'enabled' not allowed"}
+- {values: {catalog: {user: [{name: alice, password: secret}]}}, says: "at '/catalog/user/0': additional properties 'password' not allowed"}
+- {values: {catalog: {user: [{name: alice, password_hash: "00"}]}}, says: "additional properties 'password_hash' not allowed"}
+- {values: {catalog: {domain: {keytab: BQI=}}}, says: "at '/catalog': additional properties 'domain' not allowed"}
+- {values: {catalog: {share: [{path: /shares/files}]}}, says: "at '/catalog/share/0': missing property 'name'"}
+- {values: {catalog: {share: [{name: a, readonly: true}]}}, says: "additional properties 'readonly' not allowed"}
+- {values: {catalog: {server: {min_dialect: 3.0}}}, says: "at '/catalog/server/min_dialect': value must be one of"}
+- {values: {catalogSecret: users, tls: {mode: none}}, says: catalogSecret needs TLS}

@@ -1,11 +1,14 @@
-# Three nodes that serve a share to SMB clients.
+# Three nodes that serve a share to SMB clients. The secret tenure-catalog has the user alice (docs/kubernetes.md).
 smb:
   enabled: true
-  usersSecret: tenure-users
   claims: [files]
-config: |
-  [[share]]
-  id = 1
-  name = "share"
-  path = "/shares/files"
-  continuously_available = true
+catalogSecret: tenure-catalog
+catalog:
+  share:
+    - name: share
+      path: /shares/files
+      allow: [staff]
+      continuously_available: true
+  group:
+    - name: staff
+      members: [alice]

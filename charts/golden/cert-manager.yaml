@@ -287,6 +287,71 @@ spec:
           annotations:
             summary: The nodes of {{ $labels.job }} have run different versions for an hour.
             description: An upgrade has stopped half way. Kubernetes waits for the node that is not ready.
+    - name: tenure-shares
+      rules:
+        - alert: TenureShareDown
+          expr: max by (namespace, job, share) (tenure_share_working) == 0
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: No node of {{ $labels.job }} serves the share {{ $labels.share }}.
+            description: Its file system is missing or does not answer. `tenure doctor` names the cause.
+        - alert: TenureShareNotWorking
+          expr: tenure_share_working == 0 and on (namespace, job, share) tenure_share_working == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} does not serve the share {{ $labels.share }}, which other nodes do."
+            description: Check the mount on that node. `tenure doctor` names the cause.
+        - alert: TenureShareFills
+          expr: min by (namespace, job, share) (tenure_share_free_bytes / (tenure_share_size_bytes > 0)) < 0.15
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: The share {{ $labels.share }} of {{ $labels.job }} has {{ $value | humanizePercentage }} left.
+            description: Clients cannot write to a full share. Delete files, or make its file system larger.
+        - alert: TenureShareFills
+          expr: min by (namespace, job, share) (tenure_share_free_bytes / (tenure_share_size_bytes > 0)) < 0.05
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: The share {{ $labels.share }} of {{ $labels.job }} has {{ $value | humanizePercentage }} left.
+            description: Clients cannot write to a full share. Delete files, or make its file system larger.
+        - alert: TenureShareStorageErrors
+          expr: increase(tenure_share_errors_total{cause="storage"}[15m]) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: Requests for the share {{ $labels.share }} fail on {{ $labels.instance }}.
+            description: The file system is full or has failed, or the cluster has not answered.
+        - alert: TenureSlowShare
+          expr: histogram_quantile(0.99, rate(tenure_share_request_seconds_bucket[5m])) > 1
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} takes over a second to answer requests for the share {{ $labels.share }} (p99)."
+            description: Check its file system. If that is fast, `tenure break top` shows the files that clients compete for.
+        - alert: TenureAddressNotHeld
+          expr: max by (namespace, job, address) (tenure_address_held) == 0
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: No node of {{ $labels.job }} holds the address {{ $labels.address }}.
+            description: Clients that use it reach nobody. `tenure doctor` says why no node takes it.
+        - alert: TenureAddressNoStandby
+          expr: |
+            sum by (namespace, job, address) (tenure_address_usable) == 1
+              and on (namespace, job) max by (namespace, job) (tenure_voters) > 1
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: Only one node of {{ $labels.job }} can take the address {{ $labels.address }}.
+            description: If that node fails, clients that use the address reach nobody. `tenure doctor` says why the others cannot take it.
+        - alert: TenureAuditLinesDropped
+          expr: increase(tenure_audit_lines_dropped_total[15m]) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: The audit log of {{ $labels.instance }} has a gap.
+            description: The reader of the node's standard error is too slow. Check journald or the container runtime.
   
 ---
 apiVersion: v1
@@ -329,15 +394,317 @@ data:
             "query": "label_values(tenure_ready{namespace=~\"$namespace\"}, job)",
             "refresh": 2,
             "sort": 1
+          },
+          {
+            "name": "share",
+            "type": "query",
+            "datasource": {"type": "prometheus", "uid": "${datasource}"},
+            "query": "label_values(tenure_share_working{namespace=~\"$namespace\", job=\"$job\"}, share)",
+            "refresh": 2,
+            "sort": 1,
+            "multi": true,
+            "includeAll": true,
+            "allValue": ".*",
+            "current": {"text": "All", "value": "$__all"}
           }
         ]
       },
       "panels": [
         {
+          "id": 19,
+          "type": "row",
+          "title": "File server",
+          "gridPos": {"x": 0, "y": 0, "w": 24, "h": 1},
+          "collapsed": false,
+          "panels": []
+        },
+        {
+          "id": 20,
+          "type": "stat",
+          "title": "Shares",
+          "gridPos": {"x": 0, "y": 1, "w": 4, "h": 4},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {}, "overrides": []},
+          "options": {"reduceOptions": {"calcs": ["lastNotNull"]}, "colorMode": "none"},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "count(max by (share) (tenure_share_working{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"}))",
+              "legendFormat": ""
+            }
+          ]
+        },
+        {
+          "id": 21,
+          "type": "stat",
+          "title": "Shares that lack a node",
+          "gridPos": {"x": 4, "y": 1, "w": 4, "h": 4},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {
+            "defaults": {"thresholds": {"mode": "absolute", "steps": [{"color": "green", "value": null}, {"color": "red", "value": 1}]}},
+            "overrides": []
+          },
+          "options": {"reduceOptions": {"calcs": ["lastNotNull"]}, "colorMode": "value"},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum(1 - min by (share) (tenure_share_working{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"}))",
+              "legendFormat": ""
+            }
+          ]
+        },
+        {
+          "id": 22,
+          "type": "stat",
+          "title": "Sessions",
+          "gridPos": {"x": 8, "y": 1, "w": 4, "h": 4},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "options": {"reduceOptions": {"calcs": ["lastNotNull"]}, "colorMode": "none"},
+          "targets": [{"refId": "A", "expr": "sum(tenure_smb_sessions{namespace=~\"$namespace\", job=\"$job\"})", "legendFormat": ""}]
+        },
+        {
+          "id": 23,
+          "type": "stat",
+          "title": "Read",
+          "gridPos": {"x": 12, "y": 1, "w": 4, "h": 4},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {"unit": "Bps"}, "overrides": []},
+          "options": {"reduceOptions": {"calcs": ["lastNotNull"]}, "colorMode": "none"},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum(rate(tenure_share_read_bytes_total{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"}[$__rate_interval]))",
+              "legendFormat": ""
+            }
+          ]
+        },
+        {
+          "id": 24,
+          "type": "stat",
+          "title": "Written",
+          "gridPos": {"x": 16, "y": 1, "w": 4, "h": 4},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {"unit": "Bps"}, "overrides": []},
+          "options": {"reduceOptions": {"calcs": ["lastNotNull"]}, "colorMode": "none"},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum(rate(tenure_share_written_bytes_total{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"}[$__rate_interval]))",
+              "legendFormat": ""
+            }
+          ]
+        },
+        {
+          "id": 25,
+          "type": "stat",
+          "title": "Addresses that nobody holds",
+          "gridPos": {"x": 20, "y": 1, "w": 4, "h": 4},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {
+            "defaults": {
+              "thresholds": {"mode": "absolute", "steps": [{"color": "green", "value": null}, {"color": "red", "value": 1}]},
+              "noValue": "no pool"
+            },
+            "overrides": []
+          },
+          "options": {"reduceOptions": {"calcs": ["lastNotNull"]}, "colorMode": "value"},
+          "targets": [
+            {"refId": "A", "expr": "sum(1 - max by (address) (tenure_address_held{namespace=~\"$namespace\", job=\"$job\"}))", "legendFormat": ""}
+          ]
+        },
+        {
+          "id": 26,
+          "type": "timeseries",
+          "title": "Space that is used",
+          "description": "Of the share's whole file system.",
+          "gridPos": {"x": 0, "y": 5, "w": 8, "h": 8},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {"unit": "percentunit", "min": 0, "max": 1}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "1 - min by (share) (tenure_share_free_bytes{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"} / (tenure_share_size_bytes{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"} > 0))",
+              "legendFormat": "{{share}}"
+            }
+          ]
+        },
+        {
+          "id": 27,
+          "type": "timeseries",
+          "title": "Space that is free",
+          "gridPos": {"x": 8, "y": 5, "w": 8, "h": 8},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {"unit": "bytes"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "min by (share) (tenure_share_free_bytes{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"} and tenure_share_size_bytes{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"} > 0)",
+              "legendFormat": "{{share}}"
+            }
+          ]
+        },
+        {
+          "id": 28,
+          "type": "timeseries",
+          "title": "Data",
+          "gridPos": {"x": 16, "y": 5, "w": 8, "h": 8},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {"unit": "Bps"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (share) (rate(tenure_share_read_bytes_total{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"}[$__rate_interval]))",
+              "legendFormat": "{{share}} read"
+            },
+            {
+              "refId": "B",
+              "expr": "sum by (share) (rate(tenure_share_written_bytes_total{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"}[$__rate_interval]))",
+              "legendFormat": "{{share}} written"
+            }
+          ]
+        },
+        {
+          "id": 29,
+          "type": "timeseries",
+          "title": "Requests",
+          "gridPos": {"x": 0, "y": 13, "w": 8, "h": 8},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {"unit": "reqps"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (share) (rate(tenure_share_requests_total{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"}[$__rate_interval]))",
+              "legendFormat": "{{share}}"
+            }
+          ]
+        },
+        {
+          "id": 30,
+          "type": "timeseries",
+          "title": "Time to answer a request",
+          "description": "Without locks and watches of folders. The p99 is coarse, and ends at 10 s.",
+          "gridPos": {"x": 8, "y": 13, "w": 8, "h": 8},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {"unit": "s"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (share) (rate(tenure_share_request_seconds_sum{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"}[$__rate_interval])) / sum by (share) (rate(tenure_share_request_seconds_count{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"}[$__rate_interval]))",
+              "legendFormat": "{{share}} mean"
+            },
+            {
+              "refId": "B",
+              "expr": "clamp_max(histogram_quantile(0.99, sum by (le, share) (rate(tenure_share_request_seconds_bucket{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"}[$__rate_interval]))), 10)",
+              "legendFormat": "{{share}} p99"
+            }
+          ]
+        },
+        {
+          "id": 31,
+          "type": "timeseries",
+          "title": "Requests that fail",
+          "description": "storage: the file system or the cluster has failed. denied: the user lacks a right. other: mostly files that do not exist.",
+          "gridPos": {"x": 16, "y": 13, "w": 8, "h": 8},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {"unit": "reqps"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (share, cause) (rate(tenure_share_errors_total{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"}[$__rate_interval]))",
+              "legendFormat": "{{share}} {{cause}}"
+            }
+          ]
+        },
+        {
+          "id": 32,
+          "type": "timeseries",
+          "title": "Sessions, by node",
+          "gridPos": {"x": 0, "y": 21, "w": 8, "h": 8},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {}, "overrides": []},
+          "targets": [{"refId": "A", "expr": "tenure_smb_sessions{namespace=~\"$namespace\", job=\"$job\"}", "legendFormat": "{{instance}}"}]
+        },
+        {
+          "id": 33,
+          "type": "timeseries",
+          "title": "Connections, by share",
+          "gridPos": {"x": 8, "y": 21, "w": 8, "h": 8},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (share) (tenure_share_connections{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"})",
+              "legendFormat": "{{share}}"
+            }
+          ]
+        },
+        {
+          "id": 34,
+          "type": "timeseries",
+          "title": "Nodes that serve each share",
+          "gridPos": {"x": 16, "y": 21, "w": 8, "h": 8},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {"min": 0, "decimals": 0}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (share) (tenure_share_working{namespace=~\"$namespace\", job=\"$job\", share=~\"$share\"})",
+              "legendFormat": "{{share}}"
+            }
+          ]
+        },
+        {
+          "id": 35,
+          "type": "timeseries",
+          "title": "Addresses, by node",
+          "gridPos": {"x": 0, "y": 29, "w": 8, "h": 8},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {"min": 0, "decimals": 0}, "overrides": []},
+          "targets": [
+            {"refId": "A", "expr": "tenure_address_held{namespace=~\"$namespace\", job=\"$job\"} == 1", "legendFormat": "{{address}} on {{instance}}"}
+          ]
+        },
+        {
+          "id": 36,
+          "type": "timeseries",
+          "title": "Nodes that can take each address",
+          "gridPos": {"x": 8, "y": 29, "w": 8, "h": 8},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {"min": 0, "decimals": 0}, "overrides": []},
+          "targets": [
+            {"refId": "A", "expr": "sum by (address) (tenure_address_usable{namespace=~\"$namespace\", job=\"$job\"})", "legendFormat": "{{address}}"}
+          ]
+        },
+        {
+          "id": 37,
+          "type": "timeseries",
+          "title": "Audit lines dropped",
+          "gridPos": {"x": 16, "y": 29, "w": 8, "h": 8},
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "fieldConfig": {"defaults": {}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "increase(tenure_audit_lines_dropped_total{namespace=~\"$namespace\", job=\"$job\"}[$__rate_interval])",
+              "legendFormat": "{{instance}}"
+            }
+          ]
+        },
+        {
+          "id": 38,
+          "type": "row",
+          "title": "Raft and leases",
+          "gridPos": {"x": 0, "y": 37, "w": 24, "h": 1},
+          "collapsed": false,
+          "panels": []
+        },
+        {
           "id": 1,
           "type": "stat",
           "title": "Leader",
-          "gridPos": {"x": 0, "y": 0, "w": 4, "h": 4},
+          "gridPos": {"x": 0, "y": 38, "w": 4, "h": 4},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {}, "overrides": []},
           "options": {"reduceOptions": {"calcs": ["lastNotNull"]}, "colorMode": "none", "textMode": "name"},
@@ -347,7 +714,7 @@ data:
           "id": 2,
           "type": "stat",
           "title": "Voters that answer, and all",
-          "gridPos": {"x": 4, "y": 0, "w": 4, "h": 4},
+          "gridPos": {"x": 4, "y": 38, "w": 4, "h": 4},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {}, "overrides": []},
           "options": {"reduceOptions": {"calcs": ["lastNotNull"]}, "colorMode": "none"},
@@ -360,7 +727,7 @@ data:
           "id": 3,
           "type": "stat",
           "title": "Nodes ready",
-          "gridPos": {"x": 8, "y": 0, "w": 4, "h": 4},
+          "gridPos": {"x": 8, "y": 38, "w": 4, "h": 4},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {}, "overrides": []},
           "options": {"reduceOptions": {"calcs": ["lastNotNull"]}, "colorMode": "none"},
@@ -370,7 +737,7 @@ data:
           "id": 4,
           "type": "stat",
           "title": "SMB servers",
-          "gridPos": {"x": 12, "y": 0, "w": 4, "h": 4},
+          "gridPos": {"x": 12, "y": 38, "w": 4, "h": 4},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {}, "overrides": []},
           "options": {"reduceOptions": {"calcs": ["lastNotNull"]}, "colorMode": "none"},
@@ -380,7 +747,7 @@ data:
           "id": 5,
           "type": "stat",
           "title": "Leases",
-          "gridPos": {"x": 16, "y": 0, "w": 4, "h": 4},
+          "gridPos": {"x": 16, "y": 38, "w": 4, "h": 4},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
           "options": {"reduceOptions": {"calcs": ["lastNotNull"]}, "colorMode": "none"},
@@ -390,7 +757,7 @@ data:
           "id": 6,
           "type": "stat",
           "title": "Certificates end in",
-          "gridPos": {"x": 20, "y": 0, "w": 4, "h": 4},
+          "gridPos": {"x": 20, "y": 38, "w": 4, "h": 4},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {"unit": "s"}, "overrides": []},
           "options": {"reduceOptions": {"calcs": ["lastNotNull"]}, "colorMode": "none"},
@@ -406,7 +773,7 @@ data:
           "id": 7,
           "type": "timeseries",
           "title": "Requests of SMB servers",
-          "gridPos": {"x": 0, "y": 4, "w": 8, "h": 8},
+          "gridPos": {"x": 0, "y": 42, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {"unit": "reqps"}, "overrides": []},
           "targets": [
@@ -422,7 +789,7 @@ data:
           "type": "timeseries",
           "title": "Time to answer them",
           "description": "Waiting for other clients to give up their leases is not counted.",
-          "gridPos": {"x": 8, "y": 4, "w": 8, "h": 8},
+          "gridPos": {"x": 8, "y": 42, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {"unit": "s"}, "overrides": []},
           "targets": [
@@ -442,7 +809,7 @@ data:
           "id": 9,
           "type": "timeseries",
           "title": "Requests that wait, and breaks under way",
-          "gridPos": {"x": 16, "y": 4, "w": 8, "h": 8},
+          "gridPos": {"x": 16, "y": 42, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {}, "overrides": []},
           "targets": [
@@ -454,7 +821,7 @@ data:
           "id": 10,
           "type": "timeseries",
           "title": "Breaks, by how they end",
-          "gridPos": {"x": 0, "y": 12, "w": 8, "h": 8},
+          "gridPos": {"x": 0, "y": 50, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {"unit": "ops"}, "overrides": []},
           "targets": [
@@ -469,7 +836,7 @@ data:
           "id": 11,
           "type": "timeseries",
           "title": "Time until a break is acknowledged",
-          "gridPos": {"x": 8, "y": 12, "w": 8, "h": 8},
+          "gridPos": {"x": 8, "y": 50, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {"unit": "s"}, "overrides": []},
           "targets": [
@@ -489,7 +856,7 @@ data:
           "id": 12,
           "type": "timeseries",
           "title": "SMB servers, by node",
-          "gridPos": {"x": 16, "y": 12, "w": 8, "h": 8},
+          "gridPos": {"x": 16, "y": 50, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {}, "overrides": []},
           "targets": [{"refId": "A", "expr": "tenure_smb_servers_attached{namespace=~\"$namespace\", job=\"$job\"}", "legendFormat": "{{instance}}"}]
@@ -498,7 +865,7 @@ data:
           "id": 13,
           "type": "timeseries",
           "title": "Time to commit an entry",
-          "gridPos": {"x": 0, "y": 20, "w": 8, "h": 8},
+          "gridPos": {"x": 0, "y": 58, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {"unit": "s"}, "overrides": []},
           "targets": [
@@ -518,7 +885,7 @@ data:
           "id": 14,
           "type": "timeseries",
           "title": "Time to sync the log (p99)",
-          "gridPos": {"x": 8, "y": 20, "w": 8, "h": 8},
+          "gridPos": {"x": 8, "y": 58, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {"unit": "s"}, "overrides": []},
           "targets": [
@@ -533,7 +900,7 @@ data:
           "id": 15,
           "type": "timeseries",
           "title": "Committed entries that are not applied yet",
-          "gridPos": {"x": 16, "y": 20, "w": 8, "h": 8},
+          "gridPos": {"x": 16, "y": 58, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {}, "overrides": []},
           "targets": [
@@ -548,7 +915,7 @@ data:
           "id": 16,
           "type": "timeseries",
           "title": "What the table holds",
-          "gridPos": {"x": 0, "y": 28, "w": 8, "h": 8},
+          "gridPos": {"x": 0, "y": 66, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
           "targets": [
@@ -564,7 +931,7 @@ data:
           "id": 17,
           "type": "timeseries",
           "title": "Elections, SMB servers fenced, calls refused",
-          "gridPos": {"x": 8, "y": 28, "w": 8, "h": 8},
+          "gridPos": {"x": 8, "y": 66, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {}, "overrides": []},
           "targets": [
@@ -589,7 +956,7 @@ data:
           "id": 18,
           "type": "timeseries",
           "title": "Disk that is free",
-          "gridPos": {"x": 16, "y": 28, "w": 8, "h": 8},
+          "gridPos": {"x": 16, "y": 66, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {"unit": "percentunit", "min": 0, "max": 1}, "overrides": []},
           "targets": [

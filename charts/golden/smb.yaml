@@ -9,8 +9,146 @@
 # Look at it:
 
 #   kubectl exec -n storage tenure-1 -- tenure status --tls /etc/tenure/operator
+#   kubectl exec -n storage tenure-1 -- tenure share list --tls /etc/tenure/operator
+#   kubectl exec -n storage tenure-1 -- tenure session list --tls /etc/tenure/operator
+
+# A job applies the catalog. Its log shows what has changed:
+
+#   kubectl logs -n storage job/tenure-catalog
 
 # The nodes start once there is the secret tenure-nodes; commands need tenure-operator.
+
+---
+# catalog.yaml
+# Only the job reads it, so a change restarts no node. It has no table headers, so the secret's document can follow it.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: tenure-catalog
+  labels:
+    helm.sh/chart: tenure-0.1.0
+    app.kubernetes.io/name: tenure
+    app.kubernetes.io/instance: tenure
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+data:
+  catalog.toml: |
+    # The value `catalog` of the release tenure.
+    group = [
+      {members = ["alice"], name = "staff"},
+    ]
+    share = [
+      {allow = ["staff"], continuously_available = true, name = "share", path = "/shares/files"},
+    ]
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: tenure-catalog
+  labels:
+    helm.sh/chart: tenure-0.1.0
+    app.kubernetes.io/name: tenure
+    app.kubernetes.io/instance: tenure
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: catalog
+  annotations:
+    helm.sh/hook: post-install,post-upgrade,post-rollback
+    # It stays until the next run, because its log has the differences or the refusal.
+    helm.sh/hook-delete-policy: before-hook-creation
+spec:
+  # The script repeats by itself. Only a pod that was killed gets a successor.
+  backoffLimit: 3
+  podFailurePolicy:
+    rules:
+      - action: FailJob
+        onExitCodes:
+          operator: In
+          values: [1]
+        # The schema of Kubernetes 1.28 requires it.
+        onPodConditions: []
+  template:
+    metadata:
+      labels:
+        helm.sh/chart: tenure-0.1.0
+        app.kubernetes.io/name: tenure
+        app.kubernetes.io/instance: tenure
+        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/component: catalog
+    spec:
+      restartPolicy: Never
+      serviceAccountName: tenure
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: apply
+          image: tenure:0.1.0
+          imagePullPolicy: IfNotPresent
+          # One change for both documents: the users alone would leave their groups, and lose their shares until the second change.
+          # Refusals are repeated too: the rule level rises, and a new claim is mounted, only when the last node has restarted.
+          command:
+            - sh
+            - -c
+            - |
+              trap 'exit 143' TERM
+              end=$(($(date +%s) + 240))
+              until cat "$@" | tenure apply -; do
+                [ "$(date +%s)" -lt "$end" ] || exit 1
+                sleep 3
+              done
+            - apply
+            - /etc/tenure/catalog/catalog.toml
+            - /etc/tenure/secret/catalog.toml
+          env:
+            - name: TENURE_ENDPOINTS
+              value: "tenure-1.tenure-headless.storage.svc.cluster.local:7103,tenure-2.tenure-headless.storage.svc.cluster.local:7103,tenure-3.tenure-headless.storage.svc.cluster.local:7103"
+            - name: TENURE_TLS
+              value: /etc/tenure/operator
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+          resources:
+            requests:
+              cpu: 50m
+              memory: 64Mi
+          volumeMounts:
+            - name: catalog
+              mountPath: /etc/tenure/catalog
+              readOnly: true
+            - name: secret
+              mountPath: /etc/tenure/secret
+              readOnly: true
+            - name: operator
+              mountPath: /etc/tenure/operator
+              readOnly: true
+      volumes:
+        - name: catalog
+          configMap:
+            name: tenure-catalog
+        - name: secret
+          secret:
+            secretName: "tenure-catalog"
+            defaultMode: 0440
+            # Without this key the pod does not start, so it never applies half of the catalog.
+            items:
+              - key: catalog.toml
+                path: catalog.toml
+        - name: operator
+          secret:
+            secretName: tenure-operator
+            defaultMode: 0440
 
 ---
 # configmaps.yaml
@@ -45,54 +183,24 @@ metadata:
 data:
   1.toml: |
     node = "n1"
-    [[share]]
-    id = 1
-    name = "share"
-    path = "/shares/files"
-    continuously_available = true
     [smb]
     listen = "0.0.0.0:4445"
-    users = "/etc/tenure/smb/users"
   2.toml: |
     node = "n2"
-    [[share]]
-    id = 1
-    name = "share"
-    path = "/shares/files"
-    continuously_available = true
     [smb]
     listen = "0.0.0.0:4445"
-    users = "/etc/tenure/smb/users"
   3.toml: |
     node = "n3"
-    [[share]]
-    id = 1
-    name = "share"
-    path = "/shares/files"
-    continuously_available = true
     [smb]
     listen = "0.0.0.0:4445"
-    users = "/etc/tenure/smb/users"
   4.toml: |
     node = "n4"
-    [[share]]
-    id = 1
-    name = "share"
-    path = "/shares/files"
-    continuously_available = true
     [smb]
     listen = "0.0.0.0:4445"
-    users = "/etc/tenure/smb/users"
   5.toml: |
     node = "n5"
-    [[share]]
-    id = 1
-    name = "share"
-    path = "/shares/files"
-    continuously_available = true
     [smb]
     listen = "0.0.0.0:4445"
-    users = "/etc/tenure/smb/users"
 
 ---
 # poddisruptionbudget.yaml
@@ -251,7 +359,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # Nodes are restarted when this changes; nothing here may depend on replicas or nodeIds.
-        checksum/config: b9517894d658bc3e914d46a8809d7b33a91eb9e800bad601edc35ecb55861d41
+        checksum/config: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855
     spec:
       serviceAccountName: tenure
       automountServiceAccountToken: false
@@ -388,16 +496,9 @@ spec:
             - name: operator
               mountPath: /etc/tenure/operator
               readOnly: true
-            - name: users
-              mountPath: /etc/tenure/smb
-              readOnly: true
             - name: share-0
               mountPath: /shares/files
       volumes:
-        - name: users
-          secret:
-            secretName: "tenure-users"
-            defaultMode: 0440
         - name: share-0
           persistentVolumeClaim:
             claimName: "files"

@@ -8,8 +8,22 @@ initialReplicas: 3
 clusterName: ""
 # New ids, from n10 on, for pods that have lost their disk or were scaled away, by the number of the pod: {"2": n12}
 nodeIds: {}
-# More configuration in TOML, as docs/configuration.md has it: timeouts, and shares above all.
+# More configuration in TOML, as docs/configuration.md has it: timeouts above all. A change restarts the nodes.
 config: ""
+
+# The document of docs/catalog.md as YAML, with the keys share, group, user, address, server and complete. A job applies it after each install,
+# upgrade and rollback, and no node restarts. It removes the other records of each kind that it has. It takes no passwords.
+catalog: {}
+# A secret with more of that document in TOML, under the key `catalog.toml`: users with their passwords above all. It needs TLS, and cannot
+# have a key that `catalog` has.
+catalogSecret: ""
+catalogJob:
+  # How long it tries while nodes start or refuse. Helm's --timeout, 5m by default, has to be longer.
+  retrySeconds: 240
+  resources:
+    requests:
+      cpu: 50m
+      memory: 64Mi
 
 image:
   repository: tenure
@@ -32,7 +46,7 @@ tls:
   mode: secret
   # The nodes' certificate, which has to name every node; <full name>-nodes if empty.
   secretName: ""
-  # An operator's certificate, for `kubectl exec` and `helm test`; <full name>-operator if empty.
+  # An operator's certificate, for `kubectl exec`, `helm test` and the catalog's job; <full name>-operator if empty.
   operatorSecretName: ""
   # With certManager: who signs. Whoever can have it sign this cluster's names can do everything here.
   issuerRef:
@@ -64,12 +78,12 @@ service:
   type: ClusterIP
   annotations: {}
 
-# The nodes' own SMB servers, behind a service on port 445 (docs/failover.md). The shares are in `config`.
+# The nodes' own SMB servers, behind a service on port 445 (docs/failover.md). The shares are in `catalog`, or in `config`.
 smb:
   enabled: false
-  # A secret with the file of users under the key `users`. Without it no user can log on with a password.
+  # A secret with the file of users under the key `users`. It is for users that are not in the catalog.
   usersSecret: ""
-  # Claims of ReadWriteMany volumes. Each is mounted at /shares/<claim>.
+  # Claims of ReadWriteMany volumes. Each is mounted at /shares/<claim>, which the default share_roots cover.
   claims: []
   # More keys of the table [smb], in TOML.
   config: ""

@@ -129,3 +129,68 @@ groups:
         annotations:
           summary: The nodes of {{ $labels.job }} have run different versions for an hour.
           description: An upgrade has stopped half way. Kubernetes waits for the node that is not ready.
+  - name: tenure-shares
+    rules:
+      - alert: TenureShareDown
+        expr: max by (namespace, job, share) (tenure_share_working) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node of {{ $labels.job }} serves the share {{ $labels.share }}.
+          description: Its file system is missing or does not answer. `tenure doctor` names the cause.
+      - alert: TenureShareNotWorking
+        expr: tenure_share_working == 0 and on (namespace, job, share) tenure_share_working == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not serve the share {{ $labels.share }}, which other nodes do."
+          description: Check the mount on that node. `tenure doctor` names the cause.
+      - alert: TenureShareFills
+        expr: min by (namespace, job, share) (tenure_share_free_bytes / (tenure_share_size_bytes > 0)) < 0.15
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The share {{ $labels.share }} of {{ $labels.job }} has {{ $value | humanizePercentage }} left.
+          description: Clients cannot write to a full share. Delete files, or make its file system larger.
+      - alert: TenureShareFills
+        expr: min by (namespace, job, share) (tenure_share_free_bytes / (tenure_share_size_bytes > 0)) < 0.05
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The share {{ $labels.share }} of {{ $labels.job }} has {{ $value | humanizePercentage }} left.
+          description: Clients cannot write to a full share. Delete files, or make its file system larger.
+      - alert: TenureShareStorageErrors
+        expr: increase(tenure_share_errors_total{cause="storage"}[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Requests for the share {{ $labels.share }} fail on {{ $labels.instance }}.
+          description: The file system is full or has failed, or the cluster has not answered.
+      - alert: TenureSlowShare
+        expr: histogram_quantile(0.99, rate(tenure_share_request_seconds_bucket[5m])) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} takes over a second to answer requests for the share {{ $labels.share }} (p99)."
+          description: Check its file system. If that is fast, `tenure break top` shows the files that clients compete for.
+      - alert: TenureAddressNotHeld
+        expr: max by (namespace, job, address) (tenure_address_held) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node of {{ $labels.job }} holds the address {{ $labels.address }}.
+          description: Clients that use it reach nobody. `tenure doctor` says why no node takes it.
+      - alert: TenureAddressNoStandby
+        expr: |
+          sum by (namespace, job, address) (tenure_address_usable) == 1
+            and on (namespace, job) max by (namespace, job) (tenure_voters) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Only one node of {{ $labels.job }} can take the address {{ $labels.address }}.
+          description: If that node fails, clients that use the address reach nobody. `tenure doctor` says why the others cannot take it.
+      - alert: TenureAuditLinesDropped
+        expr: increase(tenure_audit_lines_dropped_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The audit log of {{ $labels.instance }} has a gap.
+          description: The reader of the node's standard error is too slow. Check journald or the container runtime.

@@ -63,3 +63,16 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- define "tenure.operatorSecret" -}}
 {{- default (printf "%s-operator" (include "tenure.fullname" .)) .Values.tls.operatorSecretName -}}
 {{- end }}
+
+{{/* A text or a record as one line of TOML, which reads JSON's values. toToml would write the id 1 as 1.0. */}}
+{{- define "tenure.toml" -}}
+{{- if kindIs "map" . -}}
+{{- $keys := list -}}
+{{- range $key, $value := . -}}
+{{- $keys = append $keys (printf "%s = %s" $key (toJson $value)) -}}
+{{- end -}}
+{{ printf "{%s}" (join ", " $keys) }}
+{{- else -}}
+{{ toJson . }}
+{{- end -}}
+{{- end }}
