@@ -8,8 +8,11 @@ from pathlib import Path
 # The package `harness` lies beside this program.
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
+import access
 import alternatives
+import catalog
 import domain
+import joining
 import linux
 import pool
 import speed
@@ -18,7 +21,7 @@ import witness
 import writer
 from harness.runner import checks_in, main
 
-GROUPS = {"pool": pool, "alternatives": alternatives, "linux": linux, "domain": domain, "witness": witness, "torture": torture, "speed": speed}
+GROUPS = {module.__name__: module for module in (pool, alternatives, linux, domain, witness, joining, catalog, access, torture, speed)}
 
 parser = argparse.ArgumentParser(prog="network", description=__doc__)
 parser.add_argument("what", nargs="+", choices=GROUPS, help="groups of checks")

@@ -65,7 +65,7 @@ def check_haproxy() -> None:
 
 def check_the_service_of_the_chart() -> None:
     """No Kubernetes runs here. A thread probes as the kubelet does, and translates addresses as kube-proxy does."""
-    objects = {(one["kind"], one["metadata"]["name"]): one for one in yaml.safe_load_all((ROOT / "charts/golden/smb.yaml").read_text()) if one}
+    objects = {(one["kind"], one["metadata"]["name"]): one for one in yaml.safe_load_all((ROOT / "charts/golden/smb-files.yaml").read_text()) if one}
     (container,) = objects["StatefulSet", "tenure"]["spec"]["template"]["spec"]["containers"]
     (port,) = objects["Service", "tenure-smb"]["spec"]["ports"]
     (target,) = (one["containerPort"] for one in container["ports"] if one["name"] == port["targetPort"])

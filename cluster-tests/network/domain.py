@@ -8,6 +8,7 @@ from functools import partial
 from pathlib import Path
 from unittest import mock
 
+from administered import Administered
 from directory import (
     NAS,
     PASSWORD,
@@ -154,3 +155,22 @@ def check_each_encryption_type() -> None:
                 with Writer(cluster.share, V4, logon=partial(with_ticket, name=f"{kind}.mit.test")) as client:
                     has(cluster.tenure("file", "who", client.path.name).stdout, r"MIT.TEST\carol")
             has(run("klist", "-e"), *(f"{kind}, {kind}" for kind in ("aes128-cts-hmac-sha256-128", "aes256-cts-hmac-sha384-192")))
+
+
+def check_the_domain_of_the_catalog() -> None:
+    keytab = controller()
+    kinit("alice")
+    with Administered(POOL) as cluster:
+        assert WORKS not in smbclient("ls")
+        cluster.refused("keytab cannot be used", "domain", "set", "--keytab", "/etc/hosts")
+        cluster.do("domain", "set", "--keytab", keytab, "controllers=dc1.example.test")
+        has(smbclient("ls"), WORKS)
+        cluster.add_share("plans", r"allow=example\engineers", "audit=true")
+        cluster.refused("user or group", "share", "set", "plans", r"deny=EXAMPLE\nobody")
+        has(smbclient("ls", share=f"{NAS}/plans"), WORKS)
+        logged(cluster.logs, r'action="connect" user="EXAMPLE\\alice"')
+        has(run(cluster.program, "domain", "check", "--config", cluster.config(2)), "dc1.example.test")
+        kinit("bob")
+        has(smbclient("ls", share=f"{NAS}/plans"), DENIED)
+        cluster.do("domain", "remove")
+        assert WORKS not in smbclient("ls")

@@ -4,6 +4,7 @@ mod addresses;
 mod anew;
 mod answers;
 mod breaks;
+mod catalog;
 mod chosen_id;
 mod containment;
 mod custody;

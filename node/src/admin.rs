@@ -28,6 +28,7 @@ mod watch;
 mod who;
 
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use rpc::Tls;
 use rpc::client::Admin;
@@ -51,6 +52,9 @@ pub(crate) use status::ClusterReport;
 use status::MembersReport;
 pub(crate) use survey::survey;
 
+/// How long the leader may take to add a node that has joined with a token.
+const ADDED_WITHIN: Duration = Duration::from_secs(10);
+
 /// The certificates in the folder that `--tls` names, if it names one.
 pub(crate) fn certificates(folder: Option<&Path>) -> Result<Option<Tls>, Failure> {
     folder.map(Tls::load).transpose().map_err(|error| Failure::Usage(error.to_string()))
@@ -59,8 +63,26 @@ pub(crate) fn certificates(folder: Option<&Path>) -> Result<Option<Tls>, Failure
 /// The cluster that a command is for. On a machine that `tenure init` or `tenure join` has set up, that is its own by default.
 fn cluster(remote: &Remote) -> Result<Admin, Failure> {
     let remote = with_defaults_of(&LocalNode::of_machine(), remote, false);
+    if let Some(folder) =
+        remote.tls.as_deref().filter(|folder| folder.ends_with(Path::new("tls").join(crate::authority::OPERATOR_FOLDER)))
+    {
+        await_first_certificate(folder, remote.timeout.0 + ADDED_WITHIN)?;
+    }
     let tls = certificates(remote.tls.as_deref())?;
     Ok(Admin::new(&remote.endpoints, remote.timeout.0).through(tls.map(|tls| tls.dialer())))
+}
+
+/// Waits while the folder that `tenure join` has made has no certificate, since a command may come a moment after the node's first start.
+fn await_first_certificate(folder: &Path, patience: Duration) -> Result<(), Failure> {
+    let deadline = Instant::now() + patience;
+    while folder.read_dir().is_ok() && !folder.join("tls.crt").exists() {
+        if Instant::now() > deadline {
+            let why = "this machine's node is no member of its cluster yet, so it has no operator's certificate: start it, and read its log";
+            return Err(Failure::Unavailable(why.to_owned()));
+        }
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    Ok(())
 }
 
 /// Fills in the endpoint and the certificate of a node that has an operator's certificate. With `always` any node gives its endpoint.

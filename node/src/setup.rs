@@ -107,6 +107,8 @@ pub(crate) async fn join(asked: &Join) -> Result<(), Failure> {
         sleep(RETRY_PAUSE).await;
     };
     let Admission { cluster, node, authority, certificate, members } = admission;
+    // The node puts an operator's certificate there once it is a member.
+    authority::write(&state.join("tls").join(OPERATOR_FOLDER), &[])?;
     let (join, files) = (format!("join = {}", Value::from(members)), authority::files(authority, &key, certificate));
     output::print(&write(machine, &state, (&cluster, NodeId::new(node), listen), &join, &files)?, machine.output)
 }

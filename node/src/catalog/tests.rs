@@ -1,1 +1,189 @@
-//! x
+//! Changes of the catalog on a real table, without a cluster.
+
+use std::collections::BTreeMap;
+
+use lease::{CATALOG_SINCE, Command, Entry, LogTime, State};
+use rpc::proto::v1 as pb;
+use smb::auth::{Directory as _, Users};
+
+use super::{Accounts, Draft, Kind, Record, Refusal, differences, document, share_spec};
+
+struct Table(State);
+
+impl Table {
+    fn new() -> Table {
+        let mut state = State::new();
+        drop(state.apply(&Entry { at: LogTime::ZERO, request: None, command: Command::RaiseRules { level: CATALOG_SINCE } }));
+        Table(state)
+    }
+
+    /// Returns the number of differences.
+    fn change(&mut self, edit: impl FnOnce(&mut Draft) -> Result<(), Refusal>) -> Result<u64, String> {
+        let mut draft = Draft::new(self.0.catalog().clone());
+        edit(&mut draft)
+            .and_then(|()| draft.check(&[]))
+            .and_then(|()| draft.resolve(&BTreeMap::new()))
+            .map_err(|refusal| refusal.to_string())?;
+        let count = differences(&draft).1;
+        for order in draft.into_change(rand::random()).into_iter().flat_map(|change| change.into_orders().unwrap()) {
+            drop(self.0.apply_order(&order));
+        }
+        Ok(count)
+    }
+
+    /// Runs a command such as `share set a allow=x`.
+    fn run(&mut self, command: &str) -> Result<u64, String> {
+        let words: Vec<&str> = command.split(' ').collect();
+        let settings = words[3..].iter().map(|word| crate::cli::setting(word).unwrap()).collect();
+        let record = pb::CatalogRecord { kind: words[0].to_owned(), name: words[2].to_owned(), settings };
+        self.change(|draft| match words[1] {
+            "add" => draft.add(&record),
+            "set" => draft.set(&record),
+            _ => draft.remove(&record),
+        })
+    }
+
+    fn after(commands: &[&str]) -> Table {
+        let mut table = Table::new();
+        for command in commands {
+            table.run(command).unwrap();
+        }
+        table
+    }
+
+    fn apply(&mut self, text: &str) -> Result<u64, String> {
+        self.change(|draft| draft.apply(&document::read(text)?))
+    }
+
+    fn export(&self, secrets: bool) -> String {
+        document::write(self.0.catalog(), secrets)
+    }
+
+    fn list(&self, kind: Kind, name: &str, key: &str) -> Vec<String> {
+        Record::find(self.0.catalog(), kind, name).unwrap().list(key).to_vec()
+    }
+}
+
+const ALL: &[&str] = &[
+    "user add Älice password=secret",
+    "user add bob groups=administrators",
+    "group add staff members=älice,BOB",
+    r#"share add Büro path=/srv//b/ allow=staff deny=s-1-5-32-546 comment="x"\' hosts=10.0.0.7/24;fd00::1 break-timeout=1min"#,
+    "address add [FD00::50]/64 interface=eth0",
+    "server set  min_dialect=SMB3_11 encrypt=yes",
+];
+
+#[test]
+fn an_export_changes_nothing_and_makes_an_equal_catalog() {
+    let (mut table, mut copy) = (Table::after(ALL), Table::new());
+    assert!(!table.export(false).contains("878d8014606cda29677a44efa1353fc7"));
+    assert_eq!(table.apply(&table.export(false)), Ok(0));
+    assert_eq!(copy.apply(&table.export(true)), Ok(6));
+    assert_eq!(copy.export(true), table.export(true));
+    let text = table.export(true);
+    for part in
+        ["path = \"/srv/b\"", "[\"10.0.0.0/24\", \"fd00::1/128\"]", "id = 1001", "\"3.1.1\"", "878d8014606cda29677a44efa1353fc7"]
+    {
+        assert!(text.contains(part), "{part} is not in {text}");
+    }
+}
+
+#[test]
+fn a_file_is_read_as_people_write_it() {
+    let mut table = Table::after(&["group add staff", "share add a path=/srv/a read_only=true allow=staff,S-1-1-0"]);
+    for text in [
+        "\u{feff}\r\n[[share]]\r\nname = 'a'\r\n\r\npath = '/srv/a/'\r\nread_only = true\r\nallow = ['staff', 'S-1-1-0']\r\n",
+        "[[Shares]]\rName = ' a '\rPATH = '/srv/a'\rRead-Only = 'Yes'\rallow = '@staff; s-1-1-0,'",
+        "[share]\nname = 'a'\nid = '1001'\npath = '/srv/a'\n'read only' = 1\nallow = 'staff, S-1-1-0'\naudit = false",
+    ] {
+        assert_eq!(table.apply(text), Ok(0), "{text}");
+    }
+}
+
+#[test]
+fn a_file_decides_only_on_the_kinds_that_it_describes() {
+    let mut table = Table::after(ALL);
+    assert_eq!(table.apply("[[share]]\nname = 'new'\npath = '/srv/b'"), Ok(2));
+    assert_eq!(
+        (table.list(Kind::Share, "new", "id"), table.list(Kind::User, "älice", "groups")),
+        (vec!["1002".to_owned()], vec!["staff".to_owned()])
+    );
+    assert_eq!(table.apply("complete = ['share', 'group']"), Ok(4));
+    assert_eq!(table.list(Kind::User, "bob", "groups"), ["administrators"]);
+    assert!(table.0.settings().shares.is_empty());
+}
+
+#[test]
+fn a_wrong_change_is_refused_with_its_cause() {
+    let mut table = Table::after(ALL);
+    let before = table.export(true);
+    for (command, cause) in [
+        ("share add büro path=/srv/c", "exists already"),
+        ("share add IPC$ path=/srv/c", "named pipes"),
+        ("share add c path=srv/c", "absolute path"),
+        ("share add c path=/srv/b/c", "overlap"),
+        ("share add c path=/srv/c id=1001", "same id"),
+        ("share set büro id=7", "cannot change"),
+        ("share set büro encrypt=maybe", "true or false"),
+        ("share set büro encrypt+=true", "no list"),
+        ("share set büro hosts=pc7", "host names do not work"),
+        ("share set büro early_answers=on continuously_available=on", "can be lost"),
+        ("share remove c", "has no share 'c'"),
+        ("user add staff", "name of group"),
+        ("user add a/b", "no SMB client allows"),
+        ("user set bob groups+=staf", "no group 'staf'"),
+        ("group add g members=carol", "no user 'carol'"),
+        ("address add 10.0.0.50", "length of its prefix"),
+        ("server set  min_dialect=4", "3.1.1"),
+        ("domain set  winbind=true", "needs a keytab"),
+    ] {
+        assert!(table.run(command).unwrap_err().contains(cause), "{command}: {:?}", table.run(command));
+    }
+    let many = (0..1025).map(|number| format!("[[share]]\nname = 's{number}'\n")).collect::<Vec<_>>().concat();
+    for (text, cause) in [
+        ("", "has no record"),
+        ("\n[[share]]\nname = 'a'\nallow = [\"EXAMPLE\\staff\"]", "line 4"),
+        ("[[share]]\npath = '/srv/a'", "has no name"),
+        ("[[user]]\nname = 'a'\n[[user]]\nname = 'A'", "twice"),
+        ("[[user]]\nname = 'a'\nsid = 'S-1-5-21-1'\n[[user]]\nname = 'b'\nsid = 'S-1-5-21-1'", "same SID"),
+        ("[[share]]\nname = 'a'\nallow = 'bob'\n[[user]]\nname = 'carol'", "user or group 'bob'"),
+        (&many, "at most 1024"),
+    ] {
+        assert!(table.apply(text).unwrap_err().contains(cause), "{cause}: {:?}", table.apply(text));
+    }
+    assert_eq!(table.export(true), before);
+}
+
+#[test]
+fn removing_the_last_name_from_a_list_opens_the_share_to_nobody() {
+    let mut table = Table::after(&[
+        "user add bob",
+        "share add a path=/srv/a allow=BOB hosts=10.0.0.7",
+        "user remove bob",
+        "share set a hosts-=10.0.0.7",
+    ]);
+    table.run("user add bob password=x").unwrap();
+    let users = Users::default();
+    users.set_directory(std::sync::Arc::new(Accounts::new(table.0.catalog().clone(), None)));
+    let spec = |table: &Table| share_spec(&Record::find(table.0.catalog(), Kind::Share, "a").unwrap(), table.0.catalog()).unwrap();
+    assert!(!spec(&table).admits(&users.known("bob").unwrap()) && !spec(&table).admits_host(Some([10, 0, 0, 8].into())));
+    table.run("share set a allow+=bob").unwrap();
+    assert!(spec(&table).admits(&users.known("bob").unwrap()));
+    assert_eq!(table.list(Kind::Share, "a", "allow"), ["bob"]);
+}
+
+#[test]
+fn a_user_gets_the_sid_that_a_file_would_give() {
+    let table = Table::after(&["user add Jörg password=x"]);
+    let of_file = Users::parse("jörg:878d8014606cda29677a44efa1353fc7").unwrap().with_hashes().remove(0).sid;
+    let accounts = Accounts::new(table.0.catalog().clone(), None);
+    assert_eq!(accounts.account(&smb::domain::Query::Sid(of_file.clone())), Some(("Jörg".to_owned(), of_file, false)));
+}
+
+#[test]
+fn the_manual_has_every_key() {
+    let manual = [include_str!("../../../docs/catalog.md"), include_str!("../../../docs/configuration.md")].concat();
+    for (key, _) in Kind::OF_OPERATORS.iter().flat_map(|kind| kind.keys()) {
+        assert!(manual.contains(&format!("{key}`")) || manual.contains(&format!("\n{key} = ")), "{key}");
+    }
+}

@@ -277,9 +277,10 @@ fn merge(files: Vec<(String, pb::ReadNodeFilesResponse)>) -> Result<BTreeMap<Cat
                 record.name.clone_from(&known.name);
             }
             if *known != record {
+                let keys = record.kind.keys().iter().map(|(key, _)| *key).filter(|key| known.list(key) != record.list(key));
+                let (key, nodes) = (keys.chain(["name"]).next().unwrap_or_default(), nodes.join(" and "));
                 return Err(Refusal::Conflict(format!(
-                    "{record} differs between {} and {node}: make their files equal, as tenure doctor says",
-                    nodes.join(" and ")
+                    "the {key} of {record} differs between {nodes} and {node}: make their files equal"
                 )));
             }
             nodes.push(node.clone());

@@ -83,8 +83,7 @@ impl Collector for ShareMetrics {
         let mut family = encoder.encode_descriptor("share_request_seconds", help, None, MetricType::Histogram)?;
         for Share { name, totals, .. } in &self.0 {
             let seconds = |micros| Duration::from_micros(micros).as_secs_f64();
-            let buckets: Vec<(f64, u64)> =
-                LATENCY_BOUNDS_MICROS.map(seconds).into_iter().chain([f64::MAX]).zip(totals.latency).collect();
+            let buckets: Vec<(f64, u64)> = LATENCY_BOUNDS_MICROS.map(seconds).into_iter().zip(totals.latency).collect();
             let count = totals.latency.iter().sum();
             family.encode_family(&[("share", &**name)])?.encode_histogram::<[(&str, &str); 0]>(
                 seconds(totals.latency_micros),

@@ -29,6 +29,9 @@ const PROBE_WITHIN: Duration = Duration::from_secs(12);
 /// A node that waits for others says so in its log only after this time, since each start has such a moment.
 const QUIET_FOR: Duration = Duration::from_secs(10);
 
+/// So soon after a change of the catalog, the members' last answers may be from before it. A refusal is not final then.
+const SETTLES_WITHIN: Duration = Duration::from_secs(4);
+
 /// Shares that the node looks at at a time. Each look takes a thread, so that all of them at once would take one for each share.
 const LOOKS_AT_ONCE: usize = 4;
 /// A look that takes longer lets the next share have its turn, so that a share that hangs delays no other.
@@ -123,7 +126,9 @@ impl Supervisor<'_> {
         let (identity, history) = looked?;
         let established = history.is_established();
         self.slot.state.send_modify(|state| state.established = established);
-        let unserved = |undecided, problems| State { undecided, established, problems, ..State::default() };
+        let is_settling = self.slot.config().of_catalog && self.begun.elapsed() < SETTLES_WITHIN;
+        let unserved =
+            |undecided, problems| State { undecided: undecided || is_settling, established, problems, ..State::default() };
         let Some(members) = members else {
             self.report(unserved(true, vec!["the node belongs to no cluster yet".to_owned()]));
             return Ok(None);

@@ -195,7 +195,7 @@ fn a_file_that_is_too_large_or_missing_or_no_text_is_refused() {
 }
 
 fn sid_in(text: &str, name: &str) -> String {
-    Users::parse(text).unwrap().account_named(name).unwrap().sid
+    Users::parse(text).unwrap().account(&crate::domain::Query::of_name(name)).unwrap().1.to_string()
 }
 
 #[test]

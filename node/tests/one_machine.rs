@@ -1,4 +1,4 @@
-//! The quick start, as whoever reads it does it: every block of commands in `docs/quick-start.md`, in order, in one shell.
+//! The quick start, as whoever reads it does it: every block of commands in `docs/one-machine.md`, in order, in one shell.
 
 mod common;
 
@@ -12,7 +12,7 @@ const LIMIT: Duration = Duration::from_secs(180);
 
 #[test]
 fn the_quick_start_does_what_it_says() {
-    let document = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/quick-start.md");
+    let document = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/one-machine.md");
     let document = std::fs::read_to_string(document).expect("the quick start is there");
     // Nobody else listens on this address, so its ports are free.
     let [.., high, low] = std::process::id().to_be_bytes();
