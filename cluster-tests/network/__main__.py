@@ -15,20 +15,21 @@ import domain
 import joining
 import linux
 import pool
+import scale
 import speed
 import torture
 import witness
 import writer
 from harness.runner import checks_in, main
 
-GROUPS = {module.__name__: module for module in (pool, alternatives, linux, domain, witness, joining, catalog, access, torture, speed)}
+GROUPS = {module.__name__: module for module in (pool, alternatives, linux, domain, witness, joining, catalog, access, torture, speed, scale)}
 
 parser = argparse.ArgumentParser(prog="network", description=__doc__)
 parser.add_argument("what", nargs="+", choices=GROUPS, help="groups of checks")
 parser.add_argument("--programs", type=Path, default=Path("target/debug"), help="the folder that cargo has built into")
 parser.add_argument("--only", default="", help="only checks with this in their name")
 parser.add_argument("--rounds", type=int, default=1, help="how often each fault is timed; from 20 on the pool has to reach its bars")
-parser.add_argument("--page", type=Path, help="write the figures of `speed` into this page, such as docs/performance.md")
+parser.add_argument("--page", type=Path, help="write the figures of `speed` and `scale` into this page, such as docs/performance.md")
 arguments = parser.parse_args()
 if arguments.page and Path(os.environ.get("TENURE_BINARY", arguments.programs / "tenure")).resolve().parent.name != "release":
     parser.error("--page publishes figures of the profile `release` only: give --programs target/release")

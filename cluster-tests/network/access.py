@@ -1,6 +1,7 @@
 """Who may use a share, required encryption, the audit log, and what operators see of clients."""
 
 import json
+import os
 import re
 from functools import partial
 
@@ -14,8 +15,9 @@ from administered import (
     smbclient,
 )
 from directory import has, output
-from harness.client import CREATE, OK, status
-from harness.host import equal, logged, run, until
+from harness.client import CREATE, NOT_FOUND, OK, status
+from harness.host import PATIENCE, equal, logged, run, until
+from harness.persistent import PersistentWriter
 from machines import NODES, on, page
 
 ACCESS_DENIED, SHARE_DELETED, FILE_CLOSED = 0xC0000022, 0xC00000C9, 0xC0000128
@@ -146,3 +148,40 @@ def check_sessions_metrics_and_closing_an_open() -> None:
         has(cluster.do("file", "close", opened, "--yes"), r"share\a is closed")
         equal((status(file.read), connect(logon(3), "share").get("a")), (FILE_CLOSED, b"12345"))
         cluster.refused("no node", "file", "close", opened, "--yes")
+
+
+def check_an_open_that_waits_for_its_client_can_be_closed() -> None:
+    with Administered() as cluster:
+        owner = PersistentWriter(cluster.share, "10.0.0.2")
+        owner.open().connection.transport.close()
+        until("the client is gone", lambda: not cluster.json("session", "list")["sessions"])
+        other = connect(logon(3), "share")
+        assert status(other.get, owner.path.name) != OK
+        (opened,) = re.findall(r'"open": "(o\d+)"', cluster.do("file", "who", owner.path, "-o", "json"))
+        has(cluster.do("file", "close", opened, "--yes", through=3), owner.path.name)
+        equal((status(other.get, owner.path.name), status(owner.open)), (OK, NOT_FOUND))
+
+
+def check_a_gap_in_the_audit_log_is_recorded() -> None:
+    with Administered() as cluster:
+        cluster.add_share("seen", "audit=true", "read_only=true")
+        os.mkfifo(pipe := cluster.own / "pipe")
+        cluster.running[1].terminate()
+        cluster.running[1].wait(PATIENCE)
+        cluster.start(1, "sh", "-c", f'exec "$@" 2> {pipe}', "sh")
+        with pipe.open() as log:
+            until("the node serves", lambda: page(1, "/readyz/shares"))
+            # Nobody reads the log, and each refusal takes 4 KiB of it.
+            client, long, requests = connect(logon(1), "seen"), "\\".join(["x" * 250] * 16), 2400
+            for _ in range(requests):
+                equal(status(client.put, long, b""), ACCESS_DENIED)
+            cluster.do("group", "add", "staff")
+            seen, lost, others = 0, 0, ""
+            while seen + lost < requests:
+                line = log.readline()
+                seen += 'action="open"' in line
+                lost += sum(map(int, re.findall(r'action="gap" dropped=(\d+)', line)))
+                others += "" if "share_audit" in line else line
+            equal((seen + lost, lost > 0), (requests, True))
+            has(others, "add group 'staff'")
+            has(page(1, "/metrics"), f"tenure_audit_lines_dropped_total {lost}")

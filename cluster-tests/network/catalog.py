@@ -17,7 +17,7 @@ from administered import (
 from directory import has
 from harness.client import CREATE, OK, status
 from harness.host import PATIENCE, equal, folder, run, start, until
-from machines import NODES, POOL, V4, holders, on, page
+from machines import NODES, POOL, V4, Cluster, holders, on, page
 from smbprotocol.exceptions import SMBException
 from writer import Writer
 
@@ -210,3 +210,15 @@ def check_a_cluster_in_plain_text_takes_no_secrets() -> None:
         run(cluster.program, "group", "add", "staff", "--timeout", "30s")
         for endpoint, why in (("127.0.0.1", "the cluster talks plain text"), ("10.0.0.100", "would go to 10.0.0.100:7101 in plain text")):
             has(run("sh", "-c", f"! echo secret | {cluster.program} user add bob -e {endpoint}:7101 2>&1"), why)
+
+
+def check_the_catalog_waits_for_its_rule_level() -> None:
+    with Cluster("") as cluster:
+        cluster.edit(3, "members =", "rule_level = 8\nmembers =")
+        cluster.settle()
+        has(cluster.tenure("group", "add", "staff").stderr, "needs rule level 9, but the cluster follows level 8")
+        has(smbclient("share", node=3), WORKS)
+        cluster.edit(3, "rule_level = 8", "")
+        with cluster.fault("stop", 3):
+            pass
+        until("the change is made", lambda: cluster.tenure("group", "add", "staff").returncode == 0)

@@ -77,9 +77,7 @@ fn place(asked: &UserFile, remote: &Remote, wants_catalog: bool) -> Result<Place
     } else {
         let node = LocalNode::read(&asked.config);
         match (&node.users, &node.fault) {
-            (Some(users), _) if node.data.as_deref().is_none_or(|data| !crate::kept::files_imported(data)) => {
-                UsersFile::new(users.clone(), node.data.as_deref())
-            }
+            (Some(users), _) if file_counts(&node) => UsersFile::new(users.clone(), node.data.as_deref()),
             // An operator's own machine has no node.
             (None, Some(fault)) if asked.config != Path::new(DEFAULT_FILE) || asked.config.exists() => {
                 return Err(Failure::Usage(format!(
@@ -90,6 +88,18 @@ fn place(asked: &UserFile, remote: &Remote, wants_catalog: bool) -> Result<Place
         }
     };
     if wants_catalog { Err(needs_catalog()) } else { Ok(Place::File(file)) }
+}
+
+/// True unless the node has noted in its data folder that the catalog has replaced its file of users.
+fn file_counts(node: &LocalNode) -> bool {
+    let Some(data) = &node.data else { return true };
+    if data.read_dir().is_err_and(|error| error.kind() == std::io::ErrorKind::PermissionDenied) {
+        eprintln!(
+            "tenure: cannot look into {}, so the command uses the file of users. After tenure import files that has no effect: run it as root",
+            data.display()
+        );
+    }
+    !crate::kept::files_imported(data)
 }
 
 fn needs_catalog() -> Failure {

@@ -180,14 +180,14 @@ where
 }
 
 async fn serve_routes<C: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static>(
-    routes: Routes,
+    further: Routes,
     incoming: impl Stream<Item = io::Result<C>>,
     coordinator: Coordinator,
     options: ServeOptions,
     shutdown: CancellationToken,
 ) -> Result<(), ServeError> {
     let drain = options.drain;
-    let router = router(routes, &coordinator, &options, &shutdown).await?;
+    let router = router(further, &coordinator, &options, &shutdown).await?;
     let proving = prove(&coordinator, &options, &shutdown);
     let mut serving = std::pin::pin!(router.serve_with_incoming_shutdown(incoming, shutdown.clone().cancelled_owned()));
     tokio::select! {

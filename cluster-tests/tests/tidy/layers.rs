@@ -20,6 +20,7 @@ const ORDER: [&str; 19] = [
     "handler",
     "dispatch",
     "accept",
+    "clients",
     "server",
     "client",
     "fuzz",

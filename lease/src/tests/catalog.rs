@@ -99,5 +99,11 @@ fn the_stored_form_stays() {
     let orders = change(7, 0, [("a", Some(b"record".to_vec()))]).into_orders().unwrap();
     let written = format!("{:02x?}", orders[0].clone().into_bytes()).replace([' ', ',', '[', ']'], "");
     apply(&mut state, orders);
-    assert_eq!((written.as_str(), state.hash().to_string().as_str()), ("GOLDEN", "HASH"));
+    assert_eq!(
+        (written.as_str(), state.hash().to_string().as_str()),
+        (
+            "0a3209070000000000000020012a1c0a1a0a1001a96faf705af16834e6c632b61e964e12067265636f72643182b314f909295e25",
+            "5cb6cd3e18ece32999445d32d22e0877"
+        )
+    );
 }

@@ -25,11 +25,11 @@ impl Draft {
     pub(super) fn set_members(&mut self, group: &str, how: How, names: &[String]) -> Result<(), Refusal> {
         let mut users = Vec::new();
         if how == How::Replace {
-            let named: BTreeSet<String> = names.iter().map(|name| case::fold(name)).collect();
+            let staying: BTreeSet<String> = names.iter().map(|name| case::fold(name)).collect();
             users.extend(
                 self.members(group)
                     .into_iter()
-                    .filter(|user| !named.contains(&case::fold(&user.name)))
+                    .filter(|user| !staying.contains(&case::fold(&user.name)))
                     .map(|user| (user, How::Take)),
             );
         }

@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use crate::catalog::Kind;
+
 /// Why the node does not start with this configuration. Each text says where and, if it can be known, what to write instead.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ConfigError {
@@ -14,7 +16,7 @@ pub(crate) enum ConfigError {
         why: String,
     },
     /// A key that does not exist.
-    #[error("{}:{line}: there is no key '{key}'{}", file.display(), near.as_ref().map(|near| format!("; did you mean '{near}'?")).unwrap_or_default())]
+    #[error("{}:{line}: there is no key '{key}'{}", file.display(), advice(key, near.as_deref()))]
     UnknownKey {
         /// The file.
         file: PathBuf,
@@ -89,4 +91,15 @@ impl ConfigError {
             ConfigError::Missing { .. } | ConfigError::Nowhere { .. } | ConfigError::Relation(_) => false,
         }
     }
+}
+
+/// What to do about an unknown key.
+fn advice(key: &str, near: Option<&str>) -> String {
+    let of_catalog = [("share.", Kind::Share, "share set NAME"), ("smb.", Kind::Server, "server set")].into_iter().find_map(
+        |(table, kind, command)| {
+            let (key, _) = kind.keys().iter().find(|(known, _)| key.strip_prefix(table) == Some(known))?;
+            Some(format!("; it is a key of the cluster's catalog: tenure {command} {key}=VALUE, as docs/catalog.md says"))
+        },
+    );
+    of_catalog.or_else(|| near.map(|near| format!("; did you mean '{near}'?"))).unwrap_or_default()
 }

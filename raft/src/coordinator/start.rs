@@ -79,14 +79,9 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
     tasks.spawn(stop.clone().run_until_cancelled_owned(pace.clone().follow(raft.clone())));
     let rules = parts.rules(Arc::clone(&transport));
     tasks.spawn(rules.clone().keep(proposer.clone(), config.request_timeout, stop.clone()));
-    let peer = PeerEndpoint {
-        raft: raft.clone(),
-        proposer: proposer.clone(),
-        leadership: leadership.clone(),
-        snapshots,
-        heard,
-        pace,
-        rule_level: rules.level,
+    let peer = {
+        let (raft, proposer, leadership) = (raft.clone(), proposer.clone(), leadership.clone());
+        PeerEndpoint { raft, proposer, leadership, snapshots, heard, pace, rule_level: rules.level }
     };
     Ok(Inner {
         config,

@@ -52,7 +52,7 @@ impl ShareSource for Source {
                     return;
                 }
             }
-            std::future::pending().await
+            std::future::pending::<()>().await;
         })
     }
 
@@ -149,7 +149,7 @@ impl CatalogNode {
                         share = own.name,
                         of_catalog = rival.name,
                         "a share of the node's file is ignored: one of the catalog has its name, id or folder"
-                    )
+                    );
                 })
                 .is_none()
         });

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use lease::ServerId;
+use lease::ServerInfo;
 use raft::types::NodeId;
 use raft::{Consistency, MemberStatus};
 use rpc::client::AdminError;
 use rpc::proto::v1 as pb;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 use super::CatalogNode;
@@ -19,6 +19,8 @@ use crate::catalog::{Draft, Kind, Record, Refusal};
 const ANSWER_WITHIN: Duration = Duration::from_secs(12);
 /// How long it waits for a member that serves none. That member catches up before it serves again.
 const IDLE_ANSWER_WITHIN: Duration = Duration::from_millis(300);
+/// A member that is cut off has stopped serving after this time.
+const STOPS_WITHIN: Duration = Duration::from_secs(8);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Warnings about shares in one answer.
 const PROBLEMS_MAX: usize = 50;
@@ -38,7 +40,11 @@ impl CatalogNode {
     }
 
     /// Repeats a call to a member until that answers, or its SMB server has left the table.
-    async fn ask<T, F: Future<Output = Result<T, AdminError>>>(&self, node: NodeId, call: impl Fn() -> F) -> Heard<T> {
+    async fn ask<T, F: Future<Output = Result<T, AdminError>>>(
+        &self,
+        (node, members): (NodeId, &Arc<[NodeId]>),
+        call: impl Fn() -> F,
+    ) -> Heard<T> {
         let answered = async {
             loop {
                 match call().await {
@@ -50,7 +56,8 @@ impl CatalogNode {
         };
         let idle = async {
             sleep(IDLE_ANSWER_WITHIN).await;
-            while self.may_serve(node).await {
+            let begun = Instant::now();
+            while self.may_serve(node, Arc::clone(members), begun.elapsed() < STOPS_WITHIN).await {
                 sleep(RETRY_PAUSE).await;
             }
         };
@@ -64,9 +71,18 @@ impl CatalogNode {
     }
 
     /// True while the table counts the member's SMB server as alive. By default that server has the member's number.
-    async fn may_serve(&self, node: NodeId) -> bool {
-        let (server, coordinator) = (ServerId::new(node.get()), self.coordinator.clone());
-        let is_alive = move |state: &lease::State| state.servers().any(|known| known.id == server && known.until.is_some());
+    ///
+    /// If the table knows no such server, `smb.server` may name another. With `any_other`, each server that has no member's number counts then.
+    async fn may_serve(&self, node: NodeId, members: Arc<[NodeId]>, any_other: bool) -> bool {
+        let coordinator = self.coordinator.clone();
+        let is_alive = move |state: &lease::State| {
+            let is_of = |server: &ServerInfo, node: NodeId| server.id.get() == node.get();
+            let is_other = |server: ServerInfo| server.until.is_some() && !members.iter().any(|member| is_of(&server, *member));
+            state
+                .servers()
+                .find(|server| is_of(server, node))
+                .map_or_else(|| any_other && state.servers().any(is_other), |own| own.until.is_some())
+        };
         // In a task of its own, because openraft logs an error for a question that is given up.
         !matches!(tokio::spawn(async move { coordinator.read(Consistency::Stale, is_alive).await }).await, Ok(Ok(false)))
     }
@@ -78,15 +94,17 @@ impl CatalogNode {
         let (files_imported, replaced) = (draft.files_imported(), draft.replaced_shares());
         let (request, others) =
             (&pb::CheckChangeRequest { records, files_imported, replaced }, &self.others.clone().within(ANSWER_WITHIN));
+        let members = self.members().await?;
+        let ids = &members.iter().map(|member| member.node).collect();
         let ask = |member: MemberStatus| async move {
             let heard = if member.node == self.config.node {
                 Heard::Answer(self.check_change(request.clone()).await)
             } else {
-                self.ask(member.node, || others.check_change(&member.member.address, request.clone())).await
+                self.ask((member.node, ids), || others.check_change(&member.member.address, request.clone())).await
             };
             if let Heard::Answer(answer) = heard { Some((member.node, answer)) } else { None }
         };
-        let answers: Vec<_> = join_all(self.members().await?.into_iter().map(ask)).await.into_iter().flatten().collect();
+        let answers: Vec<_> = join_all(members.into_iter().map(ask)).await.into_iter().flatten().collect();
         if let Some((node, answer)) = answers.iter().find(|(_, answer)| !answer.refusal.is_empty()) {
             return Err(Refusal::Conflict(format!("on {node}, {}", answer.refusal)).into());
         }
@@ -100,16 +118,17 @@ impl CatalogNode {
     /// Waits until each member follows the catalog, or serves no client. Returns their problems, and the members that may lag behind.
     pub(super) async fn await_members(&self, request: pb::AwaitCatalogRequest) -> (Vec<String>, Vec<String>) {
         let (request, others) = (&request, &self.others.clone().within(ANSWER_WITHIN));
+        let Ok(members) = self.members().await else { return (Vec::new(), vec!["another node".to_owned()]) };
+        let ids = &members.iter().map(|member| member.node).collect();
         let ask = |member: MemberStatus| async move {
             let heard = if member.node == self.config.node {
                 self.await_catalog(request.clone()).await.map_or(Heard::Silent, Heard::Answer)
             } else {
-                self.ask(member.node, || others.await_catalog(&member.member.address, request.clone())).await
+                self.ask((member.node, ids), || others.await_catalog(&member.member.address, request.clone())).await
             };
             (member.node, heard)
         };
         let (mut problems, mut lagging) = (Vec::new(), Vec::new());
-        let Ok(members) = self.members().await else { return (problems, vec!["the other nodes".to_owned()]) };
         for (node, heard) in join_all(members.into_iter().map(ask)).await {
             match heard {
                 Heard::Answer(answer) => problems.extend(answer.problems.into_iter().map(|problem| format!("{node} {problem}"))),

@@ -48,7 +48,7 @@ impl CatalogNode {
             };
             match work.await {
                 Err(problem) if logged.as_ref() != Some(&problem) => {
-                    tracing::warn!("{}; the node tries again", logged.insert(problem))
+                    tracing::warn!("{}; the node tries again", logged.insert(problem));
                 }
                 Err(_) | Ok(()) => {}
             }

@@ -129,10 +129,10 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
         let looks = super::looks(verb) || super::is_of_nodes(verb);
         match service {
             "tenure.v1.AdminService" | "tenure.v1.CatalogService" | "tenure.v1.FileServerService" => {
-                assert!(operators && members == looks, "{call}")
+                assert!(operators && members == looks, "{call}");
             }
             "tenure.v1.LeaseService" | "tenure.v1.MemberService" | "tenure.peer.v1.PeerService" => {
-                assert!(members && !operators, "{call}")
+                assert!(members && !operators, "{call}");
             }
             _ => assert!(members && operators, "{call}"),
         }
