@@ -33,6 +33,7 @@ pub(crate) use near::nearest;
 pub(crate) use overrides::{Overrides, suspicious_variables};
 use place::Place;
 pub(crate) use place::is_address;
+pub(crate) use read::invisible_character;
 pub(crate) use share::NamedShare;
 use share::Share;
 pub(crate) use smb::Smb;

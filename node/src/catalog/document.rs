@@ -8,6 +8,7 @@ use rpc::proto::v1 as pb;
 use toml::Value;
 
 use super::{Kind, Record, Refusal, Type, quoted};
+use crate::config::invisible_character;
 
 /// The size limit of a document, in bytes.
 pub(crate) const BYTES_MAX: usize = 64 << 20;
@@ -138,5 +139,6 @@ fn no_toml(text: &str, error: &toml::de::Error) -> Refusal {
         line if line.contains(['“', '”', '„', '‘', '’']) => "use straight quotation marks, as in name = \"projects\"",
         _ => EXAMPLE,
     };
+    let advice = invisible_character(line).unwrap_or_else(|| advice.to_owned());
     Refusal::Invalid(format!("line {} of the file is no TOML ({}); {advice}", number + 1, error.message().trim()))
 }

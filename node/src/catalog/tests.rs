@@ -143,6 +143,7 @@ fn a_wrong_change_is_refused_with_its_cause() {
     for (text, cause) in [
         ("", "has no record"),
         ("\n[[share]]\nname = 'a'\nallow = [\"EXAMPLE\\staff\"]", "line 4"),
+        ("[[share]]\nname =\u{a0}'a'", "U+00A0"),
         ("[[share]]\npath = '/srv/a'", "has no name"),
         ("[[user]]\nname = 'a'\n[[user]]\nname = 'A'", "twice"),
         ("[[user]]\nname = 'a'\nsid = 'S-1-5-21-1'\n[[user]]\nname = 'b'\nsid = 'S-1-5-21-1'", "same SID"),

@@ -19,6 +19,12 @@ const QUOTES: [char; 8] = ['"', '\'', '“', '”', '„', '‘', '’', '`'];
 /// Characters without width, which cannot be seen and are no spaces.
 const UNSEEN: [char; 5] = ['\u{200b}', '\u{200c}', '\u{200d}', '\u{2060}', '\u{feff}'];
 
+/// Advice for a line with a character such as the no-break space, which text copied from a web page often has.
+pub(crate) fn invisible_character(line: &str) -> Option<String> {
+    let unseen = line.chars().find(|char| (char.is_whitespace() && !char.is_ascii()) || UNSEEN.contains(char))?;
+    Some(format!("the line has a character that cannot be seen (U+{:04X}): type it again", u32::from(unseen)))
+}
+
 /// Where something is wrong.
 struct Source<'a> {
     path: &'a Path,
@@ -129,9 +135,8 @@ impl Source<'_> {
         let place = error.span().map_or(0, |span| span.start);
         let mut why = error.message().trim().replace('\n', ", ");
         let line = self.text.lines().nth(self.line_of(place) - 1).unwrap_or_default();
-        // Copied from a page: it looks like a space, and is none.
-        if let Some(unseen) = line.chars().find(|char| (char.is_whitespace() && !char.is_ascii()) || UNSEEN.contains(char)) {
-            why = format!("{why}; the line has a character that cannot be seen (U+{:04X}): type it again", u32::from(unseen));
+        if let Some(advice) = invisible_character(line) {
+            why = format!("{why}; {advice}");
         } else if let Some(meant) = self.quoted(line) {
             why = format!("{why}; write {meant}");
         }

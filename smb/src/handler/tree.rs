@@ -43,7 +43,9 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
     };
     let connected = session.connect_tree(target, context.life.config.limits.trees_per_session_max);
     let tree = connected.inspect_err(|_| context.connection.refuse(Refusal::TreesPerSession, "too many tree connects"))?;
-    tree.encrypts.store(body.flags.contains(ShareFlags::ENCRYPT_DATA), Ordering::Relaxed);
+    let encrypts = body.flags.contains(ShareFlags::ENCRYPT_DATA);
+    tree.encrypts.store(encrypts, Ordering::Relaxed);
+    session.usage.note_request(false, encrypts);
     if let Addressed::Sync { tree_id, .. } = &mut context.header.target {
         *tree_id = tree.id;
     }

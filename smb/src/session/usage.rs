@@ -29,7 +29,7 @@ impl Usage {
         self.told_to_encrypt.store(told_to_encrypt, Relaxed);
     }
 
-    /// Notes how a request for a file was protected.
+    /// Notes how a request for a file was protected, or has to be.
     pub(crate) fn note_request(&self, signed: bool, sealed: bool) {
         for (flag, is) in [(&self.signs, signed), (&self.encrypts, sealed)] {
             if is && !flag.load(Relaxed) {

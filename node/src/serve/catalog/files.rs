@@ -240,11 +240,15 @@ impl CatalogNode {
             files.map(|files| (member.node.to_string(), files)).map_err(unread)
         };
         let files = join_all(self.members().await?.into_iter().map(read)).await.into_iter().collect::<Result<Vec<_>, _>>()?;
-        let warnings = files
+        let mut warnings: Vec<String> = files
             .iter()
             .flat_map(|(node, files)| files.warnings.iter().map(move |warning| format!("on {node}, {warning}")))
             .collect();
-        for record in aside(move || merge(files)).await??.into_values() {
+        let records = aside(move || merge(files)).await??;
+        if records.is_empty() {
+            warnings.push("the nodes' files have no share, user or address; after the import, none in them counts".to_owned());
+        }
+        for record in records.into_values() {
             if draft.get(record.kind, &record.name).is_none() {
                 draft.put(record);
             }
