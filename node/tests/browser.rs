@@ -74,7 +74,7 @@ fn a_browser_shows_the_page_and_has_nothing_to_complain_of() {
     let browse = |what: &str| browse(&profile, "1100,1500", what, &format!("http://{page}/"));
     let shown = browse("--dump-dom");
     assert!(shown.contains("Healthy: n1 leads") && shown.contains(">n1</td>"), "{shown}");
-    assert!(shown.contains("<h1 class=\"warning\">"), "one node alone survives no failure: {shown}");
+    assert!(shown.contains("<p id=\"summary\" class=\"warning\">"), "one node alone survives no failure: {shown}");
     // The script has asked for the page again by now, and was answered.
     assert!(shown.contains("id=\"silent\" class=\"bad\" role=\"status\" hidden"), "{shown}");
     browse(&format!("--screenshot={}", picture.display()));

@@ -3,7 +3,7 @@
 use super::tree::{Source, none, sources};
 
 /// The modules of the crate `smb`. Each may import only those before it.
-const ORDER: [&str; 19] = [
+const ORDER: [&str; 20] = [
     "limits",
     "admission",
     "buffers",

@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 
 use lease::{CATALOG_SINCE, Command, Entry, LogTime, State};
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
 use rpc::proto::v1 as pb;
 use smb::auth::{Directory as _, Users};
 
@@ -86,6 +89,31 @@ fn an_export_changes_nothing_and_makes_an_equal_catalog() {
     {
         assert!(text.contains(part), "{part} is not in {text}");
     }
+}
+
+#[test]
+fn after_random_commands_an_export_makes_an_equal_catalog() {
+    const NAMES: [&str; 9] = ["a", "A", "b", "ß", "a,b", "@a", "S-1-1-0", "administrators", "10.0.0.1/8"];
+    const VALUES: [&str; 14] =
+        ["", "a", "b,A", "ß", "yes", "0", "7", "/srv/a", "/srv/b/..", "S-1-5-21-1-2-3-4", "::/0", "3.0", "2s", "\"\n'\\"];
+    let mut accepted = 0;
+    for seed in 0..40 {
+        let (mut random, mut table) = (StdRng::seed_from_u64(seed), Table::new());
+        for _ in 0..100 {
+            let kind = Kind::OF_OPERATORS.choose(&mut random).unwrap();
+            let key = kind.keys().choose(&mut random).unwrap().0;
+            let mut one = |words: &[&'static str]| *words.choose(&mut random).unwrap();
+            let (verb, name) = (one(&["add", "add", "set", "set", "remove"]), if kind.is_single() { "" } else { one(&NAMES) });
+            let command = format!("{} {verb} {name} {key}{}{}", kind.name(), one(&["=", "=", "=", "+=", "-="]), one(&VALUES));
+            if table.run(&command).is_ok_and(|differences| differences > 0) {
+                let (text, mut copy) = (table.export(true), Table::new());
+                assert_eq!(table.apply(&text), Ok(0), "seed {seed}, after {command}: {text}");
+                assert_eq!(copy.apply(&text).map(|_| copy.export(true)), Ok(text), "seed {seed}, after {command}");
+                accepted += 1;
+            }
+        }
+    }
+    assert!(accepted > 100, "only {accepted} commands have changed the catalog");
 }
 
 #[test]

@@ -286,8 +286,11 @@ async fn reflection_lists_every_service() {
         "grpc.reflection.v1.ServerReflection",
         "tenure.peer.v1.PeerService",
         "tenure.v1.AdminService",
+        "tenure.v1.CatalogService",
+        "tenure.v1.FileServerService",
         "tenure.v1.FileService",
         "tenure.v1.LeaseService",
+        "tenure.v1.MemberService",
         "tenure.v1.ShareService",
     ];
     assert_eq!(names, expected);

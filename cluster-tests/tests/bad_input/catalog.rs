@@ -1,0 +1,56 @@
+//! Requests to the services of the catalog that no command of `tenure` would send.
+
+use anyhow::{Context as _, Result, ensure};
+use cluster_tests::cluster::{Cluster, Options};
+use rpc::proto::v1;
+use rpc::proto::v1::catalog_service_client::CatalogServiceClient;
+use rpc::proto::v1::change_catalog_request::Change;
+use rpc::proto::v1::file_server_service_client::FileServerServiceClient;
+use rpc::proto::v1::member_service_client::MemberServiceClient;
+use tonic::{Code, Status};
+
+fn record(kind: &str, name: &str, key: &str, values: &[&str]) -> v1::CatalogRecord {
+    let setting = v1::CatalogSetting { key: key.to_owned(), values: values.iter().map(|value| (*value).to_owned()).collect() };
+    v1::CatalogRecord { kind: kind.to_owned(), name: name.to_owned(), settings: vec![setting] }
+}
+
+fn is_refused<T>(answer: Result<T, Status>, code: Code, cause: &str) -> Result<()> {
+    let refusal = answer.err().with_context(|| format!("{cause}: was accepted"))?;
+    ensure!(refusal.code() == code && refusal.message().contains(cause), "{cause}: {refusal:?}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_request_without_sense_is_refused_and_leaves_the_catalog_alone() -> Result<()> {
+    let cluster = Cluster::start(Options { nodes: 1, ..Options::default() }).await?;
+    let mut catalog = CatalogServiceClient::connect(cluster.endpoint(0)).await?;
+    let request = |change| v1::ChangeCatalogRequest { change, ..Default::default() };
+    let nothing = || request(Some(Change::Set(record("server", "", "encrypt", &["false"]))));
+    let before = catalog.change_catalog(nothing()).await?.into_inner().version;
+    for (change, cause) in [
+        (None, "change"),
+        (Some(Change::Add(v1::CatalogRecord::default())), "kind"),
+        // Only the nodes write these two kinds.
+        (Some(Change::Set(record("authority", "", "key", &["x"]))), "kind"),
+        (Some(Change::Add(record("token", "a", "until", &["1"]))), "kind"),
+        (Some(Change::Add(record("share", "", "comment", &["x"]))), "name"),
+        (Some(Change::Add(record("share", "a", "", &["x"]))), "key"),
+        (Some(Change::Add(record("share", "a", "audit", &["true", "false"]))), "audit"),
+        (Some(Change::Add(record("share", "a", "path", &["/srv/a\0b"]))), "path"),
+        (Some(Change::Document("\0".to_owned())), "line 1"),
+    ] {
+        is_refused(catalog.change_catalog(request(change)).await, Code::InvalidArgument, cause)?;
+    }
+    for (kind, page_token, cause) in [("authority", "", "kind"), ("user", "0", "page_token"), ("user", "z", "page_token")] {
+        let read = v1::ReadCatalogRequest { kind: kind.to_owned(), page_token: page_token.to_owned(), ..Default::default() };
+        is_refused(catalog.read_catalog(read).await, Code::InvalidArgument, cause)?;
+    }
+    let close = v1::CloseOpenRequest { open: u64::MAX, reason: String::new() };
+    is_refused(FileServerServiceClient::connect(cluster.endpoint(0)).await?.close_open(close).await, Code::NotFound, "open")?;
+    let orders = v1::EnterOrdersRequest { orders: vec![vec![0xff; 9]] };
+    let entered = MemberServiceClient::connect(cluster.endpoint(0)).await?.enter_orders(orders).await;
+    is_refused(entered, Code::InvalidArgument, "orders")?;
+    ensure!(catalog.change_catalog(nothing()).await?.into_inner().version == before);
+    cluster.done();
+    Ok(())
+}
