@@ -15,6 +15,7 @@ import early
 import faults
 import folders
 import hangs
+import moving
 import rolling
 import speed
 import trouble
@@ -29,7 +30,7 @@ NO_RESERVED_ROOM = "smb2.durable-open.alloc-size  the file system does not repor
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="file-systems", description=__doc__)
-    parser.add_argument("what", nargs="+", choices=["folders", "faults", "hangs", "early", "rolling", "given", *FILE_SYSTEMS], help="file systems, the `given` mounts, or the checks of a share's folder, of faults, of storage that hangs, of early answers or of a rolling upgrade")
+    parser.add_argument("what", nargs="+", choices=["folders", "faults", "hangs", "early", "rolling", "samba", "samba-gluster", "samba-ceph", "given", *FILE_SYSTEMS], help="file systems, the `given` mounts, or the checks of a share's folder, of faults, of storage that hangs, of early answers, of a rolling upgrade or of the move from Samba")
     parser.add_argument("--programs", type=Path, default=Path("target/debug"), help="the folder that cargo has built into")
     parser.add_argument("--only", default="", help="only checks with this in their name")
     parser.add_argument("--kills", type=int, metavar="SECONDS", help="also kill nodes under load for so long")
@@ -98,6 +99,8 @@ def early_checks() -> Checks:
 def all_checks(arguments: argparse.Namespace) -> Checks:
     groups = {"folders": iter(checks_in(folders)), "faults": iter(checks_in(faults)), "hangs": iter(checks_in(hangs)), "early": early_checks(), "rolling": rolling.checks(arguments.upgrade_from)}
     for what in arguments.what:
+        if what.startswith("samba"):
+            groups[what] = moving.checks(FILE_SYSTEMS[what.partition("-")[2] or "local"]()[0] / "moved")
         for name, check in groups.get(what) or checks_on(arguments.mounts if what == "given" else FILE_SYSTEMS[what](), arguments):
             yield f"{what}: {name}", check
 

@@ -61,7 +61,7 @@ pub(crate) fn certificates(folder: Option<&Path>) -> Result<Option<Tls>, Failure
 }
 
 /// The cluster that a command is for. On a machine that `tenure init` or `tenure join` has set up, that is its own by default.
-fn cluster(remote: &Remote) -> Result<Admin, Failure> {
+pub(crate) fn cluster(remote: &Remote) -> Result<Admin, Failure> {
     let remote = with_defaults_of(&LocalNode::of_machine(), remote, false);
     if let Some(folder) =
         remote.tls.as_deref().filter(|folder| folder.ends_with(Path::new("tls").join(crate::authority::OPERATOR_FOLDER)))

@@ -8,6 +8,8 @@ pub(crate) mod document;
 mod draft;
 mod edit;
 mod keys;
+mod nesting;
+mod permissions;
 mod record;
 mod shares;
 #[cfg(test)]
@@ -18,9 +20,10 @@ pub(crate) use accounts::{Accounts, user_record};
 pub(crate) use difference::differences;
 pub(crate) use draft::Draft;
 pub(crate) use keys::{Kind, Type};
+pub(crate) use nesting::folder_of;
 pub(crate) use record::Record;
 pub(crate) use shares::{address_of, overlap, server_rules, share_record, share_spec};
-pub(crate) use values::{from_hex, hex};
+pub(crate) use values::{dialect, from_hex, hex, network};
 
 /// Why a change was refused, as a sentence for operators. It never has a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

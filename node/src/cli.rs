@@ -22,7 +22,9 @@ use crate::config::{Id, Period};
 pub(crate) use value::FileName;
 use value::{caching, client, endpoint, file_name, key, server};
 
-pub(crate) use catalog::{AddressAdd, Apply, Changing, DomainSet, Export, Group, Import, Share, setting};
+pub(crate) use catalog::{
+    AddressAdd, Apply, Changing, Convert, DomainSet, Export, ExportTo, Group, Import, Share, SomeShares, setting,
+};
 pub(crate) use cert::{Cert, CertInit, CertIssue};
 pub(crate) use chaos::{Chaos, Fault};
 pub(crate) use cluster::{Address, AddressMove, Break, Bundle, Node, NodeOne, Server, StatusArgs, Upgrade, Watch};
@@ -80,6 +82,9 @@ pub(crate) enum Verb {
     /// Move records from elsewhere into the catalog
     #[command(subcommand)]
     Import(Import),
+    /// Convert the metadata that another server has stored with the files
+    #[command(subcommand)]
+    Convert(Convert),
     /// List the sessions of SMB clients on all nodes
     #[command(subcommand)]
     Session(Session),

@@ -18,6 +18,7 @@ mod kept;
 mod ledger;
 mod nodes;
 mod output;
+mod samba;
 mod serve;
 mod setup;
 mod stage;
@@ -81,6 +82,7 @@ fn run(verb: Verb) -> Result<(), Failure> {
         Verb::Export(asked) => ask(admin::export(&asked)),
         Verb::Apply(asked) => ask(admin::apply(&asked)),
         Verb::Import(verb) => ask(admin::import(&verb)),
+        Verb::Convert(cli::Convert::Samba(shares)) => ask(samba::convert(&shares, smb::samba::Direction::FromSamba)),
         Verb::Session(verb) => ask(admin::session(&verb)),
         Verb::Serve(serve) => serve::run(*serve),
         Verb::Status(asked) => ask(admin::status(&asked)),

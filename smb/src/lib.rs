@@ -27,10 +27,11 @@ pub use clients::{Clients, DIALECT_NAMES};
 pub use config::Config;
 pub use limits::{Limits, Refusal, UNREACHABLE_MAX, UNREACHABLE_MIN};
 pub use server::{Figures, Served, SmbServer, StartError};
-pub use smb_logon::{Accounts, Sid, auth, domain};
+pub use smb_logon::{Accounts, Sid, Token, auth, domain, unix};
 pub use smb_service::budget::descriptor_refusals;
 pub use smb_service::{
-    AUDIT_TARGET, Fault, LATENCY_BOUNDS_MICROS, ServerRules, ShareConfig, ShareSource, ShareSpec, Shares, TrafficTotals,
+    AUDIT_TARGET, Fault, Homes, LATENCY_BOUNDS_MICROS, Permissions, ServerRules, ShareConfig, ShareSource, ShareSpec, Shares,
+    TrafficTotals, UnixRules, samba,
 };
 pub use smb_wire::{crypto, inbound, wire};
 

@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::{cluster, records};
 use crate::catalog::{Kind, document, quoted};
-use crate::cli::{AddressAdd, Apply, Changing, DomainSet, Export, Format, Group, Import, Remote, Share, setting};
+use crate::cli::{AddressAdd, Apply, Changing, DomainSet, Export, ExportTo, Format, Group, Import, Remote, Share, setting};
 use crate::config::LocalNode;
 use crate::exit::Failure;
 use crate::output::{self, Report, count, printable};
@@ -199,12 +199,18 @@ fn read(path: &Path) -> Result<Vec<u8>, Failure> {
 }
 
 /// `tenure import`.
-pub(crate) async fn import(Import::Files(how): &Import) -> Result<(), Failure> {
-    run(Change::ImportFiles(true), how, false).await
+pub(crate) async fn import(verb: &Import) -> Result<(), Failure> {
+    match verb {
+        Import::Files(how) => run(Change::ImportFiles(true), how, false).await,
+        Import::Samba { file, how } => crate::samba::import(file, how).await,
+    }
 }
 
 /// `tenure export`.
 pub(crate) async fn export(asked: &Export) -> Result<(), Failure> {
+    if let Some(ExportTo::Samba { clean, shares }) = &asked.to {
+        return crate::samba::convert(shares, smb::samba::Direction::ToSamba(*clean)).await;
+    }
     let (cluster, request) = (cluster(&asked.remote)?, pb::ExportCatalogRequest { secrets: asked.secrets });
     let patient = cluster.clone().within(CHANGE_WITHIN);
     let document =

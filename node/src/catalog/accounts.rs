@@ -6,6 +6,7 @@ use lease::{Catalog, case};
 use smb::Sid;
 use smb::auth::{Directory, DirectoryUser, sid_of_user};
 use smb::domain::{Domain, Query};
+use smb::unix::UnixId;
 
 use super::edit::{How, changed_list};
 use super::shares::LISTS;
@@ -109,9 +110,20 @@ impl Draft {
 
     fn index_sids(&mut self) -> Result<(), Refusal> {
         let (mut freed, mut taken) = (Vec::new(), Vec::new());
-        let sid = |record: &Record| Some((record.text("sid")?.to_owned(), record.name.clone()));
+        let sids = |record: Option<&Record>| -> BTreeSet<(String, String)> {
+            let of = |record: &Record| {
+                record
+                    .text("sid")
+                    .map(str::to_owned)
+                    .into_iter()
+                    .chain(unix_id(record).map(|id| id.sid().to_string()))
+                    .map(|sid| (sid, record.name.clone()))
+                    .collect()
+            };
+            record.map(of).unwrap_or_default()
+        };
         for (before, after) in self.changed() {
-            let (before, after) = (before.as_ref().and_then(sid), after.and_then(sid));
+            let (before, after) = (sids(before.as_ref()), sids(after));
             if before != after {
                 freed.extend(before);
                 taken.extend(after);
@@ -127,7 +139,8 @@ impl Draft {
         for (sid, name) in taken {
             match self.get(Kind::Sid, &sid).as_ref().and_then(|index| index.text("account")) {
                 None => self.put(Record::new(Kind::Sid, sid).with("account", name)),
-                Some(other) if imports || other == name => {}
+                // Unix lets two accounts have one id.
+                Some(other) if imports || other == name || sid.starts_with("S-1-22-") => {}
                 Some(other) => {
                     return Err(Refusal::Conflict(format!(
                         "{} and {} have the same SID {sid}: set another with sid=",
@@ -150,10 +163,30 @@ fn derived_sid(account: &Record) -> String {
     }
 }
 
+/// The uid of a user, or the gid of a group.
+pub(super) fn unix_id(account: &Record) -> Option<UnixId> {
+    if account.kind == Kind::Group { account.parsed("gid").map(UnixId::Group) } else { account.parsed("uid").map(UnixId::User) }
+}
+
+/// The SIDs of a user's groups, and those that stand for the Unix ids. The primary group comes before the others.
+pub(super) fn group_sids(catalog: &Catalog, user: &Record) -> Vec<Sid> {
+    let mut sids: Vec<Sid> = unix_id(user).into_iter().chain(user.parsed("gid").map(UnixId::Group)).map(UnixId::sid).collect();
+    for name in user.list("groups") {
+        match Record::find(catalog, Kind::Group, name) {
+            Some(group) => sids.extend(group.parsed("sid").into_iter().chain(unix_id(&group).map(UnixId::sid))),
+            None => sids.extend(if case::same(name, ADMINISTRATORS.0) { ADMINISTRATORS.1 } else { name }.parse().ok()),
+        }
+    }
+    sids
+}
+
 /// A user of a file as a record.
 pub(crate) fn user_record(user: &DirectoryUser) -> Record {
     let mut record = Record::new(Kind::User, &user.name).with("sid", &user.sid).with("password_hash", hex(&user.hash));
-    record.set_list("groups", user.groups.iter().map(ToString::to_string).collect::<BTreeSet<_>>().into_iter().collect());
+    // The first Unix group is the primary one, so the order of those stays.
+    let (mut groups, mut seen) = (user.groups.iter().collect::<Vec<_>>(), BTreeSet::new());
+    groups.sort_by_key(|sid| UnixId::of(sid.as_bytes()).is_none().then(|| sid.to_string()));
+    record.set_list("groups", groups.into_iter().filter(|sid| seen.insert(*sid)).map(ToString::to_string).collect());
     record
 }
 
@@ -172,17 +205,12 @@ impl Accounts {
         let admits_guests = Record::single(&catalog, Kind::Server).flag("unknown_users_as_guests");
         Accounts { catalog, domain, files_imported, admits_guests }
     }
-
-    fn group_sid(&self, group: &str) -> Option<Sid> {
-        let built_in = || if case::same(group, ADMINISTRATORS.0) { ADMINISTRATORS.1 } else { group }.parse().ok();
-        Record::find(&self.catalog, Kind::Group, group).and_then(|group| group.parsed("sid")).or_else(built_in)
-    }
 }
 
 impl Directory for Accounts {
     fn user(&self, name: &str) -> Option<DirectoryUser> {
         let user = Record::find(&self.catalog, Kind::User, name)?;
-        let groups = user.list("groups").iter().filter_map(|group| self.group_sid(group)).collect();
+        let groups = group_sids(&self.catalog, &user);
         Some(DirectoryUser::new(user.name.clone(), from_hex(user.text("password_hash")?)?, user.parsed("sid")?, groups))
     }
 
@@ -193,6 +221,20 @@ impl Directory for Accounts {
         };
         let account = [Kind::User, Kind::Group].into_iter().find_map(|kind| Record::find(&self.catalog, kind, &name))?;
         Some((account.name.clone(), account.parsed("sid")?, account.kind == Kind::Group))
+    }
+
+    fn unix_ids(&self, sid: &Sid) -> Vec<UnixId> {
+        let Some((name, _, is_group)) = self.account(&Query::Sid(sid.clone())) else { return Vec::new() };
+        let Some(account) = Record::find(&self.catalog, if is_group { Kind::Group } else { Kind::User }, &name) else {
+            return Vec::new();
+        };
+        if is_group {
+            return unix_id(&account).into_iter().collect();
+        }
+        let mut ids: Vec<UnixId> =
+            group_sids(&self.catalog, &account).iter().filter_map(|sid| UnixId::of(sid.as_bytes())).collect();
+        ids.sort_by_key(|id| matches!(id, UnixId::Group(_)));
+        if let Some(UnixId::User(_)) = ids.first() { ids } else { Vec::new() }
     }
 
     fn replaces_file(&self) -> bool {

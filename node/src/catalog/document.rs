@@ -14,12 +14,16 @@ use crate::config::invisible_character;
 pub(crate) const BYTES_MAX: usize = 64 << 20;
 /// The key that lists the kinds of which the document has every record, even if that is none.
 const COMPLETE: &str = "complete";
+/// The key which says that the records that the document lacks stay.
+pub(crate) const PARTIAL: &str = "partial";
 const EXAMPLE: &str = "a right file has lines such as [[share]], name = \"projects\" and path = \"/srv/projects\"";
 
 /// A document whose records are not checked yet.
 pub(crate) struct Document {
     /// The kinds that it describes. The records of the others stay as they are.
     pub(super) kinds: BTreeSet<Kind>,
+    /// It only adds and replaces records, and sets keys of the server and the domain.
+    pub(super) is_partial: bool,
     pub(super) records: Vec<(Kind, pb::CatalogRecord)>,
 }
 
@@ -52,7 +56,7 @@ pub(crate) fn value(of_type: Type, values: &[String]) -> Value {
     let text = values.first().map_or("", String::as_str);
     if let Type::Flag(default) = of_type {
         text.parse().unwrap_or(default).into()
-    } else if of_type == Type::Id {
+    } else if matches!(of_type, Type::Id | Type::UnixId) {
         text.parse::<i64>().unwrap_or_default().into()
     } else if of_type.is_list() {
         values.to_vec().into()
@@ -78,12 +82,16 @@ pub(crate) fn read(text: &str) -> Result<Document, Refusal> {
     }
     let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
     let table: toml::Table = text.parse().map_err(|error| no_toml(&text, &error))?;
-    let mut document = Document { kinds: BTreeSet::new(), records: Vec::new() };
+    let mut document = Document { kinds: BTreeSet::new(), is_partial: false, records: Vec::new() };
     for (key, value) in table {
         if key.eq_ignore_ascii_case(COMPLETE) {
             for name in texts(value).unwrap_or_default().iter().flat_map(|names| names.split([',', ';'])) {
                 document.kinds.insert(Kind::named(name)?);
             }
+            continue;
+        }
+        if let (true, Value::Boolean(is_partial)) = (key.eq_ignore_ascii_case(PARTIAL), &value) {
+            document.is_partial = *is_partial;
             continue;
         }
         let kind = Kind::named(&key).map_err(|refusal| Refusal::Invalid(format!("{refusal}; {EXAMPLE}")))?;
@@ -96,10 +104,19 @@ pub(crate) fn read(text: &str) -> Result<Document, Refusal> {
     if document.kinds.is_empty() {
         return Err(Refusal::Invalid(format!("the file has no record; {EXAMPLE}")));
     }
+    if document.is_partial {
+        document.kinds.clear();
+    }
     Ok(document)
 }
 
 fn record(kind: Kind, item: Value) -> Result<pb::CatalogRecord, String> {
+    // TOML gives 0o644 and 420 as the same number.
+    let is_number =
+        |(key, value): &(&String, &Value)| value.is_integer() && kind.key(key).is_ok_and(|(_, of_type)| of_type == Type::Mode);
+    if let Some((key, _)) = item.as_table().and_then(|table| table.iter().find(is_number)) {
+        return Err(format!("has a number as its {key}: write a mode in quotes, as \"0664\""));
+    }
     let mut record = pb::CatalogRecord { kind: kind.name().to_owned(), ..pb::CatalogRecord::default() };
     let table = match item {
         // As the key smb.addresses of a node's file has them.

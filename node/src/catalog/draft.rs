@@ -82,7 +82,7 @@ impl Draft {
         let file_shares = if self.files_imported() { &[] } else { file_shares };
         self.check_limits(file_shares.len())?;
         self.check_accounts()?;
-        if self.written(Kind::Share).next().is_some() {
+        if self.edits.values().any(|(kind, _)| *kind == Kind::Share) {
             self.check_shares(file_shares)?;
         }
         if self.written(Kind::Domain).any(|domain| domain.text("keytab").is_none()) {

@@ -58,6 +58,7 @@ impl Draft {
         for (kind, asked) in &document.records {
             let (name, before) = (trimmed(&asked.name), self.get(*kind, trimmed(&asked.name)));
             let mut record = match &before {
+                Some(before) if document.is_partial && kind.is_single() => before.clone(),
                 // Lists name an account as it was first written.
                 Some(before) if matches!(kind, Kind::User | Kind::Group) => Record::new(*kind, &before.name),
                 Some(_) | None => values::named(*kind, name).map_err(Refusal::Invalid)?,
@@ -65,8 +66,9 @@ impl Draft {
             if !listed.insert(record.place()) {
                 return Err(Refusal::Invalid(format!("the file has {record} twice")));
             }
-            for (before, key) in
-                before.iter().flat_map(|before| ["id", "sid", "password_hash", "keytab", "resolved"].map(|key| (before, key)))
+            for (before, key) in before
+                .iter()
+                .flat_map(|before| ["id", "sid", "password_hash", "keytab", "resolved", "literal_path"].map(|key| (before, key)))
             {
                 record.set_list(key, before.list(key).to_vec());
             }
@@ -132,9 +134,12 @@ fn read(kind: Kind, setting: &pb::CatalogSetting) -> Result<(&'static str, How, 
     Ok((key, how, values::read((key, of_type), &setting.values).map_err(|why| format!("{key} {why}"))?))
 }
 
-/// A list after a change. Taking the last name from `allow`, or the last network from `hosts`, must not let everybody in.
+/// A list after a change. Taking the last name from `allow` or `write`, or the last network from `hosts`, must not let everybody in.
 pub(super) fn changed_list(key: &str, before: &[String], how: How, values: Vec<String>) -> Vec<String> {
-    let nobody = [("allow", NOBODY), ("hosts", "0.0.0.0/32")].into_iter().find(|(of, _)| *of == key).map(|(_, nobody)| nobody);
+    let nobody = [("allow", NOBODY), ("write", NOBODY), ("hosts", "0.0.0.0/32")]
+        .into_iter()
+        .find(|(of, _)| *of == key)
+        .map(|(_, nobody)| nobody);
     let named: BTreeSet<String> = values.iter().map(|value| case::fold(value)).collect();
     let others = before.iter().filter(|item| !named.contains(&case::fold(item)) && Some(item.as_str()) != nobody).cloned();
     let mut list: Vec<String> = match how {

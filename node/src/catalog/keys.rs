@@ -34,6 +34,16 @@ pub(crate) enum Type {
     /// With its default.
     Flag(bool),
     Id,
+    /// A uid or a gid.
+    UnixId,
+    /// Unix permission bits, in octal.
+    Mode,
+    /// One of these words.
+    Choice(&'static [&'static str]),
+    /// Any of these words.
+    Choices(&'static [&'static str]),
+    /// Names of files, with `*` and `?`.
+    Patterns,
     Text,
     Path,
     Time,
@@ -54,7 +64,7 @@ pub(crate) enum Type {
 
 impl Type {
     pub(crate) fn is_list(self) -> bool {
-        matches!(self, Type::Names | Type::Networks | Type::Hosts)
+        matches!(self, Type::Names | Type::Networks | Type::Hosts | Type::Choices(_) | Type::Patterns)
     }
 
     pub(crate) fn is_secret(self) -> bool {
@@ -72,7 +82,26 @@ const OF_SHARE: &[(&str, Type)] = &[
     ("allow", Type::Names),
     ("read", Type::Names),
     ("deny", Type::Names),
+    ("write", Type::Names),
+    ("deny_write", Type::Names),
     ("hosts", Type::Networks),
+    ("permissions", Type::Choice(&["unix", "windows"])),
+    ("admins", Type::Names),
+    ("force_user", Type::Text),
+    ("force_group", Type::Text),
+    ("create_mask", Type::Mode),
+    ("directory_mask", Type::Mode),
+    ("force_create_mode", Type::Mode),
+    ("force_directory_mode", Type::Mode),
+    ("inherit_acls", OFF),
+    ("inherit_permissions", OFF),
+    ("lists_only", OFF),
+    ("show_dot_files", OFF),
+    ("homes", Type::Choice(&["own", "all"])),
+    ("hide_unreadable", OFF),
+    ("veto", Type::Patterns),
+    ("delete_vetoed", OFF),
+    ("samba_formats", Type::Choices(&["fork_file", "netatalk", "native_names"])),
     ("anonymous", OFF),
     ("read_only", OFF),
     ("encrypt", OFF),
@@ -91,10 +120,16 @@ const OF_SHARE: &[(&str, Type)] = &[
     ("persistent_oplock_break_timeout", Type::Time),
     ("durable_timeout", Type::Time),
 ];
-const OF_USER: &[(&str, Type)] =
-    &[("sid", Type::Sid), ("groups", Type::Names), ("password_hash", Type::Hash), ("password", Type::Password)];
+const OF_USER: &[(&str, Type)] = &[
+    ("sid", Type::Sid),
+    ("uid", Type::UnixId),
+    ("gid", Type::UnixId),
+    ("groups", Type::Names),
+    ("password_hash", Type::Hash),
+    ("password", Type::Password),
+];
 /// The users store their groups, so `members` is only a way to change them.
-const OF_GROUP: &[(&str, Type)] = &[("sid", Type::Sid), ("members", Type::Names)];
+const OF_GROUP: &[(&str, Type)] = &[("sid", Type::Sid), ("gid", Type::UnixId), ("members", Type::Names)];
 const OF_ADDRESS: &[(&str, Type)] = &[("interface", Type::Interface)];
 const OF_SERVER: &[(&str, Type)] = &[("encrypt", OFF), ("min_dialect", Type::Dialect), ("unknown_users_as_guests", OFF)];
 const OF_DOMAIN: &[(&str, Type)] =

@@ -7,11 +7,12 @@ use lease::{Catalog, ShareId, ShareSettings, VolumeId, case};
 use smb::pool::PoolAddress;
 use smb::{DIALECT_NAMES, ServerRules, ShareConfig, ShareSpec, Sid};
 
+use super::nesting::{folder_of, place};
 use super::{Draft, Kind, Record, Refusal, quoted, values};
 use crate::config::{NamedShare, Period};
 
 /// The keys that name users and groups.
-pub(super) const LISTS: [&str; 3] = ["allow", "read", "deny"];
+pub(super) const LISTS: [&str; 6] = ["allow", "read", "deny", "write", "deny_write", "admins"];
 /// The first id that the cluster picks. Operators count the shares in their files from 1.
 const FIRST_ID: u64 = 1001;
 
@@ -71,11 +72,19 @@ impl Draft {
                 return Err(Refusal::Conflict(format!("{share} and {other} have the same id {id}")));
             }
         }
-        if let Some((outer, inner)) =
-            overlap(all.iter().filter_map(|share| Some((Path::new(share.text("path")?), share))).collect())
-        {
+        let folders: Vec<(PathBuf, &Record)> = all.iter().filter_map(|share| Some((folder_of(share)?, share))).collect();
+        for (own, of_file) in file_shares.iter().filter_map(|share| Some((folder_of(share)?, share))) {
+            let meets =
+                |(folder, share): &&(PathBuf, &Record)| *share != of_file && (folder.starts_with(&own) || own.starts_with(folder));
+            if let Some((_, share)) = folders.iter().find(meets) {
+                return Err(Refusal::Conflict(format!(
+                    "the folders of {share} and {of_file} overlap, which only shares of the catalog may: run tenure import files first"
+                )));
+            }
+        }
+        if let [one, other, ..] = &all.iter().filter(|share| share.text("homes").is_some()).collect::<Vec<_>>()[..] {
             return Err(Refusal::Conflict(format!(
-                "the folders of {outer} and {inner} overlap: a file may belong to only one share"
+                "{one} and {other} both have the key homes, but a user's name can lead to only one share"
             )));
         }
         let mut written: Vec<Record> = self.written(Kind::Share).cloned().collect();
@@ -86,6 +95,7 @@ impl Draft {
                     "{share} has both early_answers and continuously_available, but an early answer can be lost with its node"
                 )));
             }
+            self.check_permissions(&share)?;
             if share.text("id").is_none() {
                 let cluster = self.single(Kind::Cluster);
                 let id = (cluster.parsed("next_share").unwrap_or(FIRST_ID)..u64::MAX)
@@ -95,7 +105,7 @@ impl Draft {
                 self.put(share.with("id", id));
             }
         }
-        Ok(())
+        self.nest_shares()
     }
 }
 
@@ -128,8 +138,8 @@ pub(crate) fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec>
     let id = share.parsed("id")?;
     let mut spec = ShareSpec::from(ShareConfig {
         name: share.name.clone(),
-        path: PathBuf::from(share.text("path")?),
-        volume: VolumeId::new(id),
+        path: folder_of(share)?,
+        volume: VolumeId::new(share.parsed("inside").unwrap_or(id)),
         share: ShareId::new(id),
         anonymous: share.flag("anonymous"),
         read_only: share.flag("read_only"),
@@ -146,6 +156,10 @@ pub(crate) fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec>
     };
     let sids = |key| share.list(key).iter().filter_map(sid).collect::<Vec<Sid>>();
     (spec.allow, spec.read, spec.deny) = (share.text("allow").map(|_| sids("allow")), sids("read"), sids("deny"));
+    (spec.write, spec.deny_write, spec.unix.admins) =
+        (share.text("write").map(|_| sids("write")), sids("deny_write"), sids("admins"));
+    super::permissions::read(share, catalog, &mut spec);
+    place(share, &mut spec);
     spec.hosts = share.list("hosts").iter().filter_map(|network| network.parse().ok()).collect();
     (spec.encrypt, spec.audit, spec.browseable) = (share.flag("encrypt"), share.flag("audit"), share.flag("browseable"));
     share.text("comment").unwrap_or_default().clone_into(&mut spec.comment);
@@ -154,6 +168,7 @@ pub(crate) fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec>
     let time = |key| share.parsed(key).map_or_else(|| "the default".to_owned(), |Period(time)| format!("{time:?}"));
     spec.further_settings =
         flags.map(|key| (key, share.flag(key).to_string())).into_iter().chain(times.map(|key| (key, time(key)))).collect();
+    spec.further_settings.extend(share.text("permissions").map(|which| ("permissions", which.to_owned())));
     Some(spec)
 }
 
@@ -171,6 +186,10 @@ pub(crate) fn share_record(id: ShareId, share: &NamedShare) -> Record {
     ];
     if let Some(served) = served {
         record = record.with("path", served.path.components().collect::<PathBuf>().display());
+        if record.text("path").is_some_and(|path| path.contains("%U") || path.contains("%D")) {
+            record = record.with("literal_path", true);
+        }
+        record.set_list("permissions", served.permissions.iter().map(ToString::to_string).collect());
         flags.extend([
             ("anonymous", served.anonymous),
             ("read_only", served.read_only),

@@ -10,6 +10,7 @@ use ipnet::IpNet;
 use lease::case;
 use lease::limits::{BREAK_TIMEOUT_MAX, BREAK_TIMEOUT_MIN, DURABLE_TIMEOUT_MAX};
 use smb::auth::{check_keytab, check_user_name, nt_hash};
+use smb::files::Pattern;
 use smb::pool::PoolAddress;
 use smb::{DIALECT_NAMES, ShareConfig, Sid};
 
@@ -70,7 +71,9 @@ pub(super) fn read((key, of_type): (&str, Type), written: &[String]) -> Result<V
         };
     }
     // A name may have spaces.
-    let separates = |c: char| ",;\n".contains(c) || of_type != Type::Names && c.is_whitespace();
+    let separates = |c: char| {
+        ",;\n".contains(c) || if of_type == Type::Patterns { c == '/' } else { of_type != Type::Names && c.is_whitespace() }
+    };
     let items = written
         .iter()
         .flat_map(|text| text.split(separates))
@@ -98,6 +101,21 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
         Type::Flag(_) => truth(text).map(|flag| flag.to_string()).map_err(|_| wrong("true or false")),
         Type::Id => {
             text.parse::<i64>().ok().filter(|id| *id > 0).map(|id| id.to_string()).ok_or_else(|| wrong("a number from 1 on"))
+        }
+        Type::UnixId => text
+            .parse::<u32>()
+            .ok()
+            .filter(|id| *id != u32::MAX)
+            .map(|id| id.to_string())
+            .ok_or_else(|| wrong("a number, such as 1001")),
+        Type::Mode => mode(text).map(|mode| format!("{mode:04o}")).ok_or_else(|| wrong("an octal mode, such as 0664")),
+        Type::Choice(words) | Type::Choices(words) => words
+            .iter()
+            .find(|word| word.eq_ignore_ascii_case(text))
+            .map(|word| (*word).to_owned())
+            .ok_or_else(|| wrong(&words.join(" or "))),
+        Type::Patterns => {
+            Pattern::parse(text).map(|_| text.to_owned()).map_err(|_| wrong("names of files, such as Thumbs.db or *.tmp"))
         }
         Type::Text | Type::Names if !is_text(TEXT_BYTES_MAX) => Err(wrong(&format!("one line of at most {TEXT_BYTES_MAX} bytes"))),
         Type::Text => Ok(text.to_owned()),
@@ -147,8 +165,13 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
     }
 }
 
+/// Reads octal permission bits.
+pub(super) fn mode(text: &str) -> Option<u32> {
+    u32::from_str_radix(text.trim_start_matches("0o"), 8).ok().filter(|mode| *mode <= 0o7777)
+}
+
 /// Reads `3.1.1`, and Samba's `SMB3_11` and `SMB3`.
-fn dialect(text: &str) -> Option<&'static str> {
+pub(crate) fn dialect(text: &str) -> Option<&'static str> {
     let digits = |text: &str| text.chars().filter(char::is_ascii_digit).collect::<String>().trim_end_matches('0').to_owned();
     let is_plain = text.to_ascii_lowercase().trim_start_matches("smb").chars().all(|c| c.is_ascii_digit() || "._ ".contains(c));
     let wanted = if digits(text) == "2" { "202".to_owned() } else { digits(text) };
@@ -156,7 +179,7 @@ fn dialect(text: &str) -> Option<&'static str> {
 }
 
 /// Reads an address, a network with its prefix, or one with its mask.
-fn network(text: &str) -> Option<IpNet> {
+pub(crate) fn network(text: &str) -> Option<IpNet> {
     let (ip, rest) = text.split_once('/').map_or((text, None), |(ip, rest)| (ip, Some(rest)));
     let ip: IpAddr = ip.trim_matches(['[', ']']).parse().ok()?;
     let Some(rest) = rest else { return Some(ip.to_canonical().into()) };

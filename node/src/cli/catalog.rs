@@ -136,10 +136,43 @@ pub(crate) struct Changing {
 
 /// See [`Verb::Export`](super::Verb::Export).
 #[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Export {
+    #[command(subcommand)]
+    pub(crate) to: Option<ExportTo>,
     /// Include the password hashes and the keytab, with which anyone can log on
     #[arg(long)]
     pub(crate) secrets: bool,
+    #[command(flatten)]
+    pub(crate) remote: Remote,
+}
+
+/// The other exports.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ExportTo {
+    /// Write the files' access lists, attributes and streams so that smbd shows them; run it as root on a node
+    Samba {
+        /// Then remove Tenure's own attributes from the files, which smbd would show; Tenure no longer finds their streams afterwards
+        #[arg(long)]
+        clean: bool,
+        #[command(flatten)]
+        shares: SomeShares,
+    },
+}
+
+/// See [`Verb::Convert`](super::Verb::Convert).
+#[derive(Debug, Subcommand)]
+pub(crate) enum Convert {
+    /// Copy Samba's streams, extended attributes, Finder info and resource forks; run it as root on a node
+    Samba(SomeShares),
+}
+
+/// The shares whose files a command converts.
+#[derive(Debug, Args)]
+pub(crate) struct SomeShares {
+    /// The shares; all if none is named
+    #[arg(value_name = "SHARE")]
+    pub(crate) names: Vec<String>,
     #[command(flatten)]
     pub(crate) remote: Remote,
 }
@@ -159,6 +192,14 @@ pub(crate) struct Apply {
 pub(crate) enum Import {
     /// Move the shares, users and addresses in the files of all nodes into the catalog; the files no longer count afterwards
     Files(Changing),
+    /// Add the shares, users and groups of a Samba server to the catalog; run it as root on that server
+    Samba {
+        /// Samba's configuration, such as /etc/samba/smb.conf
+        #[arg(value_name = "SMB_CONF")]
+        file: PathBuf,
+        #[command(flatten)]
+        how: Changing,
+    },
 }
 
 /// Reads `KEY=VALUE`.

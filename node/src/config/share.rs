@@ -49,6 +49,24 @@ pub(crate) struct Share {
     hide_if_denied: bool,
     #[serde(default)]
     early_answers: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    permissions: Option<Permissions>,
+}
+
+/// Which permissions count on a share.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Permissions {
+    #[serde(alias = "Unix", alias = "UNIX")]
+    Unix,
+    #[serde(alias = "Windows", alias = "WINDOWS")]
+    Windows,
+}
+
+impl std::fmt::Display for Permissions {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(if *self == Permissions::Unix { "unix" } else { "windows" })
+    }
 }
 
 /// A share whose name is there once, and what is set for it.
@@ -78,6 +96,8 @@ pub(crate) struct Served {
     pub(crate) hide_if_denied: bool,
     /// The node may answer in folders that it alone uses before the log has the request.
     pub(crate) early_answers: bool,
+    /// None acts as Windows, unless the folder has permissions that this would ignore.
+    pub(crate) permissions: Option<Permissions>,
 }
 
 impl Share {
@@ -102,6 +122,7 @@ impl Share {
             follow_symlinks: false,
             hide_if_denied: false,
             early_answers: false,
+            permissions: Some(Permissions::Windows),
         };
         (ShareId::new(1), NamedShare { name: "projects".to_owned(), settings, served: Some(served) })
     }
@@ -140,6 +161,7 @@ impl Share {
             follow_symlinks: served.as_ref().is_some_and(|served| served.follow_symlinks),
             hide_if_denied: served.as_ref().is_some_and(|served| served.hide_if_denied),
             early_answers: served.as_ref().is_some_and(|served| served.early_answers),
+            permissions: served.as_ref().and_then(|served| served.permissions),
         }
     }
 
@@ -163,6 +185,7 @@ impl Share {
             follow_symlinks,
             hide_if_denied,
             early_answers,
+            permissions,
         } = self;
         let period = |Period(value): Period| value;
         let settings = ShareSettings {
@@ -177,7 +200,8 @@ impl Share {
             persistent_oplock_break_timeout: persistent_oplock_break_timeout.map(period),
             durable_timeout: durable_timeout.map(period),
         };
-        let served = path.map(|path| Served { path, anonymous, read_only, follow_symlinks, hide_if_denied, early_answers });
+        let served =
+            path.map(|path| Served { path, anonymous, read_only, follow_symlinks, hide_if_denied, early_answers, permissions });
         (ShareId::new(id.get()), NamedShare { name, settings, served })
     }
 }

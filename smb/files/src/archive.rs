@@ -17,7 +17,8 @@ impl Handle {
             identity::synced_facts(&self.file)?;
         }
         let record = self.volume.record(&self.file, self.id, item.as_deref())?;
-        if record.map_or(Attributes::of_new(self.kind), |record| record.attributes).contains(Attributes::ARCHIVE) {
+        let default = if self.volume.is_unix() { Attributes::default() } else { Attributes::of_new(self.kind) };
+        if record.map_or(default, |record| record.attributes).contains(Attributes::ARCHIVE) {
             return Ok(());
         }
         self.change_record(|record| record.attributes = record.attributes | Attributes::ARCHIVE)

@@ -220,8 +220,8 @@ impl Volume {
         let item = self.cached(id, kind);
         let facts = self.refresh(&file, item.as_deref(), cache, late_errors)?;
         self.note_inode(id, item.as_deref(), &facts);
-        let record = self.record(&file, id, item.as_deref())?;
-        Ok(self.mount().stat(file, kind, &facts, record.as_ref()))
+        let record = self.record(&file, id, item.as_deref())?.unwrap_or_else(|| self.default_record(kind, &facts));
+        Ok(self.mount().stat(file, kind, &facts, Some(&record)))
     }
 
     /// The record of an open file.
@@ -235,16 +235,22 @@ impl Volume {
         )
     }
 
-    /// The security descriptor that is kept with an open file or folder.
+    /// The security descriptor that is kept with an open file or folder, or its encoded [`UnixRights`](super::UnixRights).
     pub(super) fn descriptor(&self, file: impl AsFd, id: FileId, kind: Kind) -> Result<Vec<u8>> {
-        let read = || self.extra(&file, id, Extra::SecurityDescriptor);
-        let Some(item) = self.cached(id, kind) else { return read() };
+        let read = |is_synced| {
+            if self.is_unix() {
+                Ok(self.unix_rights(&file, id, is_synced)?.encode())
+            } else {
+                self.extra(&file, id, Extra::SecurityDescriptor)
+            }
+        };
+        let Some(item) = self.cached(id, kind) else { return read(false) };
         if let Some((descriptor, _)) = &item.facts().descriptor {
             return Ok(descriptor.clone());
         }
         let store =
             |facts: &mut Facts, bytes: &Vec<u8>| facts.descriptor = Room::for_bytes(bytes.len()).map(|room| (bytes.clone(), room));
-        item.fill(|| self.sync_once(&file, &item).and_then(|()| read()), store)
+        item.fill(|| self.sync_once(&file, &item).and_then(|()| read(true)), store)
     }
 
     /// NFS drops the extended attributes that it has cached when it sees that the file has changed.

@@ -10,7 +10,24 @@ use super::handle::{Handle, Location};
 use super::name::Name;
 use super::path::{SmbPath, StreamPart};
 use super::stat::{Kind, time_of};
+use super::unix::UnixChange;
 use super::volume::Volume;
+
+/// The permissions of a file that is about to be made.
+#[derive(Debug, Clone)]
+pub struct NewFile {
+    /// The mode for open(2) and mkdir(2), which the umask or the folder's default ACL then limits.
+    pub mode: u32,
+    /// Without Unix permissions, only the descriptor counts.
+    pub rights: UnixChange,
+}
+
+impl NewFile {
+    /// A file of the node's user with this security descriptor.
+    pub fn with_descriptor(kind: Kind, descriptor: Vec<u8>) -> NewFile {
+        NewFile { mode: if kind == Kind::File { 0o666 } else { 0o777 }, rights: UnixChange { descriptor, ..UnixChange::default() } }
+    }
+}
 
 impl Volume {
     /// Makes what was not there: a file, a directory, or a named stream of either. Of several who try, in any process and whatever
@@ -37,6 +54,17 @@ impl Volume {
         attributes: Attributes,
         descriptor: impl FnOnce(&[Vec<u8>]) -> Result<Vec<u8>>,
     ) -> Result<Handle> {
+        self.create_as(path, kind, attributes, |above| Ok(NewFile::with_descriptor(kind, descriptor(above)?)))
+    }
+
+    /// Creates it with the permissions that `permissions` derives from those of the directories above.
+    pub fn create_as(
+        &self,
+        path: &SmbPath,
+        kind: Kind,
+        attributes: Attributes,
+        permissions: impl FnOnce(&[Vec<u8>]) -> Result<NewFile>,
+    ) -> Result<Handle> {
         self.check_length(path)?;
         match (path.stream(), kind) {
             (Some(_), Kind::Directory) => return Err(Error::NotDirectory),
@@ -55,8 +83,8 @@ impl Volume {
         if parent.find(name)?.is_some() {
             return Err(Error::Exists);
         }
-        let descriptor = descriptor(&above)?;
-        let attempt = || lock.confirm().and_then(|()| make_entry(&parent, name, kind));
+        let NewFile { mode, rights } = permissions(&above)?;
+        let attempt = || lock.confirm().and_then(|()| make_entry(&parent, name, kind, Mode::from_raw_mode(mode & 0o777)));
         let opened = match attempt() {
             // The mount may still have an entry that another node has removed.
             Err(Error::Exists) => parent.clear(name).and_then(|()| attempt()),
@@ -65,9 +93,14 @@ impl Volume {
         parent.added(name, opened.facts.stx_ino);
         let (born, place) = (time_of(opened.facts.stx_mtime), Location { parent: parent.id, names });
         let made = self.id_of_new(&opened).and_then(|id| {
+            let facts = opened.facts;
             let handle = Handle::with_id(self.clone(), opened, (id, kind), place);
             handle.set_first_attributes(attributes, born)?;
-            handle.set_first_descriptor(&descriptor)?;
+            if self.is_unix() {
+                handle.apply(&rights, &facts, true)?;
+            } else {
+                handle.set_first_descriptor(&rights.descriptor)?;
+            }
             Ok(Handle { above, new_name: true.into(), ..handle })
         });
         if made.is_err() {
@@ -82,14 +115,14 @@ impl Volume {
     }
 }
 
-fn make_entry(parent: &Directory, name: &Name, kind: Kind) -> Result<OpenEntry> {
+fn make_entry(parent: &Directory, name: &Name, kind: Kind, mode: Mode) -> Result<OpenEntry> {
     let fd = match kind {
         Kind::File => {
             let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-            openat(parent, name.as_str(), flags, Mode::from_raw_mode(0o666)).map_err(no_parent)?
+            openat(parent, name.as_str(), flags, mode).map_err(no_parent)?
         }
         Kind::Directory => {
-            mkdirat(parent, name.as_str(), Mode::from_raw_mode(0o777)).map_err(no_parent)?;
+            mkdirat(parent, name.as_str(), mode).map_err(no_parent)?;
             directory::open_directory(parent, name.as_str())?
         }
     };

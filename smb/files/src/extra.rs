@@ -30,7 +30,7 @@ impl Extra {
     /// All kinds.
     pub(super) const ALL: [Extra; 3] = [Extra::ExtendedAttributes, Extra::SecurityDescriptor, Extra::Maker];
 
-    const fn xattr(self) -> &'static str {
+    pub(super) const fn xattr(self) -> &'static str {
         match self {
             Extra::ExtendedAttributes => "user.tenure.ea",
             Extra::SecurityDescriptor => "user.tenure.sd",

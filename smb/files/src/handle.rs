@@ -34,6 +34,8 @@ pub struct Handle {
     pub(super) kind: Kind,
     /// Whether the host let the file be opened for writing.
     pub(super) writable: bool,
+    /// The node runs as root, and the file had a setuid or setgid bit when it was opened.
+    pub(super) has_setuid: bool,
     pub(super) id: FileId,
     pub(super) stream: Option<OpenStream>,
     /// The names from the root to the file, as they were when it was last looked for.
@@ -103,6 +105,7 @@ impl Handle {
             file,
             kind,
             writable,
+            has_setuid: opened.facts.stx_mode & 0o6000 != 0 && rustix::process::geteuid().is_root(),
             id,
             stream: None,
             location: place,
@@ -205,6 +208,7 @@ impl Handle {
 
     fn stat_past(&self, cache: Cache) -> Result<Stat> {
         let base = self.volume.stat_of(&self.file, (self.id, self.kind), cache, &self.late_errors)?;
+        let base = self.volume.stat_by_name(base, self.location.lock().names.last());
         match &self.stream {
             Some(stream) => Ok(Stat::of_stream(base, &self.refresh(&stream.file)?)),
             None => Ok(base),
@@ -254,8 +258,8 @@ impl Handle {
     pub(super) fn set_first_attributes(&self, attributes: Attributes, born: SystemTime) -> Result<()> {
         let default = Attributes::of_new(self.kind);
         let attributes = attributes.stored() | default;
-        // The mounts of a cluster file system have no time of birth, or not the same.
-        let created = self.volume.mount().is_remote().then_some(born);
+        // The mounts of a cluster file system have no time of birth, or not the same. With Unix permissions, a file without a record is the host's.
+        let created = (self.volume.mount().is_remote() || self.volume.is_unix()).then_some(born);
         // Most are made with none of their own, and need no record.
         if attributes == default && created.is_none() {
             return Ok(());
@@ -282,7 +286,7 @@ impl Handle {
     pub(super) fn change_record_alone(&self, change: impl FnOnce(&mut Record)) -> Result<()> {
         let mut record = match self.volume.records().read(&self.file, self.id)? {
             Some(record) => record,
-            None => Record { attributes: Attributes::of_new(self.kind), ..Record::default() },
+            None => self.volume.default_record(self.kind, &identity::facts(&self.file)?),
         };
         let before = record;
         change(&mut record);

@@ -21,6 +21,7 @@
 //! Programs use this crate through `smb::files`, whose paths are stable.
 
 mod abilities;
+mod acl;
 mod archive;
 mod attributes;
 mod cached;
@@ -73,6 +74,7 @@ mod record;
 mod remove;
 mod rename;
 mod room;
+pub mod samba;
 mod short;
 mod sparse;
 mod stat;
@@ -84,12 +86,16 @@ mod thread_pool;
 mod threads;
 mod tree;
 mod turns;
+mod unix;
 mod volume;
 mod write;
+mod xattr;
 
 pub use abilities::Abilities;
+pub use acl::{Acl, AclTag};
 pub use attributes::Attributes;
 pub use cluster::{Cluster, ClusterLock, Term};
+pub use create::NewFile;
 pub use declared::Declared;
 pub use error::{Error, Result};
 pub use extra::{EXTRA_BYTES_MAX, Extra};
@@ -110,4 +116,5 @@ pub use short::short_name;
 pub use stat::{Found, Kind, Lookup, Stat};
 pub use streams::{STREAMS_PER_FILE_MAX, StreamInfo};
 pub use threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
-pub use volume::{Setting, Space, Volume};
+pub use unix::{UnixChange, UnixRights};
+pub use volume::{HostView, Setting, Space, Volume};

@@ -89,7 +89,8 @@ impl Listed {
             let path = entries::path_of(&folder.file).join(name.on_host());
             Some((volume.stored_id(&path, &facts)?, facts, volume.records().read_at(&path)?))
         })?;
-        let stat = Stat::new(Kind::File, &volume.mount().for_clients(facts), record.as_ref());
+        let record = record.unwrap_or_else(|| volume.default_record(Kind::File, &facts));
+        let stat = volume.stat_by_name(Stat::new(Kind::File, &volume.mount().for_clients(facts), Some(&record)), Some(name));
         Some(Entry { name: name.as_str().to_owned(), id, stat })
     }
 }

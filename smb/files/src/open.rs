@@ -38,6 +38,19 @@ impl Volume {
         Ok(Lookup { parent: parent.id, folders: parent.descriptors, found })
     }
 
+    /// The security descriptors of the directories on the way to a path, as far as those exist.
+    pub fn descriptors_toward(&self, path: &SmbPath) -> Result<Vec<Vec<u8>>> {
+        let (seen, above) = (std::cell::RefCell::new(Vec::new()), path.names().split_last().map(|(_, above)| above));
+        let note = |here: &mut directory::Directory| {
+            seen.borrow_mut().push(self.descriptor(&*here, here.id, Kind::Directory)?);
+            Ok(())
+        };
+        match self.walk(above.unwrap_or_default(), true, note) {
+            Ok(_) | Err(Error::PathNotFound) => Ok(seen.into_inner()),
+            Err(error) => Err(error),
+        }
+    }
+
     /// What is known of an entry of a directory; none if it has gone meanwhile.
     pub(super) fn look_at(&self, parent: impl AsFd, id: FileId, name: &Name, facts: &Statx) -> Result<Option<Found>> {
         self.look_past(self.mount().caches().data, parent, (id, name), facts)
@@ -66,7 +79,7 @@ impl Volume {
     fn examine(&self, (file, facts): (&impl AsFd, &Statx), parent: FileId, name: Option<Name>, cache: Cache) -> Result<Found> {
         // The id comes first, since storing it changes the file's change time.
         let (kind, id) = (kind_of(facts)?, self.id_of(file, facts)?);
-        let stat = self.stat_of(file, (id, kind), cache, &LateErrors::default())?;
+        let stat = self.stat_by_name(self.stat_of(file, (id, kind), cache, &LateErrors::default())?, name.as_ref());
         Ok(Found { id, parent, name, stream: None, stat })
     }
 

@@ -77,6 +77,23 @@ impl SmbPath {
         SmbPath { names, stream: stream.map(StreamPart::Named), trailing_separator: false }
     }
 
+    /// This path, taken as one below a folder.
+    #[must_use]
+    pub fn below(mut self, folder: &[Name]) -> SmbPath {
+        self.names.splice(..0, folder.iter().cloned());
+        self
+    }
+
+    /// The path from a folder on. None if it is not in that folder.
+    pub fn seen_from(&self, folder: &[Name]) -> Option<SmbPath> {
+        let (above, names) = self.names.split_at_checked(folder.len())?;
+        above
+            .iter()
+            .zip(folder)
+            .all(|(own, other)| own.same(other.as_str()))
+            .then(|| SmbPath { names: names.to_vec(), ..self.clone() })
+    }
+
     /// Whether it is the root of the share, or a stream of that.
     pub fn is_root(&self) -> bool {
         self.names.is_empty()

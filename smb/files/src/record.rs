@@ -5,17 +5,20 @@ use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use lease::FileId;
-use rustix::fs::{AtFlags, XattrFlags, fgetxattr, fsetxattr, lgetxattr, unlinkat};
+use rustix::fs::{AtFlags, Statx, XattrFlags, fgetxattr, fsetxattr, lgetxattr, unlinkat};
 use rustix::io::Errno;
 
 use super::attributes::Attributes;
 use super::error::Result;
 use super::extra::Extra;
 use super::hidden;
-use super::volume::Volume;
+use super::name::Name;
+use super::samba::dosattrib;
+use super::stat::{Kind, Stat, time_of};
+use super::volume::{HostView, Volume};
 
 /// Where a file's record is kept.
-const RECORD_XATTR: &str = "user.tenure.dos";
+pub(super) const RECORD_XATTR: &str = "user.tenure.dos";
 /// The form of a record that says no more than attributes and creation time.
 const VERSION_SHORT: u8 = 1;
 /// Version, attributes, creation time.
@@ -79,6 +82,23 @@ impl Record {
         }
     }
 
+    /// What smbd shows of a file without stored attributes.
+    fn of_host(facts: &Statx) -> Record {
+        Record { created: [facts.stx_mtime, facts.stx_ctime, facts.stx_atime].map(time_of).into_iter().min(), ..Record::default() }
+    }
+
+    /// Reads the node's attribute with `get`, or Samba's if the file has none.
+    fn stored(get: impl Fn(&str, &mut [u8]) -> rustix::io::Result<usize>) -> rustix::io::Result<Option<Record>> {
+        let mut bytes = [0; dosattrib::BYTES_MAX];
+        for (name, decode) in [(RECORD_XATTR, Record::decode as fn(&[u8]) -> _), (dosattrib::XATTR, dosattrib::decode)] {
+            match get(name, &mut bytes) {
+                Err(Errno::NODATA) => {}
+                length => return Ok(bytes.get(..length?).and_then(decode)),
+            }
+        }
+        Ok(None)
+    }
+
     /// Whether a directory has the empty record that a server gives to its hidden directory. A client's folder has no record, or one that is not empty.
     /// None if the file system has no extended attributes for users.
     pub(super) fn is_of_server(directory: impl AsFd) -> Option<bool> {
@@ -131,6 +151,34 @@ pub(super) enum Records {
 }
 
 impl Volume {
+    /// The record that counts for a file without one. With Unix permissions it says what smbd would.
+    pub(super) fn default_record(&self, kind: Kind, facts: &Statx) -> Record {
+        if !self.is_unix() {
+            return Record { attributes: Attributes::of_new(kind), ..Record::default() };
+        }
+        Record::of_host(facts)
+    }
+
+    /// Stores the creation time that smbd shows for a share's folder, before the first probe changes the times that it follows from.
+    pub fn keep_creation_time(path: &Path) -> Result<()> {
+        let root = super::volume::open_root(path)?;
+        if super::mount::is_read_only(&root)? || Records::Xattrs.read(&root, FileId::from_u128(0))?.is_some() {
+            return Ok(());
+        }
+        match super::xattr::set(&root, RECORD_XATTR, &Record::of_host(&super::identity::facts(&root)?).encode()) {
+            // The probe reports a file system without extended attributes.
+            Err(super::Error::Unsupported) => Ok(()),
+            set => set,
+        }
+    }
+
+    /// Hides a file whose name begins with a dot, if the volume does that.
+    pub(super) fn stat_by_name(&self, stat: Stat, name: Option<&Name>) -> Stat {
+        let hides = self.host_view() == HostView::UnixHidingDotFiles && name.is_some_and(|name| name.as_str().starts_with('.'));
+        let hidden = (stat.attributes.kept() | Attributes::HIDDEN).shown(stat.kind == Kind::Directory);
+        if hides { Stat { attributes: hidden, ..stat } } else { stat }
+    }
+
     /// Stores the record of an open file.
     pub(super) fn write_record(&self, file: impl AsFd, id: FileId, record: &Record) -> Result<()> {
         let written = self.records().write(file, id, record);
@@ -155,19 +203,15 @@ impl Records {
         Ok(Records::Sidecar(hidden::directory(hidden, hidden::ATTRIBUTES)?))
     }
 
-    /// What is stored for the open file.
+    /// What is stored for the open file, by a node or else by Samba.
     pub(super) fn read(&self, file: impl AsFd, id: FileId) -> Result<Option<Record>> {
         match self {
-            Records::Xattrs => {
-                let mut bytes = [0; LONG_BYTES];
-                match fgetxattr(file, RECORD_XATTR, &mut bytes[..]) {
-                    Ok(length) => Ok(bytes.get(..length).and_then(Record::decode)),
-                    // BADF: it was opened without any right, only to be looked at. RANGE: longer than any this program knows.
-                    // STALE: another node has deleted it.
-                    Err(Errno::NODATA | Errno::BADF | Errno::RANGE | Errno::OPNOTSUPP | Errno::STALE) => Ok(None),
-                    Err(errno) => Err(errno.into()),
-                }
-            }
+            Records::Xattrs => match Record::stored(|name, bytes| fgetxattr(&file, name, bytes)) {
+                // BADF: it was opened without any right, only to be looked at. RANGE: longer than any this program knows.
+                // STALE: another node has deleted it.
+                Err(Errno::BADF | Errno::RANGE | Errno::OPNOTSUPP | Errno::STALE) => Ok(None),
+                record => Ok(record?),
+            },
             Records::Sidecar(directory) => Ok(hidden::read(directory, &id.to_string())?.and_then(|bytes| Record::decode(&bytes))),
         }
     }
@@ -175,11 +219,7 @@ impl Records {
     /// The record of the file at this path. None if that takes a descriptor, or if the call fails.
     #[expect(clippy::option_option, reason = "a file need not have a record")]
     pub(super) fn read_at(&self, path: &Path) -> Option<Option<Record>> {
-        let mut bytes = [0; LONG_BYTES];
-        match matches!(self, Records::Xattrs).then(|| lgetxattr(path, RECORD_XATTR, &mut bytes[..]))? {
-            Ok(length) => Some(bytes.get(..length).and_then(Record::decode)),
-            Err(errno) => (errno == Errno::NODATA).then_some(None),
-        }
+        matches!(self, Records::Xattrs).then(|| Record::stored(|name, bytes| lgetxattr(path, name, bytes)))?.ok()
     }
 
     /// Stores it for the open file.

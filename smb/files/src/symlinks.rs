@@ -7,7 +7,8 @@ use std::ffi::CString;
 use std::os::fd::AsFd;
 use std::os::unix::ffi::OsStrExt;
 
-use rustix::fs::{FileType, Mode, OFlags, Statx, openat};
+use lease::FileId;
+use rustix::fs::{AtFlags, FileType, Mode, OFlags, Statx, openat, unlinkat};
 
 use super::entries::path_of;
 use super::error::{Error, Result};
@@ -38,6 +39,33 @@ impl Volume {
         }
     }
 
+    /// Deletes a symbolic link, or a file that no client can have open. `allows` gets the descriptors of the folders above and the entry's owner.
+    ///
+    /// Returns the folder's id. Without `really` it only checks.
+    pub fn remove_entry(
+        &self,
+        path: &SmbPath,
+        link: bool,
+        really: bool,
+        allows: impl FnOnce(&[Vec<u8>], u32) -> bool,
+    ) -> Result<FileId> {
+        let (parent, _, name) = self.parent_of(path, true)?.ok_or(Error::AccessDenied)?;
+        let lock = really.then(|| parent.changing()).transpose()?;
+        let (name, facts) = parent.find(name)?.ok_or(Error::NotFound)?;
+        let kind = if link { FileType::Symlink } else { FileType::RegularFile };
+        if identity::file_type(&facts) != kind || !allows(&parent.descriptors, facts.stx_uid) {
+            return Err(Error::AccessDenied);
+        }
+        if let Some(lock) = lock {
+            lock.confirm()?;
+            unlinkat(&parent, name.on_host(), AtFlags::empty())?;
+            parent.removed(&name);
+            self.mount().note_folder_changed(&parent);
+            lock.finish();
+        }
+        Ok(parent.id)
+    }
+
     /// The names from the root to an open file, as the kernel has them now. None if the file is outside the share.
     pub(super) fn names_on_host(&self, file: impl AsFd) -> Option<Vec<Name>> {
         let (root, file) = (path_of(self.root_fd()).read_link().ok()?, path_of(&file).read_link().ok()?);
@@ -46,6 +74,14 @@ impl Volume {
 }
 
 impl Handle {
+    /// True if this folder's entry of exactly this name is a symbolic link.
+    pub fn has_symlink(&self, name: &Name) -> Result<bool> {
+        match identity::facts_at(&self.file, name) {
+            Err(Error::NotFound) => Ok(false),
+            facts => Ok(identity::file_type(&facts?) == FileType::Symlink),
+        }
+    }
+
     /// True if the client has named a symbolic link to the file. A client that deletes or renames a link does not mean its target.
     pub fn is_through_symlink(&self) -> bool {
         self.through_symlink && self.stream.is_none()

@@ -65,6 +65,19 @@ struct Inner {
     /// It has no hidden folder either. `hidden` and `streams` are then the root, and nothing uses them.
     bare: bool,
     setting: Setting,
+    host_view: HostView,
+}
+
+/// How a volume treats the permissions and names of the host.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum HostView {
+    /// Only the access lists that clients set count.
+    #[default]
+    Windows,
+    /// Owners, modes and POSIX ACLs count. Each security descriptor that the volume gives is an encoded [`UnixRights`](super::UnixRights).
+    Unix,
+    /// Also, a file whose name begins with a dot has the attribute HIDDEN.
+    UnixHidingDotFiles,
 }
 
 /// How a node serves a volume.
@@ -105,15 +118,26 @@ impl Volume {
     /// Opens the directory, with a choice of where records are.
     pub(super) fn with_records(path: &Path, id: VolumeId, choose: fn(&OwnedFd) -> Result<Records>) -> Result<Volume> {
         let mount = Arc::new(Mount::new(mount::is_remote(open_root(path)?)?, false));
-        Volume::new(path, id, Setting { mount, cluster: None, follow_symlinks: false }, choose)
+        Volume::new(path, id, Setting { mount, cluster: None, follow_symlinks: false }, HostView::Windows, choose)
     }
 
     /// Opens the directory for a node of a cluster.
     pub fn open_in(path: &Path, id: VolumeId, setting: Setting) -> Result<Volume> {
-        Volume::new(path, id, setting, Records::of_volume)
+        Volume::open_as(path, id, setting, HostView::Windows)
     }
 
-    fn new(path: &Path, id: VolumeId, setting: Setting, choose: fn(&OwnedFd) -> Result<Records>) -> Result<Volume> {
+    /// Opens it with this view of the host.
+    pub fn open_as(path: &Path, id: VolumeId, setting: Setting, host_view: HostView) -> Result<Volume> {
+        Volume::new(path, id, setting, host_view, Records::of_volume)
+    }
+
+    fn new(
+        path: &Path,
+        id: VolumeId,
+        setting: Setting,
+        host_view: HostView,
+        choose: fn(&OwnedFd) -> Result<Records>,
+    ) -> Result<Volume> {
         let root = open_root(path)?;
         let facts = identity::facts(&root)?;
         let read_only = mount::is_read_only(&root)?;
@@ -158,6 +182,7 @@ impl Volume {
             read_only,
             bare,
             setting,
+            host_view,
         })))
     }
 
@@ -171,6 +196,15 @@ impl Volume {
         let there = rustix::fs::stat(if self.0.bare { path.to_owned() } else { path.join(hidden::HIDDEN).join(hidden::STREAMS) })?;
         let own = rustix::fs::fstat(&self.0.streams)?;
         Ok((there.st_dev, there.st_ino) == (own.st_dev, own.st_ino))
+    }
+
+    pub(super) fn host_view(&self) -> HostView {
+        self.0.host_view
+    }
+
+    /// True if the host's permissions count.
+    pub fn is_unix(&self) -> bool {
+        self.0.host_view != HostView::Windows
     }
 
     /// True if its mount is read-only.

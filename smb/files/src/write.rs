@@ -81,7 +81,10 @@ impl Handle {
         // NFS would write a whole cached page, with bytes that another node has changed since.
         let item = self.cached_data();
         let _turn = self.without_old_pages(item.as_deref())?;
-        self.has_written.store(true, Ordering::Relaxed);
+        let is_first = !self.has_written.swap(true, Ordering::Relaxed);
+        if self.stream.is_none() && self.writable && (self.volume.is_unix() || is_first && self.has_setuid) {
+            self.clear_setuid()?;
+        }
         let changed = change(self.data()?);
         // A change that fails may have been made in part.
         let published = if Mutation::PublishesNothing.is_on() { Ok(None) } else { self.volume.mount().publish(self.data()?) };

@@ -9,6 +9,7 @@ pub mod fuzz;
 pub mod ndr;
 pub mod sid;
 mod token;
+pub mod unix;
 
 pub use sid::Sid;
 pub use token::Token;

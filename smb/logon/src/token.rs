@@ -3,24 +3,67 @@
 use std::collections::BTreeSet;
 
 use super::sid::{ADMINISTRATORS, ANONYMOUS, AUTHENTICATED_USERS, EVERYONE, NETWORK, Sid, USERS};
+use super::unix::{NOBODY, UnixId};
 
 /// A user, and the groups that he is in.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Token {
     user: Sid,
     groups: BTreeSet<Vec<u8>>,
+    uid: Option<u32>,
+    /// The first is the primary group.
+    gids: Vec<u32>,
 }
 
 impl Token {
     /// Who has not said who he is. He is not part of "everyone", as on Windows.
     pub fn anonymous() -> Token {
-        Token { user: Sid::from_bytes(&ANONYMOUS), groups: [NETWORK.to_vec()].into() }
+        Token { user: Sid::from_bytes(&ANONYMOUS), groups: [NETWORK.to_vec()].into(), uid: None, gids: Vec::new() }
     }
 
     /// A user of the file or of the domain, with these groups.
     pub fn of_user(user: Sid, groups: &[Sid]) -> Token {
         let known = [&EVERYONE[..], &AUTHENTICATED_USERS, &NETWORK, &USERS];
-        Token { user, groups: known.into_iter().chain(groups.iter().map(Sid::as_bytes)).map(<[u8]>::to_vec).collect() }
+        let ids: Vec<UnixId> = [&user].into_iter().chain(groups).filter_map(|sid| UnixId::of(sid.as_bytes())).collect();
+        let groups = known.into_iter().chain(groups.iter().map(Sid::as_bytes)).map(<[u8]>::to_vec).collect();
+        Token { user, groups, uid: None, gids: Vec::new() }.with_ids(&ids)
+    }
+
+    /// A guest on a share with Unix permissions: `nobody`, who is part of "everyone", as under smbd.
+    pub fn of_guest() -> Token {
+        Token::anonymous().with_group(&Sid::from_bytes(&EVERYONE)).with_ids(&[UnixId::User(NOBODY), UnixId::Group(NOBODY)])
+    }
+
+    /// The token with one more group.
+    #[must_use]
+    pub fn with_group(mut self, group: &Sid) -> Token {
+        self.groups.insert(group.as_bytes().to_vec());
+        self
+    }
+
+    /// The token with more Unix ids. A uid that it has stays, and the first of these groups becomes its primary group.
+    #[must_use]
+    pub fn with_ids(mut self, ids: &[UnixId]) -> Token {
+        let mut gids = Vec::new();
+        for id in ids {
+            self.groups.insert(id.sid().as_bytes().to_vec());
+            match *id {
+                UnixId::User(uid) => self.uid = self.uid.or(Some(uid)),
+                UnixId::Group(gid) => gids.push(gid),
+            }
+        }
+        self.gids.splice(..0, gids);
+        self
+    }
+
+    /// The user's uid, if the catalog, the file of users or the host has given one.
+    pub fn uid(&self) -> Option<u32> {
+        self.uid
+    }
+
+    /// The user's Unix groups. The first is the primary group.
+    pub fn gids(&self) -> &[u32] {
+        &self.gids
     }
 
     /// Who owns what he makes.

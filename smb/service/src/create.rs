@@ -3,6 +3,7 @@
 mod again;
 mod ask;
 mod find;
+mod link;
 mod look;
 mod rights;
 mod target;
@@ -55,9 +56,14 @@ pub struct Created {
 
 impl Share {
     /// Opens or creates a file, a folder or a named stream.
-    pub async fn open(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Created> {
+    pub async fn open(self: &Arc<Self>, caller: &mut Caller<'_>, mut wanted: Wanted) -> Result<Created> {
         let audited = self.config().audit.then(|| (wanted.path.clone(), wanted.options.contains(CreateOptions::DELETE_ON_CLOSE)));
-        let opened = self.open_file(caller, wanted).await;
+        wanted.path = self.in_volume(wanted.path);
+        let of_link = link::may_be_meant(self, &wanted).then(|| wanted.clone());
+        let opened = match (self.open_file(caller, wanted).await, of_link) {
+            (Err(Error::File(files::Error::AccessDenied)), Some(wanted)) => Box::pin(link::open(caller, self, wanted)).await,
+            (opened, _) => opened,
+        };
         if let Some((path, deletes)) = audited {
             let made = opened.as_ref().is_ok_and(|created| created.action == CreateAction::Created);
             for (action, applies) in [(Audited::OPEN, opened.is_err()), ("create", made), ("delete", deletes && opened.is_ok())] {

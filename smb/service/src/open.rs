@@ -4,6 +4,7 @@ mod attributes;
 mod close;
 mod copy;
 mod disposition;
+mod hidden;
 mod list;
 mod lock;
 mod operate;
@@ -63,6 +64,8 @@ pub struct Open {
     pub(crate) look: Option<OnceCell<OpenId>>,
     /// False if it is known not to forbid a rename into a folder.
     pub(crate) guards_folder: bool,
+    /// The symbolic link that the client has opened to delete it, and true if it is to go at the close.
+    pub(crate) link: parking_lot::Mutex<Option<(SmbPath, bool)>>,
     has_locked: AtomicBool,
     has_audited_write: AtomicBool,
     kept: AtomicBool,
@@ -95,6 +98,7 @@ impl Open {
             linked,
             look,
             guards_folder: true,
+            link: None.into(),
             has_locked: false.into(),
             has_audited_write: false.into(),
             kept,
@@ -112,9 +116,10 @@ impl Open {
         self.handle.kind()
     }
 
-    /// The path that the file had when this node last looked for it.
+    /// The path in the share that the file had when this node last looked for it.
     pub fn path(&self) -> SmbPath {
-        self.handle.path()
+        let path = self.handle.path();
+        if self.share.view.top.is_empty() { path } else { path.seen_from(&self.share.view.top).unwrap_or_default() }
     }
 
     /// Fails unless the open has all of these rights.

@@ -1,11 +1,16 @@
 //! The settings that can change while a share is served, and who may use it.
 
+mod unix;
+
 use std::net::IpAddr;
 use std::ops::Deref;
 
 use ipnet::IpNet;
+use lease::ShareId;
+use smb_files::{HostView, Pattern};
 use smb_logon::{Sid, Token};
 
+pub use self::unix::{Permissions, UnixRules};
 use crate::config::ShareConfig;
 use crate::terms::AccessMask;
 
@@ -22,6 +27,26 @@ pub struct ShareSpec {
     pub read: Vec<Sid>,
     /// These may not use it, whatever the other lists say.
     pub deny: Vec<Sid>,
+    /// Only these may change anything. None lets everybody who is let in.
+    pub write: Option<Vec<Sid>>,
+    /// These may change nothing. Unlike `read`, it lets nobody in.
+    pub deny_write: Vec<Sid>,
+    /// None acts as Windows, if the folder has no other permissions that would be ignored.
+    pub permissions: Option<Permissions>,
+    /// The settings for Unix permissions.
+    pub unix: UnixRules,
+    /// Listings and notifications leave out what the user may not read.
+    pub hide_unreadable: bool,
+    /// Clients can neither see, open nor make files with such names.
+    pub veto: Vec<Pattern>,
+    /// Those files do not keep a client from deleting their folder.
+    pub delete_vetoed: bool,
+    /// The share whose folder contains this one's. It has the volume.
+    pub inside: Option<ShareId>,
+    /// The names from the root of the volume to the folder that clients see. `%U` stands for the user's name, and `%D` for the user's domain.
+    pub top: Vec<String>,
+    /// Clients can also connect to it under the name of a user.
+    pub homes: Option<Homes>,
     /// The networks of its clients. An empty list lets all in.
     pub hosts: Vec<IpNet>,
     /// Clients have to encrypt.
@@ -38,6 +63,16 @@ pub struct ShareSpec {
     pub further_settings: Vec<(&'static str, String)>,
 }
 
+/// The home folders that a client can name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Homes {
+    /// Only that of its own user.
+    Own,
+    /// Also that of any user in the catalog.
+    All,
+}
+
 /// Settings of the whole server that can change while it runs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -51,8 +86,19 @@ pub struct ServerRules {
 impl From<ShareConfig> for ShareSpec {
     fn from(config: ShareConfig) -> ShareSpec {
         let (allow, read, deny, hosts, comment, further_settings) = Default::default();
+        let (write, deny_write, permissions, unix, hide_unreadable, veto, delete_vetoed, inside, top, homes) = Default::default();
         ShareSpec {
             config,
+            write,
+            deny_write,
+            permissions,
+            unix,
+            hide_unreadable,
+            veto,
+            delete_vetoed,
+            inside,
+            top,
+            homes,
             allow,
             read,
             deny,
@@ -75,11 +121,20 @@ impl Deref for ShareSpec {
     }
 }
 
-fn names(list: &[Sid], token: &Token) -> bool {
+pub(crate) fn names(list: &[Sid], token: &Token) -> bool {
     list.iter().any(|sid| token.is(sid.as_bytes()))
 }
 
 impl ShareSpec {
+    /// How its volume treats the host's permissions.
+    pub fn host_view(&self) -> HostView {
+        match (self.permissions, self.unix.show_dot_files) {
+            (Some(Permissions::Unix), true) => HostView::Unix,
+            (Some(Permissions::Unix), false) => HostView::UnixHidingDotFiles,
+            (Some(Permissions::Windows) | None, _) => HostView::Windows,
+        }
+    }
+
     /// True if the lists let this user in.
     pub fn lists_admit(&self, token: &Token) -> bool {
         !names(&self.deny, token) && self.allow.as_ref().is_none_or(|allow| names(allow, token) || names(&self.read, token))
@@ -97,7 +152,8 @@ impl ShareSpec {
 
     /// True if this user may change nothing on the share.
     pub fn is_read_only_for(&self, token: &Token) -> bool {
-        self.read_only || names(&self.read, token) || !self.lists_admit(token)
+        let lists_forbid = names(&self.read, token) || names(&self.deny_write, token) || !self.lists_admit(token);
+        self.read_only || lists_forbid || self.write.as_ref().is_some_and(|write| !names(write, token))
     }
 
     /// The most that this user may do on the share (MS-SMB2 2.2.10, MaximalAccess).
@@ -112,6 +168,13 @@ impl ShareSpec {
     /// True if a share that is served with these settings can go on with the others, without closing its opens.
     pub(crate) fn can_become(&self, other: &ShareSpec) -> bool {
         let fixed = |spec: &ShareSpec| (spec.share, spec.volume, spec.follow_symlinks, spec.early_answers, spec.scale_out);
-        fixed(self) == fixed(other) && self.path == other.path && lease::case::same(&self.name, &other.name)
+        let acts = |spec: &ShareSpec| (spec.host_view(), spec.inside, spec.homes);
+        let forces_alike = self.unix.force_user.as_ref().map(Token::uid) == other.unix.force_user.as_ref().map(Token::uid);
+        fixed(self) == fixed(other)
+            && acts(self) == acts(other)
+            && forces_alike
+            && self.top == other.top
+            && self.path == other.path
+            && lease::case::same(&self.name, &other.name)
     }
 }

@@ -3,15 +3,25 @@
 //! A file keeps who made it. It keeps a list of who may do what from the day on which somebody sets one, or if the folder that it is made in has
 //! one to hand down. Until then it has what the folders above it hand down now, and where nobody has ever set a list, everyone may do everything
 //! that the share allows. So a list on an old folder holds for all that lies in it, and a new file is never open for longer than its folder.
+//!
+//! That holds with Windows permissions. `unix` and `posix` have the rules for Unix permissions, and `check` chooses between the two.
 
 mod access;
+mod check;
 mod descriptor;
 mod file;
+mod ids;
 mod inherit;
 mod list;
+mod posix;
 #[cfg(test)]
 mod tests;
+mod unix;
 
+pub(crate) use check::for_samba;
 pub(crate) use descriptor::Descriptor;
-pub(crate) use file::{allowed, keeps, may_add, of_new, take_along};
+pub(crate) use file::take_along;
+#[cfg(test)]
+use file::{allowed, keeps, of_new};
+pub(crate) use ids::Ids;
 pub(crate) use smb_logon::Token;

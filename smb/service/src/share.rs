@@ -1,5 +1,7 @@
 //! A share that is served: its settings, its files, and the one way in which work reaches them.
 
+mod view;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -10,12 +12,13 @@ use smb_logon::Token;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::view::View;
+pub use self::view::{Connecting, NotConnected};
 use crate::budget::{self, Descriptors};
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::notify::Changes;
 use crate::rules::ShareSpec;
-use crate::security;
 use crate::terms::AccessMask;
 use crate::traffic::Traffic;
 
@@ -37,10 +40,13 @@ pub struct Share {
     registration: Arc<Registration>,
     pub(crate) volume: Volume,
     /// Who wants to hear what changes in it.
-    pub(crate) changes: Changes,
+    pub(crate) changes: Arc<Changes>,
     /// Room for names of directories that clients are in the midst of listing. Who has none reads the directory again for each request.
     pub(crate) listed: Arc<Semaphore>,
     withdrawn: AtomicBool,
+    /// The share whose volume it uses, if it has none of its own.
+    base: Option<Arc<Share>>,
+    pub(crate) view: View,
     _descriptors: Descriptors,
 }
 
@@ -70,7 +76,7 @@ impl Share {
         let config = Arc::clone(&registration.spec.read());
         let mount = Arc::new(Abilities::of(&config.path)?.mount());
         let setting = Setting { mount, cluster: None, follow_symlinks: config.follow_symlinks };
-        let volume = Volume::open_in(&config.path, config.volume, setting)?;
+        let volume = Volume::open_as(&config.path, config.volume, setting, config.host_view())?;
         let journal = Share::journal_of(&volume);
         Ok(Share::new(registration, volume, journal))
     }
@@ -92,7 +98,8 @@ impl Share {
             }
         };
         let (listed, descriptors) = (Arc::new(Semaphore::new(LISTED_MAX)), Descriptors::in_use(budget::OF_SHARE));
-        Share { registration, volume, changes, listed, withdrawn: false.into(), _descriptors: descriptors }
+        let (changes, base, view) = (Arc::new(changes), None, View::default());
+        Share { registration, volume, changes, listed, withdrawn: false.into(), base, view, _descriptors: descriptors }
     }
 
     /// Its settings at this moment.
@@ -102,7 +109,7 @@ impl Share {
 
     /// True once an operator has removed the share, or has changed it so that clients have to connect again.
     pub fn is_removed(&self) -> bool {
-        self.registration.removed.is_cancelled()
+        self.registration.removed.is_cancelled() || self.base.as_ref().is_some_and(|base| base.is_removed())
     }
 
     /// True if this user may change nothing on it now. That includes the deletions which its open handles have asked for.
@@ -143,7 +150,7 @@ impl Share {
 
     /// True once the node has stopped serving the share. Its clients should go on through another node.
     pub fn is_withdrawn(&self) -> bool {
-        self.withdrawn.load(Ordering::SeqCst)
+        self.withdrawn.load(Ordering::SeqCst) || self.base.as_ref().is_some_and(|base| base.is_withdrawn())
     }
 
     pub(crate) fn withdraw(&self) {
@@ -152,15 +159,21 @@ impl Share {
 
     /// The size of the file system, and the attributes of the share's top folder.
     pub async fn space(&self, caller: &mut Caller<'_>) -> Result<(Space, Stat)> {
-        let volume = self.volume.clone();
-        let look = move || Ok((volume.space()?, volume.open_existing(&SmbPath::default())?.stat()?));
+        let (volume, top) = (self.volume.clone(), self.top());
+        let look = move || Ok((volume.space()?, volume.open_existing(&top)?.stat()?));
         Ok(caller.run(self, Cost::Short, look).await?)
     }
 
     /// True if this user may list the top folder.
     pub(crate) async fn may_list(self: Arc<Self>, token: Arc<Token>) -> bool {
-        let share = Arc::clone(&self);
-        let allowed = move || security::allowed(&share.config(), &token, &share.volume.open_existing(&SmbPath::default())?, &[]);
+        // A folder that depends on the user, and the ids of the host, are known only at a tree connect.
+        let (config, share) = (self.config(), Arc::clone(&self));
+        let has_ids = !self.volume.is_unix() || config.unix.acting(&token, &[]).uid().is_some();
+        let Some(top) = view::top(&config.top, None).filter(|_| has_ids) else { return true };
+        let allowed = move || {
+            let top = share.volume.open_existing(&SmbPath::default().below(&top))?;
+            share.allowed(&token, &top, top.above())
+        };
         self.run(Cost::Long, allowed).await.is_ok_and(|allowed| allowed.contains(AccessMask::READ_DATA))
     }
 }

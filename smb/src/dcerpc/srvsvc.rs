@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use smb_logon::Token;
+use smb_logon::domain::Query;
 use smb_logon::ndr::Field::{Null, Number, Text};
 use smb_logon::ndr::{Field, Reader, Writer};
 use smb_service::{PIPES, Shares, Slot};
@@ -33,7 +34,7 @@ pub(super) async fn answer(
 ) -> Answer {
     let _server = arguments.optional_text().ok_or(Fault::BadArguments)?;
     let answer = match operation {
-        SHARE_ENUM | SHARE_ENUM_STICKY => list(shares, token, operation, arguments).await,
+        SHARE_ENUM | SHARE_ENUM_STICKY => list((config, shares), token, operation, arguments).await,
         SHARE_GET_INFO => one(shares, token, arguments).await,
         SHARE_CHECK if token.is_administrator() => arguments.text().map(|path| check(shares, &path)),
         SERVER_GET_INFO => arguments.u32().map(|level| Writer::information(level, server(config, level))),
@@ -43,7 +44,12 @@ pub(super) async fn answer(
 }
 
 /// All shares come in one answer, whatever size the client prefers. Those that end in `$` are left out, because not all clients hide them.
-async fn list(shares: &Shares, token: &Arc<Token>, operation: u16, arguments: &mut Reader<'_>) -> Option<Writer> {
+async fn list(
+    (config, shares): (&Config, &Shares),
+    token: &Arc<Token>,
+    operation: u16,
+    arguments: &mut Reader<'_>,
+) -> Option<Writer> {
     let (level, _switch) = (arguments.u32()?, arguments.u32()?);
     if arguments.pointer()? && arguments.counted_header()? {
         arguments.u32()?;
@@ -56,12 +62,18 @@ async fn list(shares: &Shares, token: &Arc<Token>, operation: u16, arguments: &m
             names.push(config);
         }
     }
+    let own = shares
+        .homes()
+        .filter(|homes| homes.config().admits(token))
+        .and_then(|_| config.users.account(&Query::Sid(token.user().clone())));
+    let home = own.map(|(name, ..)| name).filter(|name| shares.named(name).is_none());
     let rows: Result<Vec<_>, u32> = match level {
         501 if operation == SHARE_ENUM_STICKY => Err(win32::INVALID_LEVEL),
         501 if !token.is_administrator() => Err(win32::ACCESS_DENIED),
         _ => names
             .iter()
             .map(|config| (&*config.name, &*config.comment))
+            .chain(home.as_deref().map(|name| (name, "Home folder")))
             .chain([(PIPES, "")])
             .map(|name| share(name, level, token))
             .collect(),

@@ -15,19 +15,27 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let open = context.open(request.file_id)?;
     let (limit, tree) = (request.output_length as usize, request.flags.contains(ChangeNotifyFlags::WATCH_TREE));
     let watch = open.watch(&mut context.caller()?, tree, request.filter, limit).await.map_err(status)?;
-    let told = match watch.try_next() {
-        Some(told) => told,
-        None if context.cancel.is_cancelled() => return Err(NtStatus::CANCELLED),
-        // Nothing behind it in its compound is held up until something happens somewhere: Windows says so, and not very politely.
-        None if !context.is_last() => return Err(NtStatus::INTERNAL_ERROR),
-        None => {
-            context.pend()?;
-            tokio::select! {
-                biased;
-                told = watch.next() => told,
-                () = open.closed.cancelled() => return Ok(empty(NtStatus::NOTIFY_CLEANUP, out)),
-                () = context.cancel.cancelled() => return Err(NtStatus::CANCELLED),
+    let mut is_pending = false;
+    let told = loop {
+        let told = match watch.try_next() {
+            Some(told) => told,
+            None if context.cancel.is_cancelled() => return Err(NtStatus::CANCELLED),
+            // Nothing behind it in its compound is held up until something happens somewhere: Windows says so, and not very politely.
+            None if !context.is_last() => return Err(NtStatus::INTERNAL_ERROR),
+            None => {
+                if !std::mem::replace(&mut is_pending, true) {
+                    context.pend()?;
+                }
+                tokio::select! {
+                    biased;
+                    told = watch.next() => told,
+                    () = open.closed.cancelled() => return Ok(empty(NtStatus::NOTIFY_CLEANUP, out)),
+                    () = context.cancel.cancelled() => return Err(NtStatus::CANCELLED),
+                }
             }
+        };
+        if let Some(shown) = open.shown(&mut context.caller()?, told).await.map_err(status)? {
+            break shown;
         }
     };
     let data = match told {

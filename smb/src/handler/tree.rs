@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use smb_service::{Audited, Fault, PIPES, Slot};
+use smb_service::{Audited, Connecting, Fault, Homes, NotConnected, PIPES, Slot};
 
 use super::{Answer, malformed};
 use crate::dcerpc::Pipes;
@@ -33,8 +33,9 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
     let (target, body) = if name.eq_ignore_ascii_case(PIPES) {
         (Target::Pipes(Pipes::default()), response(ShareType::Pipe, ShareCapabilities::empty(), PIPES_ALLOW))
     } else {
-        let slot = context.life.service.shares.named(name).ok_or(NtStatus::BAD_NETWORK_NAME)?;
-        let connected = connect_to_disk(context, &session, &slot).await;
+        let named = context.life.service.shares.named(name).map(|slot| (slot, None));
+        let (slot, home) = named.or_else(|| home(context, &session, name)).ok_or(NtStatus::BAD_NETWORK_NAME)?;
+        let connected = connect_to_disk(context, &session, &slot, home).await;
         if slot.config().audit {
             let result = connected.as_ref().err().copied().unwrap_or(NtStatus::SUCCESS);
             context.log_audited(&slot.config().name, &Audited { action: "connect", path: String::new(), to: None }, result);
@@ -53,7 +54,21 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
     Ok(NtStatus::SUCCESS)
 }
 
-async fn connect_to_disk(context: &Context, session: &Session, slot: &Slot) -> Result<(Target, TreeConnectResponse), NtStatus> {
+/// The share of home folders, if the client has named a user. With it comes that name, if it is another user's.
+fn home<'a>(context: &Context, session: &Session, name: &'a str) -> Option<(Arc<Slot>, Option<&'a str>)> {
+    let slot = context.life.service.shares.homes().filter(|_| !session.is_anonymous())?;
+    if session.user_name().rsplit('\\').next().is_some_and(|own| lease::case::same(own, name)) {
+        return Some((slot, None));
+    }
+    (slot.config().homes == Some(Homes::All) && context.life.config.users.known(name).is_some()).then_some((slot, Some(name)))
+}
+
+async fn connect_to_disk(
+    context: &Context,
+    session: &Session,
+    slot: &Slot,
+    home: Option<&str>,
+) -> Result<(Target, TreeConnectResponse), NtStatus> {
     let (config, token) = (slot.config(), session.token());
     let can_encrypt = session.keys.encryption.is_some() && !session.is_anonymous();
     if !config.admits(&token) || !config.admits_host(context.connection.peer_ip) || config.encrypt && !can_encrypt {
@@ -61,6 +76,16 @@ async fn connect_to_disk(context: &Context, session: &Session, slot: &Slot) -> R
         return Err(NtStatus::ACCESS_DENIED);
     }
     let share = slot.served().await.ok_or(NtStatus::BAD_NETWORK_NAME)?;
+    let client = Connecting { token: &token, user: session.user_name(), home, accounts: context.life.config.accounts() };
+    let share = share.connect(client).await.map_err(|why| {
+        tracing::info!(
+            user = session.user_name(),
+            share = config.name,
+            "a client cannot connect to a share: {}",
+            why.to_string().escape_debug()
+        );
+        if let NotConnected::NoIdentity(_) = why { NtStatus::ACCESS_DENIED } else { NtStatus::BAD_NETWORK_NAME }
+    })?;
     let mut capabilities = ShareCapabilities::empty();
     capabilities.set(ShareCapabilities::CONTINUOUS_AVAILABILITY, config.continuously_available);
     capabilities.set(ShareCapabilities::SCALEOUT, config.scale_out);

@@ -10,10 +10,11 @@ use lease::CatalogKey;
 use rpc::proto::v1 as pb;
 use rustix::fs::Access;
 use smb::auth::Users;
+use smb::files::History;
 use tonic::Status;
 
 use super::{CatalogNode, aside};
-use crate::catalog::{Draft, Kind, Record, Refusal, address_of, overlap, quoted, share_record, user_record};
+use crate::catalog::{Draft, Kind, Record, Refusal, address_of, folder_of, overlap, quoted, share_record, user_record};
 use crate::config::Period;
 
 /// How long the file systems of the changed shares may take to answer.
@@ -131,14 +132,15 @@ impl CatalogNode {
                 let before = Record::find(&applied, record.kind, &record.name);
                 let folder =
                     self.check_served(record, before.as_ref()).map_err(|why| format!("{record} cannot be served: {why}"))?;
-                folders.extend(folder.map(|folder| (record.name.as_str(), folder)));
+                // A share inside another is reached from that one's root, without following a link.
+                folders.extend(folder.filter(|_| record.text("inside").is_none()).map(|folder| (record.name.as_str(), folder)));
             }
         }
         // The drafting node has compared the paths as they are written. Symbolic links can still make two of them one folder.
         let known = self.real_paths.lock().clone();
         let others: Vec<(Record, PathBuf)> = (Record::all(&applied, Kind::Share).chain(file_shares))
-            .filter(|share| !request.replaced.contains(&share.parsed("id").unwrap_or_default()))
-            .filter_map(|share| Some((known.get(&share.parsed("id")?).cloned().or_else(|| share.parsed("path"))?, share)))
+            .filter(|share| share.text("inside").is_none() && !request.replaced.contains(&share.parsed("id").unwrap_or_default()))
+            .filter_map(|share| Some((known.get(&share.parsed("id")?).cloned().or_else(|| folder_of(&share))?, share)))
             .map(|(path, share)| (share, path))
             .collect();
         let all = folders
@@ -147,7 +149,7 @@ impl CatalogNode {
             .chain(others.iter().map(|(share, path)| (path.as_path(), &*share.name)));
         match overlap(all.collect()).filter(|(outer, inner)| folders.contains_key(outer) || folders.contains_key(inner)) {
             Some((outer, inner)) => Err(format!(
-                "the folders of the shares {} and {} overlap: a file may belong to only one share",
+                "the folders of the shares {} and {} overlap through a symbolic link: write the inner path below the outer one",
                 quoted(outer),
                 quoted(inner)
             )),
@@ -173,16 +175,23 @@ impl CatalogNode {
                 Period(ttl * 2)
             ));
         }
-        let Some(path) = record.text("path").map(Path::new) else { return Ok(None) };
+        let Some(path) = &folder_of(record) else { return Ok(None) };
         // An operator has to be able to close a share whose file system hangs or is gone.
         if stays("path") {
-            return Ok(Some(
-                self.real_paths.lock().get(&record.parsed("id").unwrap_or_default()).map_or(path, PathBuf::as_path).to_owned(),
-            ));
+            return Ok(Some(self.real_paths.lock().get(&record.parsed("id").unwrap_or_default()).unwrap_or(path).clone()));
         }
         let real = self.allowed_folder(path)?;
         if !real.is_dir() {
             return Err(format!("{} is no folder", path.display()));
+        }
+        if record.text("inside").is_some()
+            && History::of(&real).map_err(|error| error.to_string())?.is_established()
+            && record.list("inside").last().is_some_and(|outer| path != Path::new(outer))
+        {
+            return Err(format!(
+                "{} has been a share of its own, and the share around it would not find the streams in its .tenure",
+                path.display()
+            ));
         }
         match rustix::fs::access(&real, Access::READ_OK | Access::WRITE_OK | Access::EXEC_OK) {
             Err(rustix::io::Errno::ROFS) if record.flag("read_only") => Ok(Some(real)),

@@ -23,6 +23,7 @@ use tokio::time::MissedTickBehavior;
 use super::{Identity, ntlm};
 use crate::Token;
 use crate::domain::{Domain, Query};
+use crate::unix::UnixId;
 
 /// The largest file of users, in bytes: enough for 100,000 users with a SID and ten groups each.
 pub const USERS_FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
@@ -212,6 +213,15 @@ impl Users {
                 user.map(|user| (user.name.clone(), user.token.user().clone(), false))
             },
         )
+    }
+
+    /// The Unix ids of the account with this SID: a user's uid and groups, or a group's gid. Empty if it has none.
+    pub fn unix_ids(&self, sid: &crate::Sid) -> Vec<UnixId> {
+        let of_directory = |directory: &dyn Directory| Some(directory.unix_ids(sid)).filter(|ids| !ids.is_empty());
+        let of_file = |file: &UserList| {
+            Some(file.find_sid(sid)?.with_hash().groups.iter().filter_map(|sid| UnixId::of(sid.as_bytes())).collect())
+        };
+        self.either(of_directory, of_file).unwrap_or_else(|| UnixId::of(sid.as_bytes()).into_iter().collect())
     }
 
     /// A user's name as it is written, and the NT hash.

@@ -52,7 +52,7 @@ impl Share {
         Descriptors::take(budget::OF_CREATE, &caller.waiter.client().unwrap_or("unknown")).ok_or(Exhausted)?;
         let mut file = None;
         if let Some(path) = path.filter(|_| lease.is_some()) {
-            let volume = self.volume.clone();
+            let (volume, path) = (self.volume.clone(), self.in_volume(path));
             file = match caller.run(self, Cost::Long, move || Ok(volume.open_existing(&path)?.key())).await {
                 Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied) => None,
                 key => Some(key?),
@@ -84,7 +84,11 @@ async fn serve_again(caller: &mut Caller<'_>, share: &Arc<Share>, regranted: Reg
     let Regranted { id, create_guid, before, lease, oplock, durable } = regranted;
     let created = |open, (stat, maximal)| Created { open, action: CreateAction::Opened, lease, oplock, durable, stat, maximal };
     let (of_share, token) = (Arc::clone(share), Arc::clone(&caller.token));
-    let look = move |handle: &Handle| Ok((handle.stat()?, maximal(&of_share, &token, handle, &handle.above_now()?)?));
+    let look = move |handle: &Handle| {
+        // Shares inside each other have one volume, so the table may give back an open of another.
+        let above = Some(handle.above_now()?).filter(|_| of_share.reaches(&handle.path())).ok_or(NotFound)?;
+        Ok((handle.stat()?, maximal(&of_share, &token, handle, &above)?))
+    };
     if let Some(open) = caller.waiter.open(id) {
         let known = open.run(caller, Cost::Long, look).await?;
         return Ok(created(open, known));

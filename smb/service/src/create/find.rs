@@ -21,13 +21,22 @@ pub(super) async fn find(
     wanted: &Arc<Wanted>,
 ) -> Result<(Option<Target>, Descriptors)> {
     let (of_share, token, wanted) = (Arc::clone(share), Arc::clone(&caller.token), Arc::clone(wanted));
-    caller.run_opening(share, Cost::Short, move || find_now(&of_share, &token, &wanted)).await
+    caller
+        .run_opening(share, Cost::Short, move || {
+            find_now(&of_share, &token, &wanted).or_else(|error| {
+                if error != Error::AccessDenied.into() {
+                    of_share.check_passing(&token, &wanted.path)?;
+                }
+                Err(error)
+            })
+        })
+        .await
 }
 
 fn find_now(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>> {
     let volume = &share.volume;
     let existing = match volume.open_existing(&wanted.path) {
-        Ok(handle) => Some(handle),
+        Ok(handle) => Some(handle).filter(|handle| share.reaches(&handle.path()) && share.reaches(&wanted.path)),
         Err(Error::NotFound) => None,
         Err(error) => return Err(error.into()),
     };
@@ -82,14 +91,18 @@ fn make(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>>
     }
     let path: &SmbPath = &wanted.path;
     share.volume.check_length(path)?;
+    share.check_new_name(path)?;
+    if !share.view.top.is_empty() && path.stream_name().is_none() && share.is_top(path) {
+        return Err(Error::PathNotFound.into());
+    }
     let (mut base, mut of_stream) = (None, None);
-    let descriptor = |kind| move |folders: &[Vec<u8>]| rights::descriptor_of_new(share, token, wanted, (folders, kind));
+    let descriptor = |kind| move |folders: &[Vec<u8>]| rights::permissions_of_new(share, token, wanted, (folders, kind));
     let (kind, attributes) = match (directory, path.stream_name()) {
         (true, _) => (Kind::Directory, wanted.attributes),
         (false, None) => (Kind::File, wanted.attributes),
         (false, Some(_)) => {
             // A stream makes its file with it (MS-FSA 2.1.5.1.1).
-            match share.volume.create_with(&path.base(), Kind::File, wanted.attributes, descriptor(Kind::File)) {
+            match share.volume.create_as(&path.base(), Kind::File, wanted.attributes, descriptor(Kind::File)) {
                 Ok(file) => {
                     share.changes.tell(&[Event::added(&file)]);
                     base = Some(Arc::new(file));
@@ -103,7 +116,7 @@ fn make(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>>
             (Kind::File, wanted.attributes)
         }
     };
-    match share.volume.create_with(path, kind, attributes, descriptor(kind)) {
+    match share.volume.create_as(path, kind, attributes, descriptor(kind)) {
         Ok(handle) => {
             if let Some(guid) = wanted.persistent().filter(|_| path.stream_name().is_none())
                 && let Err(error) = handle.set_extra(Extra::Maker, &guid.to_bytes())

@@ -1,10 +1,10 @@
 //! What an open is granted, by the security descriptors of the file and its folder (MS-FSA 2.1.5.1.1, 2.1.5.1.2.1).
 
-use smb_files::{self as files, Attributes, Error, Handle, Kind, Stat};
+use smb_files::{self as files, Attributes, Error, Handle, Kind, NewFile, Stat};
 
 use super::Wanted;
 use crate::error::Result;
-use crate::security::{self, Descriptor, Token};
+use crate::security::{Descriptor, Token};
 use crate::share::Share;
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
 
@@ -22,7 +22,7 @@ pub(super) struct Rights {
 
 /// All that somebody may do with a file below these folders, of what its share allows.
 pub(super) fn maximal(share: &Share, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> files::Result<AccessMask> {
-    Ok(security::allowed(&share.config(), token, handle, above)? & share.config().allows(token))
+    Ok(share.allowed(token, handle, above)? & share.config().allows(token))
 }
 
 /// Checks what is wanted of a file that is there.
@@ -36,10 +36,10 @@ pub(super) fn of_existing(share: &Share, token: &Token, wanted: &Wanted, handle:
 /// Grants what is wanted of a file as far as it allows that, and what is needed besides.
 fn within(share: &Share, token: &Token, wanted: &Wanted, (handle, stat): (&Handle, &Stat), needed: AccessMask) -> Result<Rights> {
     let mut maximal = maximal(share, token, handle, handle.above())?;
-    if privileged(token, wanted) {
+    if privileged(share, token, wanted) {
         maximal = share.config().allows(token);
     }
-    if handle.is_through_symlink() {
+    if handle.is_through_symlink() || !share.view.top.is_empty() && handle.stream_name().is_none() && share.is_top(&handle.path()) {
         maximal.remove(AccessMask::DELETE);
     }
     if !maximal.contains(needed | wanted.desired.difference(AccessMask::MAXIMUM_ALLOWED | AccessMask::ACCESS_SYSTEM_SECURITY)) {
@@ -52,6 +52,9 @@ fn within(share: &Share, token: &Token, wanted: &Wanted, (handle, stat): (&Handl
     }
     if granted.is_empty() || wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) && !granted.contains(AccessMask::DELETE) {
         return Err(Error::AccessDenied.into());
+    }
+    if wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) {
+        share.check_unlink(token, handle)?;
     }
     Ok(Rights { granted, maximal })
 }
@@ -66,23 +69,24 @@ pub(super) fn of_new(share: &Share, token: &Token, wanted: &Wanted, handle: &Han
     Ok(Rights { granted, maximal })
 }
 
-/// The security descriptor of a file that is about to be made below these folders, if he may make it there.
-pub(super) fn descriptor_of_new(
+/// The permissions of a file that is about to be made below these folders, if the user may make it there.
+pub(super) fn permissions_of_new(
     share: &Share,
     token: &Token,
     wanted: &Wanted,
     (folders, kind): (&[Vec<u8>], Kind),
-) -> files::Result<Vec<u8>> {
-    if !security::may_add(&share.config(), token, folders, kind) && !privileged(token, wanted) {
+) -> files::Result<NewFile> {
+    if !share.may_add(token, folders, kind)? && !privileged(share, token, wanted) {
         return Err(Error::AccessDenied);
     }
-    Ok(security::of_new(token, folders, kind, wanted.security.as_deref().and_then(Descriptor::asked).as_ref()).to_keep())
+    share.new_file(token, folders, kind, wanted.security.as_deref().and_then(Descriptor::asked))
 }
 
 /// Checks what is wanted of a new stream of a file that is there: it is data of the file, and what is not data (who may do what with it, its times)
 /// is the file's own. None if that has gone, and with it the place for the stream.
 pub(super) fn of_new_stream(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Rights>> {
     match share.volume.open_existing(&wanted.path.base()) {
+        Ok(file) if !share.reaches(&file.path()) => Err(Error::AccessDenied.into()),
         Ok(file) => {
             let stat = file.stat()?;
             within(share, token, wanted, (&file, &stat), AccessMask::WRITE_DATA).map(Some)
@@ -92,7 +96,7 @@ pub(super) fn of_new_stream(share: &Share, token: &Token, wanted: &Wanted) -> Re
     }
 }
 
-/// Whether lists do not count, by SeBackupPrivilege and SeRestorePrivilege.
-fn privileged(token: &Token, wanted: &Wanted) -> bool {
-    wanted.options.contains(CreateOptions::OPEN_FOR_BACKUP_INTENT) && token.is_administrator()
+/// Whether lists do not count, by SeBackupPrivilege and SeRestorePrivilege. With Unix permissions only the share's `admins` get past them.
+fn privileged(share: &Share, token: &Token, wanted: &Wanted) -> bool {
+    !share.volume.is_unix() && wanted.options.contains(CreateOptions::OPEN_FOR_BACKUP_INTENT) && token.is_administrator()
 }

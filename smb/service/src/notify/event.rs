@@ -87,6 +87,11 @@ impl Event {
         [event(ChangeAction::RemovedStream, old), event(ChangeAction::AddedStream, new)]
     }
 
+    /// A symbolic link to such a file is gone.
+    pub(crate) fn unlinked(path: SmbPath, kind: Kind) -> Event {
+        Event::new(ChangeAction::Removed, path, name_of(kind))
+    }
+
     /// A file has one more name.
     pub(crate) fn linked(path: SmbPath) -> Event {
         Event::new(ChangeAction::Added, path, CompletionFilter::FILE_NAME)

@@ -24,7 +24,8 @@ impl Open {
             // Whether the file goes is then the close's to find out.
             self.ask(caller, &Operation::Dispose { delete: true }).await.ok();
         }
-        self.release(caller).await
+        let unlinked = if self.link.lock().is_some() { Box::pin(self.delete_link(caller)).await } else { Ok(()) };
+        self.release(caller).await.and(unlinked)
     }
 
     /// The same without waiting for other clients, for an open that its client has left behind or never got.
@@ -113,7 +114,13 @@ impl Open {
         let (service, meant) = (Arc::clone(&caller.service), self.deletes());
         let fence = Arc::clone(&service);
         // The file is open here, so the host does not free its blocks yet.
-        let unlink = move |handle: &Handle| fence.allows().then(|| unlink_last(handle, meant, early_until)).transpose();
+        let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
+        let unlink = move |handle: &Handle| match fence.allows().then(|| unlink_last(handle, meant, early_until)).transpose() {
+            Err(files::Error::NotEmpty) if meant && super::hidden::clear_vetoed(&share, &token, handle, true)? => {
+                unlink_last(handle, meant, early_until).map(Some)
+            }
+            unlinked => unlinked,
+        };
         match self.run(caller, Cost::Short, unlink).await {
             // An incarnation that has ended owes nothing any more. The table tells another node to delete the file.
             Ok(None) => return Err(Error::Unavailable),

@@ -1,5 +1,7 @@
 //! Marks a file for deletion at its last close, or takes that back (MS-FSA 2.1.5.15.3).
 
+use std::sync::Arc;
+
 use lease::Operation;
 use smb_files::{Attributes, Kind};
 
@@ -13,6 +15,10 @@ impl Open {
     /// Sets whether the file is deleted at its last close. A read-only file is refused, unless `even_read_only`.
     pub async fn set_disposition(&self, caller: &mut Caller<'_>, delete: bool, even_read_only: bool) -> Result<()> {
         caller.audit_open(self, if delete { "delete" } else { "undelete" }, None);
+        if let Some((_, deletes)) = self.link.lock().as_mut() {
+            *deletes = delete;
+            return Ok(());
+        }
         self.require(AccessMask::DELETE)?;
         if delete {
             self.require_writable(caller)?;
@@ -29,9 +35,12 @@ impl Open {
 
     async fn check_deletable(&self, caller: &mut Caller<'_>, even_read_only: bool) -> Result<()> {
         // A directory has to be read, and may be large.
-        let known = self.run(caller, Cost::short_if(self.kind() == Kind::File), |handle| {
+        let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
+        let known = self.run(caller, Cost::short_if(self.kind() == Kind::File), move |handle| {
+            share.check_unlink(&token, handle)?;
             let stat = handle.stat()?;
-            let empty = handle.kind() == Kind::File || handle.is_empty()?;
+            let empty =
+                handle.kind() == Kind::File || handle.is_empty()? || super::hidden::clear_vetoed(&share, &token, handle, false)?;
             Ok((stat.attributes.contains(Attributes::READONLY), empty, handle.path().is_root() && handle.stream_name().is_none()))
         });
         let (read_only, empty, root) = known.await?;

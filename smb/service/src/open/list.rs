@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use smb_files::{Entry, Handle, Kind, Listing, Pattern};
+use smb_logon::Token;
 
 use super::Open;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::notify::Watch;
-use crate::share::Cost;
+use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CompletionFilter};
 
 /// What is listed where the client names no pattern.
@@ -48,9 +49,10 @@ impl Open {
         let (mut listing, first) = begin(kept.take().map(|(listing, _)| listing), request)?;
         // Any request but one for a single name, or one behind the end, may read a large folder.
         let (cost, single) = (Cost::short_if(listing.has_ended() || !listing.pattern().has_wildcards()), request.single);
+        let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
         let listed = self.run(caller, cost, move |handle| {
             listing.look_ahead(!single);
-            let filled = fill(handle, &mut listing, single, |entry| push(&mut page, entry));
+            let filled = fill((&share, &token), handle, &mut listing, single, |entry| push(&mut page, entry));
             listing.look_ahead(false);
             Ok((listing, page, filled))
         });
@@ -71,7 +73,7 @@ impl Open {
     /// The watch of this folder. The first call decides what it hears, and how many bytes of changes it keeps, as on Windows.
     pub async fn watch(&self, caller: &mut Caller<'_>, tree: bool, filter: CompletionFilter, budget: usize) -> Result<Arc<Watch>> {
         self.check_listing()?;
-        let begin = async || self.share.changes.watch((self.key.file, &self.path()), tree, filter, budget).await;
+        let begin = async || self.share.changes.watch((self.key.file, &self.handle.path()), tree, filter, budget).await;
         Ok(Arc::clone(caller.wait_for_storage(self.watch.get_or_init(begin)).await))
     }
 }
@@ -89,9 +91,18 @@ fn begin(kept: Option<Listing>, request: &ListRequest) -> Result<(Listing, bool)
 }
 
 /// Returns the number of entries that `push` has taken.
-fn fill(folder: &Handle, listing: &mut Listing, single: bool, mut push: impl FnMut(Entry) -> bool) -> Result<usize> {
+fn fill(
+    (share, token): (&Share, &Token),
+    folder: &Handle,
+    listing: &mut Listing,
+    single: bool,
+    mut push: impl FnMut(Entry) -> bool,
+) -> Result<usize> {
     let mut count = 0;
     while let Some(entry) = listing.next_entry(folder)? {
+        if !super::hidden::is_listed(share, token, folder, &entry.name)? {
+            continue;
+        }
         if !push(entry) {
             listing.unread();
             return if count == 0 { Err(Error::PageTooSmall) } else { Ok(count) };

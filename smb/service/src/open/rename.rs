@@ -10,11 +10,10 @@ use smb_logon::Token;
 
 use super::Open;
 use crate::caller::Caller;
-use crate::config::ShareConfig;
 use crate::error::Result;
 use crate::notify::Event;
 use crate::security;
-use crate::share::Cost;
+use crate::share::{Cost, Share};
 use crate::terms::AccessMask;
 
 /// Where a new name will be.
@@ -39,7 +38,8 @@ impl Open {
         if self.is_stream() {
             return Err(InvalidParameter.into());
         }
-        let Destination { parent, replaces } = self.destination(caller, &path, replace).await?;
+        let path = self.share.in_volume(path);
+        let Destination { parent, replaces } = self.destination(caller, &path, (replace, false)).await?;
         let operation = Operation::Rename { name: Arc::from(path.to_string()), parent: Some(parent), replaces };
         let (new, left, kind) = (path.clone(), self.handle.parent(), self.kind());
         if let Some(file) = replaces {
@@ -107,8 +107,9 @@ impl Open {
     pub async fn link(&self, caller: &mut Caller<'_>, path: SmbPath, replace: bool) -> Result<()> {
         caller.audit_open(self, "link", Some(&path));
         self.check_linking(&caller.token)?;
+        let path = self.share.in_volume(path);
         // Only a rename can ask the clients that have the other file open.
-        let Destination { parent, replaces: None } = self.destination(caller, &path, replace).await? else {
+        let Destination { parent, replaces: None } = self.destination(caller, &path, (replace, true)).await? else {
             return Err(AccessDenied.into());
         };
         let new = path.clone();
@@ -124,16 +125,23 @@ impl Open {
     }
 
     /// Looks at the new name. The client has to be allowed to make such a file there, and to delete the file that has the name.
-    async fn destination(&self, caller: &mut Caller<'_>, path: &SmbPath, replace: bool) -> Result<Destination> {
-        if path.stream().is_some() || path.is_root() {
+    async fn destination(&self, caller: &mut Caller<'_>, path: &SmbPath, (replace, is_link): (bool, bool)) -> Result<Destination> {
+        if path.stream().is_some() || self.share.is_top(path) {
             return Err(InvalidParameter.into());
         }
         self.follow_rename(caller).await;
         let (share, token, path) = (Arc::clone(&self.share), Arc::clone(&caller.token), path.clone());
         // A directory is searched for paths that would become too long.
         let looked = self.run(caller, Cost::short_if(self.kind() == Kind::File), move |handle| {
+            share.check_new_name(&path)?;
             let looked = share.volume.lookup(&path)?;
-            may_put(&share.config(), &token, handle, (&path, &looked), replace)?;
+            if !is_link {
+                share.check_unlink(&token, handle)?;
+            }
+            if is_link || looked.parent != handle.parent() {
+                share.check_new_place(&token, handle, is_link)?;
+            }
+            may_put(&share, &token, handle, (&path, &looked), replace)?;
             handle.check_move(&path)?;
             Ok(looked)
         });
@@ -156,20 +164,23 @@ impl Open {
 /// Checks whether the client may put the file there: access lists have to allow it, and a folder that gives way has to be empty. If it is not, the
 /// client is told so, as by Samba: after "access denied" people would look for an access list.
 fn may_put(
-    share: &ShareConfig,
+    share: &Share,
     token: &Token,
     file: &Handle,
     (path, looked): (&SmbPath, &files::Lookup),
     replace: bool,
 ) -> files::Result<()> {
-    if !security::may_add(share, token, &looked.folders, file.kind()) {
+    if !share.may_add(token, &looked.folders, file.kind())? {
         return Err(AccessDenied);
     }
     if replace && looked.found.as_ref().is_some_and(|found| found.id != file.id()) {
         let target = file.volume().open_existing(path)?;
-        if target.is_through_symlink() || !security::allowed(share, token, &target, target.above())?.contains(AccessMask::DELETE) {
+        let may_delete =
+            share.reaches(&target.path()) && share.allowed(token, &target, target.above())?.contains(AccessMask::DELETE);
+        if target.is_through_symlink() || !may_delete {
             return Err(AccessDenied);
         }
+        share.check_unlink(token, &target)?;
         if (file.kind(), target.kind()) == (Kind::Directory, Kind::Directory) && !target.is_empty()? {
             return Err(NotEmpty);
         }

@@ -9,7 +9,7 @@ use super::Open;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::notify::Event;
-use crate::security::{self, Descriptor};
+use crate::security::Descriptor;
 use crate::share::Cost;
 use crate::terms::{AccessMask, CompletionFilter, SecurityInformation};
 
@@ -24,8 +24,8 @@ impl Open {
         needed.set(AccessMask::READ_CONTROL, parts.intersects(OF_OWNER | SecurityInformation::DACL));
         needed.set(AccessMask::ACCESS_SYSTEM_SECURITY, parts.contains(SecurityInformation::SACL));
         self.require(needed)?;
-        let share = Arc::clone(&self.share);
-        Ok(self.run(caller, Cost::Long, move |handle| security::keeps(&share.config(), handle)).await?.encode(parts))
+        let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
+        Ok(self.run(caller, Cost::Long, move |handle| share.descriptor(&token, handle)).await?.encode(parts))
     }
 
     /// Sets these parts of the descriptor. It holds for what is opened from then on.
@@ -37,6 +37,9 @@ impl Open {
         needed.set(AccessMask::ACCESS_SYSTEM_SECURITY, parts.contains(SecurityInformation::SACL));
         self.require(needed)?;
         let new = Descriptor::asked(descriptor).ok_or(Error::InvalidDescriptor)?;
+        if self.share.volume.is_unix() {
+            return Box::pin(self.set_unix_rights(caller, parts, new)).await;
+        }
         let stays = if parts.contains(SecurityInformation::OWNER) { self.owner_that_stays(caller, &new).await? } else { None };
         let set = move |handle: &Handle| {
             handle.change_extra(Extra::SecurityDescriptor, |kept| {
@@ -49,6 +52,30 @@ impl Open {
                 Ok(kept.to_keep())
             })
         };
+        self.change(caller, (&Operation::SetSecurity, Cost::Long), set).await?;
+        self.share.changes.tell(&[Event::modified(&self.handle, CompletionFilter::SECURITY)]);
+        Ok(())
+    }
+
+    /// Sets the owner, the group and the POSIX ACLs that come nearest to the descriptor, and stores its list beside them.
+    async fn set_unix_rights(&self, caller: &mut Caller<'_>, parts: SecurityInformation, new: Descriptor) -> Result<()> {
+        let (share, actor) = (Arc::clone(&self.share), self.share.actor(&caller.token)?.ok_or(files::Error::AccessDenied)?);
+        if parts.contains(SecurityInformation::OWNER) && new.owner().is_none() {
+            return Err(Error::InvalidOwner);
+        }
+        let (of_share, token) = (Arc::clone(&share), Arc::clone(&caller.token));
+        let before = self.run(caller, Cost::Long, move |handle| of_share.descriptor(&token, handle)).await?;
+        // The entries that stay need their ids too.
+        let mut mapped = share.known_ids(&actor, &before);
+        mapped.extend(share.known_ids(&actor, &new));
+        if let Some(ids) = &share.view.ids {
+            caller.wait_for_storage(ids.complete(&mut mapped)).await.map_err(|why| {
+                tracing::warn!(share = share.config().name, why, "cannot set an access list without the Unix ids of its users");
+                Error::Unavailable
+            })?;
+        }
+        let set =
+            move |handle: &Handle| handle.change_unix_rights(|rights| share.unix_change(&actor, &rights, (parts, new), mapped));
         self.change(caller, (&Operation::SetSecurity, Cost::Long), set).await?;
         self.share.changes.tell(&[Event::modified(&self.handle, CompletionFilter::SECURITY)]);
         Ok(())

@@ -23,6 +23,13 @@ pub(crate) fn allowed(share: &ShareConfig, token: &Token, handle: &Handle, above
     Ok(allowed)
 }
 
+/// The rights that a file which was just opened gives by itself.
+pub(super) fn own(share: &ShareConfig, token: &Token, handle: &Handle) -> files::Result<AccessMask> {
+    Ok(Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?)
+        .completed(share, handle.above(), handle.file_kind())
+        .allows(token))
+}
+
 /// All that he may do with the last of these folders: what each keeps, from the root of the share on.
 pub(crate) fn allowed_in(share: &ShareConfig, token: &Token, folders: &[Vec<u8>]) -> AccessMask {
     let (own, above) = folders.split_last().map_or((Descriptor::default(), folders), |(own, above)| (Descriptor::kept(own), above));
@@ -46,7 +53,7 @@ pub(crate) fn keeps(share: &ShareConfig, handle: &Handle) -> files::Result<Descr
 /// Has a file without a list of its own keep what its folders hand down to it, before it gets a name in another folder: as on Windows, who may do
 /// what with it does not depend on where it is put.
 pub(crate) fn take_along(handle: &Handle) -> files::Result<()> {
-    if Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?).has_list() {
+    if handle.volume().is_unix() || Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?).has_list() {
         return Ok(());
     }
     let Some(folder) = said(&handle.above_now()?) else { return Ok(()) };

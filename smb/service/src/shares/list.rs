@@ -31,6 +31,8 @@ pub(super) struct List {
     by_name: BTreeMap<String, usize>,
     by_id: BTreeMap<u64, usize>,
     by_volume: BTreeMap<VolumeId, usize>,
+    /// The share that clients reach under the name of a user.
+    homes: Option<usize>,
     have_early_answers: bool,
 }
 
@@ -40,7 +42,10 @@ impl List {
         for (position, config) in slots.iter().map(|slot| slot.config()).enumerate().rev() {
             list.by_name.insert(fold(&config.name), position);
             list.by_id.insert(config.share.get(), position);
-            list.by_volume.insert(config.volume, position);
+            if config.inside.is_none() {
+                list.by_volume.insert(config.volume, position);
+            }
+            list.homes = config.homes.map(|_| position).or(list.homes);
             list.have_early_answers |= config.early_answers;
         }
         List { slots, ..list }
@@ -111,6 +116,11 @@ impl Shares {
     /// The share that clients call so, in whatever case.
     pub fn named(&self, name: &str) -> Option<Arc<Slot>> {
         self.look_up(|list| list.by_name.get(&fold(name)))
+    }
+
+    /// The share of home folders, which a client reaches under the name of a user if no other share has that name.
+    pub fn homes(&self) -> Option<Arc<Slot>> {
+        self.look_up(|list| list.homes.as_ref())
     }
 
     pub(crate) fn of_volume(&self, volume: VolumeId) -> Option<Arc<Slot>> {

@@ -19,7 +19,7 @@ use super::cluster::NodeCluster;
 use super::folder::{Folder, QUICK_PROBES_MIN};
 use super::members::{Member, Members};
 use super::verdict::{self, Relation, Verdict};
-use super::{Shares, Slot, State, ids};
+use super::{Shares, Slot, State, ids, inner, permissions};
 use crate::share::Share;
 
 /// How often the node looks whether the share's path still leads to its folder.
@@ -48,6 +48,8 @@ struct Supervisor<'a> {
     logged: Vec<String>,
     begun: Instant,
     migrated: bool,
+    /// The permissions that the folder has, and that the share ignores unless its key `permissions` says otherwise.
+    ignored: Option<String>,
 }
 
 /// Supervises each share for as long as it is in the list. It runs until it is dropped.
@@ -73,9 +75,21 @@ pub(super) async fn run_all(shares: &Shares, cluster: &NodeCluster, others: &Adm
 
 /// Supervises one share until it is dropped.
 async fn run(shares: &Shares, slot: &Slot, cluster: &NodeCluster, others: &Admin, turns: &Semaphore) {
+    if let Some(outer) = slot.config().inside {
+        return inner::follow(shares, slot, outer).await;
+    }
     let (others, thread, mut members) = (others.clone().within(PROBE_WITHIN), Threads::new(1), shares.members.subscribe());
-    let mut supervisor =
-        Supervisor { shares, slot, cluster, others, thread, logged: Vec::new(), begun: Instant::now(), migrated: false };
+    let mut supervisor = Supervisor {
+        shares,
+        slot,
+        cluster,
+        others,
+        thread,
+        logged: Vec::new(),
+        begun: Instant::now(),
+        migrated: false,
+        ignored: None,
+    };
     loop {
         match in_turn(turns, || supervisor.begin(members.borrow_and_update().clone())).await {
             Ok(Some((mut folder, share))) => {
@@ -126,6 +140,10 @@ impl Supervisor<'_> {
         let (identity, history) = looked?;
         let established = history.is_established();
         self.slot.state.send_modify(|state| state.established = established);
+        if let Some(refusal) = self.check_permissions(established).await? {
+            self.report(State { established, problems: vec![refusal], ..State::default() });
+            return Ok(None);
+        }
         let is_settling = self.slot.config().of_catalog && self.begun.elapsed() < SETTLES_WITHIN;
         let unserved =
             |undecided, problems| State { undecided: undecided || is_settling, established, problems, ..State::default() };
@@ -201,6 +219,14 @@ impl Supervisor<'_> {
         self.on_file_system(move || Ok(source.check_folder(&spec))).await
     }
 
+    /// Says why the node must not serve the folder with the share's permissions. A folder that has been a share only gets a warning.
+    async fn check_permissions(&mut self, established: bool) -> files::Result<Option<String>> {
+        let config = self.slot.config();
+        let findings = self.on_path(move |_| permissions::check(&config, established)).await?;
+        self.ignored = findings.clone().ok().flatten();
+        Ok(findings.err())
+    }
+
     fn id_conflict(&self, serves: bool, members: &[Member]) -> Option<String> {
         ids::conflict(&self.slot.config().name, self.slot.config().share.get(), serves, members)
     }
@@ -257,12 +283,12 @@ impl Supervisor<'_> {
         let (config, established) = (self.slot.config(), folder.history.is_established() || folder.abilities.read_only);
         let (mount, follow_symlinks) = (Arc::clone(&folder.mount), config.follow_symlinks);
         let setting = Setting { mount, cluster: Some(Arc::new(self.cluster.clone())), follow_symlinks };
-        let id = config.volume;
+        let (id, host_view) = (config.volume, config.host_view());
         let opened = self.on_path(move |path| {
             if !established {
                 History::note_probed(path)?;
             }
-            let volume = Volume::open_in(path, id, setting)?;
+            let volume = Volume::open_as(path, id, setting, host_view)?;
             Ok((Share::journal_of(&volume), volume))
         });
         let (journal, volume) = opened.await?;
@@ -346,7 +372,8 @@ impl Supervisor<'_> {
     }
 
     /// Shows the state to clients and operators, and logs each new problem.
-    fn report(&mut self, state: State) {
+    fn report(&mut self, mut state: State) {
+        state.problems.extend(self.ignored.clone().filter(|_| state.served.is_some() && self.slot.config().permissions.is_none()));
         if !state.undecided || self.begun.elapsed() > QUIET_FOR {
             let how = if state.served.is_some() { "served with a warning" } else { "not served" };
             for problem in state.problems.iter().filter(|problem| !self.logged.contains(problem)) {

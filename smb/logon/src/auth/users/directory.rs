@@ -5,6 +5,7 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 
 use crate::Sid;
 use crate::domain::{Domain, Query};
+use crate::unix::UnixId;
 
 /// The accounts of a cluster at one moment. Each lookup takes the same time however many there are.
 pub trait Directory: fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
@@ -13,6 +14,11 @@ pub trait Directory: fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
 
     /// The name and the SID of a user or a group, and true for a group.
     fn account(&self, query: &Query) -> Option<(String, Sid, bool)>;
+
+    /// The Unix ids of the account with this SID: a user's uid and groups, or a group's gid.
+    fn unix_ids(&self, _sid: &Sid) -> Vec<UnixId> {
+        Vec::new()
+    }
 
     /// True if the file of users no longer counts.
     fn replaces_file(&self) -> bool;

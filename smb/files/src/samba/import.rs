@@ -1,0 +1,107 @@
+//! Copies Samba's streams, extended attributes, Finder info and resource forks to where the nodes look for them. Samba's stay.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{Read, Seek as _, SeekFrom};
+use std::os::unix::ffi::OsStrExt as _;
+
+use rustix::fs::{FileType, Mode, OFlags, openat};
+use rustix::io::Errno;
+
+use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, Visited, apple, client_attribute};
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::name::Name;
+use crate::{identity, mount, xattr};
+
+/// A stream has this name until it is whole, so that a run which is interrupted leaves no half stream.
+const UNFINISHED: &str = "tenure-converting";
+
+impl Visited<'_> {
+    /// Converts this file. `add` stores extended attributes. Returns false if there was nothing to do.
+    ///
+    /// A stream that a client has made in the meantime stays as it is.
+    pub fn convert(&self, formats: Formats, add: fn(&Handle, Vec<ClientAttribute>) -> Result<()>) -> Result<bool> {
+        let names = self.attribute_names()?;
+        let has_data = |name: OsString| {
+            let name = name.as_bytes();
+            name.starts_with(STREAM_XATTR.0.as_bytes())
+                || name == apple::NETATALK_XATTR.as_bytes()
+                || client_attribute(name).is_some()
+        };
+        let converts = !names.has(CONVERTED_XATTR) && names.iter().any(has_data);
+        if converts {
+            self.convert_attributes(&names, add)?;
+        }
+        let has_fork = formats.fork_file && self.convert_fork()?;
+        // The file of a fork keeps its name, by which a later run finds it.
+        let is_fork = self.names.last().is_some_and(|name| name.on_host().as_bytes().starts_with(b"._"));
+        let is_renamed = formats.native_names && !is_fork && self.rename(apple::for_clients)?;
+        Ok(converts || has_fork || is_renamed)
+    }
+
+    fn convert_attributes(&self, names: &xattr::Names, add: fn(&Handle, Vec<ClientAttribute>) -> Result<()>) -> Result<()> {
+        let (handle, mut attributes) = (self.open()?, Vec::new());
+        for name in names.iter() {
+            let value = || Ok::<_, Error>(xattr::get(&handle.file, &name)?.unwrap_or_default());
+            if let Some(own) = client_attribute(name.as_bytes()) {
+                attributes.push((own.to_vec(), value()?));
+            } else if name == apple::NETATALK_XATTR {
+                apple::info_stream(&value()?).map_or(Ok(()), |info| self.add_stream(apple::INFO_STREAM, &info[..]))?;
+            } else if name.as_bytes().starts_with(STREAM_XATTR.0.as_bytes()) {
+                let stream = name.to_str().and_then(|name| name.strip_prefix(STREAM_XATTR.0)).ok_or(Error::InvalidName)?;
+                let mut data = value()?;
+                // The last byte is no data. Since Samba 4.25 it counts further pieces.
+                for piece in 1..=data.pop().unwrap_or_default() {
+                    data.extend(
+                        xattr::get(&handle.file, &format!("user.DosStreamExt.{piece}.{stream}"))?.ok_or(Error::Unsupported)?,
+                    );
+                }
+                self.add_stream(stream.strip_suffix(STREAM_XATTR.1).unwrap_or(stream), &data[..])?;
+            }
+        }
+        if !attributes.is_empty() {
+            add(&handle, attributes)?;
+        }
+        xattr::set(&handle.file, CONVERTED_XATTR, &[])
+    }
+
+    fn convert_fork(&self) -> Result<bool> {
+        let Some((folder, name)) = self.entry() else { return Ok(false) };
+        let mut fork_name = OsString::from("._");
+        fork_name.push(name.on_host());
+        let mut file =
+            match openat(folder, &fork_name, OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())
+            {
+                Err(Errno::NOENT | Errno::LOOP | Errno::NAMETOOLONG) => return Ok(false),
+                opened => File::from(opened?),
+            };
+        if identity::file_type(&identity::facts(&file)?) != FileType::RegularFile || xattr::Names::of(&file)?.has(CONVERTED_XATTR) {
+            return Ok(false);
+        }
+        let mut header = Vec::new();
+        (&file).take(1024).read_to_end(&mut header)?;
+        let Some(fork) = apple::entry(&header, apple::FORK).filter(|fork| !fork.is_empty()) else { return Ok(false) };
+        file.seek(SeekFrom::Start(fork.start))?;
+        self.add_stream(apple::FORK_STREAM, (&file).take(fork.end - fork.start))?;
+        xattr::set(&file, CONVERTED_XATTR, &[]).map(|()| true)
+    }
+
+    /// It writes past the handle, so that the file keeps its time of last write.
+    fn add_stream(&self, name: &str, mut data: impl Read) -> Result<()> {
+        let mapped = if Name::stream(name).is_ok() { name.to_owned() } else { apple::for_clients(name) };
+        let (name, unfinished) = (Name::stream(&mapped)?, Name::stream(UNFINISHED)?);
+        let stream = match self.open()?.create_stream(&unfinished) {
+            Err(Error::Exists) => self.open()?.open_stream(&unfinished),
+            created => created,
+        }?;
+        let mut file = stream.data()?.try_clone()?;
+        file.set_len(0)?;
+        std::io::copy(&mut data, &mut file)?;
+        mount::close(file)?;
+        match stream.rename_stream(&name, false) {
+            Err(Error::Exists) => stream.unlink(),
+            renamed => renamed,
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! Goes through all files below a folder of a volume, without following symbolic links.
+
+use std::ffi::OsStr;
+use std::path::PathBuf;
+
+use rustix::fs::{AtFlags, FileType, Timespec, Timestamps, futimens, renameat, statat};
+
+use crate::directory::{self, Directory};
+use crate::error::{Error, Result};
+use crate::handle::{Handle, Location, timespec};
+use crate::name::Name;
+use crate::path::SmbPath;
+use crate::volume::Volume;
+use crate::{entries, identity, xattr};
+
+/// A file or folder that the walk has reached.
+#[derive(Debug)]
+pub struct Visited<'a> {
+    pub(super) volume: &'a Volume,
+    /// None for the folder at which the walk begins.
+    pub(super) place: Option<(&'a Directory, FileType)>,
+    pub(super) names: Vec<Name>,
+}
+
+impl Volume {
+    /// Shows a folder and all below it, each folder after its entries. Memory grows with the largest folder.
+    ///
+    /// `visit` gets the error of a folder that cannot be read, and the walk goes on.
+    pub fn walk_all(&self, top: &SmbPath, visit: &mut dyn FnMut(&Visited<'_>, Result<()>)) {
+        let below = self.directory(top.names()).and_then(|(folder, names)| self.walk_below(&folder, &names, visit));
+        visit(&Visited { volume: self, place: None, names: top.names().to_vec() }, below);
+    }
+
+    fn walk_below(&self, folder: &Directory, above: &[Name], visit: &mut dyn FnMut(&Visited<'_>, Result<()>)) -> Result<()> {
+        for name in folder.names()?.collect::<Result<Vec<Name>>>()? {
+            let (kind, names) = match identity::facts_at(folder, &name) {
+                Err(Error::NotFound) => continue,
+                facts => (identity::file_type(&facts?), [above, std::slice::from_ref(&name)].concat()),
+            };
+            let below = if kind == FileType::Directory {
+                let opened = directory::open_directory(folder, name.on_host()).map_err(Error::from);
+                opened.and_then(|fd| Directory::new(fd, false, self)).and_then(|next| self.walk_below(&next, &names, visit))
+            } else {
+                Ok(())
+            };
+            if matches!(kind, FileType::Directory | FileType::RegularFile) {
+                visit(&Visited { volume: self, place: Some((folder, kind)), names }, below);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Visited<'_> {
+    /// Its path on the host, from the root of the volume.
+    pub fn path(&self) -> PathBuf {
+        self.names.iter().map(Name::on_host).collect()
+    }
+
+    /// Its folder and its name there. None for the folder at which the walk begins.
+    pub(super) fn entry(&self) -> Option<(&Directory, &Name)> {
+        Some((self.place?.0, self.names.last()?))
+    }
+
+    /// Opens it.
+    pub fn open(&self) -> Result<Handle> {
+        let Some(((folder, kind), name)) = self.place.zip(self.names.last()) else {
+            return self.volume.open_file(&SmbPath::of_names(self.names.clone(), None), false);
+        };
+        let place = Location { parent: folder.id, names: self.names.clone() };
+        Handle::new(self.volume.clone(), directory::open_entry(folder, name, kind, false)?, place)
+    }
+
+    /// It does not open an entry, so that a file without metadata costs one call.
+    pub(super) fn attribute_names(&self) -> Result<xattr::Names> {
+        match self.entry() {
+            Some((folder, name)) => xattr::Names::at(&entries::path_of(folder).join(name.on_host())),
+            None => xattr::Names::of(&self.open()?.file),
+        }
+    }
+
+    /// Gives it the name that `change` makes of its own. Returns true if that is another.
+    pub(super) fn rename(&self, change: fn(&str) -> String) -> Result<bool> {
+        let Some((folder, name)) = self.entry() else { return Ok(false) };
+        let Some(new) = name.on_host().to_str().map(change).filter(|new| OsStr::new(new) != name.on_host()) else {
+            return Ok(false);
+        };
+        keeping_time(folder, || match statat(folder, &new, AtFlags::SYMLINK_NOFOLLOW).map_err(Error::from) {
+            Ok(_) => Err(Error::Exists),
+            // GlusterFS has no RENAME_NOREPLACE.
+            Err(Error::NotFound) => Ok(renameat(folder, name.on_host(), folder, &new).map(|()| true)?),
+            Err(error) => Err(error),
+        })
+    }
+}
+
+/// Changes the entries of a folder, and gives it its time of last write back.
+pub(super) fn keeping_time<T>(folder: &Directory, change: impl FnOnce() -> Result<T>) -> Result<T> {
+    let written = identity::synced_facts(folder)?.stx_mtime;
+    let changed = change()?;
+    let last_modification = Timespec { tv_sec: written.tv_sec, tv_nsec: written.tv_nsec.into() };
+    futimens(folder, &Timestamps { last_access: timespec(None), last_modification })?;
+    Ok(changed)
+}

@@ -1,0 +1,102 @@
+//! The entries of a folder that a client does not see: vetoed and unreadable files, and links to what it cannot reach.
+
+use std::sync::Arc;
+
+use lease::Operation;
+use smb_files::{self as files, Handle, Kind, Listing, Name, Pattern, SmbPath};
+use smb_logon::Token;
+
+use super::Open;
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::notify::{Event, Notification};
+use crate::share::{Cost, Share};
+use crate::terms::{AccessMask, ChangeAction};
+
+/// True if a listing of this folder shows the entry.
+pub(super) fn is_listed(share: &Share, token: &Token, folder: &Handle, name: &str) -> files::Result<bool> {
+    let config = share.config();
+    let checks_links = config.follow_symlinks && (share.volume.is_unix() || !config.top.is_empty());
+    if matches!(name, "." | "..") || !config.hide_unreadable && !checks_links && config.veto.is_empty() {
+        return Ok(true);
+    }
+    if share.vetoes(name) {
+        return Ok(false);
+    }
+    if !config.hide_unreadable && (!checks_links || !folder.has_symlink(&Name::file(name)?)?) {
+        return Ok(true);
+    }
+    share.shows(token, &SmbPath::parse(name)?.below(folder.path().names()), config.hide_unreadable)
+}
+
+/// True if a folder has no entry but vetoed files that go with it. With `really` it deletes those.
+pub(super) fn clear_vetoed(share: &Share, token: &Token, folder: &Handle, really: bool) -> files::Result<bool> {
+    let (config, mut listing, mut paths) = (share.config(), Listing::new(Pattern::parse("*")?), Vec::new());
+    while let Some(entry) = listing.next_entry(folder)?.filter(|_| !config.veto.is_empty()) {
+        // Samba's resource forks stay behind when a client deletes their files.
+        let goes =
+            entry.stat.kind == Kind::File && share.vetoes(&entry.name) && (config.delete_vetoed || entry.name.starts_with("._"));
+        match &*entry.name {
+            "." | ".." => {}
+            name if goes => paths.push(SmbPath::parse(name)?.below(folder.path().names())),
+            _ => return Ok(false),
+        }
+    }
+    let actor = share.actor(token)?;
+    for path in &paths {
+        share
+            .volume
+            .remove_entry(path, false, really, |above, owner| actor.as_ref().is_none_or(|actor| actor.may_unlink(above, owner)))?;
+    }
+    Ok(!paths.is_empty())
+}
+
+impl Open {
+    /// The changes of this folder that the client may hear of. None if there are none.
+    pub async fn shown(&self, caller: &mut Caller<'_>, told: Notification) -> Result<Option<Notification>> {
+        let (config, share, token) = (self.share.config(), Arc::clone(&self.share), Arc::clone(&caller.token));
+        let Notification::Changes(changes) = told else { return Ok(Some(told)) };
+        let is_deep = share.volume.is_unix() && changes.iter().any(|change| change.name.contains('\\'));
+        if !config.hide_unreadable && config.veto.is_empty() && !is_deep {
+            return Ok(Some(Notification::Changes(changes)));
+        }
+        let filter = move |watched: &Handle| {
+            let mut shown = Vec::new();
+            for change in changes {
+                let path = SmbPath::parse(&change.name)?.below(watched.path().names());
+                let may_list = match share.volume.open_existing(&path.parent().unwrap_or_default()) {
+                    // Nobody can tell any more who could see it, so the client has to list the folder.
+                    Err(files::Error::NotFound | files::Error::PathNotFound) => return Ok(Some(Notification::TooMany)),
+                    folder => {
+                        folder.and_then(|folder| share.allowed(&token, &folder, folder.above()))?.contains(AccessMask::READ_DATA)
+                    }
+                };
+                if !may_list || !share.reaches(&path) {
+                    continue;
+                }
+                if config.hide_unreadable && matches!(change.action, ChangeAction::Removed | ChangeAction::RenamedOldName) {
+                    return Ok(Some(Notification::TooMany));
+                }
+                if !config.hide_unreadable || share.shows(&token, &path, true)? {
+                    shown.push(change);
+                }
+            }
+            Ok((!shown.is_empty()).then_some(Notification::Changes(shown)))
+        };
+        Ok(self.run(caller, Cost::Long, filter).await?)
+    }
+
+    /// Deletes the symbolic link that the client has opened, if it has asked for that.
+    pub(super) async fn delete_link(&self, caller: &mut Caller<'_>) -> Result<()> {
+        let Some((path, true)) = self.link.lock().take() else { return Ok(()) };
+        self.require_writable(caller)?;
+        let (actor, volume, link) = (self.share.actor(&caller.token)?, self.share.volume.clone(), path.clone());
+        let remove = move || {
+            volume.remove_entry(&link, true, true, |above, owner| actor.is_some_and(|actor| actor.may_unlink(above, owner)))
+        };
+        let folder = caller.run(&self.share, Cost::Long, remove).await?;
+        self.share.changes.tell(&[Event::unlinked(path, self.kind())]);
+        // It breaks the leases on the link's folder.
+        self.settle(caller, &Operation::Link { parent: Some(folder) }).await
+    }
+}

@@ -1,0 +1,64 @@
+//! Converts the metadata of a share's files from Samba's formats and back. It runs in a command on the host, beside the nodes.
+
+use std::path::Path;
+use std::sync::Arc;
+
+pub use smb_files::samba::Formats;
+use smb_files::samba::{ClientAttribute, ForSamba, Visited};
+use smb_files::{self as files, Abilities, Handle, History, Name, Setting, SmbPath, Volume};
+
+use crate::rules::ShareSpec;
+use crate::terms::FullEa;
+use crate::{extended, security};
+
+/// The direction of a conversion.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Direction {
+    /// From Samba's formats.
+    FromSamba,
+    /// To Samba's formats. With true, the files then lose the attributes of the nodes.
+    ToSamba(bool),
+}
+
+/// Converts all files of a share. `note` gets the path of each, and true if something was converted. It blocks.
+///
+/// # Errors
+/// A sentence that says why the share's folder cannot be used.
+pub fn convert(
+    share: &ShareSpec,
+    formats: Formats,
+    direction: Direction,
+    note: &mut dyn FnMut(&Path, files::Result<bool>),
+) -> Result<(), String> {
+    let unusable = |error: files::Error| format!("its folder {} cannot be used: {error}", share.path.display());
+    if !History::of(&share.path).map_err(unusable)?.is_established() {
+        return Err(format!("no node has served {} yet: run tenure doctor", share.path.display()));
+    }
+    let setting =
+        Setting { mount: Arc::new(Abilities::of(&share.path).map_err(unusable)?.mount()), cluster: None, follow_symlinks: false };
+    let volume = Volume::open_as(&share.path, share.volume, setting, share.host_view()).map_err(unusable)?;
+    let top: files::Result<Vec<Name>> =
+        share.top.iter().take_while(|name| !name.contains("%U") && !name.contains("%D")).map(|name| Name::file(name)).collect();
+    let one = |visited: &Visited<'_>| match direction {
+        Direction::FromSamba => visited.convert(formats, add_attributes),
+        Direction::ToSamba(clean) => {
+            let handle = visited.open()?;
+            let attributes = extended::of(&handle)?.into_iter().map(|attribute| (attribute.name, attribute.value)).collect();
+            let metadata = ForSamba { descriptor: security::for_samba(share, &handle)?, attributes };
+            visited.export(&handle, formats, metadata, clean).map(|()| true)
+        }
+    };
+    volume.walk_all(&SmbPath::default().below(&top.map_err(unusable)?), &mut |visited, below| {
+        note(&share.path.join(visited.path()), below.and(one(visited)));
+    });
+    let root = std::fs::File::open(&share.path).map_err(|error| unusable(error.into()))?;
+    rustix::fs::syncfs(root).map_err(|error| unusable(error.into()))
+}
+
+/// An attribute that a client has set since the move stays.
+fn add_attributes(handle: &Handle, attributes: Vec<ClientAttribute>) -> files::Result<()> {
+    let known = extended::of(handle)?;
+    let new = attributes.into_iter().filter(|(name, _)| !known.iter().any(|known| known.name.eq_ignore_ascii_case(name)));
+    extended::set(handle, new.map(|(name, value)| FullEa { flags: 0, name, value }).collect())
+}

@@ -1,0 +1,109 @@
+//! The access checks of a share, by the permissions that count on it. Each blocks.
+
+use smb_files::Error::AccessDenied;
+use smb_files::{self as files, Extra, Handle, Kind, NewFile, SmbPath, UnixRights};
+use smb_logon::Token;
+
+use super::{Descriptor, file};
+use crate::share::Share;
+use crate::terms::AccessMask;
+
+/// The rights without which `hide_unreadable` hides a file.
+const READABLE: AccessMask = AccessMask::READ_DATA.union(AccessMask::READ_EA).union(AccessMask::READ_ATTRIBUTES);
+
+fn unix_rights(handle: &Handle) -> files::Result<UnixRights> {
+    Ok(UnixRights::decode(&handle.extra(Extra::SecurityDescriptor)?))
+}
+
+fn require(is_allowed: bool) -> files::Result<()> {
+    if is_allowed { Ok(()) } else { Err(AccessDenied) }
+}
+
+impl Share {
+    /// All that a user may do with an open file below these folders.
+    pub(crate) fn allowed(&self, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> files::Result<AccessMask> {
+        match self.actor(token)? {
+            Some(actor) => Ok(actor.allowed(&unix_rights(handle)?, above)),
+            None => file::allowed(&self.config(), token, handle, above),
+        }
+    }
+
+    /// True if a user may put such a file into the last of these folders.
+    pub(crate) fn may_add(&self, token: &Token, folders: &[Vec<u8>], kind: Kind) -> files::Result<bool> {
+        Ok(self
+            .actor(token)?
+            .map_or_else(|| file::may_add(&self.config(), token, folders, kind), |actor| actor.may_add(folders, kind)))
+    }
+
+    /// The permissions of a file that a user makes in the last of these folders.
+    pub(crate) fn new_file(
+        &self,
+        token: &Token,
+        folders: &[Vec<u8>],
+        kind: Kind,
+        asked: Option<Descriptor>,
+    ) -> files::Result<NewFile> {
+        Ok(match self.actor(token)? {
+            Some(actor) => self.unix_new(&actor, &UnixRights::decode(folders.last().ok_or(AccessDenied)?), kind, asked),
+            None => NewFile::with_descriptor(kind, file::of_new(token, folders, kind, asked.as_ref()).to_keep()),
+        })
+    }
+
+    /// The whole descriptor of an open file.
+    pub(crate) fn descriptor(&self, token: &Token, handle: &Handle) -> files::Result<Descriptor> {
+        match self.actor(token)? {
+            Some(actor) => Ok(self.unix_descriptor(&actor, &unix_rights(handle)?)),
+            None => file::keeps(&self.config(), handle),
+        }
+    }
+
+    /// Fails if the host's permissions keep a user from taking a file's name. An open with DELETE is not enough for that.
+    pub(crate) fn check_unlink(&self, token: &Token, handle: &Handle) -> files::Result<()> {
+        let Some(actor) = self.actor(token)? else { return Ok(()) };
+        let rights = unix_rights(handle)?;
+        if handle.stream_name().is_some() {
+            return require(actor.own(&rights).contains(AccessMask::WRITE_EA));
+        }
+        let above = if handle.above().is_empty() { handle.above_now()? } else { handle.above().to_vec() };
+        require(actor.may_unlink(&above, rights.uid))
+    }
+
+    /// Fails if the host's permissions keep a user from moving a file to another folder, or from making a hard link to it.
+    pub(crate) fn check_new_place(&self, token: &Token, handle: &Handle, is_link: bool) -> files::Result<()> {
+        let Some(actor) = self.actor(token)? else { return Ok(()) };
+        let rights = unix_rights(handle)?;
+        require(if is_link { actor.may_link(&rights) } else { actor.may_move(&rights) })
+    }
+
+    /// Fails if a user may not pass the folders on the way to a path, as far as they exist. That user must not learn which names are there.
+    pub(crate) fn check_passing(&self, token: &Token, path: &SmbPath) -> files::Result<()> {
+        let Some(actor) = self.actor(token)? else { return Ok(()) };
+        require(self.volume.descriptors_toward(path).map(|folders| actor.passes(&folders))?)
+    }
+
+    /// True if a listing or a notification may show this path of the volume to a user who may list its folder.
+    pub(crate) fn shows(&self, token: &Token, path: &SmbPath, must_be_readable: bool) -> files::Result<bool> {
+        let shows = || {
+            let handle = self.volume.open_existing(&path.base())?;
+            let (passes, own) = match self.actor(token)? {
+                Some(actor) => (actor.passes(handle.above()), actor.own(&unix_rights(&handle)?)),
+                None => (true, file::own(&self.config(), token, &handle)?),
+            };
+            Ok(passes && self.reaches(&handle.path()) && (!must_be_readable || own.contains(READABLE)))
+        };
+        match shows() {
+            Err(files::Error::NotFound | files::Error::PathNotFound | AccessDenied) => Ok(false),
+            shows => shows,
+        }
+    }
+}
+
+/// The descriptor for `tenure export samba`. Empty for a file with Unix permissions and without a list that counts.
+pub(crate) fn for_samba(share: &crate::rules::ShareSpec, handle: &Handle) -> files::Result<Vec<u8>> {
+    if handle.volume().is_unix() {
+        return Ok(super::unix::stored(&unix_rights(handle)?, share.unix.lists_only)
+            .map(|list| list.to_keep())
+            .unwrap_or_default());
+    }
+    Ok(file::keeps(share, handle)?.to_keep())
+}

@@ -1,0 +1,139 @@
+//! The access check on a share with Unix permissions.
+//!
+//! smbd checks a Windows list, and then acts as the user, so that the kernel checks too. The node runs as root, and makes both checks itself.
+//! So a stored list can only take away from what the host's permissions give.
+
+use smb_files::{self as files, Kind, UnixRights};
+use smb_logon::Token;
+
+use super::Descriptor;
+use crate::rules::names;
+use crate::share::Share;
+use crate::terms::AccessMask;
+
+pub(super) const READ: u32 = 4;
+pub(super) const WRITE: u32 = 2;
+pub(super) const EXECUTE: u32 = 1;
+/// The rights that need each of these bits.
+pub(super) const NEED_WRITE: AccessMask =
+    AccessMask::WRITE_DATA.union(AccessMask::APPEND_DATA).union(AccessMask::WRITE_EA).union(AccessMask::DELETE_CHILD);
+pub(super) const NEED_READ: AccessMask = AccessMask::READ_DATA.union(AccessMask::READ_EA);
+const OF_OWNER: AccessMask = AccessMask::READ_CONTROL.union(AccessMask::WRITE_DAC).union(AccessMask::WRITE_OWNER);
+
+/// A user as that user acts on a share.
+#[derive(Debug)]
+pub(crate) struct Actor {
+    pub(super) token: Token,
+    /// 0 for the share's administrators, whom no permission binds.
+    pub(super) uid: u32,
+    pub(super) lists_only: bool,
+}
+
+impl Share {
+    /// None on a share with Windows permissions. Fails for a user who has lost the uid since the tree connect.
+    pub(crate) fn actor(&self, user: &Token) -> files::Result<Option<Actor>> {
+        if !self.volume.is_unix() {
+            return Ok(None);
+        }
+        let of_host = self.view.of_host.as_ref().filter(|(sid, _)| sid == user.user() && user.uid().is_none());
+        let (config, token) = (self.config(), self.config().unix.acting(user, of_host.map_or(&[], |(_, ids)| ids)));
+        let uid = token.uid().filter(|_| config.unix.missing_account.is_none()).ok_or(files::Error::AccessDenied)?;
+        Ok(Some(Actor { token, uid: if names(&config.unix.admins, user) { 0 } else { uid }, lists_only: config.unix.lists_only }))
+    }
+}
+
+/// The rights that Unix bits stand for, as smbd shows them.
+pub(super) fn mask_of(bits: u32, is_folder: bool) -> AccessMask {
+    let all = if is_folder { AccessMask::FILE_ALL } else { AccessMask::FILE_ALL.difference(AccessMask::DELETE) };
+    let write = AccessMask::FILE_GENERIC_WRITE | if is_folder { AccessMask::DELETE_CHILD } else { AccessMask::empty() };
+    let parts = [(READ, AccessMask::FILE_GENERIC_READ), (WRITE, write), (EXECUTE, AccessMask::FILE_GENERIC_EXECUTE), (7, all)];
+    parts.into_iter().filter(|(bit, _)| bits & bit == *bit).fold(AccessMask::empty(), |mask, (_, part)| mask | part)
+}
+
+/// The list that is stored with a file, if it counts.
+pub(super) fn stored(rights: &UnixRights, lists_only: bool) -> Option<Descriptor> {
+    (lists_only || !rights.is_cancelled).then(|| Descriptor::kept(&rights.descriptor)).filter(Descriptor::has_list)
+}
+
+impl Actor {
+    fn permits(&self, rights: &UnixRights, bits: u32) -> bool {
+        self.uid == 0 || rights.permits(self.uid, self.token.gids(), bits)
+    }
+
+    /// True if the user may pass all these folders.
+    pub(crate) fn passes(&self, folders: &[Vec<u8>]) -> bool {
+        folders.iter().all(|folder| self.permits(&UnixRights::decode(folder), EXECUTE))
+    }
+
+    /// The rights in the stored list, or else in the list that smbd derives from the Unix permissions.
+    fn listed(&self, rights: &UnixRights) -> AccessMask {
+        if self.uid == 0 {
+            return AccessMask::FILE_ALL;
+        }
+        if let Some(list) = stored(rights, self.lists_only) {
+            return list.allows(&self.token);
+        }
+        let own = rights.entries().filter(|(tag, _)| rights.is_about(*tag, self.uid, self.token.gids()));
+        let mut mask = own.fold(AccessMask::empty(), |mask, (_, bits)| mask | mask_of(bits, rights.is_folder()));
+        // Only the owner can chmod.
+        mask.remove(AccessMask::WRITE_DAC | AccessMask::WRITE_OWNER);
+        mask.set(AccessMask::WRITE_ATTRIBUTES, self.permits(rights, WRITE));
+        if self.uid == rights.uid { mask | OF_OWNER } else { mask }
+    }
+
+    /// The rights that a file itself gives.
+    pub(super) fn own(&self, rights: &UnixRights) -> AccessMask {
+        let (mut mask, pass) = (self.listed(rights), if rights.is_folder() { EXECUTE } else { 0 });
+        for (bits, need) in [(READ | pass, NEED_READ), (WRITE | pass, NEED_WRITE), (EXECUTE, AccessMask::EXECUTE)] {
+            if !self.permits(rights, bits) {
+                mask.remove(need);
+            }
+        }
+        mask
+    }
+
+    /// The rights of an open of a file below these folders. As under smbd, DELETE does not promise that [`may_unlink`](Actor::may_unlink) holds.
+    pub(super) fn allowed(&self, rights: &UnixRights, above: &[Vec<u8>]) -> AccessMask {
+        if !self.passes(above) {
+            return AccessMask::empty();
+        }
+        let mask = self.own(rights) | AccessMask::READ_ATTRIBUTES | AccessMask::SYNCHRONIZE;
+        // Below a stored list, smbd lets the owner delete a file whose own list is cancelled.
+        let has_list = |rights: &UnixRights| stored(rights, self.lists_only).is_some();
+        let is_own =
+            self.uid == rights.uid && !has_list(rights) && above.last().is_some_and(|folder| has_list(&UnixRights::decode(folder)));
+        if is_own || self.deletes_in(above, rights.uid) { mask | AccessMask::DELETE } else { mask }
+    }
+
+    /// True if the last of these folders gives DELETE for a file of this owner.
+    pub(crate) fn deletes_in(&self, folders: &[Vec<u8>], owner: u32) -> bool {
+        let folder = folders.last().map(|folder| UnixRights::decode(folder));
+        folder.is_some_and(|folder| self.listed(&folder).contains(AccessMask::DELETE_CHILD) && self.passes_sticky(&folder, owner))
+    }
+
+    fn passes_sticky(&self, folder: &UnixRights, owner: u32) -> bool {
+        !folder.is_sticky() || [0, owner, folder.uid].contains(&self.uid)
+    }
+
+    /// True if the kernel would let the user take the name from a file of this owner in the last of these folders.
+    pub(crate) fn may_unlink(&self, folders: &[Vec<u8>], owner: u32) -> bool {
+        let folder = folders.last().map(|folder| UnixRights::decode(folder));
+        self.passes(folders)
+            && folder.is_some_and(|folder| self.permits(&folder, WRITE | EXECUTE) && self.passes_sticky(&folder, owner))
+    }
+
+    pub(super) fn may_add(&self, folders: &[Vec<u8>], kind: Kind) -> bool {
+        let needed = if kind == Kind::Directory { AccessMask::APPEND_DATA } else { AccessMask::WRITE_DATA };
+        self.passes(folders) && folders.last().is_some_and(|folder| self.own(&UnixRights::decode(folder)).contains(needed))
+    }
+
+    /// True if the kernel would let the user move a file to another folder. That changes the entry `..` of a folder.
+    pub(super) fn may_move(&self, rights: &UnixRights) -> bool {
+        !rights.is_folder() || self.permits(rights, WRITE)
+    }
+
+    /// True if the kernel would let the user link to a file, with `fs.protected_hardlinks`.
+    pub(super) fn may_link(&self, rights: &UnixRights) -> bool {
+        [0, rights.uid].contains(&self.uid) || rights.mode & 0o6000 == 0 && self.permits(rights, READ | WRITE)
+    }
+}

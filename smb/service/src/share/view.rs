@@ -1,0 +1,163 @@
+//! The part of a volume that one tree connect shows: a folder inside another share, a user's home, and the names that are vetoed.
+
+use std::sync::Arc;
+
+use smb_files::{self as files, Kind, Name, SmbPath};
+use smb_logon::unix::UnixId;
+use smb_logon::{Accounts, Sid, Token};
+
+use super::{Cost, Registration, Share};
+use crate::budget::Descriptors;
+use crate::security::Ids;
+
+/// What a share has from the client that has connected to it.
+#[derive(Debug, Default)]
+pub(crate) struct View {
+    /// The names from the root of the volume to the folder that the client sees as the root.
+    pub(crate) top: Vec<Name>,
+    /// The user, and the ids that the host has given that user.
+    pub(crate) of_host: Option<(Sid, Vec<UnixId>)>,
+    /// Maps SIDs to Unix ids and back.
+    pub(crate) ids: Option<Ids>,
+}
+
+/// A client that connects to a share.
+#[derive(Debug, Clone, Copy)]
+pub struct Connecting<'a> {
+    /// Its user.
+    pub token: &'a Token,
+    /// That user's name, as `alice` or `EXAMPLE\alice`.
+    pub user: &'a str,
+    /// The user whose home folder it has named, if that is another.
+    pub home: Option<&'a str>,
+    /// The accounts that the server knows.
+    pub accounts: Accounts<'a>,
+}
+
+/// Why a client that a share's lists admit cannot use it. The text is for the log.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NotConnected {
+    /// The share has no folder for this user.
+    #[error("{0}")]
+    NoFolder(String),
+    /// The user has no Unix identity.
+    #[error("{0}")]
+    NoIdentity(String),
+}
+
+impl Share {
+    /// A share on the volume of this one.
+    pub(crate) fn beside(self: &Arc<Self>, registration: Arc<Registration>, view: View) -> Share {
+        let (volume, changes, listed) = (self.volume.clone(), Arc::clone(&self.changes), Arc::clone(&self.listed));
+        let (base, withdrawn) = (Some(Arc::clone(self)), false.into());
+        Share { registration, volume, changes, listed, withdrawn, base, view, _descriptors: Descriptors::in_use(0) }
+    }
+
+    /// The share as this client is to see it.
+    pub async fn connect(self: Arc<Self>, client: Connecting<'_>) -> Result<Arc<Share>, NotConnected> {
+        let (config, mut view) = (self.config(), View::default());
+        if config.top.is_empty() && !self.volume.is_unix() {
+            return Ok(self);
+        }
+        if self.volume.is_unix() {
+            if let Some(name) = &config.unix.missing_account {
+                return Err(NotConnected::NoIdentity(format!("the share forces '{name}', which has no uid or gid in the catalog")));
+            }
+            if config.unix.acting(client.token, &[]).uid().is_none()
+                || config.unix.forces_only_members && client.token.uid().is_none() && !client.token.is_anonymous()
+            {
+                let ids = Ids::of_user_on_host(client.user).await.map_err(NotConnected::NoIdentity)?;
+                view.of_host = Some((client.token.user().clone(), ids));
+            }
+            view.ids = Some(Ids::new(client.accounts));
+        }
+        let user = (!client.token.is_anonymous()).then(|| client.home.unwrap_or(client.user));
+        view.top =
+            top(&config.top, user).ok_or_else(|| NotConnected::NoFolder("the user's name gives no name of a folder".to_owned()))?;
+        let share = Arc::new(self.beside(Arc::clone(&self.registration), view));
+        let looked = Arc::clone(&share);
+        // A symbolic link or a short name must not lead to another user's folder.
+        let is_there = move || {
+            looked.volume.open_existing(&looked.top()).map(|top| top.kind() == Kind::Directory && looked.is_top(&top.path()))
+        };
+        let why = match tokio::time::timeout(Share::HANGS_AFTER, share.run(Cost::Long, is_there)).await {
+            Ok(Ok(true)) => return Ok(share),
+            Ok(Ok(false)) => "it is a file or a link".to_owned(),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "the file system does not answer".to_owned(),
+        };
+        Err(NotConnected::NoFolder(format!("its folder '{}' cannot be used: {why}", share.top())))
+    }
+
+    /// The path in the volume of the folder that clients see as the root.
+    pub(crate) fn top(&self) -> SmbPath {
+        self.in_volume(SmbPath::default())
+    }
+
+    /// True if this path of the volume is that folder's.
+    pub(crate) fn is_top(&self, path: &SmbPath) -> bool {
+        path.seen_from(&self.view.top).is_some_and(|path| path.is_root())
+    }
+
+    /// The path in the volume for one that a client has named.
+    pub(crate) fn in_volume(&self, path: SmbPath) -> SmbPath {
+        path.below(&self.view.top)
+    }
+
+    /// True if clients may reach this path of the volume: it is in the share, and has no vetoed name.
+    pub(crate) fn reaches(&self, path: &SmbPath) -> bool {
+        !self.is_limited()
+            || path.seen_from(&self.view.top).is_some_and(|path| !path.names().iter().any(|name| self.vetoes(name.as_str())))
+    }
+
+    pub(crate) fn vetoes(&self, name: &str) -> bool {
+        self.registration.spec.read().veto.iter().any(|pattern| pattern.matches(name))
+    }
+
+    fn is_limited(&self) -> bool {
+        !self.view.top.is_empty() || !self.registration.spec.read().veto.is_empty()
+    }
+
+    /// Fails unless a client may give a file this path. The folder counts where it really is, behind links and short names. It blocks.
+    pub(crate) fn check_new_name(&self, path: &SmbPath) -> files::Result<()> {
+        let Some(folder) = path.parent().filter(|_| self.is_limited()) else { return Ok(()) };
+        let folder = self
+            .volume
+            .open_existing(&folder)
+            .map_err(|error| if error == files::Error::NotFound { files::Error::PathNotFound } else { error })?;
+        let is_vetoed = path.file_name().is_some_and(|name| self.vetoes(name.as_str()));
+        if self.is_top(path) || self.reaches(&folder.path()) && !is_vetoed { Ok(()) } else { Err(files::Error::AccessDenied) }
+    }
+}
+
+/// Puts a user's name into the names of a share's folder. None if that gives no plain name, or if there is no user.
+pub(super) fn top(names: &[String], user: Option<&str>) -> Option<Vec<Name>> {
+    let (domain, user) =
+        user.and_then(|user| user.split_once('\\')).map_or((None, user), |(domain, user)| (Some(domain), Some(user)));
+    let name = |written: &String| {
+        // `%U` comes last, so that a `%D` in a user's name stays text.
+        let with_domain = if written.contains("%D") { written.replace("%D", domain?) } else { written.clone() };
+        Name::file(&if written.contains("%U") { with_domain.replace("%U", &user?.to_lowercase()) } else { with_domain }).ok()
+    };
+    names.iter().map(name).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_user_gives_one_name_that_leads_nowhere_else() {
+        let top = |user| super::top(&["%D".to_owned(), "%U".to_owned()], user).map(|names| format!("{}/{}", names[0], names[1]));
+        assert_eq!(top(Some(r"EXAMPLE\Alice")).as_deref(), Some("EXAMPLE/alice"));
+        for user in [
+            None,
+            Some("alice"),
+            Some(r"EXAMPLE\.."),
+            Some(r"..\alice"),
+            Some(r"EXAMPLE\a/b"),
+            Some(r"EXAMPLE\a\b"),
+            Some(r"EXAMPLE\"),
+        ] {
+            assert_eq!(top(user), None, "{user:?}");
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Keeps a node from ignoring a folder's permissions in silence, and from promising Unix permissions that it cannot keep.
+
+use std::path::Path;
+use std::time::Duration;
+
+use rustix::thread::CapabilitySet;
+use smb_files::samba::{SURVEY_ENTRIES_MAX, Survey};
+use smb_files::{self as files, Volume};
+
+use crate::rules::{Permissions, ShareSpec};
+
+/// How long the node looks through a folder that was never a share. The command that adds the share waits for it.
+const SURVEY_WITHIN: Duration = Duration::from_secs(3);
+/// The same for a folder that has been a share, whose clients wait.
+const QUICK_SURVEY_WITHIN: Duration = Duration::from_millis(200);
+
+/// The inner error says why the node must not serve a share, and the inner value is a warning. It blocks.
+pub(super) fn check(share: &ShareSpec, established: bool) -> files::Result<Result<Option<String>, String>> {
+    match share.permissions {
+        Some(Permissions::Windows) => Ok(Ok(None)),
+        Some(Permissions::Unix) => match lacking_privilege() {
+            Some(refusal) => Ok(Err(refusal)),
+            None if established => Ok(Ok(None)),
+            None => Volume::keep_creation_time(&share.path).map(|()| Ok(None)),
+        },
+        None if established => {
+            Ok(Ok(ignored(&share.path, true).unwrap_or_else(|error| Some(format!("its permissions cannot be read: {error}")))))
+        }
+        None => Ok(ignored(&share.path, false)?.map_or(Ok(None), Err)),
+    }
+}
+
+/// Says which permissions of a folder a share without the key `permissions` would ignore. It blocks.
+fn ignored(path: &Path, established: bool) -> files::Result<Option<String>> {
+    let example = match Survey::of(path, if established { QUICK_SURVEY_WITHIN } else { SURVEY_WITHIN })? {
+        Survey::Nothing => return Ok(None),
+        Survey::Unfinished => {
+            if !established {
+                tracing::warn!(path = %path.display(), SURVEY_ENTRIES_MAX, "the folder is too large to look at all permissions; set the share's key permissions");
+            }
+            return Ok(None);
+        }
+        Survey::SambaList(path) => format!("{} has an access list of Samba", path.display()),
+        Survey::Closed { path, uid, mode } => format!("{} belongs to uid {uid} and has the mode {mode:04o}", path.display()),
+    };
+    Ok(Some(format!(
+        "{}, which binds no client unless the share says so: set permissions = \"unix\" to obey the host's permissions, or permissions = \"windows\" to ignore them",
+        example.replace(char::is_control, "?")
+    )))
+}
+
+/// Says why this process cannot serve a share with Unix permissions. FUSE daemons look at the uid, and not at capabilities.
+fn lacking_privilege() -> Option<String> {
+    let needed = CapabilitySet::CHOWN | CapabilitySet::DAC_OVERRIDE | CapabilitySet::FOWNER | CapabilitySet::FSETID;
+    let has_all =
+        rustix::process::geteuid().is_root() && rustix::thread::capabilities(None).is_ok_and(|own| own.effective.contains(needed));
+    (!has_all).then(|| {
+        "permissions = \"unix\" needs a node that runs as root with CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER and CAP_FSETID: copy \
+         /usr/share/tenure/unix-permissions.conf to /etc/systemd/system/tenure.service.d"
+            .to_owned()
+    })
+}
