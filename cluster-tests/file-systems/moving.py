@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
-from harness.client import CREATE, DENIED, OK, READ, Client, status
+from harness.client import CREATE, DENIED, OK, OPEN, READ, Client, File, status
 from harness.host import PATIENCE, equal, folder, run, start, until
 from harness.runner import Checks
 from nodes import Nodes
@@ -22,7 +22,7 @@ PAGE = Path(__file__).resolve().parents[2] / "docs/from-samba.md"
 SAMBA, STAFF = "127.0.200.1", 62001
 USERS = {"boss": 61000, "ann": 61001, "ben": 61002, "visitor": 61003}
 SHARES = ("ann", "team", "inner", "lists", "mac")
-WRITE, DELETE, DELETE_ON_CLOSE = 0x2, 0x10000, 0x1000
+WRITE, READ_WRITE, DELETE, DELETE_ON_CLOSE = 0x2, 0x12019F, 0x10000, 0x1000
 CONFIGURATION = """[global]
 interfaces = {samba}/8
 bind interfaces only = yes
@@ -42,7 +42,7 @@ veto files = /*.tmp/
 delete veto files = yes
 [inner]
 path = {top}/team/inner
-write list = @staff
+write list = @staff boss
 force group = staff
 hide unreadable = yes
 [lists]
@@ -56,6 +56,21 @@ writable = yes
 vfs objects = catia fruit streams_xattr
 fruit:encoding = native
 """
+
+
+class User(Client):
+    """A client that asks only for the rights that it needs."""
+
+    def open(self, name: str, how: int = OPEN, options: int = 0, access: int = READ_WRITE, shared: int = 7) -> File:
+        return super().open(name, how, options, access, shared)
+
+    def delete(self, name: str) -> None:
+        with self.open(name, access=DELETE) as file:
+            file.set(13, b"\1")
+
+    def rename(self, old: str, new: str, replace: bool = False) -> None:
+        with self.open(old, access=DELETE) as file:
+            file.rename(new, replace)
 
 
 class Samba:
@@ -116,7 +131,7 @@ def connect(host: str, user: str, share: str) -> Client:
     connection.connect(timeout=PATIENCE)
     session = Session(connection, user, "secret", require_encryption=False, auth_protocol="ntlm")
     session.connect()
-    client = Client()
+    client = User()
     client.tree = TreeConnect(session, rf"\\{host}\{share}")
     client.tree.connect()
     return client
@@ -126,13 +141,15 @@ def allow(host: str, user: str, share: str, path: str, entries: str) -> None:
     run("smbcacls", f"//{host}/{share}", path or "/", "-U", f"{user}%secret", "--use-kerberos=off", "--numeric", "--set", f"REVISION:1,{entries}")
 
 
-def may(client: Client, name: str, access: int, how: int = 1, options: int = 0) -> bool:
+def may(client: Client, name: str, access: int, how: int = OPEN, options: int = 0) -> bool:
     return status(lambda: client.open(name, how, options, access).open.close()) == OK
 
 
 def seen(client: Client, path: str) -> Iterator[tuple[str, object]]:
     """The rights, attributes and streams of all that a client finds below a folder."""
     yield f"{path} create", may(client, f"{path}new", WRITE | DELETE, CREATE, DELETE_ON_CLOSE)
+    if not may(client, path[:-1], READ):
+        return
     for name in (path + name for name in sorted(client.listing(path[:-1])) if name != ".tenure"):
         yield f"{name} rights", [may(client, name, access) for access in (READ, WRITE, DELETE)]
         if not may(client, name, READ):
@@ -188,7 +205,7 @@ def refuses_to_guess(nodes: Nodes, top: Path) -> None:
     added = nodes.ask("share", "add", "other", "--path", str(top / "other"))
     assert all(part in added for part in ("does not serve", "other/private", '"unix"', '"windows"')), added
     nodes.ask("share", "set", "other", "permissions=windows")
-    until("the share is served", lambda: status(connect, nodes.hosts[1], "ann", "other") == OK)
+    until("the share is served", lambda: status(connect, nodes.hosts[1], "alice", "other") == OK)
     nodes.ask("share", "remove", "other")
 
 

@@ -34,7 +34,7 @@ impl Draft {
             return Err(Refusal::Invalid(format!("{share} has the key {key}, which counts only with permissions=unix")));
         }
         if share.text("homes").is_some() && !share.text("path").is_some_and(|path| path.contains("%U")) {
-            return Err(Refusal::Invalid(format!("{share} has the key homes, so its path needs %U, as in /home/%U")));
+            return Err(Refusal::Invalid(format!("{share} has the key homes, so its path needs %U, as in /srv/homes/%U")));
         }
         for (kind, name, id) in
             [(Kind::User, share.text("force_user"), "uid"), (Kind::Group, forced_group(share).map(|(name, _)| name), "gid")]

@@ -142,6 +142,20 @@ fn a_file_decides_only_on_the_kinds_that_it_describes() {
 }
 
 #[test]
+fn a_share_inside_another_has_its_volume_for_as_long_as_it_stays() {
+    let mut table =
+        Table::after(&["share add outer path=/srv/a", "share add inner path=/srv/a/b/%U", "share add twin path=/srv/a"]);
+    for (name, top) in [("outer", &[][..]), ("inner", &["b", "%U"]), ("twin", &[])] {
+        let spec = share_spec(&Record::find(table.0.catalog(), Kind::Share, name).unwrap(), table.0.catalog()).unwrap();
+        assert_eq!((spec.volume.get(), spec.path.to_str(), spec.inside.is_some()), (1001, Some("/srv/a"), name != "outer"));
+        assert_eq!(spec.top, top);
+    }
+    assert_eq!(table.apply(&table.export(false)), Ok(0));
+    assert!(table.run("share remove outer").unwrap_err().contains("remove it first"));
+    assert_eq!(table.apply("partial = true\n[[share]]\nname = 'other'\npath = '/srv/c'"), Ok(1));
+}
+
+#[test]
 fn a_wrong_change_is_refused_with_its_cause() {
     let mut table = Table::after(ALL);
     let before = table.export(true);
@@ -149,7 +163,12 @@ fn a_wrong_change_is_refused_with_its_cause() {
         ("share add büro path=/srv/c", "exists already"),
         ("share add IPC$ path=/srv/c", "named pipes"),
         ("share add c path=srv/c", "absolute path"),
-        ("share add c path=/srv/b/c", "overlap"),
+        ("share add c path=/srv", "overlap"),
+        ("share add c path=/srv/b/c permissions=unix", "the same permissions"),
+        ("share set büro create_mask=0660", "only with permissions=unix"),
+        ("share set büro permissions=unix create_mask=0680", "octal"),
+        ("share set büro permissions=unix force_user=bob", "with a uid"),
+        ("share set büro homes=own", "needs %U"),
         ("share add c path=/srv/c id=1001", "same id"),
         ("share set büro id=7", "cannot change"),
         ("share set büro encrypt=maybe", "true or false"),
@@ -173,6 +192,7 @@ fn a_wrong_change_is_refused_with_its_cause() {
         ("\n[[share]]\nname = 'a'\nallow = [\"EXAMPLE\\staff\"]", "line 4"),
         ("[[share]]\nname =\u{a0}'a'", "U+00A0"),
         ("[[share]]\npath = '/srv/a'", "has no name"),
+        ("[[share]]\nname = 'a'\ncreate_mask = 0o644", "in quotes"),
         ("[[user]]\nname = 'a'\n[[user]]\nname = 'A'", "twice"),
         ("[[user]]\nname = 'a'\nsid = 'S-1-5-21-1'\n[[user]]\nname = 'b'\nsid = 'S-1-5-21-1'", "same SID"),
         ("[[share]]\nname = 'a'\nallow = 'bob'\n[[user]]\nname = 'carol'", "user or group 'bob'"),

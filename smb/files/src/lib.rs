@@ -116,5 +116,5 @@ pub use short::short_name;
 pub use stat::{Found, Kind, Lookup, Stat};
 pub use streams::{STREAMS_PER_FILE_MAX, StreamInfo};
 pub use threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
-pub use unix::{UnixChange, UnixRights};
-pub use volume::{HostView, Setting, Space, Volume};
+pub use unix::{HostView, UnixChange, UnixRights};
+pub use volume::{Setting, Space, Volume};

@@ -73,6 +73,11 @@ impl Name {
         self.host.as_deref().unwrap_or_else(|| OsStr::new(&*self.text))
     }
 
+    /// The name that the host has, which differs from the text if that is a short name.
+    pub fn host_text(&self) -> std::borrow::Cow<'_, str> {
+        self.on_host().to_string_lossy()
+    }
+
     /// The text.
     pub fn as_str(&self) -> &str {
         &self.text

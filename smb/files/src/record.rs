@@ -15,7 +15,8 @@ use super::hidden;
 use super::name::Name;
 use super::samba::dosattrib;
 use super::stat::{Kind, Stat, time_of};
-use super::volume::{HostView, Volume};
+use super::unix::HostView;
+use super::volume::Volume;
 
 /// Where a file's record is kept.
 pub(super) const RECORD_XATTR: &str = "user.tenure.dos";

@@ -22,6 +22,18 @@ const SETUID: u32 = 0o4000;
 const SETGID: u32 = 0o2000;
 const STICKY: u32 = 0o1000;
 
+/// How a volume treats the permissions and names of the host.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum HostView {
+    /// Only the access lists that clients set count.
+    #[default]
+    Windows,
+    /// Owners, modes and POSIX ACLs count. Each security descriptor that the volume gives is an encoded [`UnixRights`].
+    Unix,
+    /// Also, a file whose name begins with a dot has the attribute HIDDEN.
+    UnixHidingDotFiles,
+}
+
 /// The permissions of a file. On a volume with Unix permissions, their encoded form takes the place of each security descriptor.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct UnixRights {

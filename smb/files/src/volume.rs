@@ -25,6 +25,7 @@ use super::record::Records;
 use super::stat::Kind;
 use super::threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
 use super::turns::Turns;
+use super::unix::HostView;
 use super::{hidden, identity};
 
 /// Symbolic links that are followed in one path, as by Linux.
@@ -66,18 +67,6 @@ struct Inner {
     bare: bool,
     setting: Setting,
     host_view: HostView,
-}
-
-/// How a volume treats the permissions and names of the host.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum HostView {
-    /// Only the access lists that clients set count.
-    #[default]
-    Windows,
-    /// Owners, modes and POSIX ACLs count. Each security descriptor that the volume gives is an encoded [`UnixRights`](super::UnixRights).
-    Unix,
-    /// Also, a file whose name begins with a dot has the attribute HIDDEN.
-    UnixHidingDotFiles,
 }
 
 /// How a node serves a volume.

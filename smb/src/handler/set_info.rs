@@ -50,11 +50,11 @@ async fn file(caller: &mut Caller<'_>, open: &Open, class: u8, data: &[u8]) -> R
         }
         FileClass::Link => rename::link(caller, open, &read(Rename::decode(data))?).await,
         FileClass::Disposition => {
-            needs(AccessMask::DELETE)?;
+            open.check_deleting().map_err(status)?;
             open.set_disposition(caller, read(Disposition::decode(data))?.delete_pending, false).await.map_err(status)
         }
         FileClass::DispositionEx => {
-            needs(AccessMask::DELETE)?;
+            open.check_deleting().map_err(status)?;
             set_disposition(caller, open, read(DispositionEx::decode(data))?.flags).await
         }
         FileClass::EndOfFile => {

@@ -12,6 +12,11 @@ use crate::share::Cost;
 use crate::terms::{AccessMask, FileError};
 
 impl Open {
+    /// Fails unless the client may mark the file for deletion, or the symbolic link through which it has opened the file.
+    pub fn check_deleting(&self) -> Result<()> {
+        if self.link.lock().is_some() { Ok(()) } else { self.require(AccessMask::DELETE) }
+    }
+
     /// Sets whether the file is deleted at its last close. A read-only file is refused, unless `even_read_only`.
     pub async fn set_disposition(&self, caller: &mut Caller<'_>, delete: bool, even_read_only: bool) -> Result<()> {
         caller.audit_open(self, if delete { "delete" } else { "undelete" }, None);

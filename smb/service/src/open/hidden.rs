@@ -1,5 +1,6 @@
 //! The entries of a folder that a client does not see: vetoed and unreadable files, and links to what it cannot reach.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use lease::Operation;
@@ -13,6 +14,15 @@ use crate::notify::{Event, Notification};
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, ChangeAction};
 
+/// The host's name for an entry of a listing. A short name must not get a file past a veto.
+fn on_host<'a>(share: &Share, folder: &Handle, name: &'a str) -> files::Result<Cow<'a, str>> {
+    if !name.contains('~') || share.config().veto.is_empty() {
+        return Ok(name.into());
+    }
+    let found = share.volume.lookup(&SmbPath::parse(name)?.below(folder.path().names()))?.found;
+    Ok(found.and_then(|found| found.name).map_or(name.into(), |name| name.host_text().into_owned().into()))
+}
+
 /// True if a listing of this folder shows the entry.
 pub(super) fn is_listed(share: &Share, token: &Token, folder: &Handle, name: &str) -> files::Result<bool> {
     let config = share.config();
@@ -20,7 +30,7 @@ pub(super) fn is_listed(share: &Share, token: &Token, folder: &Handle, name: &st
     if matches!(name, "." | "..") || !config.hide_unreadable && !checks_links && config.veto.is_empty() {
         return Ok(true);
     }
-    if share.vetoes(name) {
+    if share.vetoes(&on_host(share, folder, name)?) {
         return Ok(false);
     }
     if !config.hide_unreadable && (!checks_links || !folder.has_symlink(&Name::file(name)?)?) {
@@ -34,8 +44,8 @@ pub(super) fn clear_vetoed(share: &Share, token: &Token, folder: &Handle, really
     let (config, mut listing, mut paths) = (share.config(), Listing::new(Pattern::parse("*")?), Vec::new());
     while let Some(entry) = listing.next_entry(folder)?.filter(|_| !config.veto.is_empty()) {
         // Samba's resource forks stay behind when a client deletes their files.
-        let goes =
-            entry.stat.kind == Kind::File && share.vetoes(&entry.name) && (config.delete_vetoed || entry.name.starts_with("._"));
+        let name = on_host(share, folder, &entry.name)?;
+        let goes = entry.stat.kind == Kind::File && share.vetoes(&name) && (config.delete_vetoed || name.starts_with("._"));
         match &*entry.name {
             "." | ".." => {}
             name if goes => paths.push(SmbPath::parse(name)?.below(folder.path().names())),

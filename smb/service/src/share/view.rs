@@ -107,7 +107,7 @@ impl Share {
     /// True if clients may reach this path of the volume: it is in the share, and has no vetoed name.
     pub(crate) fn reaches(&self, path: &SmbPath) -> bool {
         !self.is_limited()
-            || path.seen_from(&self.view.top).is_some_and(|path| !path.names().iter().any(|name| self.vetoes(name.as_str())))
+            || path.seen_from(&self.view.top).is_some_and(|path| !path.names().iter().any(|name| self.vetoes(&name.host_text())))
     }
 
     pub(crate) fn vetoes(&self, name: &str) -> bool {
