@@ -81,8 +81,8 @@ async fn connect_to_disk(
         tracing::info!(
             user = session.user_name(),
             share = config.name,
-            "a client cannot connect to a share: {}",
-            why.to_string().escape_debug()
+            why = why.to_string(),
+            "a client cannot connect to a share"
         );
         if let NotConnected::NoIdentity(_) = why { NtStatus::ACCESS_DENIED } else { NtStatus::BAD_NETWORK_NAME }
     })?;
@@ -93,6 +93,7 @@ async fn connect_to_disk(
     capabilities.set(ShareCapabilities::CLUSTER, has_witness && config.continuously_available);
     let mut body = response(ShareType::Disk, capabilities, config.allows(&token).bits());
     body.flags.set(ShareFlags::ENCRYPT_DATA, config.encrypt);
+    body.flags.set(ShareFlags::ACCESS_BASED_DIRECTORY_ENUM, config.hide_unreadable);
     Ok((Target::Disk(share), body))
 }
 

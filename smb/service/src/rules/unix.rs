@@ -46,7 +46,7 @@ impl Default for UnixRules {
     fn default() -> UnixRules {
         let (admins, force_user, force_group, forces_only_members, missing_account) = Default::default();
         let (inherit_acls, inherit_mode, lists_only, show_dot_files) = Default::default();
-        let (file_mode, folder_mode) = ((0o644, 0), (0o755, 0));
+        let (file_mode, folder_mode) = ((0o744, 0), (0o755, 0));
         UnixRules {
             admins,
             force_user,

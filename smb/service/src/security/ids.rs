@@ -41,7 +41,7 @@ impl Ids {
     pub(crate) async fn of_user_on_host(user: &str) -> Result<Vec<UnixId>, String> {
         let name = user.to_owned();
         ask_host(move || unix::ids_on_host(&name).map_err(|error| error.to_string())).await?.ok_or_else(|| {
-            format!("the user has no uid, which permissions = \"unix\" needs: run tenure user set '{user}' uid=N gid=N, or make the user known to the host")
+            format!("the user has no uid, which Unix permissions need: run tenure user set '{user}' uid=N gid=N, or make the user known to the host")
         })
     }
 
