@@ -1,5 +1,6 @@
 """Changes of the catalog while clients are connected and nodes fail."""
 
+import json
 import contextlib
 import itertools
 import threading
@@ -101,7 +102,8 @@ def check_the_files_move_into_the_catalog() -> None:
             has(cluster.do("import", "files", through=2), "added share 'share'\n    id: 1\n", "added user 'bob'", f"added address '{V4}/24'", "to share_roots")
             writer.goes_on()
             equal(len(writer.connected), 1)
-        equal(cluster.do("user", "list", "--config", cluster.config(1), "-o", "json"), before)
+        after = json.loads(cluster.do("user", "list", "--config", cluster.config(1), "-o", "json"))["users"]
+        equal(after, [user | {"uid": None, "gid": None} for user in json.loads(before)["users"]])
         has(cluster.ask("doctor").stdout, "[[share]] in the configuration is ignored for 'share'", f"smb.users ({users}) is ignored")
         with cluster.fault("kill", 3):
             cluster.do("user", "remove", "bob", "--config", cluster.config(1))
