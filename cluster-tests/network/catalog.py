@@ -1,8 +1,8 @@
 """Changes of the catalog while clients are connected and nodes fail."""
 
-import json
 import contextlib
 import itertools
+import json
 import threading
 from pathlib import Path
 

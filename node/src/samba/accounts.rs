@@ -67,6 +67,12 @@ impl Accounts {
         self.users.values().any(|user| user.gids.contains(&gid))
     }
 
+    /// True if the host's group of this name has a member who is no user of `pdbedit`.
+    pub(super) fn has_other_members(&self, group: &str) -> Result<bool, String> {
+        let members = Group::from_name(group).map_err(failed)?.map(|group| group.mem).unwrap_or_default();
+        Ok(members.iter().any(|member| !self.users.contains_key(&case::fold(member))))
+    }
+
     /// A list without the users in another. A group that has one of them gives way to its other members.
     pub(super) fn without(&self, names: Vec<String>, others: &[String]) -> Vec<String> {
         let is_in =

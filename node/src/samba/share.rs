@@ -13,6 +13,7 @@ use super::{hosts, parameters};
 
 const NOBODY: &str = "S-1-0-0";
 const ANONYMOUS: &str = "S-1-5-7";
+const AUTHENTICATED: &str = "S-1-5-11";
 /// NETWORK: every client.
 const ANYBODY: &str = "S-1-5-2";
 
@@ -137,13 +138,18 @@ impl Share<'_> {
         });
         let name = own.unwrap_or(name);
         if ["%U", "%u"].contains(&item) {
-            return Ok(Some(ANYBODY.to_owned()));
+            return Ok(Some(AUTHENTICATED.to_owned()));
         }
         if name.contains('%') || marks == "&" {
             return Err(format!("only smbd can tell whom '{item}' means"));
         }
         if name.contains('\\') || name.parse::<smb::Sid>().is_ok() {
             return Ok(Some(name));
+        }
+        if !marks.is_empty() && self.is_in_domain() && self.accounts.has_other_members(&name)? {
+            return Err(format!(
+                "the host's group '{name}' has users of the domain, whom a share's lists know only by the domain's groups"
+            ));
         }
         let of_host = match (marks.is_empty(), self.accounts.users.get(&case::fold(&name))) {
             (true, Some(user)) if user.can_log_on() => Some(user.name.clone()),

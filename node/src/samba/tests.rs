@@ -18,6 +18,7 @@ fn parameters_become_keys_with_the_defaults_of_samba() {
         ("", "follow_symlinks", "true"),
         ("", "create_mask", "\"0744\""),
         ("Write OK = yes\r\nmap archive = no", "create_mask", "\"0644\""),
+        ("guest ok = yes\nvalid users = %U", "allow", "[\"S-1-5-11\"]"),
         ("valid users = no-such-user", "allow", "[\"S-1-0-0\"]"),
         ("write list = @\"EXAMPLE\\Domain Admins\", &netgroup", "write", "['EXAMPLE\\Domain Admins']"),
         ("writable = yes\nread list = EXAMPLE\\a EXAMPLE\\b\nwrite list = EXAMPLE\\b", "deny_write", "['EXAMPLE\\a']"),
