@@ -134,10 +134,13 @@ impl Share {
 pub(super) fn top(names: &[String], user: Option<&str>) -> Option<Vec<Name>> {
     let (domain, user) =
         user.and_then(|user| user.split_once('\\')).map_or((None, user), |(domain, user)| (Some(domain), Some(user)));
+    // Unicode joins letters that Windows keeps apart, such as k and the Kelvin sign. Two such users must not get one folder.
+    let lower =
+        |user: &str| Some(user.to_lowercase()).filter(|lower| lease::case::same(lower, user)).unwrap_or_else(|| user.to_owned());
     let name = |written: &String| {
         // `%U` comes last, so that a `%D` in a user's name stays text.
         let with_domain = if written.contains("%D") { written.replace("%D", domain?) } else { written.clone() };
-        Name::file(&if written.contains("%U") { with_domain.replace("%U", &user?.to_lowercase()) } else { with_domain }).ok()
+        Name::file(&if written.contains("%U") { with_domain.replace("%U", &lower(user?)) } else { with_domain }).ok()
     };
     names.iter().map(name).collect()
 }
@@ -148,6 +151,7 @@ mod tests {
     fn a_user_gives_one_name_that_leads_nowhere_else() {
         let top = |user| super::top(&["%D".to_owned(), "%U".to_owned()], user).map(|names| format!("{}/{}", names[0], names[1]));
         assert_eq!(top(Some(r"EXAMPLE\Alice")).as_deref(), Some("EXAMPLE/alice"));
+        assert_eq!(top(Some("EXAMPLE\\\u{212a}im")).as_deref(), Some("EXAMPLE/\u{212a}im"));
         for user in [
             None,
             Some("alice"),
