@@ -100,7 +100,7 @@ pub(crate) fn write(folder: &Path, files: &[CertificateFile]) -> Result<(), Fail
     })
 }
 
-/// What authorities and others have in common.
+/// The parameters that all certificates have in common.
 fn params(name: &str, ids: &[String], lasts: Duration) -> Result<CertificateParams, rcgen::Error> {
     let mut params = CertificateParams::new(Vec::new())?;
     let mut subject = DistinguishedName::new();

@@ -24,7 +24,7 @@ pub(crate) struct Token {
     pub(crate) address: String,
 }
 
-/// What `tenure init` leaves for the node that it has set up.
+/// The data that `tenure init` leaves for the node that it has set up.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Founding {
     pub(crate) authority: Authority,

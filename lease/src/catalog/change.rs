@@ -39,7 +39,7 @@ impl fmt::Debug for CatalogChange {
     }
 }
 
-/// What the lease rules need to know of the shares in the catalog. It goes before the leader's [`Configure`](crate::Command::Configure).
+/// The settings of the catalog's shares that the lease rules use. They take precedence over the leader's [`Configure`](crate::Command::Configure).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CatalogShares {

@@ -21,7 +21,7 @@ pub enum Group {
     Session(SessionId),
     /// A file with its opens, holds, parked requests and locks.
     File(FileKey),
-    /// What is set for a share. Under ids from 2^63 on it is a bucket of the catalog (rule level 9).
+    /// The settings of a share. Under ids from 2^63 on it is a bucket of the catalog (rule level 9).
     Share(ShareId),
     /// What ends by itself.
     Period(Period),

@@ -21,7 +21,7 @@ use crate::output::{self, Report, count, printable};
 /// How long a node that has taken a change may work on it: it repeats the change after the loss of the leader, and waits for all nodes.
 const CHANGE_WITHIN: Duration = Duration::from_secs(120);
 
-/// What a change has done, or would do.
+/// The result of a change, or of its dry run.
 #[derive(Debug, Serialize)]
 pub(crate) struct Changed {
     dry_run: bool,

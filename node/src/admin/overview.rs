@@ -17,7 +17,7 @@ use crate::output::{bytes, count};
 /// How long a node may take before it is left out.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
-/// What the nodes that answer report together.
+/// The combined report of the nodes that answer.
 #[derive(Debug, Clone)]
 pub(crate) struct Overview {
     /// The name of the cluster. It is empty if all nodes run an older version.

@@ -76,7 +76,7 @@ fn is_over() -> io::Result<bool> {
     Ok(false)
 }
 
-/// What is shown: titles and texts, from top to bottom. The charts follow the first part.
+/// The titles and texts of the screen, from top to bottom. The charts follow the first part.
 #[derive(Debug, Default)]
 struct Screen {
     parts: Vec<(String, String)>,

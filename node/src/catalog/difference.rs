@@ -1,4 +1,4 @@
-//! What a change does, for operators. It shows no secret.
+//! Describes the differences of a change to operators, without any secret.
 
 use rpc::proto::v1 as pb;
 

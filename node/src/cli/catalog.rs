@@ -124,7 +124,7 @@ pub(crate) struct DomainSet {
     pub(crate) how: Changing,
 }
 
-/// What every change takes.
+/// The options of every command that changes the catalog.
 #[derive(Debug, Args)]
 pub(crate) struct Changing {
     /// Check the change and show the differences, but change nothing

@@ -93,7 +93,7 @@ impl ConfigError {
     }
 }
 
-/// What to do about an unknown key.
+/// Advice for an operator who has written an unknown key.
 fn advice(key: &str, near: Option<&str>) -> String {
     let of_catalog = [("share.", Kind::Share, "share set NAME"), ("smb.", Kind::Server, "server set")].into_iter().find_map(
         |(table, kind, command)| {

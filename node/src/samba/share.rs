@@ -25,7 +25,7 @@ pub(super) struct Share<'a> {
     /// The folders of the shares that are imported so far.
     pub(super) folders: &'a [PathBuf],
     pub(super) accounts: &'a mut Accounts,
-    /// What is not carried over.
+    /// A line for each setting that the import does not carry over.
     pub(super) notes: &'a mut Vec<String>,
 }
 

@@ -83,7 +83,7 @@ impl Record {
         }
     }
 
-    /// What smbd shows of a file without stored attributes.
+    /// The attributes and creation time that smbd shows for a file without stored attributes.
     fn of_host(facts: &Statx) -> Record {
         Record { created: [facts.stx_mtime, facts.stx_ctime, facts.stx_atime].map(time_of).into_iter().min(), ..Record::default() }
     }
@@ -204,7 +204,7 @@ impl Records {
         Ok(Records::Sidecar(hidden::directory(hidden, hidden::ATTRIBUTES)?))
     }
 
-    /// What is stored for the open file, by a node or else by Samba.
+    /// The record that a node has stored for the open file, or else Samba's.
     pub(super) fn read(&self, file: impl AsFd, id: FileId) -> Result<Option<Record>> {
         match self {
             Records::Xattrs => match Record::stored(|name, bytes| fgetxattr(&file, name, bytes)) {

@@ -9,7 +9,7 @@ use crate::share::Share;
 /// The `tracing` target of the lines. A node gives them a queue of their own, and no filter hides them.
 pub const AUDIT_TARGET: &str = "share_audit";
 
-/// What a request does to a file.
+/// A client's action on a file, for the audit log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Audited {
     /// `connect`, `open`, `create`, `write`, `rename`, `link`, `delete`, `undelete` or `permissions`. A refusal can name any other request.

@@ -25,7 +25,7 @@ use crate::traffic::Traffic;
 /// Names that listings hold at a time in all: of 255 characters each they have half a gigabyte.
 const LISTED_MAX: usize = 1 << 20;
 
-/// What a node has of a share for as long as it lists it, served or not.
+/// The settings and counters of a share. The node keeps them while it lists the share, served or not.
 #[derive(Debug)]
 pub(crate) struct Registration {
     pub(crate) spec: RwLock<Arc<ShareSpec>>,

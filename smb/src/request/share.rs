@@ -1,4 +1,4 @@
-//! What the settings of a share mean for each request on it: whether the client may make it, its counters, and its lines in the audit log.
+//! Checks each request against its share's settings, counts it, and writes its lines of the audit log.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -25,7 +25,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Warnings about shares in one answer.
 const PROBLEMS_MAX: usize = 50;
 
-/// What has come of a question to a member.
+/// The outcome of a call to a member.
 enum Heard<T> {
     Answer(T),
     /// It has not answered, and serves no client.

@@ -1,4 +1,4 @@
-//! What Samba's modules `fruit` and `catia` store for Macs: AppleDouble, Finder info and names.
+//! The formats of Samba's modules `fruit` and `catia`: AppleDouble, Finder info and names.
 
 use std::ops::Range;
 

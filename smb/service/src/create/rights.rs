@@ -96,7 +96,7 @@ pub(super) fn of_new_stream(share: &Share, token: &Token, wanted: &Wanted) -> Re
     }
 }
 
-/// Whether lists do not count, by SeBackupPrivilege and SeRestorePrivilege. With Unix permissions only the share's `admins` get past them.
+/// True if an administrator gets past the lists, by SeBackupPrivilege and SeRestorePrivilege. With Unix permissions only the share's `admins` get past them.
 fn privileged(share: &Share, token: &Token, wanted: &Wanted) -> bool {
     !share.volume.is_unix() && wanted.options.contains(CreateOptions::OPEN_FOR_BACKUP_INTENT) && token.is_administrator()
 }

@@ -30,7 +30,7 @@ pub struct UnixRules {
     pub missing_account: Option<String>,
     /// The bits that a new file may have, and those that it gets in any case.
     pub file_mode: (u32, u32),
-    /// The same for a new folder.
+    /// The bits that a new folder may have, and those that it gets in any case.
     pub folder_mode: (u32, u32),
     /// The masks do not limit a folder's default ACL.
     pub inherit_acls: bool,

@@ -10,7 +10,7 @@ use super::{Cost, Registration, Share};
 use crate::budget::Descriptors;
 use crate::security::Ids;
 
-/// What a share has from the client that has connected to it.
+/// The state of a share that belongs to one tree connect.
 #[derive(Debug, Default)]
 pub(crate) struct View {
     /// The names from the root of the volume to the folder that the client sees as the root.

@@ -11,7 +11,7 @@ use crate::rules::{Permissions, ShareSpec};
 
 /// How long the node looks through a folder that was never a share. The command that adds the share waits for it.
 const SURVEY_WITHIN: Duration = Duration::from_secs(3);
-/// The same for a folder that has been a share, whose clients wait.
+/// How long it looks through a folder that has been a share. That is shorter, because clients wait.
 const QUICK_SURVEY_WITHIN: Duration = Duration::from_millis(200);
 
 /// The inner error says why the node must not serve a share, and the inner value is a warning. It blocks.
