@@ -15,7 +15,7 @@ const HARMLESS_MODULES: &str = "recycle,shadow_copy,shadow_copy2,ceph_snapshots,
     crossrename,default_quota,dirsort,readahead,time_audit,widelinks,prealloc,preopen,streams_depot,glusterfs_fuse,syncops,cacheprime,\
     linux_xfs_sgid,netatalk,offline,dfs_samba4,expand_msdfs,shell_snap";
 /// Parameters that take rights away unless they have one of these values.
-const LIMITING: [(&str, &[&str], &str); 15] = [
+const LIMITING: [(&str, &[&str], &str); 16] = [
     ("available", &["yes"], "nobody can connect to it"),
     ("printable", &["no"], "it is a printer"),
     ("guest only", &["no"], "users would act as themselves, and not as guests"),
@@ -29,6 +29,7 @@ const LIMITING: [(&str, &[&str], &str); 15] = [
     ("msdfs proxy", &[""], "it only refers clients to another server"),
     ("root directory", &["", "/"], "its path is not a path of the host"),
     ("acl_xattr:security_acl_name", &["", "security.NTACL"], "the nodes would not find its access lists"),
+    ("acl_xattr:default acl style", &["", "posix", "everyone"], "the mode would open files that have no list"),
     ("fruit:locking", &["", "none"], "clients would ignore Netatalk's locks"),
     ("config backend", &["file"], "the import does not read Samba's registry; save it with net conf list, and import that file"),
 ];

@@ -231,9 +231,14 @@ impl Share<'_> {
         Ok(keys)
     }
 
-    /// The module `acl_xattr` changes some of these by itself.
-    fn modes(&self) -> Vec<(&'static str, Value)> {
+    /// The module `acl_xattr` changes some of these by itself. Without it, smbd 4.17 lets the masks limit a default ACL in spite of `inherit acls`.
+    fn modes(&mut self) -> Vec<(&'static str, Value)> {
         let (own, has_lists) = (self.own, self.own.has_module("acl_xattr"));
+        if own.flag("inherit acls") && !has_lists {
+            self.notes.push(
+                "inherit acls = Yes: without acl_xattr, smbd may apply the masks too. Set inherit_acls to lift them".to_owned(),
+            );
+        }
         let lists_only = has_lists && own.flag("acl_xattr:ignore system acls");
         let mode = |name| u32::from_str_radix(own.text(name), 8).unwrap_or_default();
         let (open_file, open_folder) = if lists_only { (0o666, 0o777) } else { (0, 0) };
@@ -247,7 +252,7 @@ impl Share<'_> {
             .into_iter()
             .filter(|(key, mode)| *mode != 0 || key.ends_with("mask"))
             .map(|(key, mode)| (key, format!("{mode:04o}").into()));
-        modes.chain([("lists_only", lists_only.into()), ("inherit_acls", (has_lists || own.flag("inherit acls")).into())]).collect()
+        modes.chain([("lists_only", lists_only.into()), ("inherit_acls", has_lists.into())]).collect()
     }
 
     fn formats(&self) -> Result<[(&'static str, Value); 2], String> {

@@ -18,6 +18,8 @@ fn parameters_become_keys_with_the_defaults_of_samba() {
         ("", "follow_symlinks", "true"),
         ("", "create_mask", "\"0744\""),
         ("Write OK = yes\r\nmap archive = no", "create_mask", "\"0644\""),
+        ("inherit acls = yes", "inherit_acls", "false"),
+        ("vfs objects = acl_xattr", "inherit_acls", "true"),
         ("guest ok = yes\nvalid users = %U", "allow", "[\"S-1-5-11\"]"),
         ("valid users = no-such-user", "allow", "[\"S-1-0-0\"]"),
         ("write list = @\"EXAMPLE\\Domain Admins\", &netgroup", "write", "['EXAMPLE\\Domain Admins']"),
@@ -44,6 +46,7 @@ fn a_share_is_left_out_if_somebody_would_gain_a_right() {
         ("invalid users = &netgroup", "only smbd"),
         ("path = /srv/%m", "can be carried over"),
         ("force user = no-such-user", "no such user"),
+        ("acl_xattr:default acl style = windows", "have no list"),
         ("inherit owner = yes", "would own"),
     ] {
         let Some(plan) = plan(&format!("[one]\npath = /srv/one\n{lines}\n[two]\npath = /srv/two\nmax connections = 5\n")) else {

@@ -73,12 +73,27 @@ impl Actor {
         if let Some(list) = stored(rights, self.lists_only) {
             return list.allows(&self.token);
         }
+        if self.lists_only {
+            return self.by_mode(rights);
+        }
         let own = rights.entries().filter(|(tag, _)| rights.is_about(*tag, self.uid, self.token.gids()));
         let mut mask = own.fold(AccessMask::empty(), |mask, (_, bits)| mask | mask_of(bits, rights.is_folder()));
         // Only the owner can chmod.
         mask.remove(AccessMask::WRITE_DAC | AccessMask::WRITE_OWNER);
         mask.set(AccessMask::WRITE_ATTRIBUTES, self.permits(rights, WRITE));
         if self.uid == rights.uid { mask | OF_OWNER } else { mask }
+    }
+
+    /// With `lists_only`, smbd derives the list from the mode alone. It ignores a POSIX ACL, and only the owner gets a right to delete.
+    fn by_mode(&self, rights: &UnixRights) -> AccessMask {
+        let (is_owner, is_member) = (self.uid == rights.uid, self.token.gids().contains(&rights.gid));
+        let (of_owner, of_group) = (if is_owner { rights.mode >> 6 } else { 0 }, if is_member { rights.mode >> 3 } else { 0 });
+        let bits = (of_owner | of_group | rights.mode) & (READ | WRITE);
+        let mut mask =
+            mask_of(if bits & READ == 0 { bits } else { bits | EXECUTE }, false) & !(OF_OWNER | AccessMask::DELETE_CHILD);
+        mask.set(AccessMask::READ_CONTROL, bits != 0);
+        mask.set(AccessMask::DELETE | AccessMask::DELETE_CHILD, of_owner & WRITE != 0);
+        if is_owner { mask | OF_OWNER } else { mask }
     }
 
     /// The rights that a file itself gives.
@@ -102,7 +117,7 @@ impl Actor {
         let has_list = |rights: &UnixRights| stored(rights, self.lists_only).is_some();
         let is_own =
             self.uid == rights.uid && !has_list(rights) && above.last().is_some_and(|folder| has_list(&UnixRights::decode(folder)));
-        if is_own || self.deletes_in(above, rights.uid) { mask | AccessMask::DELETE } else { mask }
+        if is_own && !self.lists_only || self.deletes_in(above, rights.uid) { mask | AccessMask::DELETE } else { mask }
     }
 
     /// True if the last of these folders gives DELETE for a file of this owner.
@@ -135,5 +150,28 @@ impl Actor {
     /// True if the kernel would let the user link to a file, with `fs.protected_hardlinks`.
     pub(super) fn may_link(&self, rights: &UnixRights) -> bool {
         [0, rights.uid].contains(&self.uid) || rights.mode & 0o6000 == 0 && self.permits(rights, READ | WRITE)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use smb_logon::unix::UnixId;
+
+    use super::*;
+
+    #[test]
+    fn with_lists_only_the_mode_gives_what_smbd_shows() {
+        let (user, group) = (UnixId::User(1), UnixId::Group(2));
+        let actor = Actor { token: Token::of_user(user.sid(), &[]).with_ids(&[user, group]), uid: 1, lists_only: true };
+        for (uid, gid, mode, mask) in [
+            (1, 9, 0o100_600, 0x1f_01ff),
+            (1, 9, 0o100_444, 0x1e_00a9),
+            (9, 2, 0o100_640, 0x12_00a9),
+            (9, 2, 0o042_770, 0x12_01bf),
+            (9, 9, 0o041_777, 0x12_01bf),
+            (9, 9, 0o100_660, 0),
+        ] {
+            assert_eq!(actor.listed(&UnixRights { uid, gid, mode, ..UnixRights::default() }).bits(), mask, "{mode:o}");
+        }
     }
 }
