@@ -96,7 +96,7 @@ def check_the_quick_start() -> None:
             for line in block:
                 words = [tokens.pop(0) if word.endswith("_TOKEN") else word for word in line.split(" ")]
                 tokens += tokens_in(where.do(" ".join(words)))
-        equal(Path("/mnt/cephfs/projects/hosts").read_bytes(), Path("/etc/hosts").read_bytes())
+        equal(Path("/mnt/cephfs/projects/hosts").read_text(), client.do("cat /etc/hosts"))
         until("all three vote", lambda: second.roles() == ["voter"] * 3)
         assert "BAD" not in first.do("tenure doctor")
         equal(first.do("ls /var/lib/tenure/tls").split(), ["ca.crt", "operator", "tls.crt", "tls.key"])

@@ -7,6 +7,7 @@ use std::net::IpAddr;
 
 use super::Step;
 use crate::address::{AddressOffer, Addresses, Loan};
+use crate::catalog::CATALOG_SINCE;
 use crate::id::{RequestId, ServerId};
 use crate::limits::ADDRESSES_MAX;
 use crate::outcome::{Outcome, Rejection};
@@ -33,6 +34,23 @@ impl Plan {
     }
 }
 
+/// The addresses that the table may recall in order to spread them evenly.
+enum Spread {
+    None,
+    Only(BTreeSet<IpAddr>),
+    All,
+}
+
+impl Spread {
+    fn covers(&self, address: &IpAddr) -> bool {
+        match self {
+            Spread::None => false,
+            Spread::Only(addresses) => addresses.contains(address),
+            Spread::All => true,
+        }
+    }
+}
+
 impl Step<'_> {
     pub(super) fn offer_addresses(&mut self, id: RequestId, offer: &AddressOffer) -> Answer {
         let AddressOffer { addresses, released, unserved_shares } = offer;
@@ -40,19 +58,28 @@ impl Step<'_> {
             return Err(Rejection::InvalidParameter);
         }
         let plan = self.plan();
-        let changed = self.state.edit_addresses(id.server, |own| {
+        let pool_can_change = self.state.rule_level() >= CATALOG_SINCE;
+        let spread = self.state.edit_addresses(id.server, |own| {
             if id.sequence < own.sequence {
-                return false;
+                return Spread::None;
             }
-            let changed = (&own.offered, own.unserved_shares) != (addresses, *unserved_shares);
+            let stays_able = own.unserved_shares == *unserved_shares && !own.offered.is_disjoint(addresses);
+            let spread = if (&own.offered, own.unserved_shares) == (addresses, *unserved_shares) {
+                // A mere release must not undo an operator's move.
+                Spread::None
+            } else if pool_can_change && stays_able {
+                // Servers offer a new address one after the other. That must not interrupt the clients of the older addresses.
+                Spread::Only(addresses - &own.offered)
+            } else {
+                Spread::All
+            };
             (own.sequence, own.offered, own.unserved_shares) = (id.sequence, addresses.clone(), *unserved_shares);
             own.loans.retain(|address, loan| {
                 matches!(loan, Loan::Expiring { .. }) || addresses.contains(address) && !released.contains(address)
             });
-            changed
+            spread
         });
-        // A mere release must not undo an operator's move.
-        self.lend(plan, changed);
+        self.lend(plan, &spread);
         Ok(Outcome::Noted)
     }
 
@@ -61,7 +88,7 @@ impl Step<'_> {
         if self.state.candidates_for(address).contains(&to) {
             let mut plan = self.plan();
             plan.0.insert(address, to);
-            self.lend(plan, false);
+            self.lend(plan, &Spread::None);
         }
     }
 
@@ -81,14 +108,14 @@ impl Step<'_> {
                     *loan = Loan::Expiring { until };
                 }
             });
-            self.lend(self.plan(), false);
+            self.lend(self.plan(), &Spread::None);
         }
     }
 
     /// Lends the addresses that have expired. They need no deadline, since each server that could take them renews its life.
     pub(super) fn lend_expired(&mut self, renewing: ServerId) {
         if self.state.server(renewing).is_some_and(|server| !server.addresses.offered.is_empty()) && self.expired().is_some() {
-            self.lend(self.plan(), false);
+            self.lend(self.plan(), &Spread::None);
         }
     }
 
@@ -105,8 +132,8 @@ impl Step<'_> {
         Plan(self.state.loans().filter_map(meant).collect())
     }
 
-    /// Finds a server for each offered address that has none. With `spread` it also recalls addresses until they are spread evenly.
-    fn lend(&mut self, mut plan: Plan, spread: bool) {
+    /// Finds a server for each offered address that has none. It also recalls the addresses of `spread` until they are spread evenly.
+    fn lend(&mut self, mut plan: Plan, spread: &Spread) {
         while let Some((address, server, _)) = self.expired() {
             self.state.edit_addresses(server, |own| own.loans.remove(&address));
         }
@@ -122,7 +149,7 @@ impl Step<'_> {
             }
         }
         // Each move lowers the sum of the squared loads, so this ends.
-        while spread && candidates.iter().any(|(address, candidates)| plan.place(*address, candidates)) {}
+        while candidates.iter().any(|(address, candidates)| spread.covers(address) && plan.place(*address, candidates)) {}
         let loans: BTreeMap<_, _> = self.state.loans().map(|(address, server, loan)| (address, (server, loan))).collect();
         for (address, to) in plan.0 {
             let has_room = self.state.server(to).is_some_and(|server| server.addresses.loans.len() < ADDRESSES_MAX);

@@ -8,7 +8,7 @@ use super::snapshot::records;
 use super::world::{TTL, World, open};
 use crate::limits::ADDRESSES_MAX;
 use crate::{
-    AddressOffer, Command, FAILOVER_SINCE, Incarnation, Loan, NoticeNumber, Rejection, Request, RequestId, Sequence, ServerId,
+    AddressOffer, CATALOG_SINCE, Command, FAILOVER_SINCE, Incarnation, Loan, NoticeNumber, Rejection, Request, RequestId, Sequence, ServerId,
     State, VALUE_BYTES_MAX,
 };
 
@@ -74,6 +74,21 @@ fn addresses_are_spread_and_only_those_of_a_drained_server_move() {
     // The first offer arrives once more, under a sequence that the table has not seen.
     world.ask_as((2, 1, 0), Command::OfferAddresses(offer(6)));
     assert_eq!(world.spread(), [3, 0, 3]);
+}
+
+#[test]
+fn an_added_or_removed_address_moves_no_other() {
+    for first in 0..3 {
+        let mut world = pool(1);
+        world.apply(None, Command::RaiseRules { level: CATALOG_SINCE });
+        for count in [2, 3, 1] {
+            for server in (0..6).map(|turn| (first + turn) % 3 + 1) {
+                world.release(server, offer(count));
+                assert!(world.held(1).contains(&ip(1)));
+            }
+            assert_eq!(world.spread().iter().filter(|held| **held == 1).count(), usize::from(count));
+        }
+    }
 }
 
 #[test]
