@@ -53,6 +53,17 @@ def check_document(chart: Chart) -> list[str]:
     return found
 
 
+def check_keys() -> list[str]:
+    """The schema takes each key that the nodes know, except for secrets."""
+    source, schema = (ROOT / "node/src/catalog/keys.rs").read_text(), json.loads((CHARTS / "tenure/values.schema.json").read_text())
+    found = []
+    for kind in ("share", "user", "group", "address", "server"):
+        keys = re.findall(r'\("(\w+)", ', re.findall(rf"const OF_{kind.upper()}:.*?\];", source, re.DOTALL)[0])
+        known = schema["definitions"][kind]["properties"]
+        found += [f"the schema lacks the key {key} of a {kind}" for key in keys if key not in known and not key.startswith("password")]
+    return found
+
+
 def until(what: str, holds: Callable[[], bool]) -> None:
     end = time.monotonic() + 60
     while not holds():
