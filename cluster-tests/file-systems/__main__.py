@@ -22,7 +22,7 @@ import trouble
 from harness import mounts
 from harness.host import folder, until
 from harness.runner import Checks, checks_in, main
-from nodes import Nodes
+from nodes import UNIX, Nodes
 
 FILE_SYSTEMS = {"local": mounts.local, "fuse": mounts.fuse, "gluster": mounts.gluster, "ceph": mounts.ceph}
 NO_RESERVED_ROOM = "smb2.durable-open.alloc-size  the file system does not report room that is reserved behind the end of a file\n"
@@ -72,6 +72,10 @@ def checks_on(points: list[Path], arguments: argparse.Namespace) -> Checks:
                 clients[0].mkdir(f"{stage}-{name}")
                 yield f"{stage}: {name}", partial(check, *clients, f"{stage}-{name}")
         yield "changes by the host", partial(coherence.changes_by_the_host_show, clients[0], points[1] / "coherence")
+    paths = share("unix")
+    paths[0].chmod(0o1777)
+    with Nodes(paths, UNIX) as nodes:
+        yield "Unix permissions", partial(coherence.unix_permissions_bind_all_nodes, [nodes.client(node) for node in range(3)], paths)
     with Nodes(share("early"), early.SHARE) as nodes:
         clients = [nodes.client(node) for node in range(3)]
         for name, check in checks_in(coherence):
@@ -110,7 +114,9 @@ def measurements(arguments: argparse.Namespace) -> Checks:
     # A file system's daemons run until the end, and take processor time from what follows.
     yield "16 nodes", partial(speed.scale_out, figures)
     for what in arguments.what:
-        yield f"speed on {what}", partial(speed.on_file_system, figures, what, FILE_SYSTEMS[what]())
+        points = FILE_SYSTEMS[what]()
+        yield f"speed on {what}", partial(speed.on_file_system, figures, what, points)
+        yield f"Unix permissions on {what}", partial(speed.cost_of_unix_permissions, figures, what, points)
     arguments.figures.write_text(json.dumps(figures.all))
 
 

@@ -3,6 +3,7 @@
 Each check gets the clients and a new folder.
 """
 
+import os
 import struct
 import time
 from collections.abc import Callable
@@ -14,6 +15,7 @@ from harness.client import (
     ALL,
     COLLISION,
     CREATE,
+    DENIED,
     LOCK_CONFLICT,
     NOT_EMPTY,
     NOT_FOUND,
@@ -28,6 +30,7 @@ from harness.client import (
     status,
 )
 from harness.host import equal, until
+from nodes import NOBODY
 from smbprotocol.change_notify import FileSystemWatcher
 
 # Two FILETIMEs. The second is in 2032, because a mount of GlusterFS never lets the time of a folder go back.
@@ -284,6 +287,20 @@ def check_a_deletion_races_with_a_new_file(a: Client, b: Client, c: Client, d: s
         deleted, created = at_once(partial(a.delete, name), partial(b.put, name, b"new", CREATE), gap=race * 0.004)
         equal(deleted, OK)
         equal(c.listing(d).get(str(race)), 3 if created == OK else None)
+
+
+def unix_permissions_bind_all_nodes(clients: list[Client], tops: list[Path]) -> None:
+    """The clients' user is not root. `tops` has the share on each node's mount."""
+    a, b, c = clients
+    a.mkdir("d")
+    a.put("d/f", b"mine")
+    equal((b.get("d/f"), c.get("d/f")), (b"mine", b"mine"))
+    facts = (tops[0] / "d/f").stat()
+    equal((facts.st_uid, facts.st_gid, facts.st_mode & 0o7777), (NOBODY, NOBODY, 0o744))
+    for path, denied in (("d/f", partial(b.get, "d/f")), ("d", partial(c.listing, "d"))):
+        os.chown(tops[0] / path, 0, 0)
+        (tops[0] / path).chmod(0o700)
+        until(f"another node refuses {path}", lambda: status(denied) == DENIED, seconds=HOST_SHOWS_WITHIN)  # noqa: B023 - `until` returns within this turn
 
 
 def changes_by_the_host_show(client: Client, top: Path) -> None:

@@ -14,6 +14,7 @@ from harness.client import CREATE, DENIED, OK, OPEN, READ, Client, File, status
 from harness.host import PATIENCE, equal, folder, run, start, until
 from harness.runner import Checks
 from nodes import Nodes
+from smbprotocol.change_notify import FileSystemWatcher
 from smbprotocol.connection import Connection
 from smbprotocol.session import Session
 from smbprotocol.tree import TreeConnect
@@ -23,6 +24,7 @@ SAMBA, STAFF = "127.0.200.1", 62001
 USERS = {"boss": 61000, "ann": 61001, "ben": 61002, "visitor": 61003}
 SHARES = ("ann", "team", "inner", "lists", "mac")
 WRITE, READ_WRITE, DELETE, DELETE_ON_CLOSE = 0x2, 0x12019F, 0x10000, 0x1000
+SIZE_CHANGES = 0x8
 CONFIGURATION = """[global]
 interfaces = {samba}/8
 bind interfaces only = yes
@@ -233,6 +235,19 @@ def keeps_the_host_true(nodes: Nodes, top: Path) -> None:
     connect(nodes.hosts[2], "ann", "mac").rename("12\uf02230", "13\uf02245")
 
 
+def tells_only_of_readable_files(nodes: Nodes) -> None:
+    ann = connect(nodes.hosts[0], "ann", "inner")
+    with connect(nodes.hosts[1], "ben", "inner").open("", access=READ) as watched:
+        watcher = FileSystemWatcher(watched.open)
+        watcher.start(SIZE_CHANGES)
+        until("the node has taken the request", lambda: watcher._request.async_id)
+        for name in ("secret", "open"):
+            with ann.open(name) as file:
+                file.write(b"longer", 100)
+        until("the client is notified", watcher.response_event.is_set)
+        equal({change["file_name"].get_value() for change in watcher.result}, {"open"})
+
+
 def there(nodes: Nodes, samba: Samba) -> None:
     samba.fill()
     before = everything(SAMBA)
@@ -255,5 +270,6 @@ def checks(top: Path) -> Checks:
         yield "from Samba: no right is gained or lost", partial(there, nodes, samba)
         yield "from Samba: a folder with permissions needs the key", partial(refuses_to_guess, nodes, top)
         yield "from Samba: owners and modes stay true", partial(keeps_the_host_true, nodes, top)
+        yield "from Samba: hide unreadable binds notifications", partial(tells_only_of_readable_files, nodes)
         yield "from Samba: the way back", partial(back, nodes, samba)
     run("umount", "--lazy", "/etc/passwd", "/etc/group")

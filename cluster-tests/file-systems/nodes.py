@@ -12,6 +12,9 @@ from harness.client import Client
 from harness.host import PATIENCE, folder, start, until
 
 CLUSTERS = itertools.count(1)
+# The line of a share with Unix permissions. On such a share alice has the uid and gid of a guest.
+UNIX, NOBODY = 'permissions = "unix"', 65534
+UNIX_IDS = f":S-1-5-21-1-2-3-1000:S-1-22-1-{NOBODY},S-1-22-2-{NOBODY}"
 
 
 class Nodes:
@@ -22,7 +25,7 @@ class Nodes:
         self.hosts = [f"127.0.{number}.{node + 1}" for node in range(len(paths))]
         self.running: dict[int, subprocess.Popen[bytes]] = {}
         (self.own / "users").touch(0o600)
-        (self.own / "users").write_text("alice:878d8014606cda29677a44efa1353fc7\n")
+        (self.own / "users").write_text(f"alice:878d8014606cda29677a44efa1353fc7{UNIX_IDS if UNIX in share else ''}\n")
         members = ", ".join(f'n{node + 1} = "{host}:7100"' for node, host in enumerate(self.hosts[:voters]))
         for node, host in enumerate(self.hosts):
             self.config(node).write_text(

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import loads
 from ctdb import samba
-from harness.host import folder, start, until
+from harness.host import folder, run, start, until
 from loads import DEEP, LARGE_MIB
-from nodes import Nodes
+from nodes import NOBODY, UNIX, Nodes
 
 MANY_CLIENTS = 32
 # The label of each file system, and the limits of the geometric mean and of the worst row, as multiples of the peer's time.
@@ -65,15 +65,20 @@ def until_settled(nodes: Nodes) -> None:
     until("the probes are through", lambda: "probing" not in nodes.ask("doctor"), seconds=300)
 
 
+def from_a_follower(nodes: Nodes) -> list[str]:
+    """The nodes' addresses, beginning with a follower's, since most clients are on one."""
+    follower = (nodes.leader() + 1) % len(nodes.hosts)
+    return nodes.hosts[follower:] + nodes.hosts[:follower]
+
+
 @contextlib.contextmanager
 def both(points: list[Path], name: str, ours: str = "", theirs: str = "") -> Iterator[tuple[Nodes, list[list[str]]]]:
-    """The nodes, and the addresses of both clusters. Those of the nodes begin with a follower's, since most clients are on one."""
+    """The nodes, and the addresses of both clusters."""
     for side in ("ours", "theirs"):
         loads.prepare(points[0] / f"{name}-{side}", MANY_CLIENTS)
     with Nodes([point / f"{name}-ours" for point in points], f"anonymous = true\n{ours}") as nodes, samba([point / f"{name}-theirs" for point in points], theirs) as peers:
         until_settled(nodes)
-        follower = (nodes.leader() + 1) % len(points)
-        yield nodes, [nodes.hosts[follower:] + nodes.hosts[:follower], peers]
+        yield nodes, [from_a_follower(nodes), peers]
 
 
 def rows(figures: Figures, label: str, clusters: list[list[str]], clients: int, worst: float | None = None) -> list[float]:
@@ -128,6 +133,20 @@ def on_file_system(figures: Figures, kind: str, points: list[Path]) -> None:
     with both(points, "available", "continuously_available = true", "sync always = yes") as (_, clusters):
         mean = statistics.geometric_mean(rows(figures, f"{label}, continuously available", clusters, 1))
         figures.add(f"{label}, continuously available: geometric mean", "times", mean)
+
+
+def cost_of_unix_permissions(figures: Figures, kind: str, points: list[Path]) -> None:
+    """The peer is a second cluster, with Windows permissions."""
+    with contextlib.ExitStack() as stack:
+        clusters = []
+        for name, line in (("unix", UNIX), ("windows", 'permissions = "windows"')):
+            loads.prepare(points[0] / name, 1)
+            run("chown", "-R", f"{NOBODY}:{NOBODY}", points[0] / name)
+            nodes = stack.enter_context(Nodes([point / name for point in points], f"anonymous = true\n{line}"))
+            until_settled(nodes)
+            clusters.append(from_a_follower(nodes))
+        label = f"{FILE_SYSTEMS[kind][0]}, Unix permissions beside Windows permissions"
+        figures.add(f"{label}: geometric mean", "times", statistics.geometric_mean(rows(figures, label, clusters, 1)), bar={"at_most": 1.1})
 
 
 def processor_time(process: subprocess.Popen[bytes]) -> float:

@@ -1,10 +1,12 @@
-"""Linux' own SMB client, and the pool under systemd."""
+"""Linux' own SMB client, and the unit's drop-ins under systemd."""
 
 import os
 import time
+from contextlib import AbstractContextManager
+from pathlib import Path
 
 import writer
-from directory import NAS, PASSWORD, member
+from directory import NAS, PASSWORD, has, member
 from guest import guest
 from harness.client import CREATE
 from harness.host import equal, until
@@ -39,7 +41,8 @@ echo ended
 sleep infinity
 """
 
-SERVICE = """
+# Installs the package's unit and a node with one share.
+INSTALL = """
 cp -a /etc /run/etc && mount --bind /run/etc /etc
 mount -t tmpfs none /var && mkdir -p /var/tmp /var/lib /var/share /etc/tenure /run/units/tenure.service.d
 systemd-sysusers {package}/tenure.sysusers
@@ -51,15 +54,23 @@ listen = "127.0.0.1:7100"
 data = "/var/lib/tenure"
 members = {{ n1 = "127.0.0.1:7100" }}
 smb = {{ listen = "0.0.0.0:445", users = "/etc/tenure/users", addresses = ["{address}/24 on vec0"] }}
-share = [{{ id = 1, name = "share", path = "/var/share" }}]' >/etc/tenure/tenure.toml
+share = [{{ id = 1, name = "share", path = "/var/share", permissions = "{permissions}" }}]' >/etc/tenure/tenure.toml
 chown tenure /var/share /etc/tenure/users
 cd /run/units
 sed s,/usr/bin/tenure,/var/tenure, {package}/tenure.service >tenure.service
-cp {package}/addresses.conf /run
+cp {package}/*.conf /run
 printf '%s\\n' [Unit] DefaultDependencies=no [Service] StandardOutput=append:/run/log ReadWritePaths=/var/share \\
     {{AmbientCapabilities,CapabilityBoundingSet}}=CAP_NET_BIND_SERVICE >tenure.service.d/shares.conf
 mount -t tmpfs none /tmp
 (
+{steps}
+    cat /run/log
+    echo ended
+) &
+SYSTEMD_UNIT_PATH=/run/units SYSTEMD_GENERATOR_PATH=/run/none exec /lib/systemd/systemd --unit=tenure.service
+"""
+
+POOL = f"""
     until grep -s 'needs CAP_NET_ADMIN' /run/log; do sleep 0.2; done
     cp /run/addresses.conf tenure.service.d
     systemctl daemon-reload && systemctl restart tenure
@@ -68,12 +79,26 @@ mount -t tmpfs none /tmp
     grep -E 'CapEff|Seccomp:' /proc/$node/status
     kill -KILL $node
     sleep 1
-    echo "left after the kill: [$(ip -o addr show to {address})]"
-    cat /run/log
-    echo ended
-) &
-SYSTEMD_UNIT_PATH=/run/units SYSTEMD_GENERATOR_PATH=/run/none exec /lib/systemd/systemd --unit=tenure.service
+    echo "left after the kill: [$(ip -o addr show to {V4})]"
 """
+
+# The node has run as the user tenure before it gets the drop-in, as on docs/from-samba.md.
+UNIX_PERMISSIONS = """
+    until grep -s unix-permissions.conf /run/log; do sleep 0.2; done
+    echo alice:x:61001:61001::/:/bin/false >>/etc/passwd
+    install -d -m 2770 -o 61001 -g 62001 /var/share/team
+    chmod 755 /var/share
+    cp /run/*.conf tenure.service.d
+    systemctl daemon-reload && systemctl restart tenure
+    until [ -s /var/share/team/made/file ]; do sleep 0.2; done
+    grep CapEff /proc/$(systemctl show --property MainPID --value tenure)/status
+    stat --format '%n %u %g %a' /var/share/team/made{,/file}
+"""
+
+
+def under_systemd(number: int, files: Cluster, permissions: str, steps: str) -> AbstractContextManager[Path]:
+    script = INSTALL.format(package=ROOT / "node/package", program=files.program, own=files.own, address=V4, permissions=permissions, steps=steps)
+    return guest(number, script)
 
 
 def check_dd_and_fio_go_on() -> None:
@@ -114,7 +139,7 @@ def check_a_mount_with_kerberos() -> None:
 
 
 def check_the_drop_in_under_systemd() -> None:
-    with Cluster() as files, guest(111, SERVICE.format(package=ROOT / "node/package", program=files.program, own=files.own, address=V4)) as own:
+    with Cluster() as files, under_systemd(111, files, "windows", POOL) as own:
         until("the node says what it lacks", lambda: "needs CAP_NET_ADMIN" in (own / "output").read_text())
         connected(V4).open("kill", CREATE).write(b"now")
         until("the node was killed", lambda: "\nended" in (own / "output").read_text())
@@ -122,3 +147,14 @@ def check_the_drop_in_under_systemd() -> None:
         # CAP_NET_BIND_SERVICE, CAP_NET_ADMIN and CAP_NET_RAW, under the unit's filter of system calls.
         assert all(words in output for words in ("0000000000003400", "Seccomp:\t2", "left after the kill: []")), output
         assert "could not announce" not in output, output
+
+
+def check_unix_permissions_under_systemd() -> None:
+    with Cluster() as files, under_systemd(113, files, "unix", UNIX_PERMISSIONS) as own:
+        until("the node says what it lacks", lambda: "unix-permissions.conf" in (own / "output").read_text())
+        client = connected(V4)
+        client.mkdir("team\\made")
+        client.put("team\\made\\file", b"new")
+        until("the guest has ended", lambda: "\nended" in (own / "output").read_text())
+        # The four capabilities for files, and the three for the network.
+        has((own / "output").read_text(), "000000000000341b", "made 61001 62001 2755", "file 61001 62001 744")
