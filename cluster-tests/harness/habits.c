@@ -102,6 +102,9 @@ static void on_setattr(fuse_req_t call, fuse_ino_t node, struct stat *to, int wh
 {
     struct timespec stays = {.tv_nsec = UTIME_OMIT};
     struct timespec times[] = {which & FUSE_SET_ATTR_ATIME ? to->st_atim : stays, which & FUSE_SET_ATTR_MTIME ? to->st_mtim : stays};
+    if (which & FUSE_SET_ATTR_UID && failed(call, chown(path(node), to->st_uid, -1))) return;
+    if (which & FUSE_SET_ATTR_GID && failed(call, chown(path(node), -1, to->st_gid))) return;
+    if (which & FUSE_SET_ATTR_MODE && failed(call, chmod(path(node), to->st_mode))) return;
     if (which & FUSE_SET_ATTR_SIZE && failed(call, truncate(path(node), to->st_size))) return;
     if (!failed(call, utimensat(AT_FDCWD, path(node), times, 0))) on_getattr(call, node, file);
 }
