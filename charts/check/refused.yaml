@@ -20,3 +20,4 @@
 - {values: {catalog: {share: [{name: a, readonly: true}]}}, says: "additional properties 'readonly' not allowed"}
 - {values: {catalog: {server: {min_dialect: 3.0}}}, says: "at '/catalog/server/min_dialect': value must be one of"}
 - {values: {catalogSecret: users, tls: {mode: none}}, says: catalogSecret needs TLS}
+- {values: {nfs: {enabled: true}}, says: "nfs.enabled needs smb.enabled"}

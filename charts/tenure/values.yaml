@@ -92,6 +92,10 @@ smb:
     type: LoadBalancer
     annotations: {}
 
+# NFSv4.1 on port 2049 of the same service, for the shares of the catalog that have the key `nfs`. It needs smb.enabled.
+nfs:
+  enabled: false
+
 resources:
   requests:
     cpu: 250m
@@ -142,6 +146,7 @@ serviceAccount:
 networkPolicy:
   enabled: false
   smbServers: []
+  # With nfs.enabled, these reach the port of NFS too.
   smbClients: []
   operators: []
   metrics: []

@@ -26,6 +26,9 @@ metadata:
 {{- if ne (len $ids) (len (uniq $ids)) }}
 {{- fail "nodeIds gives the same id to two pods" }}
 {{- end }}
+{{- if and (.Values.nfs).enabled (not (.Values.smb).enabled) }}
+{{- fail "nfs.enabled needs smb.enabled" }}
+{{- end }}
 data:
   {{- range $n := untilStep 1 6 1 }}
   {{ $n }}.toml: |
@@ -42,5 +45,9 @@ data:
     {{- with $.Values.smb.config }}
     {{- . | trim | nindent 4 }}
     {{- end }}
+    {{- end }}
+    {{- if ($.Values.nfs).enabled }}
+    [nfs]
+    listen = {{ printf "%s:2049" $.Values.listenAddress | quote }}
     {{- end }}
   {{- end }}

@@ -35,6 +35,10 @@ spec:
       ports:
         - port: 4445
           protocol: TCP
+        {{- if ($.Values.nfs).enabled }}
+        - port: 2049
+          protocol: TCP
+        {{- end }}
     {{- end }}
     {{- with .Values.networkPolicy.operators }}
     # Commands that only look ask every node on the port of SMB servers.

@@ -62,6 +62,10 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.smb.service.type }}
+  {{- if and (.Values.nfs).enabled (ne .Values.smb.service.type "ClusterIP") }}
+  # The nodes admit NFS clients by their addresses, which the default policy would replace with that of a host.
+  externalTrafficPolicy: Local
+  {{- end }}
   selector:
     {{- include "tenure.nodeLabels" . | nindent 4 }}
   ports:
@@ -69,4 +73,10 @@ spec:
       port: 445
       targetPort: smb
       protocol: TCP
+    {{- if (.Values.nfs).enabled }}
+    - name: nfs
+      port: 2049
+      targetPort: nfs
+      protocol: TCP
+    {{- end }}
 {{- end }}

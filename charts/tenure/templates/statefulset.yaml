@@ -137,6 +137,11 @@ spec:
               containerPort: 4445
               protocol: TCP
             {{- end }}
+            {{- if (.Values.nfs).enabled }}
+            - name: nfs
+              containerPort: 2049
+              protocol: TCP
+            {{- end }}
           # A node reads its log when it starts, which takes longer the more is in it.
           startupProbe:
             httpGet:
