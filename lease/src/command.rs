@@ -12,6 +12,7 @@ mod operation;
 
 pub use foreign::{ForeignAccess, NfsLock, NfsOwner, NfsUnlock};
 pub use handle::{AppInstance, AppInstanceVersion, DurableRequest, Reconnect};
+pub(crate) use open::LASTING;
 pub use open::{Access, Delegation, Disposition, LeaseRequest, LeaseRequestV2, Open, Share};
 pub use operation::Operation;
 

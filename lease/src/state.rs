@@ -14,6 +14,7 @@ mod free;
 mod handles;
 mod hold;
 mod index;
+mod lasting;
 mod list;
 mod locks;
 mod members;
@@ -55,6 +56,7 @@ pub(crate) use handles::{Handle, Survival, Untold};
 pub use hold::NoSuchBreak;
 pub(crate) use hold::{Breaking, Hold, HoldId, HoldV2, LeaseId, News, Notice, Own, Reason, Standing};
 pub(crate) use index::{Deadline, GROUPS as LEASE_GROUPS, Index, Leases, directory};
+pub use lasting::LastingOpen;
 #[cfg(test)]
 pub(crate) use list::List;
 pub(crate) use locks::{LockRecord, Locks, Replaced, Replays};
@@ -88,7 +90,10 @@ pub use who::{FileInfo, ParkedInfo};
 /// | 7 | a new table gets a [seed](State::seed); `Evict` frees NFS locks; two faults of free use beside NFS are mended; the server of a removed node is [not listed](State::listed_servers) |
 /// | 8 | servers cache files and folders under [promises](crate::Promises) |
 /// | 9 | the table keeps a [catalog](crate::Catalog), and carries out [orders](crate::Order) |
-pub const RULE_LEVEL: u32 = 9;
+/// | 10 | [lasting opens](crate::Open::lasting) of NFS clients outlive their server, and carry the client's locks |
+pub const RULE_LEVEL: u32 = 10;
+/// From this rule level on the table knows [lasting opens](crate::Open::lasting).
+pub const LASTING_SINCE: u32 = 10;
 /// From this rule level on a table gets a [seed](State::seed) when its first server starts.
 pub const SEED_SINCE: u32 = 7;
 /// From this rule level on [`Command::Evict`](crate::Command::Evict) also frees the client's NFS locks.

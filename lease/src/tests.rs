@@ -11,6 +11,7 @@ mod custody;
 mod foreign;
 mod golden;
 mod keys;
+mod lasting;
 mod limits;
 mod lists;
 mod lives;

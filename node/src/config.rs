@@ -8,6 +8,7 @@ mod local;
 pub(crate) mod log_filter;
 mod loose;
 mod near;
+mod nfs;
 mod overrides;
 mod place;
 mod read;
@@ -74,6 +75,8 @@ pub(crate) struct Config {
     pub(crate) shares: BTreeMap<ShareId, NamedShare>,
     /// This node's own SMB front end; none if other SMB servers alone use the cluster.
     pub(crate) smb: Option<Smb>,
+    /// Its NFS server, if it has one.
+    pub(crate) nfs: Option<nfs::Nfs>,
     /// The newest level of the lease rules that the cluster may follow while this node is a member.
     pub(crate) rule_level: NonZeroU32,
     /// How often the break scanner looks.
@@ -160,6 +163,7 @@ impl Config {
             rules: Settings::default(),
             shares: BTreeMap::from([Share::example()]),
             smb: Some(Smb::example()),
+            nfs: Some(nfs::Nfs::example()),
             rule_level: check::RULE_LEVEL,
             scan_interval: check::SCAN_INTERVAL,
             checkpoint_interval: check::CHECKPOINT_INTERVAL,
@@ -224,6 +228,7 @@ impl Config {
             http: file::Http { listen: self.http.map(Place::from), plaintext: Some(self.http_plaintext) },
             admin: file::Extra { listen: self.admin.map(Place::from) },
             smb: self.smb.as_ref().map(Smb::written),
+            nfs: self.nfs.map(nfs::Nfs::written),
             share: self.shares.iter().map(|(id, share)| Share::written(*id, share)).collect(),
         }
     }

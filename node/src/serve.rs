@@ -5,6 +5,7 @@ mod broken;
 mod catalog;
 mod check;
 mod chronicle;
+mod clients;
 mod deadline;
 mod folder;
 mod forming;

@@ -216,6 +216,11 @@ impl NearTable {
         Some((index, self.0.read(Consistency::Stale, read).await.ok()?))
     }
 
+    /// Reads the table with every change that any node has answered. None without a quorum.
+    pub async fn read_newest<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Option<T> {
+        self.ask(async move |node| node.read(Consistency::Linearizable, read).await.ok()).await
+    }
+
     /// The path of an open file, after every rename that any node has answered.
     pub async fn path_of(&self, file: &FileKey) -> Option<Arc<str>> {
         let file = file.clone();

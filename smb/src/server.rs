@@ -179,6 +179,12 @@ impl SmbServer {
         self.acceptor.address
     }
 
+    /// The present incarnation of the file service, for the node's NFS server. This is no stable API.
+    #[doc(hidden)]
+    pub fn service(&self) -> watch::Receiver<Option<Arc<Service>>> {
+        self.service.clone()
+    }
+
     /// Its clients.
     pub fn clients(&self) -> Clients {
         Clients(self.acceptor.life.clone())

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::tree::root;
 
 /// The members of the workspace that each member may use outside its tests.
-const ALLOWED: [(&str, &[&str]); 14] = [
+const ALLOWED: [(&str, &[&str]); 15] = [
     ("fuzz-input", &[]),
     ("lease", &[]),
     ("raft", &["lease"]),
@@ -20,8 +20,9 @@ const ALLOWED: [(&str, &[&str]); 14] = [
     ("smb-logon", &["lease", "rpc", "smb-wire"]),
     ("smb-service", &["lease", "rpc", "tenure-sdk", "smb-wire", "smb-files", "smb-logon"]),
     ("smb-pool", &["lease", "rpc", "smb-service"]),
+    ("nfs", &["lease", "rpc", "smb-logon", "smb-service", "smb-pool"]),
     ("smb", &["lease", "rpc", "smb-wire", "smb-files", "smb-logon", "smb-service", "smb-pool"]),
-    ("tenure", &["lease", "raft", "rpc", "smb"]),
+    ("tenure", &["lease", "raft", "rpc", "smb", "nfs"]),
     ("cluster-tests", &["lease", "raft", "rpc", "smb", "tenure"]),
 ];
 

@@ -40,6 +40,7 @@ impl Step<'_> {
         if asking.is_none() {
             self.leave_free_use(file, &closed);
         }
+        self.unlock_with_last_open(file, &closed);
         let deleted = self.deleted_by_closing(file, &closed);
         if deleted.is_some() {
             self.owe_deletion(file, asking, closed.session);

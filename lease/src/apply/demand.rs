@@ -199,10 +199,14 @@ impl State {
         match operation {
             Operation::Rename { name: _, parent, replaces } => {
                 self.demand_entry(&mut demands, file, actor, *parent)?;
-                self.demand_target(&mut demands, file, *replaces)?;
+                self.demand_target(&mut demands, file, actor, *replaces)?;
                 if record.is_none_or(File::directory) {
                     let below = self.opens_below(file, OPENS_BELOW_MAX).ok_or(Rejection::AccessDenied)?;
-                    demands.all_have_to_go(below.into_iter().filter(|(_, below)| Some(below.id) != actor.open))?;
+                    demands.all_have_to_go(
+                        below
+                            .into_iter()
+                            .filter(|(of, below)| Some(below.id) != actor.open && self.blocks_rename(of, below, actor)),
+                    )?;
                 }
             }
             Operation::Link { parent } => self.demand_entry(&mut demands, file, actor, *parent)?,
@@ -243,10 +247,22 @@ impl State {
     }
 
     /// A file that goes because another takes its name must not be open, nor any stream of it (LS-066, LS-073).
-    fn demand_target(&self, demands: &mut Demands, file: &FileKey, replaces: Option<FileId>) -> Result<(), Rejection> {
+    fn demand_target(
+        &self,
+        demands: &mut Demands,
+        file: &FileKey,
+        actor: &Actor,
+        replaces: Option<FileId>,
+    ) -> Result<(), Rejection> {
         let Some(target) = replaces.filter(|target| *target != file.file) else { return Ok(()) };
         let streams: Vec<FileKey> = self.index().streams_of(directory(file, target)).collect();
         let streams = streams.iter().filter_map(|stream| self.file(stream));
-        demands.all_have_to_go(streams.flat_map(|target| target.opens().iter().map(move |open| (target, open))))
+        let opens = streams.flat_map(|target| target.opens().iter().map(move |open| (target, open)));
+        demands.all_have_to_go(opens.filter(|(target, open)| self.blocks_rename(target, open, actor)))
+    }
+
+    /// True if an open of the replaced file, or one below the renamed directory, blocks a rename. Among NFS clients none does, as in POSIX.
+    fn blocks_rename(&self, file: &File, open: &OpenRecord, actor: &Actor) -> bool {
+        !actor.nfs || !self.lasts(file, open)
     }
 }

@@ -62,6 +62,9 @@ impl State {
         let (survival, timeout) = match open.durable {
             None => (None, Duration::ZERO),
             Some(DurableRequest::V1) => (durable.then_some(Survival::Durable), TIMEOUT_DEFAULT),
+            Some(DurableRequest::V2 { timeout, .. }) if self.asks_to_last(open) => {
+                (Some(Survival::Resilient), self.durable_timeout(open, timeout))
+            }
             Some(DurableRequest::V2 { timeout, persistent, .. }) => {
                 // Of directories too, and whatever they cache (LS-137, LS-156).
                 let survival =
@@ -82,7 +85,7 @@ impl State {
             create_guid,
             options: open.options,
             action: open.action(),
-            replayable: create_guid.is_some() && repeatable,
+            replayable: create_guid.is_some() && repeatable && !self.asks_to_last(open),
             app: open.app,
             position: 0,
         })

@@ -155,11 +155,29 @@ impl Step<'_> {
         let parked: Vec<RequestId> =
             record.parked().iter().filter(|parked| parked.nfs_client().is_some()).map(|parked| parked.request).collect();
         let locks: Vec<u64> = record.locks().into_iter().flat_map(Locks::iter).map(|lock| lock.number).collect();
+        self.end_nfs_locks(file, parked, &locks);
+    }
+
+    /// Frees a client's NFS locks on a file before its last lasting open of that file ends. So the locks of a dead client expire with its opens.
+    pub(super) fn unlock_with_last_open(&mut self, file: &FileKey, closing: &crate::state::OpenRecord) {
+        let Some(record) = self.state.file(file).filter(|record| self.state.lasts(record, closing)) else { return };
+        if record.opens().iter().any(|open| open.id != closing.id && open.client == closing.client && record.is_lasting(open)) {
+            return;
+        }
+        let client = NfsClient::from_bytes(closing.client.to_bytes());
+        let parked: Vec<RequestId> =
+            record.parked().iter().filter(|parked| parked.nfs_client() == Some(client)).map(|parked| parked.request).collect();
+        let is_own = |lock: &&LockRecord| matches!(lock.owner, LockOwner::Nfs(owner) if owner.client == client);
+        let locks: Vec<u64> = record.locks().into_iter().flat_map(Locks::iter).filter(is_own).map(|lock| lock.number).collect();
+        self.end_nfs_locks(file, parked, &locks);
+    }
+
+    fn end_nfs_locks(&mut self, file: &FileKey, parked: Vec<RequestId>, locks: &[u64]) {
         for request in parked {
             self.end_parked(request);
         }
         if !locks.is_empty() {
-            self.state.remove_locks(file, &locks);
+            self.state.remove_locks(file, locks);
             self.wake.insert(file.clone());
         }
     }

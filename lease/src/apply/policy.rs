@@ -70,5 +70,6 @@ impl State {
 pub(super) fn delegation_asked(state: &State, open: &Open, client: ClientGuid) -> Option<Delegation> {
     let shared = state.share(open.share_id).is_some_and(|share| share.force_level2_oplock || share.scale_out);
     let without_writes = shared || state.disputed_until(&open.file).is_some();
-    open.delegation.filter(|asked| !state.is_barred(client) && (!without_writes || *asked == Delegation::Read))
+    let asked = open.delegation.filter(|_| !state.asks_to_last(open));
+    asked.filter(|asked| !state.is_barred(client) && (!without_writes || *asked == Delegation::Read))
 }

@@ -154,7 +154,7 @@ impl Locks {
     }
 
     /// The locks that overlap a range.
-    fn overlapping(&self, range: ByteRange) -> impl Iterator<Item = &LockRecord> {
+    pub(crate) fn overlapping(&self, range: ByteRange) -> impl Iterator<Item = &LockRecord> {
         // The last offset at which a lock could begin that overlaps the range.
         let last = match range.length {
             0 => range.offset.checked_sub(1),

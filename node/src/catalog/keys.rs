@@ -85,6 +85,8 @@ const OF_SHARE: &[(&str, Type)] = &[
     ("write", Type::Names),
     ("deny_write", Type::Names),
     ("hosts", Type::Networks),
+    ("nfs", Type::Networks),
+    ("nfs_root_squash", Type::Flag(true)),
     ("permissions", Type::Choice(&["unix", "windows"])),
     ("admins", Type::Names),
     ("force_user", Type::Text),

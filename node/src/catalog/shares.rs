@@ -96,6 +96,7 @@ impl Draft {
                 )));
             }
             self.check_permissions(&share)?;
+            check_nfs(&share)?;
             if share.text("id").is_none() {
                 let cluster = self.single(Kind::Cluster);
                 let id = (cluster.parsed("next_share").unwrap_or(FIRST_ID)..u64::MAX)
@@ -107,6 +108,21 @@ impl Draft {
         }
         self.nest_shares()
     }
+}
+
+/// Refuses the key `nfs` beside one that NFS could not keep.
+fn check_nfs(share: &Record) -> Result<(), Refusal> {
+    let is_personal =
+        share.text("literal_path").is_none() && share.text("path").is_some_and(|path| path.contains("%U") || path.contains("%D"));
+    let list = ["allow", "read", "deny"].into_iter().find(|key| share.text(key).is_some());
+    let why = match list {
+        _ if share.text("nfs").is_none() => return Ok(()),
+        Some(key) => format!("{key}, but an NFS client can claim any user"),
+        None if share.flag("encrypt") => "encrypt, but NFS does not encrypt".to_owned(),
+        None if is_personal => "a path with %U or %D, but an NFS mount serves all users of its machine".to_owned(),
+        None => return Ok(()),
+    };
+    Err(Refusal::Invalid(format!("{share} has the key nfs beside {why}: remove one of the two")))
 }
 
 /// Two of these whose paths are equal, or of which the first contains the second.
@@ -161,6 +177,8 @@ pub(crate) fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec>
     super::permissions::read(share, catalog, &mut spec);
     place(share, &mut spec);
     spec.hosts = share.list("hosts").iter().filter_map(|network| network.parse().ok()).collect();
+    spec.nfs = share.list("nfs").iter().filter_map(|network| network.parse().ok()).collect();
+    spec.nfs_root_squash = share.flag("nfs_root_squash");
     (spec.encrypt, spec.audit, spec.browseable) = (share.flag("encrypt"), share.flag("audit"), share.flag("browseable"));
     share.text("comment").unwrap_or_default().clone_into(&mut spec.comment);
     let flags = ["force_level2_oplock", "restrict_exclusive_opens", "force_shared_delete", "stages_share_epoch"];

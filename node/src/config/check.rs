@@ -10,6 +10,7 @@ use lease::limits::{BARRED_MAX, BREAK_TIMEOUT_MAX, DURABLE_TIMEOUT_MAX};
 use raft::types::NodeId;
 
 use super::file::{self, File};
+use super::nfs::Nfs;
 use super::place::{self, Place, is_address};
 use super::share::{NamedShare, shares};
 use super::smb::Smb;
@@ -72,6 +73,7 @@ impl Config {
             timings(config, &mut faults);
             waits(config, &mut faults);
             exposure::clients(config, &mut faults);
+            super::nfs::check(config, &mut faults);
         }
         (config, faults.0)
     }
@@ -87,6 +89,7 @@ impl Config {
         let listen = resolve("listen", written.as_ref());
         let (http, admin) =
             (resolve("http.listen", file.http.listen.as_ref()), resolve("admin.listen", file.admin.listen.as_ref()));
+        let nfs = file.nfs.as_ref().and_then(|nfs| Some(Nfs::read(nfs, resolve("nfs.listen", Some(&nfs.listen))?)));
         let front = file.smb.as_ref().and_then(|smb| resolve("smb.listen", Some(&smb.listen)));
         let (cluster, node, written, listen, data) = (cluster?, node?.0, written?, listen?, data?);
         let members: BTreeMap<NodeId, String> =
@@ -122,6 +125,7 @@ impl Config {
                 shares: BTreeMap::new(),
             },
             shares: faults.note(shares(file.share)).unwrap_or_default(),
+            nfs,
             smb: file.smb.zip(front).map(|(written, listen)| Smb::read(written, listen, node)),
             rule_level: file.rule_level.unwrap_or(RULE_LEVEL),
             scan_interval: period(file.scan_interval, SCAN_INTERVAL),

@@ -10,7 +10,7 @@ use super::near::nearest;
 pub(super) const DEFAULT: &str = "info";
 const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
 /// Parts of the program that log something, then the crates that `smb` covers, and then the libraries.
-const TARGETS: [&str; 26] = [
+const TARGETS: [&str; 27] = [
     "audit",
     "lease",
     "raft",
@@ -19,6 +19,7 @@ const TARGETS: [&str; 26] = [
     "tenure",
     "trace",
     "smb_files",
+    "nfs",
     "smb_logon",
     "smb_pool",
     "smb_service",

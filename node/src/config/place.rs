@@ -115,8 +115,17 @@ impl<'de> Deserialize<'de> for Place {
 
 /// Reads where SMB is served: without a port it is the one that clients come to.
 pub(super) fn of_smb<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Place, D::Error> {
+    with_port(deserializer, SMB_PORT)
+}
+
+/// Reads the address of the NFS server, whose port is 2049 by default.
+pub(super) fn of_nfs<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Place, D::Error> {
+    with_port(deserializer, 2049)
+}
+
+fn with_port<'de, D: Deserializer<'de>>(deserializer: D, port: u16) -> Result<Place, D::Error> {
     let text = String::deserialize(deserializer)?;
-    let bare = text.trim().parse::<IpAddr>().map(|address| Place::from(SocketAddr::new(address, SMB_PORT)));
+    let bare = text.trim().parse::<IpAddr>().map(|address| Place::from(SocketAddr::new(address, port)));
     bare.or_else(|_| text.parse()).map_err(de::Error::custom)
 }
 

@@ -19,10 +19,12 @@ use parking_lot::Mutex;
 use raft::Coordinator;
 use rpc::ServeOptions;
 use rpc::client::Admin;
+use smb::Shares;
 use smb::auth::{ServerNames, Users};
 use smb::domain::Domain;
 use smb::pool::Pool;
-use smb::{Clients, Shares};
+
+use super::clients::Clients;
 use tokio::sync::watch;
 
 pub(super) use self::activity::SAMPLE_EVERY;

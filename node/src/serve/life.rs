@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ::smb::SmbServer;
 use raft::store::DataDir;
 use raft::types::ClusterId;
 use raft::{Coordinator, Host};
@@ -18,7 +17,6 @@ use super::chronicle::Chronicle;
 use super::lifeline::Ends;
 use super::meeting::{belong, is_formed, meet};
 use super::security::{self, Security};
-use super::watcher::Watcher;
 use super::web::{self, Web};
 use super::{broken, deadline, folder, notify, reload, smb};
 use crate::config::{Config, Id};
@@ -194,7 +192,7 @@ async fn hand_over(
     (coordinator, data): (Coordinator, DataDir),
     left: CancellationToken,
     mut serving: JoinSet<Result<(), ServeError>>,
-    smb: Option<(SmbServer, Watcher)>,
+    smb: Option<smb::Servers>,
     why: &str,
 ) {
     tracing::info!("stopping: {why}");
@@ -202,9 +200,8 @@ async fn hand_over(
     notify::stopping();
     crate::telemetry::note_stop();
     // Its clients go first, while the cluster can still be told of it: what they have open waits for them, or is closed.
-    if let Some((smb, watcher)) = smb {
-        smb.stop().await;
-        watcher.stop().await;
+    if let Some(servers) = smb {
+        servers.stop().await;
     }
     coordinator.stop(true).await;
     left.cancel();

@@ -105,7 +105,7 @@ pub(super) async fn start(
     security: &Security,
     coordinator: &Coordinator,
     (serving, left): (&ServeOptions, CancellationToken),
-) -> Result<Option<(SmbServer, Watcher)>, Failure> {
+) -> Result<Option<Servers>, Failure> {
     let (Some((front, served)), Some(wanted)) = (front, &config.smb) else { return Ok(None) };
     let cluster = (rpc::NearTable::new(coordinator.clone()), security.others.clone());
     // This node first: another only while it is no part of the cluster.
@@ -122,8 +122,37 @@ pub(super) async fn start(
     let ttl = ttl(config);
     let options = ServerOptions { dialer: Some(dialer), ttl, renew_every: ttl / 5, ..ServerOptions::new(wanted.server, endpoints) };
     let watcher = Watcher::start(config, wanted.server, served.1.holdings(), cluster.0.clone());
+    let (pool, names, users) = (Arc::clone(&served.1), front.names.clone(), front.users.clone());
     let started = SmbServer::start_on_node(front, options, served, cluster).await;
     let started = started.map_err(|error| Failure::Refused(error.to_string()))?;
-    catalog.front().inspect(|front| drop(front.clients.set(started.clients())));
-    Ok(Some((started, watcher)))
+    let mut nfs = None;
+    if let Some(own) = config.nfs {
+        let (listen, lease_time, privileged_port, cluster) =
+            (own.listen, own.lease_time, own.privileged_port, config.cluster.clone());
+        let server = nfs::NfsServer::start(
+            nfs::Config { listen, lease_time, privileged_port, cluster, names, users },
+            started.service(),
+            pool,
+        );
+        nfs = Some(server.await.map_err(|error| Failure::Refused(format!("cannot listen on {listen} for NFS: {error}")))?);
+    }
+    let clients = super::clients::Clients { smb: started.clients(), nfs: nfs.as_ref().map(nfs::NfsServer::clients) };
+    catalog.front().inspect(|front| drop(front.clients.set(clients)));
+    Ok(Some(Servers { smb: started, nfs, watcher }))
+}
+
+/// The running front ends of a node.
+pub(super) struct Servers {
+    smb: SmbServer,
+    nfs: Option<nfs::NfsServer>,
+    watcher: Watcher,
+}
+
+impl Servers {
+    /// The SMB server gives the pool's addresses away, with the clients of both protocols.
+    pub(super) async fn stop(self) {
+        self.smb.stop().await;
+        drop(self.nfs);
+        self.watcher.stop().await;
+    }
 }

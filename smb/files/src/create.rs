@@ -107,7 +107,7 @@ impl Volume {
             // Without what was asked for it was not made. It is empty, and nobody was told of it.
             let flags = if kind == Kind::Directory { AtFlags::REMOVEDIR } else { AtFlags::empty() };
             lock.confirm()?;
-            unlinkat(&parent, name.as_str(), flags)?;
+            unlinkat(&parent, name.on_host(), flags)?;
         } else {
             lock.finish();
         }
@@ -119,11 +119,11 @@ fn make_entry(parent: &Directory, name: &Name, kind: Kind, mode: Mode) -> Result
     let fd = match kind {
         Kind::File => {
             let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-            openat(parent, name.as_str(), flags, mode).map_err(no_parent)?
+            openat(parent, name.on_host(), flags, mode).map_err(no_parent)?
         }
         Kind::Directory => {
-            mkdirat(parent, name.as_str(), mode).map_err(no_parent)?;
-            directory::open_directory(parent, name.as_str())?
+            mkdirat(parent, name.on_host(), mode).map_err(no_parent)?;
+            directory::open_directory(parent, name.on_host())?
         }
     };
     OpenEntry::new(fd, true)

@@ -77,7 +77,7 @@ impl Directory {
     }
 
     /// The entry of exactly this name.
-    fn entry(&self, name: &Name) -> Result<Statx> {
+    pub(super) fn entry(&self, name: &Name) -> Result<Statx> {
         let Some(item) = self.cached() else { return self.entry_now(name) };
         let cached = item.facts().names.inode(name);
         match cached {

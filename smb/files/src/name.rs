@@ -46,6 +46,20 @@ impl Name {
         Name::checked(text, |c| !matches!(c, '\0' | '/' | ':' | '\\'))
     }
 
+    /// The name with exactly these bytes, as an NFS client sends it. SMB clients see a short name for one that they cannot say.
+    pub fn exact(bytes: &[u8]) -> Result<Name> {
+        if bytes.len() > NAME_BYTES_MAX {
+            return Err(Error::TooLong);
+        }
+        let bytes = std::ffi::CString::new(bytes).ok().filter(|_| !bytes.contains(&b'/'));
+        bytes.and_then(|bytes| Name::of_host(&bytes, Name::file)).ok_or(Error::InvalidName)
+    }
+
+    /// The bytes that the host has.
+    pub fn host_bytes(&self) -> &[u8] {
+        self.on_host().as_bytes()
+    }
+
     fn checked(text: &str, legal: impl Fn(char) -> bool) -> Result<Name> {
         if text.is_empty()
             || text == "."

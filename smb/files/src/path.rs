@@ -77,6 +77,12 @@ impl SmbPath {
         SmbPath { names, stream: stream.map(StreamPart::Named), trailing_separator: false }
     }
 
+    /// The path of an entry of this folder.
+    #[must_use]
+    pub fn join(&self, name: &Name) -> SmbPath {
+        SmbPath::of_names(self.names.iter().chain([name]).cloned().collect(), None)
+    }
+
     /// This path, taken as one below a folder.
     #[must_use]
     pub fn below(mut self, folder: &[Name]) -> SmbPath {

@@ -88,7 +88,11 @@ impl Volume {
         self.forget_attributes(id);
         // The mount may not know yet that the file has lost a link.
         self.note_change(id, |facts| facts.refreshed = Cache::Coherent);
-        match self.bury(file) {
+        let is_gone = self.bury(file);
+        if is_gone == Ok(true) {
+            self.forget_place(id);
+        }
+        match is_gone {
             Ok(false) => {}
             // Looking for streams takes several round trips, for which the client need not wait.
             Ok(true) if self.mount().is_remote() => {

@@ -71,6 +71,7 @@ impl Handle {
                 mount.note_folder_changed(&source);
             }
             self.moved_to(target.location());
+            self.volume.note_move(self.id, inode, &target.location());
             // Any other rename may have changed a third name.
             if is_free {
                 lock.finish();
@@ -196,7 +197,7 @@ impl Target<'_> {
 }
 
 /// The locks of the two folders of a rename or a link. The second is none if they are one folder.
-struct BothLocks<'a>(Changing<'a>, Option<Changing<'a>>);
+pub(super) struct BothLocks<'a>(Changing<'a>, Option<Changing<'a>>);
 
 impl BothLocks<'_> {
     fn finish(self) {
@@ -205,14 +206,14 @@ impl BothLocks<'_> {
     }
 
     /// Fails if the node may have lost either lock.
-    fn confirm(&self) -> Result<()> {
+    pub(super) fn confirm(&self) -> Result<()> {
         self.0.confirm()?;
         self.1.as_ref().filter(|_| !Mutation::ConfirmsFirstLockOnly.is_on()).map_or(Ok(()), Changing::confirm)
     }
 }
 
 /// Locks both directories, or the one, in an order that all keep to.
-fn lock_both<'a>(one: &'a Directory, other: &'a Directory) -> Result<BothLocks<'a>> {
+pub(super) fn lock_both<'a>(one: &'a Directory, other: &'a Directory) -> Result<BothLocks<'a>> {
     Ok(match one.id.cmp(&other.id) {
         std::cmp::Ordering::Less => BothLocks(one.changing()?, Some(other.changing()?)),
         // The two are one directory, open twice: the second lock would wait for the first.

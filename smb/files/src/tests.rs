@@ -12,6 +12,7 @@ mod listing;
 mod lost_locks;
 mod names;
 mod patterns;
+mod places;
 mod properties;
 mod race;
 mod remove;

@@ -62,6 +62,8 @@ pub struct UnixChange {
     pub gid: Option<u32>,
     /// The mode. A folder keeps its setgid bit.
     pub mode: Option<u32>,
+    /// A folder loses the setgid and sticky bits that the mode lacks, as with chmod(2).
+    pub is_exact: bool,
     /// The access ACL and the default ACL.
     pub acls: Option<(Acl, Acl)>,
     /// The security descriptor to store. An empty one leaves the stored one alone.
@@ -209,7 +211,7 @@ impl Handle {
     /// A new file does without ACLs that the mount refuses, since its mode is no wider than the share's masks.
     pub(super) fn apply(&self, change: &UnixChange, before: &Statx, is_new: bool) -> Result<()> {
         let special = u32::from(before.stx_mode) & (SETGID | STICKY);
-        let special = if identity::file_type(before) == FileType::Directory { special } else { 0 };
+        let special = if identity::file_type(before) == FileType::Directory && !change.is_exact { special } else { 0 };
         let set_mode = |mode: u32| fchmod(&self.file, Mode::from_raw_mode(mode | special));
         if let Some((access, default)) = &change.acls {
             let set = xattr::set(&self.file, ACCESS_ACL, &access.encode()).and_then(|()| match default.0[..] {
@@ -226,8 +228,9 @@ impl Handle {
         if uid.is_some() || gid.is_some() {
             fchown(&self.file, uid.map(Uid::from_raw), gid.map(Gid::from_raw))?;
         }
-        if let Some(mode) =
-            change.mode.filter(|mode| change.acls.is_none() && mode | special != u32::from(before.stx_mode) & 0o7777)
+        if let Some(mode) = change
+            .mode
+            .filter(|mode| change.acls.is_none() && (change.is_exact || mode | special != u32::from(before.stx_mode) & 0o7777))
         {
             set_mode(mode)?;
         }

@@ -21,6 +21,7 @@ use super::mount::{self, Mount};
 use super::name::Name;
 use super::pace::Pace;
 use super::path::{PATH_BYTES_MAX, SmbPath};
+use super::places::Places;
 use super::record::Records;
 use super::stat::Kind;
 use super::threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
@@ -59,6 +60,7 @@ struct Inner {
     known: KnownNames,
     turns: Arc<Turns>,
     left_out: LeftOut,
+    places: Places,
     /// None on a file system without extended attributes, where ids are computed.
     generations: Option<Generations>,
     /// The mount is read-only, so the volume stores nothing.
@@ -167,6 +169,7 @@ impl Volume {
             known: KnownNames::new(),
             turns: Arc::default(),
             left_out: LeftOut::default(),
+            places: Places::default(),
             generations,
             read_only,
             bare,
@@ -349,6 +352,10 @@ impl Volume {
 
     pub(super) fn turns(&self) -> &Arc<Turns> {
         &self.0.turns
+    }
+
+    pub(super) fn places(&self) -> &Places {
+        &self.0.places
     }
 
     pub(super) fn left_out(&self) -> &LeftOut {

@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::again::Reconnecting;
 use self::target::Target;
-pub use self::wanted::Wanted;
+pub use self::wanted::{PosixOpen, Wanted};
 use crate::audit::Audited;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
@@ -59,6 +59,7 @@ impl Share {
     pub async fn open(self: &Arc<Self>, caller: &mut Caller<'_>, mut wanted: Wanted) -> Result<Created> {
         let audited = self.config().audit.then(|| (wanted.path.clone(), wanted.options.contains(CreateOptions::DELETE_ON_CLOSE)));
         wanted.path = self.in_volume(wanted.path);
+        self.volume.keep_places(caller.service.shares.is_exported(self.volume.id()));
         let of_link = link::may_be_meant(self, &wanted).then(|| wanted.clone());
         let opened = match (self.open_file(caller, wanted).await, of_link) {
             (Err(Error::File(files::Error::AccessDenied)), Some(wanted)) => Box::pin(link::open(caller, self, wanted)).await,
@@ -148,6 +149,7 @@ async fn settle(
     let (made, rights) = (target.made, target.rights);
     let mut open = Open::new(opened.open, share, Arc::clone(&target.handle), rights.granted, wanted.options);
     (open.lease, open.linked, open.create_guid) = (opened.lease.map(|lease| lease.key), target.linked, wanted.create_guid());
+    open.is_posix = wanted.posix.is_some();
     let lets_enter = wanted.share_access.contains(ShareAccess::WRITE) && !rights.granted.contains(AccessMask::DELETE);
     open.guards_folder = open.kind() == Kind::Directory && !lets_enter;
     if opened.durable.is_some() {

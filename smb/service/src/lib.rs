@@ -9,6 +9,7 @@
 //! | say who asks, and how that client waits | [`Caller`], [`Waiter`] |
 //! | open or create a file | [`Share::open`] |
 //! | read, write, rename, lock, list and close | [`Open`] |
+//! | reach files by their ids, with the rules of POSIX | [`posix`] |
 //!
 //! The rules are those of MS-FSA. Programs use the crate `smb`; this one is no stable API.
 
@@ -21,6 +22,7 @@ mod error;
 mod extended;
 mod notify;
 mod open;
+pub mod posix;
 mod rules;
 pub mod samba;
 mod security;
@@ -33,7 +35,7 @@ mod traffic;
 pub use audit::{AUDIT_TARGET, Audited};
 pub use caller::{Caller, SilentWaiter, TooManyWaiting, Waiter};
 pub use config::{PIPES, ShareConfig};
-pub use create::{Created, Reconnecting, Wanted};
+pub use create::{Created, PosixOpen, Reconnecting, Wanted};
 pub use error::{Error, Result};
 pub use notify::{Notification, Watch};
 pub use open::{Copied, Details, Extent, FILE_BYTES_MAX, ListRequest, Open, WriteAt};

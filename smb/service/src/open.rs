@@ -66,6 +66,10 @@ pub struct Open {
     pub(crate) guards_folder: bool,
     /// The symbolic link that the client has opened to delete it, and true if it is to go at the close.
     pub(crate) link: parking_lot::Mutex<Option<(SmbPath, bool)>>,
+    /// Its client follows POSIX: locks do not refuse its reads, and its files may have holes.
+    pub(crate) is_posix: bool,
+    /// The table does not know it, and hears of each operation as a `ForeignAccess`.
+    pub(crate) is_foreign: bool,
     has_locked: AtomicBool,
     has_audited_write: AtomicBool,
     kept: AtomicBool,
@@ -99,6 +103,8 @@ impl Open {
             look,
             guards_folder: true,
             link: None.into(),
+            is_posix: false,
+            is_foreign: false,
             has_locked: false.into(),
             has_audited_write: false.into(),
             kept,

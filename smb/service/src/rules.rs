@@ -49,6 +49,10 @@ pub struct ShareSpec {
     pub homes: Option<Homes>,
     /// The networks of its clients. An empty list lets all in.
     pub hosts: Vec<IpNet>,
+    /// The networks whose clients may mount it with NFS. An empty list lets none in.
+    pub nfs: Vec<IpNet>,
+    /// Root of an NFS client acts as `nobody`.
+    pub nfs_root_squash: bool,
     /// Clients have to encrypt.
     pub encrypt: bool,
     /// The list of shares shows it.
@@ -103,6 +107,8 @@ impl From<ShareConfig> for ShareSpec {
             read,
             deny,
             hosts,
+            nfs: Vec::new(),
+            nfs_root_squash: true,
             encrypt: false,
             browseable: true,
             comment,
@@ -148,6 +154,11 @@ impl ShareSpec {
     /// True if a client with this address may use the share.
     pub fn admits_host(&self, address: Option<IpAddr>) -> bool {
         self.hosts.is_empty() || address.is_some_and(|address| self.hosts.iter().any(|network| network.contains(&address)))
+    }
+
+    /// True if a client with this address may use the share with NFS.
+    pub fn exports_to(&self, address: IpAddr) -> bool {
+        self.nfs.iter().any(|network| network.contains(&address)) && self.admits_host(Some(address))
     }
 
     /// True if this user may change nothing on the share.

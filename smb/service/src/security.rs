@@ -13,6 +13,7 @@ mod file;
 mod ids;
 mod inherit;
 mod list;
+mod mode;
 mod posix;
 #[cfg(test)]
 mod tests;
@@ -24,4 +25,5 @@ pub(crate) use file::take_along;
 #[cfg(test)]
 use file::{allowed, keeps, of_new};
 pub(crate) use ids::Ids;
+pub(crate) use mode::OwnerChange;
 pub(crate) use smb_logon::Token;

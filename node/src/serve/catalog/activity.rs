@@ -49,7 +49,7 @@ impl CatalogNode {
             let time = std::mem::replace(&mut last, Instant::now()).elapsed();
             let mut all = pb::TrafficSample {
                 unix_seconds,
-                sessions: self.clients().map_or(0, smb::Clients::count) as u64,
+                sessions: self.clients().map_or(0, super::Clients::count) as u64,
                 ..Default::default()
             };
             let mut activity = self.activity.lock();
@@ -76,8 +76,8 @@ impl CatalogNode {
 
     /// Carries out `DescribeFileServer`.
     pub(super) fn describe(&self) -> pb::DescribeFileServerResponse {
-        let (connections, ignored) = (self.clients().map(smb::Clients::connections).unwrap_or_default(), self.ignored());
-        let (sessions, activity) = (self.clients().map_or(0, smb::Clients::count) as u64, self.activity.lock());
+        let (connections, ignored) = (self.clients().map(super::Clients::connections).unwrap_or_default(), self.ignored());
+        let (sessions, activity) = (self.clients().map_or(0, super::Clients::count) as u64, self.activity.lock());
         let shares = self.front.iter().flat_map(|front| front.shares.iter()).map(|slot| {
             let (config, space) = (slot.config(), slot.space().unwrap_or_default());
             pb::ShareActivity {

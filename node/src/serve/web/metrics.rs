@@ -26,10 +26,17 @@ pub(super) async fn text(web: &Web) -> String {
     addresses(&mut registry, web);
     if let Some(front) = web.catalog.front() {
         let clients = front.clients.get();
-        gauge(&mut registry, "smb_sessions", "Sessions of SMB clients on this node", clients.map_or(0, smb::Clients::count) as u64);
+        gauge(
+            &mut registry,
+            "smb_sessions",
+            "Sessions of SMB clients on this node",
+            clients.map_or(0, |clients| clients.smb.count()) as u64,
+        );
+        let nfs_clients = clients.and_then(|clients| clients.nfs.as_ref()).map_or(0, nfs::Clients::count);
+        gauge(&mut registry, "nfs_clients", "NFS clients on this node", nfs_clients as u64);
         registry.register_collector(Box::new(ShareMetrics::of(
             &front.shares,
-            &clients.map(smb::Clients::connections).unwrap_or_default(),
+            &clients.map(crate::serve::clients::Clients::connections).unwrap_or_default(),
         )));
     }
     if let Ok(status) = web.coordinator.status().await {

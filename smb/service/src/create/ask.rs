@@ -32,12 +32,17 @@ pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted,
         delete_on_close: asked.delete_on_close && !linked,
         ..asked
     };
+    let open = match wanted.posix.and_then(|posix| posix.lasting) {
+        Some((name, lease_time)) => open.lasting(name, lease_time),
+        None => open,
+    };
     caller.waiter.note_granted(None);
     let (service, parent) = (Arc::clone(&caller.service), open.parent);
     // The folder's promise brings one for the file, under which its close need not wait.
     service.want_promise(Subject::names(Folder::beside(&open.file, handle.parent())));
     // Another name of the file may lie in a folder that this node does not have.
-    let early = if share.config().early_answers && !linked { service.open_early(&open).await } else { None };
+    let early =
+        if share.config().early_answers && !linked && wanted.posix.is_none() { service.open_early(&open).await } else { None };
     let is_early = early.is_some();
     let opened = match early {
         Some(opened) => opened,

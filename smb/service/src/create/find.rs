@@ -46,7 +46,7 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Targ
             let rights = rights::of_new(share, token, wanted, &handle)?;
             return Ok(Some(Target::new(handle, rights, true, None)));
         }
-        if wanted.disposition == CreateDisposition::Create {
+        if wanted.disposition == CreateDisposition::Create && !has_verifier(&handle, wanted)? {
             return Err(Error::Exists.into());
         }
         // An open that the table grants looks at the file again afterwards. One that can delete needs the number of links now.
@@ -56,6 +56,10 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Targ
             Err(Error::NotFound) => return Ok(None),
             stat => stat?,
         };
+        // SMB would open the file that has the name in another case, or the target of a link.
+        if wanted.posix.is_some() && (handle.is_through_symlink() || handle.path().file_name() != wanted.path.file_name()) {
+            return Err(Error::Exists.into());
+        }
         wanted.allowed_on(&stat)?;
         let rights = match rights::of_existing(share, token, wanted, &handle, &stat) {
             Err(ServiceError::File(Error::NotFound)) => return Ok(None),
@@ -76,6 +80,12 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Targ
 fn is_made_by(handle: &Handle, wanted: &Wanted) -> files::Result<bool> {
     let Some(guid) = wanted.persistent().filter(|_| handle.stream_name().is_none()) else { return Ok(false) };
     Ok(handle.extra(Extra::Maker)? == guid.to_bytes())
+}
+
+/// True if an earlier try of this exclusive creation has made the file.
+fn has_verifier(handle: &Handle, wanted: &Wanted) -> files::Result<bool> {
+    let Some(verifier) = wanted.posix.and_then(|posix| posix.verifier) else { return Ok(false) };
+    Ok(handle.extra(Extra::Maker)? == verifier)
 }
 
 fn make(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>> {
@@ -118,8 +128,9 @@ fn make(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>>
     };
     match share.volume.create_as(path, kind, attributes, descriptor(kind)) {
         Ok(handle) => {
-            if let Some(guid) = wanted.persistent().filter(|_| path.stream_name().is_none())
-                && let Err(error) = handle.set_extra(Extra::Maker, &guid.to_bytes())
+            let maker = wanted.persistent().map(lease::CreateGuid::to_bytes).or(wanted.posix.and_then(|posix| posix.verifier));
+            if let Some(maker) = maker.filter(|_| path.stream_name().is_none())
+                && let Err(error) = handle.set_extra(Extra::Maker, &maker)
             {
                 tracing::debug!(%path, %error, "cannot store the CreateGuid; a replay after failover may say the file existed");
             }

@@ -79,7 +79,10 @@ pub(super) fn permissions_of_new(
     if !share.may_add(token, folders, kind)? && !privileged(share, token, wanted) {
         return Err(Error::AccessDenied);
     }
-    share.new_file(token, folders, kind, wanted.security.as_deref().and_then(Descriptor::asked))
+    match wanted.posix {
+        Some(posix) => share.new_posix_file(token, folders, kind, posix.mode),
+        None => share.new_file(token, folders, kind, wanted.security.as_deref().and_then(Descriptor::asked)),
+    }
 }
 
 /// Checks what is wanted of a new stream of a file that is there: it is data of the file, and what is not data (who may do what with it, its times)

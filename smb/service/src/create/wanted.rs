@@ -48,6 +48,19 @@ pub struct Wanted {
     pub app: Option<AppInstance>,
     /// The client may have sent this request before.
     pub replay: bool,
+    /// The client follows POSIX.
+    pub posix: Option<PosixOpen>,
+}
+
+/// What only an NFS client asks for.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct PosixOpen {
+    /// The mode of a new file, in place of the share's masks.
+    pub mode: Option<u32>,
+    /// The verifier of an exclusive creation. A repeated request opens the file that has it.
+    pub verifier: Option<[u8; 16]>,
+    /// The name and the lease time of a [lasting open](lease::Open::lasting).
+    pub lasting: Option<(CreateGuid, std::time::Duration)>,
 }
 
 impl Wanted {
@@ -73,6 +86,7 @@ impl Wanted {
             durable,
             app,
             replay,
+            posix: None,
         }
     }
 

@@ -27,6 +27,10 @@ impl Open {
             return Ok(since);
         }
         let asked = Instant::now();
+        if self.is_foreign {
+            let access = ForeignAccess { file: self.key.clone(), parent: Some(self.handle.parent()), operation: operation.clone() };
+            return caller.answer_to(caller.service.table.begin_foreign_access(&access)).await.map(|()| asked);
+        }
         let id = caller.service.known(caller.session, self).await?;
         caller.answer_to(caller.service.table.begin_operation(caller.session, id, operation)).await?;
         Ok(asked)
@@ -118,6 +122,15 @@ impl Open {
 
     /// Asks again after a change, to break the leases that were granted in between. There are none if the service may still do it without asking.
     pub(super) async fn settle(&self, caller: &mut Caller<'_>, operation: &Operation) -> Result<()> {
+        if self.is_foreign {
+            return match self.report_foreign(caller, operation).await {
+                // A client has opened or locked the file since, as it is now. The leases on its folder still have to break.
+                Err(Error::Rejected(Rejection::FileLockConflict | Rejection::SharingViolation | Rejection::AccessDenied)) => {
+                    self.report_foreign(caller, &Operation::SetAttributes).await
+                }
+                reported => reported,
+            };
+        }
         if caller.service.table.uses_freely(self.id, operation).is_some() {
             return self.recall_promises(caller).await;
         }

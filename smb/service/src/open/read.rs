@@ -27,7 +27,13 @@ impl Open {
         if length == 0 {
             return Ok((buffer(), 0));
         }
-        self.ask(caller, &Operation::Read { range: Some(ByteRange::new(offset, length as u64)) }).await?;
+        // Linux reads whole pages, so a lock on a few bytes would refuse reads of their neighbours. Without an open, the range brings the check of share modes.
+        let range = if self.is_posix {
+            self.is_foreign.then_some(ByteRange::new(offset, 0))
+        } else {
+            Some(ByteRange::new(offset, length as u64))
+        };
+        self.ask(caller, &Operation::Read { range }).await?;
         let mut buffer = buffer();
         if let Some(count) = self.handle.read_from_memory(&mut buffer, length, offset) {
             self.share.traffic().count_read(count);

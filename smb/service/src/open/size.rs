@@ -17,6 +17,9 @@ const UNIT_BYTES: u64 = 4096;
 impl Open {
     /// Cuts the file off, or extends it with zeroes.
     pub async fn set_end(&self, caller: &mut Caller<'_>, bytes: u64) -> Result<()> {
+        if self.is_posix {
+            return self.resize(caller, bytes, Handle::set_len).await;
+        }
         self.resize(caller, bytes, |handle, bytes| check_room(handle, bytes, 0).and_then(|()| handle.set_len(bytes))).await
     }
 

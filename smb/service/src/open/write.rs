@@ -35,12 +35,15 @@ impl Open {
         let cost = Cost::short_if(!through && data.len() <= SHORT_BYTES_MAX);
         // Where the end is shows when it is written: until then it may be anywhere.
         let range = if let WriteAt::Offset(offset) = at { Some(ByteRange::new(offset, length)) } else { None };
+        let is_posix = self.is_posix;
         let write = move |handle: &Handle| {
             let mark = handle.sync_mark();
             let offset = match at {
                 WriteAt::End => handle.append(&data)?,
                 WriteAt::Offset(offset) => {
-                    check_room(handle, offset, length)?;
+                    if !is_posix {
+                        check_room(handle, offset, length)?;
+                    }
                     handle.write_at(&data, offset)?;
                     offset
                 }
@@ -104,12 +107,18 @@ impl Open {
         if self.kind() == Kind::File {
             self.ask(caller, &Operation::Read { range: None }).await?;
         }
+        self.sync(caller).await
+    }
+
+    /// Puts the writes through this node on disk.
+    pub async fn sync(&self, caller: &mut Caller<'_>) -> Result<()> {
         let available = self.share.config().continuously_available;
         if available {
             self.follow_rename(caller).await;
         }
         // After a failed sync the host may have discarded answered writes, unless each of them was synced before its answer.
-        let mark = if self.writes_through() { self.handle.sync_mark() } else { SyncMark::default() };
+        // An NFS client sends them again.
+        let mark = if self.writes_through() || self.is_posix { self.handle.sync_mark() } else { SyncMark::default() };
         let flush = move |handle: &Handle| {
             if available { handle.flush_with_names() } else { handle.flush() }?;
             handle.check_syncs_since(mark)

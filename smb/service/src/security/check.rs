@@ -11,7 +11,7 @@ use crate::terms::AccessMask;
 /// The rights without which `hide_unreadable` hides a file.
 const READABLE: AccessMask = AccessMask::READ_DATA.union(AccessMask::READ_EA).union(AccessMask::READ_ATTRIBUTES);
 
-fn unix_rights(handle: &Handle) -> files::Result<UnixRights> {
+pub(super) fn unix_rights(handle: &Handle) -> files::Result<UnixRights> {
     Ok(UnixRights::decode(&handle.extra(Extra::SecurityDescriptor)?))
 }
 

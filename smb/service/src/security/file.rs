@@ -110,7 +110,7 @@ impl Descriptor {
     }
 
     /// With all that it does not say itself: from the folders above, or as it is where nobody has said anything.
-    fn completed(mut self, share: &ShareConfig, above: &[Vec<u8>], kind: Kind) -> Descriptor {
+    pub(super) fn completed(mut self, share: &ShareConfig, above: &[Vec<u8>], kind: Kind) -> Descriptor {
         self.owner = self.owner_or_default().to_vec();
         self.group = self.group_or_default().to_vec();
         if !self.has_list() {

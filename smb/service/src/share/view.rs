@@ -89,6 +89,12 @@ impl Share {
         Err(NotConnected::NoFolder(format!("its folder '{}' cannot be used: {why}", share.top())))
     }
 
+    /// The share as NFS clients see it. None if its folder depends on the user.
+    pub fn for_posix(self: &Arc<Self>, accounts: Accounts<'_>) -> Option<Arc<Share>> {
+        let view = View { top: top(&self.config().top, None)?, of_host: None, ids: Some(Ids::new(accounts)) };
+        Some(Arc::new(self.beside(Arc::clone(&self.registration), view)))
+    }
+
     /// The path in the volume of the folder that clients see as the root.
     pub(crate) fn top(&self) -> SmbPath {
         self.in_volume(SmbPath::default())

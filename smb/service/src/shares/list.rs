@@ -34,6 +34,8 @@ pub(super) struct List {
     /// The share that clients reach under the name of a user.
     homes: Option<usize>,
     have_early_answers: bool,
+    /// The volumes that NFS clients can reach.
+    exported: std::collections::BTreeSet<VolumeId>,
 }
 
 impl List {
@@ -46,6 +48,7 @@ impl List {
                 list.by_volume.insert(config.volume, position);
             }
             list.homes = config.homes.map(|_| position).or(list.homes);
+            list.exported.extend((!config.nfs.is_empty()).then_some(config.volume));
             list.have_early_answers |= config.early_answers;
         }
         List { slots, ..list }
@@ -136,6 +139,11 @@ impl Shares {
     pub fn iter(&self) -> impl Iterator<Item = Arc<Slot>> + use<> {
         let list = Arc::clone(&self.list.borrow());
         (0..list.slots.len()).map(move |position| Arc::clone(&list.slots[position]))
+    }
+
+    /// True if NFS clients can reach this volume through any share.
+    pub(crate) fn is_exported(&self, volume: VolumeId) -> bool {
+        self.list.borrow().exported.contains(&volume)
     }
 
     pub(crate) fn have_early_answers(&self) -> bool {

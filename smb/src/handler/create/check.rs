@@ -56,6 +56,7 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
         AppInstance { id, version: version.map(|version| AppInstanceVersion { high: version.high, low: version.low }) }
     });
     Ok(Wanted {
+        posix: None,
         path,
         desired: request.desired_access,
         share_access: request.share_access,

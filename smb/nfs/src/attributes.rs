@@ -1,0 +1,189 @@
+//! File attributes (RFC 8881, 5): encodes those that a client asks for, and decodes those that it sets.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use bytes::Bytes;
+use smb_service::posix::{FileType, InodeAttributes, NewAttributes, NewTime};
+use smb_service::{FILE_BYTES_MAX, Space, index_number};
+
+use crate::handle::FileHandle;
+use crate::session::DATA_BYTES_MAX;
+use crate::status::{Result, Status};
+use crate::xdr::{Reader, Writer, nanoseconds, word};
+
+const fn bits(mut numbers: &[u32]) -> u128 {
+    let mut bits = 0;
+    while let [number, rest @ ..] = numbers {
+        (bits, numbers) = (bits | 1 << *number, rest);
+    }
+    bits
+}
+
+pub(crate) const SIZE: u128 = 1 << 4;
+pub(crate) const READ_ERROR: u128 = 1 << 11;
+pub(crate) const FILE_HANDLE: u128 = 1 << 19;
+pub(crate) const SPACE: u128 = bits(&[42, 43, 44]);
+/// time_access_set and time_modify_set.
+pub(crate) const WRITE_ONLY: u128 = bits(&[48, 54]);
+const SETTABLE: u128 = SIZE | WRITE_ONLY | bits(&[33, 36, 37]);
+const SUPPORTED: u128 = SETTABLE
+    | SPACE
+    | bits(&[
+        0, 1, 2, 3, 5, 6, 7, 8, 9, 10, 11, 13, 15, 16, 17, 18, 19, 20, 26, 27, 28, 29, 30, 31, 34, 35, 41, 45, 47, 50, 51, 52, 53,
+        55, 75,
+    ]);
+/// Linux stamps files with a clock that advances only every 10 ms at worst.
+const CLOCK_TICK_NANOS: u128 = 12_000_000;
+
+/// Attributes as a client has sent them.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Fattr {
+    pub(crate) mask: u128,
+    pub(crate) values: Bytes,
+}
+
+impl Fattr {
+    pub(crate) fn decode(from: &mut Reader) -> Result<Fattr> {
+        Ok(Fattr { mask: from.bitmap()?, values: from.bytes(usize::MAX)? })
+    }
+
+    pub(crate) fn check_supported(&self) -> Result<()> {
+        Status::ATTRNOTSUPP.when(self.mask & !SUPPORTED != 0)
+    }
+
+    /// The size and the other attributes to set.
+    pub(crate) fn to_set(&self) -> Result<(Option<u64>, NewAttributes)> {
+        self.check_supported()?;
+        Status::INVAL.when(self.mask & !SETTABLE != 0)?;
+        let (from, has) = (&mut Reader::new(self.values.clone()), |number: u32| self.mask & 1 << number != 0);
+        let size = has(4).then(|| from.u64()).transpose()?;
+        let new = NewAttributes {
+            mode: has(33).then(|| from.u32()).transpose()?,
+            uid: has(36).then(|| numeric_id(from)).transpose()?,
+            gid: has(37).then(|| numeric_id(from)).transpose()?,
+            accessed: has(48).then(|| new_time(from)).transpose()?,
+            written: has(54).then(|| new_time(from)).transpose()?,
+        };
+        Status::BADXDR.when(!from.is_empty())?;
+        Status::INVAL.when(new.mode.is_some_and(|mode| mode > 0o7777))?;
+        Status::FBIG.when(size.is_some_and(|size| size > FILE_BYTES_MAX))?;
+        Ok((size, new))
+    }
+}
+
+/// With AUTH_SYS, clients write owners as numbers (RFC 8881, 5.9).
+fn numeric_id(from: &mut Reader) -> Result<u32> {
+    let text = from.bytes(1024)?;
+    Status::INVAL.when(text.is_empty())?;
+    std::str::from_utf8(&text).ok().and_then(|text| text.parse().ok()).filter(|id| *id != u32::MAX).ok_or(Status::BADOWNER)
+}
+
+fn new_time(from: &mut Reader) -> Result<NewTime> {
+    if !from.flag()? {
+        return Ok(NewTime::Now);
+    }
+    let (seconds, nanos) = (from.u64()?.cast_signed(), from.u32()?);
+    let whole = Duration::from_secs(seconds.unsigned_abs());
+    let time = if seconds < 0 { UNIX_EPOCH.checked_sub(whole) } else { UNIX_EPOCH.checked_add(whole) };
+    let time = time.filter(|_| nanos < 1_000_000_000).and_then(|time| time.checked_add(Duration::from_nanos(nanos.into())));
+    time.map(NewTime::At).ok_or(Status::INVAL)
+}
+
+/// The change attribute of a file with this ctime.
+pub(crate) fn change(changed: SystemTime) -> u64 {
+    let (changed, now) = (nanoseconds(changed), nanoseconds(SystemTime::now()));
+    // A further change within this tick would get the same ctime, so the client must not take its cache for current later.
+    if changed.abs_diff(now) < CLOCK_TICK_NANOS { fresh_change() } else { u64::try_from(changed).unwrap_or_default() }
+}
+
+/// A change attribute that this node has never given.
+pub(crate) fn fresh_change() -> u64 {
+    static LAST: AtomicU64 = AtomicU64::new(0);
+    let now = u64::try_from(nanoseconds(SystemTime::now())).unwrap_or_default();
+    LAST.fetch_max(now, Ordering::Relaxed);
+    LAST.fetch_add(1, Ordering::Relaxed)
+}
+
+/// All that the attributes of one object come from.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Source {
+    pub(crate) handle: FileHandle,
+    pub(crate) file: InodeAttributes,
+    /// Only if the client has asked for it.
+    pub(crate) space: Option<Space>,
+    pub(crate) lease_time: Duration,
+}
+
+impl Source {
+    /// Appends an fattr4 with the wanted attributes that the server has.
+    pub(crate) fn encode(&self, wanted: u128, out: &mut Vec<u8>) {
+        let at = out.bitmap(wanted & SUPPORTED).u32(0).len();
+        self.values(wanted, out);
+        out.patch(at - 4, word(out.len() - at));
+    }
+
+    pub(crate) fn values(&self, wanted: u128, out: &mut Vec<u8>) {
+        let InodeAttributes { id, file_type, uid, gid, mode, stat } = self.file;
+        let space = |units: fn(Space) -> u64| self.space.map_or(0, |space| units(space).saturating_mul(space.unit_bytes));
+        for number in (0..128).filter(|number| wanted & SUPPORTED & 1 << number != 0) {
+            match number {
+                0 => out.bitmap(SUPPORTED),
+                1 => out.u32(match file_type {
+                    FileType::File => 1,
+                    FileType::Folder => 2,
+                    FileType::Symlink => 5,
+                }),
+                // Handles never expire. No named attributes, no error, no ACLs, and names are exact. A file has one handle for each share.
+                2 | 7 | 9 | 11 | 13 | 16 => out.u32(0),
+                3 => out.u64(change(stat.changed)),
+                4 => out.u64(if file_type == FileType::Folder { 4096 } else { stat.size }),
+                // Hard and symbolic links, settable times, preserved case, restricted chown, homogeneous, and no truncation of names.
+                5 | 6 | 15 | 17 | 18 | 26 | 34 => out.flag(true),
+                8 => out.u64(if let FileHandle::File { share, .. } = self.handle { share } else { 0 }).u64(0),
+                10 => out.u32(u32::try_from(self.lease_time.as_secs()).unwrap_or(u32::MAX)),
+                19 => out.bytes(&self.handle.encode()),
+                20 | 55 => out.u64(index_number(id)),
+                27 => out.u64(FILE_BYTES_MAX),
+                28 => out.u32(65_000),
+                29 => out.u32(255),
+                30 | 31 => out.u64(DATA_BYTES_MAX.into()),
+                33 => out.u32(mode),
+                35 => out.u32(stat.links),
+                36 => out.bytes(uid.to_string().as_bytes()),
+                37 => out.bytes(gid.to_string().as_bytes()),
+                41 => out.u64(0),
+                42 => out.u64(space(|space| space.available_units)),
+                43 => out.u64(space(|space| space.free_units)),
+                44 => out.u64(space(|space| space.total_units)),
+                45 => out.u64(stat.allocated),
+                47 => out.time(stat.accessed),
+                50 => out.time(stat.created),
+                51 => out.u64(0).u32(1),
+                52 => out.time(stat.changed),
+                53 => out.time(stat.written),
+                75 => out.bitmap(SETTABLE),
+                _ => out,
+            };
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_has_just_changed_never_repeats_its_change_attribute() {
+        assert_ne!(fresh_change(), fresh_change());
+        assert_eq!(change(UNIX_EPOCH + Duration::from_secs(5)), 5_000_000_000);
+    }
+
+    #[test]
+    fn a_time_before_1970_comes_back_as_it_was_set() {
+        let (time, mut values) = (UNIX_EPOCH - Duration::from_millis(1250), Vec::new());
+        values.flag(true).time(time);
+        assert_eq!(values[4..], [[255; 7].as_slice(), &[254], &750_000_000_u32.to_be_bytes()].concat());
+        assert_eq!(Fattr { mask: 1 << 54, values: values.into() }.to_set().unwrap().1.written, Some(NewTime::At(time)));
+    }
+}

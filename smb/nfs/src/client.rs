@@ -1,0 +1,169 @@
+//! A client and its id. The id follows from the client's name, so that another node can find the client's opens in the table by the id alone.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use futures::{StreamExt, TryStreamExt, stream};
+use lease::{ConnectionId, CreateGuid, NfsClient, NfsOwner, NfsOwnerId, Rejection, SessionId};
+use parking_lot::Mutex;
+use smb_service::{Error, Service};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::state::{Other, States};
+use crate::status::Result;
+
+/// The opens that a node takes over at a time. The log carries them in one batch.
+const TAKEN_AT_ONCE: usize = 128;
+
+/// A clientid4: 40 bits of hash of the client's name and the server's address, 16 bits of hash of its verifier, and a counter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ClientId(pub(crate) u64);
+
+impl ClientId {
+    /// Each address is a server of its own, because addresses move one by one.
+    pub(crate) fn new(name: &[u8], server: IpAddr, verifier: u64) -> ClientId {
+        let name = xxh3_64(&[name, server.to_string().as_bytes()].concat());
+        ClientId(name & !0xff_ffff | xxh3_64(&verifier.to_be_bytes()) & 0xff_ff00)
+    }
+
+    /// The ids that a client of this name can have, before and after restarts.
+    pub(crate) fn of_same_name(self) -> std::ops::RangeInclusive<ClientId> {
+        ClientId(self.0 & !0xff_ffff)..=ClientId(self.0 | 0xff_ffff)
+    }
+
+    /// The part that changes when the client restarts.
+    pub(crate) fn boot(self) -> [u8; 2] {
+        let [.., high, low, _] = self.0.to_be_bytes();
+        [high, low]
+    }
+
+    /// The client's id in the table. It begins with "nfs", and stays when the client restarts.
+    pub(crate) fn in_table(self) -> NfsClient {
+        NfsClient::from_u128(0x6e_6673 << 104 | u128::from(self.0 >> 24))
+    }
+
+    /// The name of an open in the table: the client's name, the stateid, and a number that tells the opens of one stateid apart.
+    pub(crate) fn name_of_open(self, state: &Other, part: u8) -> CreateGuid {
+        let mut name = [part; 16];
+        name[..5].copy_from_slice(&self.0.to_be_bytes()[..5]);
+        name[5..15].copy_from_slice(&state[1..11]);
+        CreateGuid::from_bytes(name)
+    }
+
+    /// The first and the last name that an open of this client can have, before and after restarts.
+    pub(crate) fn names_of_opens(self) -> (CreateGuid, CreateGuid) {
+        (self.name_of_open(&[0; 12], 0), self.name_of_open(&[255; 12], 255))
+    }
+}
+
+/// The user and the machine that have registered a client.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Principal {
+    pub(crate) uid: u32,
+    pub(crate) address: IpAddr,
+}
+
+#[derive(Debug)]
+pub(crate) struct Client {
+    pub(crate) id: ClientId,
+    /// None for a client that has come from another node.
+    pub(crate) verifier: Option<u64>,
+    pub(crate) principal: Principal,
+    /// The address of this node that it uses.
+    pub(crate) server: IpAddr,
+    pub(crate) since: Instant,
+    /// Its session in the table. A client that has one is confirmed.
+    pub(crate) in_table: OnceLock<(SessionId, ConnectionId)>,
+    /// The sequence number of its last CREATE_SESSION, and the reply.
+    pub(crate) created: tokio::sync::Mutex<Option<(u32, Vec<u8>)>>,
+    pub(crate) states: Mutex<States>,
+    /// The ids of the shares that it has used.
+    pub(crate) shares: Mutex<BTreeSet<u64>>,
+    pub(crate) has_completed_reclaim: AtomicBool,
+    renewed: Mutex<Instant>,
+}
+
+impl Client {
+    pub(crate) fn new(id: ClientId, verifier: Option<u64>, principal: Principal, server: IpAddr) -> Client {
+        let (in_table, created, states, shares, has_completed_reclaim) = Default::default();
+        let since = Instant::now();
+        Client {
+            id,
+            verifier,
+            principal,
+            server,
+            since,
+            in_table,
+            created,
+            states,
+            shares,
+            has_completed_reclaim,
+            renewed: since.into(),
+        }
+    }
+
+    pub(crate) fn renew(&self) {
+        *self.renewed.lock() = Instant::now();
+    }
+
+    pub(crate) fn silent_for(&self) -> Duration {
+        self.renewed.lock().elapsed()
+    }
+
+    pub(crate) fn session(&self) -> Option<SessionId> {
+        self.in_table.get().map(|(session, _)| *session)
+    }
+
+    /// True if the client has not restarted since it got its id.
+    pub(crate) fn has_verifier(&self, verifier: u64, id: ClientId) -> bool {
+        self.verifier.map_or(self.id.boot() == id.boot(), |own| own == verifier)
+    }
+
+    /// One of its lock owners, by the hash of that owner's name.
+    pub(crate) fn owner(&self, hash: u64) -> NfsOwner {
+        NfsOwner { client: self.id.in_table(), owner: NfsOwnerId::from_u128(hash.into()) }
+    }
+
+    /// Starts its session in the table, and takes over the opens that it has made through other nodes. Closes those from before its restart.
+    ///
+    /// Returns false, and starts nothing, for a client that has not registered here and has no opens.
+    pub(crate) async fn confirm(&self, service: &Service) -> Result<bool> {
+        let guid = self.id.in_table().guid();
+        let opens = service.holdings(guid, self.id.names_of_opens(), None).await?.opens;
+        let is_current = |open: &lease::LastingOpen| open.name.to_bytes()[5..7] == self.id.boot();
+        if self.verifier.is_none() && !opens.iter().any(is_current) {
+            return Ok(false);
+        }
+        // The table gives an open only to the user who has made it, so no other machine can take it.
+        let (user, connection) = (format!("nfs:{}", self.principal.address), service.next_connection());
+        let previous = opens.iter().find_map(|open| open.session);
+        let session = service.start_session((guid, connection), &user, previous, None).await?;
+        let take = |open: lease::LastingOpen| async move {
+            match service.take_over(session, &open).await {
+                Ok(()) if is_current(&open) => self.states.lock().adopt(&open),
+                Ok(()) => service.close_unused(session, open.id).await?,
+                // It has expired meanwhile, or belongs to another machine.
+                Err(Error::Rejected(Rejection::NoSuchDurableOpen | Rejection::AccessDenied)) => {}
+                Err(error) => return Err(error),
+            }
+            Ok(())
+        };
+        let taken = async {
+            // The former node may have opened further files until its session ended.
+            let opens =
+                if previous.is_some() { service.holdings(guid, self.id.names_of_opens(), None).await?.opens } else { opens };
+            stream::iter(opens).map(Ok).try_for_each_concurrent(TAKEN_AT_ONCE, take).await
+        };
+        if let Err(error) = taken.await {
+            *self.states.lock() = States::default();
+            service.disconnect(connection).await;
+            return Err(error.into());
+        }
+        self.has_completed_reclaim.store(self.verifier.is_none(), Ordering::Relaxed);
+        self.in_table.get_or_init(|| (session, connection));
+        Ok(true)
+    }
+}

@@ -1,0 +1,266 @@
+//! Carries out the operations of one COMPOUND in order, up to the first that fails (RFC 8881, 16.2). Each module below has one kind of them.
+
+mod data;
+mod listing;
+mod locks;
+mod names;
+mod opens;
+mod places;
+mod setup;
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use smb_logon::Token;
+use smb_service::{Audited, Caller, Waiter};
+use tokio_util::sync::CancellationToken;
+
+pub(crate) use self::listing::Listings;
+use self::places::Current;
+use crate::client::Client;
+use crate::decode::{Head, OP_ILLEGAL, OP_SETATTR, OnFile, Operation, Sequence};
+use crate::life::Life;
+use crate::onc::{self, Call, Credential, HEAD_BYTES};
+use crate::session::{Session, SessionId, Turn};
+use crate::status::{Result, Status};
+use crate::xdr::{Reader, Writer};
+
+/// How long a request waits for SMB clients to answer a break. Then its client gets DELAY and repeats it, so that the slot is free meanwhile.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// The two ends of a connection.
+#[derive(Debug)]
+pub(crate) struct Peer {
+    pub(crate) client: SocketAddr,
+    server: IpAddr,
+    /// The address moves, so no request should wait for other clients any more.
+    pub(crate) hurry: CancellationToken,
+    /// The sessions that the client has used on this connection.
+    sessions: Mutex<BTreeSet<SessionId>>,
+}
+
+impl Peer {
+    pub(crate) fn new(client: SocketAddr, server: IpAddr) -> Peer {
+        Peer { client, server, hurry: CancellationToken::new(), sessions: Mutex::default() }
+    }
+
+    /// Says why the server must not talk to this client at all.
+    pub(crate) fn refusal(&self, life: &Life) -> Option<&'static str> {
+        if !life.service.shares.iter().any(|slot| slot.config().exports_to(self.client.ip())) {
+            return Some("no share has its network in the key nfs");
+        }
+        (life.config.privileged_port && self.client.port() >= 1024)
+            .then_some("its port is not below 1024, as nfs.privileged_port demands")
+    }
+}
+
+/// The server's side of one operation while the file service carries it out.
+#[derive(Debug)]
+struct Patience {
+    cancel: CancellationToken,
+    audited: Vec<Audited>,
+}
+
+impl Waiter for Patience {
+    fn cancellation(&self) -> CancellationToken {
+        self.cancel.clone()
+    }
+
+    fn note_audited(&mut self, audited: Audited) {
+        self.audited.push(audited);
+    }
+}
+
+#[derive(Debug)]
+struct Compound {
+    life: Arc<Life>,
+    peer: Arc<Peer>,
+    credential: Credential,
+    /// The session and the request's place in it.
+    session: Option<(Arc<Session>, Sequence)>,
+    current: Option<Current>,
+    saved: Option<Current>,
+    cancel: CancellationToken,
+    /// The reply so far.
+    out: Vec<u8>,
+}
+
+/// Returns the reply, with room for its record mark. `length` is that of the whole request.
+pub(crate) async fn run(life: Arc<Life>, peer: Arc<Peer>, call: Call, (mut from, length): (Reader, usize)) -> Vec<u8> {
+    let Ok(head) = Head::decode(&mut from) else { return onc::garbage(call.xid) };
+    let (begun, cancel) = (Instant::now(), peer.hurry.child_token());
+    let (credential, out) = (call.credential, onc::success(call.xid));
+    let mut compound = Compound { life, peer, credential, session: None, current: None, saved: None, cancel: cancel.clone(), out };
+    let hurry = async {
+        tokio::time::sleep(WAIT_MAX).await;
+        cancel.cancel();
+        std::future::pending().await
+    };
+    let status = tokio::select! {
+        biased;
+        status = compound.run_all(&head, &mut from, length) => status,
+        status = hurry => status,
+    };
+    if let Some(export) = compound.current.as_ref().and_then(|current| current.export.as_ref()) {
+        export.share.traffic().count(Some(begun.elapsed()), status.fault());
+    }
+    if let Some((session, request)) = &compound.session {
+        let fits = compound.out.len() - 4 <= session.limits.cached_bytes as usize;
+        session.slots.finish(request.slot, fits.then(|| Bytes::copy_from_slice(&compound.out[HEAD_BYTES..])));
+        session.client.renew();
+    }
+    compound.out
+}
+
+impl Compound {
+    async fn run_all(&mut self, head: &Head, from: &mut Reader, length: usize) -> Status {
+        let count_at = self.out.u32(0).bytes(&head.tag).count(0).len() - 4;
+        let mut status = if head.minor_version == 1 { Status::OK } else { Status::MINOR_VERS_MISMATCH };
+        let mut is_uncached = false;
+        for index in 0..head.count {
+            if status != Status::OK {
+                break;
+            }
+            let code = from.u32().unwrap_or(OP_ILLEGAL);
+            let start = self.out.u32(if Operation::is_known(code) { code } else { OP_ILLEGAL }).u32(0).len();
+            let done = match Operation::decode(code, from) {
+                _ if is_uncached => Err(Status::RETRY_UNCACHED_REP),
+                Ok(Operation::Sequence(request)) if index == 0 => match self.sequence(request, head, length) {
+                    Ok(Turn::Repeated(Some(reply))) => {
+                        self.out.splice(HEAD_BYTES.., reply);
+                        return Status::OK;
+                    }
+                    turn => turn.map(|turn| is_uncached = turn != Turn::New),
+                },
+                Ok(operation) => self.run_one(operation, (index == 0, index + 1 == head.count)).await,
+                Err(status) => Err(status),
+            };
+            status = done.and_then(|()| self.check_length(0)).err().unwrap_or(Status::OK);
+            // A refused lock has the holder in its result.
+            if ![Status::OK, Status::DENIED].contains(&status) {
+                self.out.truncate(start);
+                self.out.extend(if code == OP_SETATTR { &[0; 4][..] } else { &[] });
+                tracing::debug!(client = %self.peer.client, operation = code, status = status.name(), "an NFS operation has failed");
+            }
+            self.out.patch(start - 4, status.0);
+            self.out.patch(count_at, index + 1);
+        }
+        self.out.patch(HEAD_BYTES, status.0);
+        status
+    }
+
+    /// Fails if the reply with so many further bytes is longer than the session allows.
+    fn check_length(&self, further: usize) -> Result<()> {
+        let Some((session, request)) = &self.session else { return Ok(()) };
+        let length = self.out.len() - 4 + further;
+        Status::REP_TOO_BIG.when(length > session.limits.reply_bytes as usize)?;
+        Status::REP_TOO_BIG_TO_CACHE.when(request.cache && length > session.limits.cached_bytes as usize)
+    }
+
+    /// The bytes that the reply may still grow by.
+    fn room(&self) -> usize {
+        self.session.as_ref().map_or(0, |(session, _)| (session.limits.reply_bytes as usize).saturating_sub(self.out.len()))
+    }
+
+    fn sequence(&mut self, request: Sequence, head: &Head, length: usize) -> Result<Turn> {
+        let session = self.session_named(&request.session)?;
+        Status::TOO_MANY_OPS.when(head.count > session.limits.operations)?;
+        Status::REQ_TOO_BIG.when(length > session.limits.request_bytes as usize)?;
+        let (turn, highest) = (session.slots.begin(request)?, session.limits.slots - 1);
+        session.client.renew();
+        self.bind(session.id);
+        self.out.fixed(&session.id).u32(request.number).u32(request.slot).u32(highest).u32(highest).u32(0);
+        self.session = (turn == Turn::New).then_some((session, request));
+        Ok(turn)
+    }
+
+    /// A session of the machine that has sent this request.
+    fn session_named(&self, id: &SessionId) -> Result<Arc<Session>> {
+        let session = self.life.sessions.lock().get(id).cloned();
+        session.filter(|session| session.client.principal.address == self.peer.client.ip()).ok_or(Status::BADSESSION)
+    }
+
+    fn bind(&self, session: SessionId) {
+        let mut bound = self.peer.sessions.lock();
+        if bound.insert(session) {
+            let sessions = self.life.sessions.lock();
+            bound.retain(|id| sessions.contains_key(id));
+        }
+    }
+
+    fn client(&self) -> Result<Arc<Client>> {
+        self.session.as_ref().map(|(session, _)| Arc::clone(&session.client)).ok_or(Status::OP_NOT_IN_SESSION)
+    }
+
+    async fn run_one(&mut self, operation: Operation, (is_first, is_last): (bool, bool)) -> Result<()> {
+        if let Operation::Setup(setup) = operation {
+            Status::NOT_ONLY_OP.when(is_first && !is_last)?;
+            return Box::pin(self.set_up(setup, is_last)).await;
+        }
+        let (client, export) = (self.client()?, self.current.as_ref().and_then(|current| current.export.clone()));
+        let mut waiter = Patience { cancel: self.cancel.clone(), audited: Vec::new() };
+        let token = export.as_ref().map_or_else(|| Arc::new(Token::anonymous()), |export| Arc::clone(&export.token));
+        let session = client.session().ok_or(Status::BADSESSION)?;
+        let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
+        let done = match operation {
+            Operation::Sequence(_) => Err(Status::SEQUENCE_POS),
+            Operation::Place(place) => Box::pin(self.at_place(caller, place)).await,
+            Operation::File(operation) => Box::pin(self.on_file(caller, operation)).await,
+            Operation::FreeStateId(id) => self.free_state(id).await,
+            Operation::TestStateIds(ids) => self.test_states(&ids),
+            Operation::ReclaimComplete { one_file_system: true } => self.current().map(drop),
+            Operation::ReclaimComplete { .. } => {
+                Status::COMPLETE_ALREADY.when(client.has_completed_reclaim.swap(true, Ordering::Relaxed))
+            }
+            Operation::BackChannelControl => Ok(()),
+            Operation::Setup(_) | Operation::Unsupported => Err(Status::NOTSUPP),
+        };
+        let status = done.err().unwrap_or(Status::OK);
+        export.inspect(|export| self.audit(&export.share.config().name, waiter.audited, status));
+        if status == Status::BADSESSION {
+            // The table has ended the client's session. Only SEQUENCE may say that, so the client has to repeat the request first.
+            self.life.detach(&client).await;
+            return Err(Status::DELAY);
+        }
+        done
+    }
+
+    fn audit(&self, share: &str, audited: Vec<Audited>, status: Status) {
+        let is_refused = status.fault() == Some(smb_service::Fault::Denied);
+        for audited in audited.into_iter().filter(|audited| is_refused || audited.action != Audited::OPEN) {
+            let (user, result) = (format!("uid {}", self.credential.uid), if status == Status::OK { "ok" } else { status.name() });
+            audited.log(share, (&user, &self.peer.client.to_string()), result);
+        }
+    }
+
+    async fn on_file(&mut self, caller: &mut Caller<'_>, operation: OnFile) -> Result<()> {
+        let is_open = matches!(operation, OnFile::Open(_));
+        let done = match operation {
+            OnFile::Create { kind, target, name, attributes } => {
+                Box::pin(self.create(caller, (kind, &target), &name, &attributes)).await
+            }
+            OnFile::Link(name) => Box::pin(self.link(caller, &name)).await,
+            OnFile::ReadLink => self.read_link(caller).await,
+            OnFile::Remove(name) => Box::pin(self.remove(caller, &name)).await,
+            OnFile::Rename(old, new) => Box::pin(self.rename(caller, &old, &new)).await,
+            OnFile::SetAttributes(state, attributes) => Box::pin(self.set_attributes(caller, state, &attributes)).await,
+            OnFile::Open(open) => Box::pin(self.open(caller, open)).await,
+            OnFile::Downgrade { state, access, deny } => Box::pin(self.downgrade(caller, state, (access, deny))).await,
+            OnFile::Close(state) => Box::pin(self.close(caller, state)).await,
+            OnFile::Read { state, offset, count } => Box::pin(self.read(caller, state, offset, count)).await,
+            OnFile::Write { state, offset, stable, data } => Box::pin(self.write(caller, state, (offset, data), stable)).await,
+            OnFile::Commit { offset, count } => Box::pin(self.commit(caller, offset, count)).await,
+            OnFile::Lock { reclaim: true, .. } => Err(Status::NO_GRACE),
+            OnFile::Lock { range, state, new_owner, .. } => Box::pin(self.lock(caller, range, state, new_owner)).await,
+            OnFile::TestLock { range, owner } => Box::pin(self.test_lock(caller, range, &owner)).await,
+            OnFile::Unlock { range, state } => self.unlock(range, state).await,
+        };
+        // Only OPEN may return SHARE_DENIED. Linux would repeat a request that gets FILE_OPEN, and the program would hang.
+        done.map_err(|status| if status == Status::SHARE_DENIED && !is_open { Status::ACCESS } else { status })
+    }
+}

@@ -1,0 +1,127 @@
+//! READ, WRITE, COMMIT and SETATTR (RFC 8881, 18.22, 18.32, 18.3, 18.30).
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use smb_service::posix::{FileType, Inode};
+use smb_service::{AccessMask, Caller, Error, FILE_BYTES_MAX, Open, WriteAt};
+
+use super::Compound;
+use super::places::stale;
+use crate::attributes::Fattr;
+use crate::session::DATA_BYTES_MAX;
+use crate::state::{OpenKey, Part, READ, StateId, WRITE};
+use crate::status::{Result, Status};
+use crate::xdr::{Writer, word};
+
+const UNSTABLE: u32 = 0;
+const FILE_SYNC: u32 = 2;
+
+impl Compound {
+    /// The open through which an owner has this access. The node opens the file of one that it has taken over.
+    fn open_of(&self, inode: &Inode, key: &OpenKey, access: u32) -> Result<Option<Arc<Open>>> {
+        let (client, share) = (self.client()?, inode.share.config().share.get());
+        let mut states = client.states.lock();
+        let parts = &mut states.opens.get_mut(key).ok_or(Status::BAD_STATEID)?.parts;
+        let Some(part) = parts.iter_mut().find(|part| part.access & access != 0 && part.share == share) else { return Ok(None) };
+        if !part.open.as_ref().is_some_and(|open| open.share.is_current()) {
+            part.open = Some(inode.resume(part.id, Part::rights(part.access))?);
+        }
+        Ok(part.open.clone())
+    }
+
+    /// The open through which a request with this stateid reads or writes the current file.
+    async fn open_for(&mut self, caller: &mut Caller<'_>, id: StateId, access: u32) -> Result<Arc<Open>> {
+        let (inode, id) = (self.regular(caller).await?, self.meant(id, false)?);
+        if access == WRITE {
+            inode.check_writable(&caller.token)?;
+        }
+        if !id.is_anonymous() {
+            let key = self.client()?.states.lock().check(id, &inode.key())?;
+            if let Some(open) = self.open_of(&inode, &key, access)? {
+                return Ok(open);
+            }
+            // A client may read the rest of a page that it writes in part, if its user may read.
+            Status::OPENMODE.when(access == WRITE)?;
+        }
+        let rights = if access == WRITE { AccessMask::WRITE_DATA } else { AccessMask::READ_DATA | AccessMask::EXECUTE };
+        Ok(Arc::new(inode.without_open(caller, rights).await.map_err(stale)?))
+    }
+
+    pub(super) async fn read(&mut self, caller: &mut Caller<'_>, id: StateId, offset: u64, count: u32) -> Result<()> {
+        let open = self.open_for(caller, id, READ).await?;
+        let (offset, count) = (offset.min(FILE_BYTES_MAX), count.min(DATA_BYTES_MAX) as usize);
+        self.check_length(8)?;
+        let count = count.min(self.room().saturating_sub(8) & !3).max(count.min(1));
+        // The data goes straight into the reply. The copy of its start stays in case the read fails.
+        let at = self.out.flag(false).count(0).len();
+        let mut reply = Vec::with_capacity(at + count + 512);
+        reply.extend(&self.out);
+        let (reply, read) = open.read(caller, offset, count, || reply).await.map_err(|error| refused(error, id))?;
+        self.out = reply;
+        let has_ended = read < count || offset + read as u64 >= open.stat(caller).await.map_err(stale)?.size;
+        self.out.fixed(&[]).patch(at - 8, has_ended.into());
+        self.out.patch(at - 4, word(read));
+        Ok(())
+    }
+
+    pub(super) async fn write(
+        &mut self,
+        caller: &mut Caller<'_>,
+        id: StateId,
+        (offset, data): (u64, Bytes),
+        stable: u32,
+    ) -> Result<()> {
+        let (open, count) = (self.open_for(caller, id, WRITE).await?, data.len());
+        Status::INVAL.when(stable > FILE_SYNC)?;
+        Status::FBIG.when(offset.saturating_add(count as u64) > FILE_BYTES_MAX)?;
+        // Without an open, no descriptor would remain that reports a late error at COMMIT.
+        let is_synced = stable != UNSTABLE || id.is_anonymous() || open.share.config().continuously_available;
+        let verifier = self.life.verifier.load(Ordering::SeqCst);
+        let written = open.write(caller, WriteAt::Offset(offset), data, is_synced).await;
+        self.note_sync(written).map_err(|error| refused(error, id))?;
+        self.out.count(count).u32(if is_synced { FILE_SYNC } else { UNSTABLE }).u64(verifier);
+        Ok(())
+    }
+
+    /// After a failed sync the host may have discarded answered writes. A new verifier makes all clients send theirs again.
+    fn note_sync(&self, synced: smb_service::Result<()>) -> smb_service::Result<()> {
+        if synced.is_err_and(|error| Status::from(error).fault() == Some(smb_service::Fault::Storage)) {
+            self.life.verifier.fetch_add(1, Ordering::SeqCst);
+        }
+        synced
+    }
+
+    pub(super) async fn commit(&mut self, caller: &mut Caller<'_>, offset: u64, count: u32) -> Result<()> {
+        let inode = self.regular(caller).await?;
+        Status::INVAL.when(offset.checked_add(count.into()).is_none())?;
+        let keys: Vec<OpenKey> = self.client()?.states.lock().of_file(&inode.key()).map(|(key, _)| key.clone()).collect();
+        let open = keys.iter().find_map(|key| self.open_of(&inode, key, WRITE).ok().flatten());
+        let synced = match open {
+            Some(open) => open.sync(caller).await,
+            None => inode.without_open(caller, AccessMask::FILE_ALL).await.map_err(stale)?.sync(caller).await,
+        };
+        self.note_sync(synced).map_err(stale)?;
+        self.out.u64(self.life.verifier.load(Ordering::SeqCst));
+        Ok(())
+    }
+
+    pub(super) async fn set_attributes(&mut self, caller: &mut Caller<'_>, id: StateId, attributes: &Fattr) -> Result<()> {
+        let (inode, (size, mut new)) = (self.inode(caller).await?, attributes.to_set()?);
+        if let Some(size) = size {
+            Status::INVAL.when(inode.file_type() == FileType::Symlink)?;
+            self.open_for(caller, id, WRITE).await?.set_end(caller, size).await.map_err(|error| refused(error, id))?;
+            // The host has set that time, and the open's right to write is enough for it.
+            new.written.take_if(|time| *time == smb_service::posix::NewTime::Now);
+        }
+        inode.set(caller, new).await.map_err(stale)?;
+        self.out.bitmap(attributes.mask);
+        Ok(())
+    }
+}
+
+/// The result of a read or write that has failed. A deny mode refuses one without an open with LOCKED.
+fn refused(error: Error, id: StateId) -> Status {
+    Some(stale(error)).filter(|status| *status != Status::SHARE_DENIED || !id.is_anonymous()).unwrap_or(Status::LOCKED)
+}

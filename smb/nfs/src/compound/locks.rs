@@ -1,0 +1,83 @@
+//! LOCK, LOCKT and LOCKU (RFC 8881, 18.10 to 18.12). The table holds the locks beside those of SMB. A client polls for a lock that is taken.
+
+use bytes::Bytes;
+use lease::{ByteRange, FileKey, LockOwner, NfsOwner, RangeLock};
+use smb_service::Caller;
+
+use super::Compound;
+use crate::decode::Range;
+use crate::state::{READ, StateId, WRITE};
+use crate::status::{Result, Status};
+use crate::xdr::Writer;
+
+fn lock_of(Range { exclusive, offset, length }: Range) -> Result<RangeLock> {
+    let length = if length == u64::MAX { u64::MAX - offset } else { length };
+    Status::INVAL.when(length == 0 || offset.checked_add(length).is_none())?;
+    Ok(RangeLock { range: ByteRange::new(offset, length), exclusive })
+}
+
+impl Compound {
+    pub(super) async fn lock(
+        &mut self,
+        caller: &mut Caller<'_>,
+        range: Range,
+        id: StateId,
+        new_owner: Option<Bytes>,
+    ) -> Result<()> {
+        let (client, inode, lock, id) = (self.client()?, self.regular(caller).await?, lock_of(range)?, self.meant(id, false)?);
+        Status::BAD_STATEID.when(id.is_of_locks() == new_owner.is_some())?;
+        let (file, own) = (inode.key(), new_owner.as_ref().map_or(id, |owner| StateId::of_locks(owner, &inode.key())));
+        {
+            let mut states = client.states.lock();
+            let key = states.check(id, &file)?;
+            let access = states.opens.get(&key).map_or(0, |state| state.modes().0);
+            Status::OPENMODE.when(access & if range.exclusive { WRITE } else { READ } == 0)?;
+            states.add_locks(own, &key)?;
+        }
+        let owner = client.owner(own.lock_owner());
+        if let Err(status) = inode.lock(caller, owner, lock).await.map_err(Status::from) {
+            client.states.lock().free_locks(own, &file, false);
+            if status == Status::DENIED {
+                // If the holder has unlocked meanwhile, the client may try again at once.
+                self.refuse_if_taken(file, owner, lock).await?;
+                return Err(Status::DELAY);
+            }
+            return Err(status);
+        }
+        let id = client.states.lock().advance_locks(own, &file)?;
+        self.tell_state(id)
+    }
+
+    pub(super) async fn test_lock(&mut self, caller: &mut Caller<'_>, range: Range, owner: &[u8]) -> Result<()> {
+        let (client, inode, lock) = (self.client()?, self.regular(caller).await?, lock_of(range)?);
+        // Beside an open, no SMB client caches locks.
+        if client.states.lock().of_file(&inode.key()).next().is_none() {
+            inode.recall_cached_locks(caller).await?;
+        }
+        self.refuse_if_taken(inode.key(), client.owner(StateId::of_locks(owner, &inode.key()).lock_owner()), lock).await
+    }
+
+    /// Fails with DENIED, and appends the lock that is in the way, if there is one.
+    async fn refuse_if_taken(&mut self, file: FileKey, owner: NfsOwner, lock: RangeLock) -> Result<()> {
+        let Some((holder, RangeLock { range, exclusive })) = self.life.service.lock_in_the_way(file, owner, lock).await? else {
+            return Ok(());
+        };
+        let length = if range.offset.saturating_add(range.length) == u64::MAX { u64::MAX } else { range.length };
+        // The table has only hashes of the names of owners.
+        let holder = match holder {
+            LockOwner::Open(open) => open.to_string(),
+            LockOwner::Nfs(holder) => holder.owner.to_string(),
+        };
+        self.out.u64(range.offset).u64(length).u32(if exclusive { 2 } else { 1 }).u64(0).bytes(holder.as_bytes());
+        Err(Status::DENIED)
+    }
+
+    pub(super) async fn unlock(&mut self, range: Range, id: StateId) -> Result<()> {
+        let (client, file, lock, id) = (self.client()?, self.key()?, lock_of(range)?, self.meant(id, false)?);
+        Status::BAD_STATEID.when(!id.is_of_locks())?;
+        client.states.lock().check(id, &file)?;
+        self.life.service.unlock_range(file.clone(), client.owner(id.lock_owner()), lock.range).await?;
+        let id = client.states.lock().advance_locks(id, &file)?;
+        self.tell_state(id)
+    }
+}

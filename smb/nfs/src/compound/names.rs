@@ -1,0 +1,102 @@
+//! The operations that change a folder: CREATE, LINK, REMOVE and RENAME. READLINK is here too.
+
+use smb_service::Caller;
+use smb_service::posix::{Inode, NewAttributes};
+
+use super::Compound;
+use super::listing::not_folder;
+use super::places::{name_of, stale};
+use crate::attributes::{Fattr, SIZE, change, fresh_change};
+use crate::status::{Result, Status};
+use crate::xdr::Writer;
+
+const FOLDER: u32 = 2;
+const SYMLINK: u32 = 5;
+/// PATH_MAX, without the null byte.
+const TARGET_BYTES_MAX: usize = 4095;
+
+/// The change attribute of a folder before an operation.
+pub(super) async fn change_of(caller: &mut Caller<'_>, folder: &Inode) -> Result<u64> {
+    Ok(change(folder.attributes(caller).await.map_err(stale)?.stat.changed))
+}
+
+impl Compound {
+    /// Appends a change_info4. It is not atomic, because other nodes may have changed the folder meanwhile.
+    pub(super) fn tell_change(&mut self, before: u64) {
+        self.out.flag(false).u64(before).u64(fresh_change());
+    }
+
+    pub(super) async fn create(
+        &mut self,
+        caller: &mut Caller<'_>,
+        (kind, target): (u32, &[u8]),
+        name: &[u8],
+        attributes: &Fattr,
+    ) -> Result<()> {
+        let (folder, name) = (self.folder(caller).await.map_err(not_folder)?, name_of(name)?);
+        let ((_, new), before) = (attributes.to_set()?, change_of(caller, &folder).await?);
+        let made = match kind {
+            FOLDER => folder.make_folder(caller, name, new.mode).await?,
+            SYMLINK => {
+                Status::NAMETOOLONG.when(target.len() > TARGET_BYTES_MAX)?;
+                Status::INVAL.when(target.is_empty() || target.contains(&0))?;
+                folder.make_symlink(caller, name, target.to_vec()).await?
+            }
+            // SMB clients could neither see nor delete pipes, sockets and devices.
+            _ => return Err(Status::BADTYPE),
+        };
+        made.set(caller, NewAttributes { mode: None, ..new }).await?;
+        self.tell_change(before);
+        self.out.bitmap(attributes.mask & !SIZE);
+        self.enter(made)
+    }
+
+    pub(super) async fn read_link(&mut self, caller: &mut Caller<'_>) -> Result<()> {
+        self.key().map_err(|status| if status == Status::ISDIR { Status::WRONG_TYPE } else { status })?;
+        let inode = self.inode(caller).await?;
+        self.out.bytes(inode.target().ok_or(Status::WRONG_TYPE)?);
+        Ok(())
+    }
+
+    pub(super) async fn remove(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
+        let folder = self.folder(caller).await.map_err(not_folder)?;
+        let before = change_of(caller, &folder).await?;
+        folder.look_for(caller, &name_of(name)?).await?.ok_or(Status::NOENT)?.remove(caller).await?;
+        self.tell_change(before);
+        Ok(())
+    }
+
+    /// The saved file, and the current one as a folder of the same share.
+    async fn saved_and_folder(&mut self, caller: &mut Caller<'_>) -> Result<(Inode, Inode)> {
+        let share = |of: &Option<super::Current>| {
+            Ok(of.as_ref().ok_or(Status::NOFILEHANDLE)?.export.as_ref().map(|export| export.share.config().share))
+        };
+        let shares: Result<_> = share(&self.saved).and_then(|saved| Ok((saved, share(&self.current)?)));
+        let (from, to) = shares?;
+        Status::XDEV.when(from != to)?;
+        std::mem::swap(&mut self.current, &mut self.saved);
+        let saved = self.inode(caller).await;
+        std::mem::swap(&mut self.current, &mut self.saved);
+        Ok((saved?, self.folder(caller).await.map_err(not_folder)?))
+    }
+
+    pub(super) async fn link(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
+        let (file, folder) = self.saved_and_folder(caller).await?;
+        let before = change_of(caller, &folder).await?;
+        file.link(caller, &folder, name_of(name)?).await?;
+        self.tell_change(before);
+        Ok(())
+    }
+
+    pub(super) async fn rename(&mut self, caller: &mut Caller<'_>, old: &[u8], new: &[u8]) -> Result<()> {
+        let (from, to) = self.saved_and_folder(caller).await?;
+        Status::NOTDIR.when(from.file_type() != to.file_type())?;
+        let (old, new, before) = (name_of(old)?, name_of(new)?, [change_of(caller, &from).await?, change_of(caller, &to).await?]);
+        let moved = from.look_for(caller, &old).await?.ok_or(Status::NOENT)?;
+        let has_changed = moved.rename(caller, &to, new).await?;
+        for before in before {
+            self.out.flag(false).u64(before).u64(if has_changed { fresh_change() } else { before });
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,262 @@
+//! OPEN, OPEN_DOWNGRADE and CLOSE, and the operations on stateids alone (RFC 8881, 18.2, 18.16, 18.18, 18.38, 18.48).
+
+use std::sync::Arc;
+
+use lease::ByteRange;
+use smb_service::posix::{FileType, Inode, NewAttributes, OpenRequest};
+use smb_service::{AccessMask, Caller, CreateAction, Error, FileError, Open, PosixOpen, ShareAccess};
+
+use super::Compound;
+use super::names::change_of;
+use super::places::{name_of, regular};
+use crate::attributes::{SIZE, fresh_change};
+use crate::client::Client;
+use crate::decode::{self, Creation};
+use crate::life;
+use crate::state::{OpenKey, Other, Part, READ, StateId, WRITE, open_key};
+use crate::status::{Result, Status};
+use crate::xdr::Writer;
+
+/// The bits of share_access that say which delegation the client wants.
+const WANTS: u32 = 0x3_ff00;
+/// OPEN4_RESULT_LOCKTYPE_POSIX.
+const POSIX_LOCKS: u32 = 4;
+
+/// The access and the deny mode of a request.
+fn modes(access: u32, deny: u32) -> Result<(u32, u32)> {
+    let access = access & !WANTS;
+    Status::INVAL.when(access == 0 || (access | deny) > (READ | WRITE)).map(|()| (access, deny))
+}
+
+fn part(open: Arc<Open>, other: Other, (access, deny): (u32, u32)) -> Part {
+    Part { id: open.id, other, access, deny, share: open.share.config().share.get(), open: Some(open) }
+}
+
+impl Compound {
+    /// The stateid that the client means. CLOSE and OPEN_DOWNGRADE check the sequence number of the current one, and the others do not.
+    pub(super) fn meant(&mut self, id: StateId, exact: bool) -> Result<StateId> {
+        if id != StateId::CURRENT {
+            return Ok(id);
+        }
+        let current = self.current()?.state.ok_or(Status::BAD_STATEID)?;
+        Ok(if exact { current } else { StateId { number: 0, ..current } })
+    }
+
+    /// Appends the stateid that an operation returns.
+    pub(super) fn tell_state(&mut self, id: StateId) -> Result<()> {
+        id.encode(&mut self.out);
+        self.current().map(|current| current.state = Some(id))
+    }
+
+    fn request(&self, client: &Client, (other, number): (Other, u8), (access, deny): (u32, u32)) -> OpenRequest {
+        let lasting = Some((client.id.name_of_open(&other, number), self.life.config.lease_time));
+        let share_access = ShareAccess::from_bits_retain(!deny & (READ | WRITE)) | ShareAccess::DELETE;
+        OpenRequest { access: Part::rights(access), share_access, posix: PosixOpen { lasting, ..PosixOpen::default() } }
+    }
+
+    pub(super) async fn open(&mut self, caller: &mut Caller<'_>, asked: decode::Open) -> Result<()> {
+        let (client, wanted) = (self.client()?, modes(asked.access, asked.deny)?);
+        let (size, new) = asked.create.as_ref().map(|how| how.attributes.to_set()).transpose()?.unwrap_or_default();
+        // The client must learn of an open that the table has granted.
+        self.check_length(64)?;
+        let (mut before, mut created) = (None, None);
+        let inode = if let Some(name) = &asked.name {
+            let (folder, name) = (self.folder(caller).await?, name_of(name)?);
+            match (folder.look_for(caller, &name).await?, &asked.create) {
+                (Some(found), None | Some(Creation { guarded: false, .. })) => regular(found)?.record(caller).await?,
+                (None, None) => return Err(Status::NOENT),
+                (Some(found), Some(how)) if how.verifier.is_none() || found.file_type() != FileType::File => {
+                    return Err(Status::EXIST);
+                }
+                (_, Some(how)) => {
+                    before = Some(change_of(caller, &folder).await?);
+                    let name_of_open = client.states.lock().next_name(client.id, &asked.owner, None);
+                    let mut request = self.request(&client, name_of_open, wanted);
+                    // Another client may choose the same verifier.
+                    let verifier =
+                        how.verifier.map(|verifier| (u128::from(client.id.0 >> 8) << 64 | u128::from(verifier)).to_be_bytes());
+                    (request.posix.mode, request.posix.verifier) = (new.mode, verifier);
+                    let made = folder.create(caller, &name, how.guarded, request).await?;
+                    let inode = made.open.inode_in(&folder.share).ok_or(Status::DELAY);
+                    created = Some((part(made.open, name_of_open.0, wanted), made.action == CreateAction::Created || how.guarded));
+                    inode?
+                }
+            }
+        } else {
+            Status::INVAL.when(asked.create.is_some())?;
+            self.regular(caller).await?
+        };
+        let is_new = created.as_ref().is_some_and(|(_, is_new)| *is_new);
+        let part = match created {
+            Some((part, _)) => Some(part),
+            None => self.further_part(caller, &inode, &asked.owner, wanted).await?,
+        };
+        // An OPEN changes a file that was there only by emptying it.
+        let (size, new) = if is_new {
+            (size.filter(|size| *size > 0), NewAttributes { mode: None, ..new })
+        } else {
+            (size.filter(|size| *size == 0), NewAttributes::default())
+        };
+        if let Err(status) = prepare(caller, &inode, part.as_ref(), (size, new)).await {
+            return close_all(caller, part.into_iter().collect()).await.and(Err(status));
+        }
+        let id = match part {
+            Some(part) => client.states.lock().add(inode.key(), part).advance(),
+            None => client.states.lock().opens.get_mut(&open_key(inode.key(), &asked.owner)).ok_or(Status::DELAY)?.advance(),
+        };
+        self.enter(inode)?;
+        self.tell_state(id)?;
+        self.tell_opened(
+            &asked,
+            before,
+            if is_new {
+                u128::MAX
+            } else if size.is_some() {
+                SIZE
+            } else {
+                0
+            },
+        );
+        Ok(())
+    }
+
+    /// Appends the results behind the stateid. `set` limits the attributes that count as set.
+    fn tell_opened(&mut self, asked: &decode::Open, before: Option<u64>, set: u128) {
+        self.out.flag(false).u64(before.unwrap_or(0)).u64(before.map_or(0, |_| fresh_change()));
+        self.out.u32(POSIX_LOCKS).bitmap(asked.create.as_ref().map_or(0, |how| how.attributes.mask & set));
+        // No delegation. A client that has said what it wants is told why: it wants none, has cancelled its wish, or the server has none.
+        match asked.access & 0xff00 {
+            0 => self.out.u32(0),
+            0x400 => self.out.u32(3).u32(0),
+            0x500 => self.out.u32(3).u32(7),
+            _ => self.out.u32(3).u32(3),
+        };
+    }
+
+    /// Opens a file in the table, unless its owner has it open with these modes already.
+    async fn further_part(
+        &self,
+        caller: &mut Caller<'_>,
+        inode: &Inode,
+        owner: &[u8],
+        (access, deny): (u32, u32),
+    ) -> Result<Option<Part>> {
+        let (client, key) = (self.client()?, open_key(inode.key(), owner));
+        if access & WRITE != 0 {
+            inode.check_writable(&caller.token)?;
+        }
+        let held = client.states.lock().opens.get(&key).filter(|state| state.number.is_some()).map(crate::state::OpenState::modes);
+        if held.is_some_and(|held| held == (held.0 | access, held.1 | deny))
+            && inode.rights(caller).await?.contains(Part::rights(access))
+        {
+            return Ok(None);
+        }
+        let name = client.states.lock().next_name(client.id, owner, Some(&key.0));
+        let request = self.request(&client, name, (access, deny));
+        let open = match inode.open(caller, request).await {
+            // A client has to read a program in order to run it.
+            Err(Error::File(FileError::AccessDenied))
+                if access == READ && inode.rights(caller).await?.contains(AccessMask::EXECUTE) =>
+            {
+                inode.open(caller, OpenRequest { access: AccessMask::EXECUTE, ..request }).await
+            }
+            opened => opened,
+        };
+        Ok(Some(part(open?, name.0, (access, deny))))
+    }
+
+    /// The open state that a stateid of an open names.
+    fn open_state(&mut self, id: StateId) -> Result<OpenKey> {
+        let (id, file) = (
+            self.meant(id, true)?,
+            self.key().map_err(|status| if status == Status::ISDIR { Status::BAD_STATEID } else { status })?,
+        );
+        Status::BAD_STATEID.when(id.is_of_locks())?;
+        self.client()?.states.lock().check(id, &file)
+    }
+
+    pub(super) async fn downgrade(&mut self, caller: &mut Caller<'_>, id: StateId, (access, deny): (u32, u32)) -> Result<()> {
+        let (client, key, wanted) = (self.client()?, self.open_state(id)?, modes(access, deny)?);
+        let mut state = client.states.lock().opens.get(&key).cloned().ok_or(Status::BAD_STATEID)?;
+        let (held, fits) = (state.modes(), |part: &Part| (part.access | wanted.0, part.deny | wanted.1) == wanted);
+        Status::INVAL.when(held != (held.0 | wanted.0, held.1 | wanted.1))?;
+        state.parts.retain(fits);
+        let mut is_covered = state.modes() == wanted && state.parts.iter().any(|part| part.other == state.other);
+        if !is_covered {
+            let name = (state.other, client.states.lock().next_part());
+            match self.inode(caller).await?.open(caller, self.request(&client, name, wanted)).await.map_err(Status::from) {
+                Ok(open) => {
+                    client.states.lock().add(key.0.clone(), part(open, name.0, wanted));
+                    is_covered = true;
+                }
+                // The file is deleted, its permissions have changed, or the owner's own deny mode is in the way. The wider open stays until CLOSE.
+                Err(Status::NOENT | Status::ACCESS | Status::SHARE_DENIED) => {}
+                Err(status) => return Err(status),
+            }
+        }
+        let gone = client.states.lock().take_parts(&key, |part| is_covered && !fits(part));
+        let id = client.states.lock().opens.get_mut(&key).ok_or(Status::BAD_STATEID)?.advance();
+        close_all(caller, gone).await.and_then(|()| self.tell_state(id))
+    }
+
+    pub(super) async fn close(&mut self, caller: &mut Caller<'_>, id: StateId) -> Result<()> {
+        let (client, key) = (self.client()?, self.open_state(id)?);
+        // The table frees the locks with the client's last open of the file.
+        let is_last = client.states.lock().of_file(&key.0).count() == 1;
+        let locks = if is_last { Vec::new() } else { client.states.lock().locks_under(&key) };
+        for id in locks {
+            self.life.service.unlock_range(key.0.clone(), client.owner(id.lock_owner()), ByteRange::new(0, u64::MAX)).await?;
+        }
+        let parts = client.states.lock().take_parts(&key, |_| true);
+        // The descriptor has to be closed before the reply, because a network file system reports failed writes then.
+        self.current()?.inode = None;
+        close_all(caller, parts).await?;
+        StateId::INVALID.encode(&mut self.out);
+        self.current().map(|current| current.state = None)
+    }
+
+    pub(super) fn test_states(&mut self, ids: &[StateId]) -> Result<()> {
+        let client = self.client()?;
+        let mut states = client.states.lock();
+        self.out.count(ids.len());
+        for id in ids {
+            self.out.u32(states.file_of(*id).and_then(|file| states.check(*id, &file)).err().unwrap_or(Status::OK).0);
+        }
+        Ok(())
+    }
+
+    pub(super) async fn free_state(&mut self, id: StateId) -> Result<()> {
+        let (client, id) = (self.client()?, self.meant(id, false)?);
+        let file = client.states.lock().file_of(id)?;
+        client.states.lock().check(id, &file)?;
+        Status::LOCKS_HELD
+            .when(!id.is_of_locks() || self.life.service.has_locks(file.clone(), client.owner(id.lock_owner())).await?)?;
+        client.states.lock().free_locks(id, &file, true);
+        Ok(())
+    }
+}
+
+/// Sets the attributes that an OPEN brings.
+async fn prepare(
+    caller: &mut Caller<'_>,
+    inode: &Inode,
+    part: Option<&Part>,
+    (size, new): (Option<u64>, NewAttributes),
+) -> Result<()> {
+    if let Some(size) = size {
+        match part.filter(|part| part.access & WRITE != 0).and_then(|part| part.open.as_ref()) {
+            Some(open) => open.set_end(caller, size).await?,
+            None => inode.without_open(caller, AccessMask::WRITE_DATA).await?.set_end(caller, size).await?,
+        }
+    }
+    Ok(inode.set(caller, new).await?)
+}
+
+/// Closes every one of the opens, and returns the first error.
+async fn close_all(caller: &mut Caller<'_>, parts: Vec<Part>) -> Result<()> {
+    let mut closed = Ok(());
+    for part in parts {
+        closed = closed.and(life::close(caller, part).await);
+    }
+    Ok(closed?)
+}

@@ -1,0 +1,260 @@
+//! The current file of a COMPOUND: sets it, looks names up from it, and reads its attributes. Above the shares lies a folder that lists them.
+
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use lease::{FileId, FileKey};
+use smb_logon::domain::Query;
+use smb_logon::sid::ADMINISTRATORS;
+use smb_logon::unix::{NOBODY, UnixId};
+use smb_logon::{Accounts, Sid, Token};
+use smb_service::posix::{FileType, Inode, InodeAttributes};
+use smb_service::{AccessMask, Attributes, Caller, Error, FileError, Kind, Name, Share, ShareSpec, Stat};
+
+use super::Compound;
+use crate::attributes::{Fattr, READ_ERROR, SPACE, Source, WRITE_ONLY};
+use crate::decode::Place;
+use crate::handle::FileHandle;
+use crate::onc::AUTH_SYS;
+use crate::state::StateId;
+use crate::status::{Result, Status};
+use crate::xdr::Writer;
+
+/// The bits of ACCESS.
+const READ: u32 = 1;
+const LOOKUP: u32 = 2;
+const MODIFY_AND_EXTEND: u32 = 4 | 8;
+const DELETE: u32 = 0x10;
+const EXECUTE: u32 = 0x20;
+
+/// A share, and the user as whom the request acts on it.
+#[derive(Debug, Clone)]
+pub(super) struct Export {
+    pub(super) share: Arc<Share>,
+    pub(super) token: Arc<Token>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Current {
+    pub(super) handle: FileHandle,
+    /// None for the folder of all shares.
+    pub(super) export: Option<Export>,
+    /// None until an operation needs it.
+    pub(super) inode: Option<Inode>,
+    /// The stateid that the last operation on it has returned.
+    pub(super) state: Option<StateId>,
+}
+
+const ROOT: Current = Current { handle: FileHandle::Root, export: None, inode: None, state: None };
+
+pub(super) fn name_of(bytes: &[u8]) -> Result<Name> {
+    Status::INVAL.when(bytes.is_empty())?;
+    Ok(Name::exact(bytes)?)
+}
+
+/// A file that is gone has a stale handle.
+pub(super) fn stale(error: Error) -> Status {
+    if matches!(error, Error::File(FileError::NotFound | FileError::PathNotFound)) { Status::STALE } else { error.into() }
+}
+
+impl Compound {
+    pub(super) async fn at_place(&mut self, caller: &mut Caller<'_>, operation: Place) -> Result<()> {
+        match operation {
+            Place::PutRoot => self.current = Some(ROOT),
+            Place::Put(bytes) => {
+                let handle = FileHandle::decode(&bytes)?;
+                let export = if let FileHandle::File { share, .. } = handle { Some(self.export(share)?) } else { None };
+                self.current = Some(Current { handle, export, ..ROOT });
+            }
+            Place::Get => {
+                let handle = self.current()?.handle.encode();
+                self.out.bytes(&handle);
+            }
+            Place::Save => self.saved = Some(self.current()?.clone()),
+            Place::Restore => self.current = Some(self.saved.clone().ok_or(Status::NOFILEHANDLE)?),
+            Place::Lookup(name) => self.lookup(caller, &name).await?,
+            Place::LookupParent => self.lookup_parent(caller).await?,
+            Place::SecurityInfo(name) => {
+                self.lookup(caller, &name).await?;
+                self.tell_flavors()?;
+            }
+            Place::SecurityInfoNoName { parent } => {
+                if parent {
+                    self.lookup_parent(caller).await?;
+                }
+                self.tell_flavors()?;
+            }
+            Place::Access(asked) => self.access(caller, asked).await?,
+            Place::GetAttributes(wanted) => self.source(caller, wanted).await?.encode(wanted, &mut self.out),
+            Place::Verify { attributes, same } => self.verify(caller, &attributes, same).await?,
+            Place::ReadDir { cookie, bytes_max, wanted } => self.read_dir(caller, cookie, bytes_max as usize, wanted).await?,
+        }
+        Ok(())
+    }
+
+    pub(super) fn current(&mut self) -> Result<&mut Current> {
+        self.current.as_mut().ok_or(Status::NOFILEHANDLE)
+    }
+
+    /// A share, if it is exported to this client now.
+    pub(super) fn export(&self, id: u64) -> Result<Export> {
+        let slot = self.life.service.shares.with_id(id).ok_or(Status::STALE)?;
+        Status::ACCESS.when(!slot.config().exports_to(self.peer.client.ip()))?;
+        // The client waits for storage that is away, as it would for the server.
+        let served = slot.served_now().ok_or(Status::DELAY)?;
+        let accounts = Accounts { names: &self.life.config.names, users: &self.life.config.users, domain: None };
+        self.client()?.shares.lock().insert(id);
+        Ok(Export { share: served.for_posix(accounts).ok_or(Status::ACCESS)?, token: Arc::new(self.token(&slot.config())) })
+    }
+
+    /// The user with the ids that the client claims. The accounts that have these ids add their SIDs, for access lists.
+    fn token(&self, share: &ShareSpec) -> Token {
+        let (users, squashed) = (&self.life.config.users, |id: u32| if id == 0 && share.nfs_root_squash { NOBODY } else { id });
+        let gids = self.credential.gids.iter().map(|gid| UnixId::Group(squashed(*gid)));
+        let ids: Vec<UnixId> = [UnixId::User(squashed(self.credential.uid))].into_iter().chain(gids).collect();
+        let account = |id: &UnixId| users.account(&Query::Sid(id.sid()));
+        let user = account(&ids[0]);
+        let own = user.as_ref().and_then(|(name, ..)| users.known(name));
+        let token = own.unwrap_or_else(|| Token::of_user(user.map_or_else(|| ids[0].sid(), |(_, sid, _)| sid), &[]));
+        let administrators = Sid::decode(&ADMINISTRATORS).filter(|_| ids[0] == UnixId::User(0));
+        let groups = ids[1..].iter().filter_map(account).map(|(_, sid, _)| sid).chain(administrators);
+        groups.fold(token.with_ids(&ids), |token, group| token.with_group(&group))
+    }
+
+    /// The current file's key in the table.
+    pub(super) fn key(&mut self) -> Result<FileKey> {
+        let Current { handle: FileHandle::File { id, .. }, export: Some(export), .. } = self.current()? else {
+            return Err(Status::ISDIR);
+        };
+        Ok(FileKey { volume: export.share.config().volume, file: *id, stream: None })
+    }
+
+    /// The current file. Nothing can be changed in the folder of all shares.
+    pub(super) async fn inode(&mut self, caller: &mut Caller<'_>) -> Result<Inode> {
+        let Current { export, inode, .. } = self.current()?.clone();
+        if let Some(inode) = inode {
+            return Ok(inode);
+        }
+        let (share, key) = (export.ok_or(Status::ROFS)?.share, self.key()?);
+        // An open spares the search, and keeps a file that has been deleted.
+        let of_open = self
+            .client()?
+            .states
+            .lock()
+            .of_file(&key)
+            .flat_map(|(_, state)| &state.parts)
+            .find_map(|part| part.open.as_ref()?.inode_in(&share));
+        let inode = match of_open {
+            Some(inode) => inode,
+            None => share.inode(caller, key.file).await.map_err(stale)?,
+        };
+        Ok(self.current()?.inode.insert(inode).clone())
+    }
+
+    /// The current file, which has to be a folder.
+    pub(super) async fn folder(&mut self, caller: &mut Caller<'_>) -> Result<Inode> {
+        let inode = self.inode(caller).await?;
+        match inode.file_type() {
+            FileType::Folder => Ok(inode),
+            FileType::File => Err(Status::NOTDIR),
+            FileType::Symlink => Err(Status::SYMLINK),
+        }
+    }
+
+    /// The current file, which has to be a regular one.
+    pub(super) async fn regular(&mut self, caller: &mut Caller<'_>) -> Result<Inode> {
+        self.key()?;
+        regular(self.inode(caller).await?)
+    }
+
+    /// Makes a file of the current share the current one.
+    pub(super) fn enter(&mut self, inode: Inode) -> Result<()> {
+        let (current, handle) = (self.current()?, FileHandle::File { share: inode.share.config().share.get(), id: inode.id() });
+        (current.handle, current.inode, current.state) = (handle, Some(inode), None);
+        Ok(())
+    }
+
+    async fn lookup(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
+        if self.current()?.handle != FileHandle::Root {
+            let found = self.folder(caller).await?.lookup(caller, name_of(name)?).await?;
+            return self.enter(found);
+        }
+        let slot = self.life.service.shares.named(&name_of(name)?.host_text());
+        let slot = slot.filter(|slot| slot.config().exports_to(self.peer.client.ip())).ok_or(Status::NOENT)?;
+        let export = self.export(slot.config().share.get())?;
+        let top = export.share.top_inode(caller).await?;
+        self.current()?.export = Some(export);
+        self.enter(top)
+    }
+
+    async fn lookup_parent(&mut self, caller: &mut Caller<'_>) -> Result<()> {
+        Status::NOENT.when(self.current()?.handle == FileHandle::Root)?;
+        match self.folder(caller).await?.parent(caller).await? {
+            Some(parent) => self.enter(parent)?,
+            None => self.current = Some(ROOT),
+        }
+        Ok(())
+    }
+
+    /// The answer to SECINFO, which uses up the current handle.
+    fn tell_flavors(&mut self) -> Result<()> {
+        self.current.take().ok_or(Status::NOFILEHANDLE)?;
+        self.out.count(1).u32(AUTH_SYS);
+        Ok(())
+    }
+
+    async fn access(&mut self, caller: &mut Caller<'_>, asked: u32) -> Result<()> {
+        let (rights, is_folder) = if self.current()?.handle == FileHandle::Root {
+            (AccessMask::READ_DATA | AccessMask::EXECUTE, true)
+        } else {
+            let inode = self.inode(caller).await?;
+            (inode.rights(caller).await.map_err(stale)?, inode.file_type() == FileType::Folder)
+        };
+        let needs = [
+            (READ, AccessMask::READ_DATA),
+            (MODIFY_AND_EXTEND, AccessMask::WRITE_DATA),
+            (DELETE, AccessMask::DELETE_CHILD),
+            (LOOKUP | EXECUTE, AccessMask::EXECUTE),
+        ];
+        let supported = asked & (READ | MODIFY_AND_EXTEND | if is_folder { LOOKUP | DELETE } else { EXECUTE });
+        let allowed: u32 = needs.into_iter().filter(|(_, need)| rights.contains(*need)).map(|(bits, _)| bits).sum();
+        self.out.u32(supported).u32(supported & allowed);
+        Ok(())
+    }
+
+    /// The attributes of the current file.
+    pub(super) async fn source(&mut self, caller: &mut Caller<'_>, wanted: u128) -> Result<Source> {
+        let (handle, lease_time) = (self.current()?.handle, self.life.config.lease_time);
+        Status::INVAL.when(wanted & WRITE_ONLY != 0)?;
+        if handle == FileHandle::Root {
+            return Ok(Source { handle, file: of_root(), space: None, lease_time });
+        }
+        let inode = self.inode(caller).await?;
+        let space = if wanted & SPACE == 0 { None } else { Some(inode.share.space(caller).await?.0) };
+        Ok(Source { handle, file: inode.attributes(caller).await.map_err(stale)?, space, lease_time })
+    }
+
+    async fn verify(&mut self, caller: &mut Caller<'_>, sent: &Fattr, same: bool) -> Result<()> {
+        let (source, mut own) = (self.source(caller, sent.mask).await?, Vec::new());
+        sent.check_supported()?;
+        Status::INVAL.when(sent.mask & READ_ERROR != 0)?;
+        source.values(sent.mask, &mut own);
+        if same { Status::NOT_SAME.when(own != sent.values) } else { Status::SAME.when(own == sent.values) }
+    }
+}
+
+pub(super) fn regular(inode: Inode) -> Result<Inode> {
+    match inode.file_type() {
+        FileType::File => Ok(inode),
+        FileType::Folder => Err(Status::ISDIR),
+        FileType::Symlink => Err(Status::SYMLINK),
+    }
+}
+
+/// The folder of all shares always counts as changed, so that clients see a new share at once.
+fn of_root() -> InodeAttributes {
+    let (created, accessed, written, changed) = (UNIX_EPOCH, UNIX_EPOCH, UNIX_EPOCH, SystemTime::now());
+    let (kind, attributes) = (Kind::Directory, Attributes::DIRECTORY);
+    let stat = Stat { kind, size: 0, allocated: 0, links: 1, created, accessed, written, changed, ea_bytes: 0, attributes };
+    InodeAttributes { id: FileId::default(), file_type: FileType::Folder, uid: 0, gid: 0, mode: 0o555, stat }
+}

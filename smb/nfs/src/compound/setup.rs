@@ -1,0 +1,159 @@
+//! Registers clients, and makes and ends their sessions (RFC 8881, 18.34 to 18.37, 18.50).
+
+use std::sync::Arc;
+
+use super::Compound;
+use crate::client::{Client, ClientId, Principal};
+use crate::decode::Setup;
+use crate::session::{Channel, Session, Slots};
+use crate::status::{Result, Status};
+use crate::xdr::Writer;
+
+/// The flags of EXCHANGE_ID that a client may set.
+const ASKED_FLAGS: u32 = 0x4007_0103;
+const UPDATE_CONFIRMED: u32 = 0x4000_0000;
+const USE_NON_PNFS: u32 = 0x0001_0000;
+const CONFIRMED: u32 = 0x8000_0000;
+const SESSIONS_PER_CLIENT_MAX: usize = 16;
+
+impl Compound {
+    pub(super) async fn set_up(&mut self, setup: Setup, is_last: bool) -> Result<()> {
+        match setup {
+            Setup::ExchangeId { verifier, owner, flags } => self.exchange_id(verifier, &owner, flags).await,
+            Setup::CreateSession { client, number, flags, fore, back } => {
+                Status::INVAL.when(flags > 7)?;
+                self.create_session(ClientId(client), number, (fore, back)).await
+            }
+            Setup::BindConnection { session, direction } => {
+                Status::NOT_ONLY_OP.when(self.session.is_some())?;
+                self.session_named(&session)?;
+                // The server has no back channel, so it refuses a connection for that alone.
+                Status::INVAL.when(![1, 3, 7].contains(&direction))?;
+                self.bind(session);
+                self.out.fixed(&session).u32(if direction == 1 { 1 } else { 3 }).flag(false);
+                Ok(())
+            }
+            Setup::DestroySession(id) => {
+                self.session_named(&id)?;
+                Status::NOT_ONLY_OP.when(!is_last && self.session.as_ref().is_some_and(|(own, _)| own.id == id))?;
+                Status::CONN_NOT_BOUND_TO_SESSION.when(!self.peer.sessions.lock().contains(&id))?;
+                self.life.sessions.lock().remove(&id);
+                Ok(())
+            }
+            Setup::DestroyClient(id) => {
+                let client = self.life.clients.lock().get(&ClientId(id)).cloned();
+                let client =
+                    client.filter(|client| client.principal.address == self.peer.client.ip()).ok_or(Status::STALE_CLIENTID)?;
+                Status::CLIENTID_BUSY.when(self.has_state(&client))?;
+                self.life.end(&client).await;
+                Ok(())
+            }
+        }
+    }
+
+    fn principal(&self) -> Principal {
+        Principal { uid: self.credential.uid, address: self.peer.client.ip() }
+    }
+
+    fn has_state(&self, client: &Arc<Client>) -> bool {
+        !self.life.sessions_of(client).is_empty() || !client.states.lock().opens.is_empty()
+    }
+
+    fn namesakes(&self, id: ClientId) -> Vec<Arc<Client>> {
+        self.life.clients.lock().range(id.of_same_name()).map(|(_, client)| Arc::clone(client)).collect()
+    }
+
+    async fn exchange_id(&mut self, verifier: u64, name: &[u8], flags: u32) -> Result<()> {
+        Status::INVAL.when(flags & !ASKED_FLAGS != 0)?;
+        if !self.life.service.has_lasting_opens() {
+            tracing::warn!(client = %self.peer.client, "an NFS client has to wait until the cluster follows rule level {}", lease::LASTING_SINCE);
+            return Err(Status::DELAY);
+        }
+        let (id, principal) = (ClientId::new(name, self.peer.server, verifier), self.principal());
+        let known = self.namesakes(id);
+        let confirmed = known.iter().find(|client| client.session().is_some());
+        let is_same = |client: &&Arc<Client>| client.principal == principal && client.has_verifier(verifier, id);
+        if flags & UPDATE_CONFIRMED != 0 {
+            let client = confirmed.ok_or(Status::NOENT)?;
+            Status::NOT_SAME.when(!client.has_verifier(verifier, id))?;
+            Status::PERM.when(client.principal != principal)?;
+        }
+        let client = if let Some(client) = confirmed.filter(is_same) {
+            Arc::clone(client)
+        } else {
+            if let Some(other) = confirmed.filter(|client| client.principal != principal) {
+                Status::CLID_INUSE.when(self.has_state(other))?;
+                self.life.end(other).await;
+            }
+            known.iter().filter(|client| client.session().is_none()).for_each(|unconfirmed| self.life.forget(unconfirmed));
+            let free = (id.0..=id.0 | 0xff).map(ClientId).find(|id| known.iter().all(|client| client.id != *id));
+            self.life.register(Client::new(free.unwrap_or(id), Some(verifier), principal, self.peer.server))?
+        };
+        let next = client.created.lock().await.as_ref().map_or(1, |(number, _)| number.wrapping_add(1));
+        let flags = USE_NON_PNFS | if client.session().is_some() { CONFIRMED } else { 0 };
+        // Clients share state between addresses with the same server owner, and these two may be on different nodes tomorrow.
+        let (scope, owner) = (&self.life.config.cluster, format!("{} {}", self.life.config.cluster, self.peer.server));
+        self.out.u64(client.id.0).u32(next).u32(flags).u32(0).u64(0).bytes(owner.as_bytes()).bytes(scope.as_bytes()).count(0);
+        Ok(())
+    }
+
+    /// The client with this id. One that this node does not know, or that has used another node since, gets a record that is yet to be confirmed.
+    async fn client_with(&self, id: ClientId) -> Result<Arc<Client>> {
+        let known = self.life.clients.lock().get(&id).cloned();
+        if let Some(client) = known {
+            let Some(session) = client.session() else { return Ok(client) };
+            let held = self.life.service.holdings(id.in_table().guid(), id.names_of_opens(), Some(session)).await?;
+            if held.has_session && held.opens.iter().all(|open| open.session == Some(session)) {
+                return Ok(client);
+            }
+            self.life.detach(&client).await;
+        }
+        self.life.register(Client::new(id, None, self.principal(), self.peer.server))
+    }
+
+    async fn create_session(&mut self, id: ClientId, number: u32, (fore, back): (Channel, Channel)) -> Result<()> {
+        let client = self.client_with(id).await?;
+        let (mut created, is_confirmed) = (client.created.lock().await, client.session().is_some());
+        let is_own = client.principal.address == self.peer.client.ip() && (is_confirmed || client.principal == self.principal());
+        Status::CLID_INUSE.when(!is_own)?;
+        match &*created {
+            Some((last, reply)) if *last == number => {
+                self.out.extend(reply);
+                return Ok(());
+            }
+            Some((last, _)) => Status::SEQ_MISORDERED.when(number != last.wrapping_add(1))?,
+            // Only the former node knows the number of a client that it has registered.
+            None => Status::SEQ_MISORDERED.when(number != 1 && client.verifier.is_some())?,
+        }
+        let (limits, back) = (fore.granted()?, back.granted()?);
+        Status::NOSPC.when(self.life.sessions_of(&client).len() >= SESSIONS_PER_CLIENT_MAX)?;
+        if !is_confirmed {
+            self.confirm(&client).await?;
+        }
+        let session = Session { id: rand::random(), client: Arc::clone(&client), limits, slots: Slots::new(limits.slots) };
+        let (id, mut reply) = (session.id, Vec::new());
+        reply.fixed(&id).u32(number).u32(0);
+        limits.encode(&mut reply);
+        back.encode(&mut reply);
+        self.out.extend(&created.insert((number, reply)).1);
+        self.life.sessions.lock().insert(id, Arc::new(session));
+        self.bind(id);
+        client.renew();
+        Ok(())
+    }
+
+    /// Gives a client its session in the table. Its records from before a restart end.
+    async fn confirm(&self, client: &Arc<Client>) -> Result<()> {
+        let others: Vec<_> = self.namesakes(client.id).into_iter().filter(|other| !Arc::ptr_eq(other, client)).collect();
+        // An id that a later registration has replaced must not take that one's opens.
+        let is_outdated = client.verifier.is_none() && !others.is_empty();
+        for other in others.iter().filter(|_| !is_outdated) {
+            self.life.end(other).await;
+        }
+        if is_outdated || !client.confirm(&self.life.service).await? {
+            self.life.forget(client);
+            return Err(Status::STALE_CLIENTID);
+        }
+        Ok(())
+    }
+}

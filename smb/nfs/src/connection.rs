@@ -1,0 +1,124 @@
+//! One TCP connection: reads records (RFC 5531, 11), and answers each in a task of its own.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::sync::{Mutex, Semaphore};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use crate::compound::{self, Peer};
+use crate::life::Life;
+use crate::onc::{self, Call};
+use crate::session::{RECORD_BYTES_MAX, SLOTS_MAX};
+use crate::xdr::{Reader, Writer, word};
+
+const LAST_FRAGMENT: u32 = 1 << 31;
+/// The longest record of a machine that no share admits. It only gets a refusal.
+const STRANGER_BYTES_MAX: usize = 4096;
+/// How long a client may take to read a reply, and a machine that no share admits to send a request.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Serves a connection until it ends, its address is `leaving`, or the life has `ended`. Returns the step that closes the socket.
+pub(crate) async fn serve(
+    stream: TcpStream,
+    life: &Arc<Life>,
+    (leaving, ended): (CancellationToken, CancellationToken),
+) -> impl FnOnce() + use<> {
+    let canonical = |end: SocketAddr| SocketAddr::new(end.ip().to_canonical(), end.port());
+    let ends = stream.set_nodelay(true).and_then(|()| Ok((canonical(stream.peer_addr()?), canonical(stream.local_addr()?))));
+    let (read, write) = stream.into_split();
+    let (write, stop) = (Arc::new(Mutex::new(write)), ended.child_token());
+    if let Ok((client, server)) = ends {
+        let (peer, under_way) = (Arc::new(Peer::new(client, server.ip())), Arc::new(Semaphore::new(SLOTS_MAX as usize)));
+        tokio::select! {
+            Err(error) = answer_all(BufReader::new(read), &write, (life, &peer), (&under_way, &stop)) => {
+                tracing::debug!(%client, %error, "an NFS connection has ended");
+            }
+            () = leaving.cancelled() => {}
+            () = stop.cancelled() => {}
+        }
+        if leaving.is_cancelled() {
+            // The replies that are under way spare the client from repeating requests at a node that has no reply cache.
+            peer.hurry.cancel();
+            drop(under_way.acquire_many(SLOTS_MAX).await);
+            life.detach_from(server.ip()).await;
+        }
+    }
+    // Requests that are still under way keep the socket until they end.
+    move || drop(write)
+}
+
+async fn answer_all(
+    mut read: BufReader<OwnedReadHalf>,
+    write: &Arc<Mutex<OwnedWriteHalf>>,
+    (life, peer): (&Arc<Life>, &Arc<Peer>),
+    (under_way, stop): (&Arc<Semaphore>, &CancellationToken),
+) -> io::Result<()> {
+    // Each operation checks the address again, for its own share.
+    let refusal = peer.refusal(life);
+    if let Some(why) = refusal {
+        tracing::info!(client = %peer.client, "refusing an NFS client: {why}");
+    }
+    let (most, silence_max) =
+        if refusal.is_some() { (STRANGER_BYTES_MAX, PATIENCE) } else { (RECORD_BYTES_MAX as usize, life.config.lease_time * 2) };
+    loop {
+        let turn = Arc::clone(under_way).acquire_owned().await.map_err(io::Error::other)?;
+        let record = timeout(silence_max, read_record(&mut read, most)).await??;
+        let (length, mut reader) = (record.len(), Reader::new(record));
+        let call = Call::decode(&mut reader).ok_or(io::ErrorKind::InvalidData)?;
+        if let (Ok(call), Some(why)) = (&call, refusal) {
+            send(write, onc::refusal(call.xid)).await?;
+            return Err(io::Error::other(why));
+        }
+        let (write, life, peer, stop) = (Arc::clone(write), Arc::clone(life), Arc::clone(peer), stop.clone());
+        // The task outlives the connection, so that the client finds the reply in its slot.
+        tokio::spawn(async move {
+            let reply = match call {
+                Ok(call) => Box::pin(compound::run(life, peer, call, (reader, length))).await,
+                Err(reply) => reply,
+            };
+            if send(&write, reply).await.is_err() {
+                stop.cancel();
+            }
+            drop(turn);
+        });
+    }
+}
+
+async fn read_record(read: &mut BufReader<OwnedReadHalf>, most: usize) -> io::Result<Bytes> {
+    let mut record = Vec::new();
+    loop {
+        let mark = read.read_u32().await?;
+        let end = record.len() + (mark & !LAST_FRAGMENT) as usize;
+        if end > most {
+            return Err(io::Error::other(format!("the client has sent a record of more than {most} bytes")));
+        }
+        record.reserve(end - record.len());
+        while record.len() < end {
+            if (&mut *read).take((end - record.len()) as u64).read_buf(&mut record).await? == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+        }
+        if mark & LAST_FRAGMENT != 0 {
+            return Ok(record.into());
+        }
+    }
+}
+
+async fn send(write: &Mutex<OwnedWriteHalf>, mut reply: Vec<u8>) -> io::Result<()> {
+    reply.patch(0, LAST_FRAGMENT | word(reply.len() - 4));
+    let mut write = write.lock().await;
+    let sent = timeout(PATIENCE, write.write_all(&reply)).await;
+    if sent.is_err() {
+        // No further reply may follow a part of this one.
+        write.shutdown().await?;
+    }
+    sent?
+}

@@ -1,0 +1,310 @@
+//! The arguments of each operation (RFC 8881, 18). Decoding has no effect and does no I/O.
+
+use bytes::Bytes;
+
+use crate::attributes::Fattr;
+use crate::onc::{AUTH_SYS, Credential};
+use crate::session::{Channel, SessionId};
+use crate::state::StateId;
+use crate::status::{Result, Status};
+use crate::xdr::Reader;
+
+/// NFS4_OPAQUE_LIMIT.
+const OPAQUE_MAX: usize = 1024;
+/// The server checks the length of a name later, so that the client gets NAMETOOLONG.
+const ANY: usize = usize::MAX;
+pub(crate) const OP_SETATTR: u32 = 34;
+pub(crate) const OP_ILLEGAL: u32 = 10_044;
+
+/// The start of a COMPOUND.
+#[derive(Debug)]
+pub(crate) struct Head {
+    pub(crate) tag: Bytes,
+    pub(crate) minor_version: u32,
+    pub(crate) count: u32,
+}
+
+impl Head {
+    pub(crate) fn decode(reader: &mut Reader) -> Result<Head> {
+        Ok(Head { tag: reader.bytes(OPAQUE_MAX)?, minor_version: reader.u32()?, count: reader.u32()? })
+    }
+}
+
+#[derive(Debug)]
+pub(crate) enum Operation {
+    Sequence(Sequence),
+    /// These may also come without SEQUENCE.
+    Setup(Setup),
+    Place(Place),
+    File(OnFile),
+    FreeStateId(StateId),
+    TestStateIds(Vec<StateId>),
+    ReclaimComplete {
+        one_file_system: bool,
+    },
+    BackChannelControl,
+    Unsupported,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Sequence {
+    pub(crate) session: SessionId,
+    pub(crate) number: u32,
+    pub(crate) slot: u32,
+    pub(crate) cache: bool,
+}
+
+#[derive(Debug)]
+pub(crate) enum Setup {
+    ExchangeId { verifier: u64, owner: Bytes, flags: u32 },
+    CreateSession { client: u64, number: u32, flags: u32, fore: Channel, back: Channel },
+    BindConnection { session: SessionId, direction: u32 },
+    DestroySession(SessionId),
+    DestroyClient(u64),
+}
+
+/// The operations that also work on the folder of all shares.
+#[derive(Debug)]
+pub(crate) enum Place {
+    PutRoot,
+    Put(Bytes),
+    Get,
+    Save,
+    Restore,
+    Lookup(Bytes),
+    LookupParent,
+    SecurityInfo(Bytes),
+    SecurityInfoNoName { parent: bool },
+    Access(u32),
+    GetAttributes(u128),
+    Verify { attributes: Fattr, same: bool },
+    ReadDir { cookie: u64, bytes_max: u32, wanted: u128 },
+}
+
+/// The operations on a file of a share.
+#[derive(Debug)]
+pub(crate) enum OnFile {
+    Create { kind: u32, target: Bytes, name: Bytes, attributes: Fattr },
+    Link(Bytes),
+    ReadLink,
+    Remove(Bytes),
+    Rename(Bytes, Bytes),
+    SetAttributes(StateId, Fattr),
+    Open(Open),
+    Downgrade { state: StateId, access: u32, deny: u32 },
+    Close(StateId),
+    Read { state: StateId, offset: u64, count: u32 },
+    Write { state: StateId, offset: u64, stable: u32, data: Bytes },
+    Commit { offset: u64, count: u32 },
+    Lock { range: Range, reclaim: bool, state: StateId, new_owner: Option<Bytes> },
+    TestLock { range: Range, owner: Bytes },
+    Unlock { range: Range, state: StateId },
+}
+
+#[derive(Debug)]
+pub(crate) struct Open {
+    pub(crate) access: u32,
+    pub(crate) deny: u32,
+    pub(crate) owner: Bytes,
+    pub(crate) create: Option<Creation>,
+    /// None opens the current file.
+    pub(crate) name: Option<Bytes>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Creation {
+    pub(crate) guarded: bool,
+    pub(crate) verifier: Option<u64>,
+    pub(crate) attributes: Fattr,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Range {
+    pub(crate) exclusive: bool,
+    pub(crate) offset: u64,
+    /// All ones reaches to the end of any file.
+    pub(crate) length: u64,
+}
+
+impl Operation {
+    pub(crate) fn is_known(code: u32) -> bool {
+        (3..=58).contains(&code)
+    }
+
+    pub(crate) fn decode(code: u32, from: &mut Reader) -> Result<Operation> {
+        if let Some(setup) = Setup::decode(code, from)? {
+            return Ok(Operation::Setup(setup));
+        }
+        if let Some(place) = Place::decode(code, from)? {
+            return Ok(Operation::Place(place));
+        }
+        if let Some(on_file) = OnFile::decode(code, from)? {
+            return Ok(Operation::File(on_file));
+        }
+        Ok(match code {
+            40 => from.u32().and_then(|_| callback_security(from)).map(|()| Operation::BackChannelControl)?,
+            45 => Operation::FreeStateId(StateId::decode(from)?),
+            53 => {
+                let (session, number, slot, _highest, cache) = (from.fixed()?, from.u32()?, from.u32()?, from.u32()?, from.flag()?);
+                Operation::Sequence(Sequence { session, number, slot, cache })
+            }
+            55 => Operation::TestStateIds(from.list(OPAQUE_MAX, StateId::decode)?),
+            58 => Operation::ReclaimComplete { one_file_system: from.flag()? },
+            _ if Operation::is_known(code) => Operation::Unsupported,
+            _ => return Err(Status::OP_ILLEGAL),
+        })
+    }
+}
+
+/// Skips the credentials for callbacks, since the server makes none.
+fn callback_security(from: &mut Reader) -> Result<()> {
+    let one = |from: &mut Reader| match from.u32()? {
+        0 => Ok(()),
+        AUTH_SYS => Credential::decode(from).map(drop),
+        // RPCSEC_GSS.
+        6 => from.u32().and_then(|_| from.bytes(OPAQUE_MAX)).and_then(|_| from.bytes(OPAQUE_MAX)).map(drop),
+        _ => Err(Status::BADXDR),
+    };
+    from.list(16, one).map(drop)
+}
+
+impl Setup {
+    fn decode(code: u32, from: &mut Reader) -> Result<Option<Setup>> {
+        Ok(Some(match code {
+            41 => {
+                let (session, direction, _rdma) = (from.fixed()?, from.u32()?, from.flag()?);
+                Setup::BindConnection { session, direction }
+            }
+            42 => {
+                let (verifier, owner, flags) = (from.u64()?, from.bytes(OPAQUE_MAX)?, from.u32()?);
+                // The protection of state needs Kerberos.
+                match from.u32()? {
+                    0 => {}
+                    1 => return Err(Status::INVAL),
+                    _ => return Err(Status::ENCR_ALG_UNSUPP),
+                }
+                from.list(1, |from| Ok((from.bytes(OPAQUE_MAX)?, from.bytes(OPAQUE_MAX)?, from.fixed::<12>()?)))?;
+                Setup::ExchangeId { verifier, owner, flags }
+            }
+            43 => {
+                let (client, number, flags) = (from.u64()?, from.u32()?, from.u32()?);
+                let (fore, back, _program) = (Channel::decode(from)?, Channel::decode(from)?, from.u32()?);
+                callback_security(from)?;
+                Setup::CreateSession { client, number, flags, fore, back }
+            }
+            44 => Setup::DestroySession(from.fixed()?),
+            57 => Setup::DestroyClient(from.u64()?),
+            _ => return Ok(None),
+        }))
+    }
+}
+
+impl Place {
+    fn decode(code: u32, from: &mut Reader) -> Result<Option<Place>> {
+        Ok(Some(match code {
+            3 => Place::Access(from.u32()?),
+            9 => Place::GetAttributes(from.bitmap()?),
+            10 => Place::Get,
+            15 => Place::Lookup(from.bytes(ANY)?),
+            16 => Place::LookupParent,
+            17 | 37 => Place::Verify { attributes: Fattr::decode(from)?, same: code == 37 },
+            22 => Place::Put(from.bytes(128)?),
+            23 | 24 => Place::PutRoot,
+            26 => {
+                let (cookie, _verifier, _names_max, bytes_max) = (from.u64()?, from.u64()?, from.u32()?, from.u32()?);
+                Place::ReadDir { cookie, bytes_max, wanted: from.bitmap()? }
+            }
+            31 => Place::Restore,
+            32 => Place::Save,
+            33 => Place::SecurityInfo(from.bytes(ANY)?),
+            52 => Place::SecurityInfoNoName { parent: from.flag()? },
+            _ => return Ok(None),
+        }))
+    }
+}
+
+/// The bytes of a state_owner4. The session says which client it belongs to.
+fn owner(from: &mut Reader) -> Result<Bytes> {
+    from.u64().and_then(|_| from.bytes(OPAQUE_MAX))
+}
+
+/// A stateid behind a sequence number, which NFSv4.1 ignores.
+fn numbered_state(from: &mut Reader) -> Result<StateId> {
+    from.u32().and_then(|_| StateId::decode(from))
+}
+
+fn is_exclusive(from: &mut Reader) -> Result<bool> {
+    Some(from.u32()?).filter(|kind| (1..=4).contains(kind)).map(|kind| kind % 2 == 0).ok_or(Status::INVAL)
+}
+
+impl Range {
+    fn decode(exclusive: bool, from: &mut Reader) -> Result<Range> {
+        Ok(Range { exclusive, offset: from.u64()?, length: from.u64()? })
+    }
+}
+
+impl OnFile {
+    fn decode(code: u32, from: &mut Reader) -> Result<Option<OnFile>> {
+        Ok(Some(match code {
+            4 => OnFile::Close(numbered_state(from)?),
+            5 => OnFile::Commit { offset: from.u64()?, count: from.u32()? },
+            6 => {
+                let kind = from.u32()?;
+                let target = match kind {
+                    3 | 4 => from.u64().map(|_device| Bytes::new())?,
+                    5 => from.bytes(ANY)?,
+                    _ => Bytes::new(),
+                };
+                OnFile::Create { kind, target, name: from.bytes(ANY)?, attributes: Fattr::decode(from)? }
+            }
+            11 => OnFile::Link(from.bytes(ANY)?),
+            12 => {
+                let (exclusive, reclaim) = (is_exclusive(from)?, from.flag()?);
+                let (range, is_new) = (Range::decode(exclusive, from)?, from.flag()?);
+                let (state, _number) = (if is_new { numbered_state(from) } else { StateId::decode(from) }?, from.u32()?);
+                OnFile::Lock { range, reclaim, state, new_owner: is_new.then(|| owner(from)).transpose()? }
+            }
+            13 => OnFile::TestLock { range: Range::decode(is_exclusive(from)?, from)?, owner: owner(from)? },
+            14 => {
+                let (exclusive, state) = (is_exclusive(from)?, numbered_state(from)?);
+                OnFile::Unlock { range: Range::decode(exclusive, from)?, state }
+            }
+            18 => OnFile::Open(Open::decode(from)?),
+            21 => {
+                let (state, _number) = (StateId::decode(from)?, from.u32()?);
+                OnFile::Downgrade { state, access: from.u32()?, deny: from.u32()? }
+            }
+            25 => OnFile::Read { state: StateId::decode(from)?, offset: from.u64()?, count: from.u32()? },
+            27 => OnFile::ReadLink,
+            28 => OnFile::Remove(from.bytes(ANY)?),
+            29 => OnFile::Rename(from.bytes(ANY)?, from.bytes(ANY)?),
+            OP_SETATTR => OnFile::SetAttributes(StateId::decode(from)?, Fattr::decode(from)?),
+            38 => OnFile::Write { state: StateId::decode(from)?, offset: from.u64()?, stable: from.u32()?, data: from.bytes(ANY)? },
+            _ => return Ok(None),
+        }))
+    }
+}
+
+impl Open {
+    fn decode(from: &mut Reader) -> Result<Open> {
+        let (_number, access, deny, owner) = (from.u32()?, from.u32()?, from.u32()?, owner(from)?);
+        let create = match from.flag()?.then(|| from.u32()).transpose()? {
+            None => None,
+            Some(how @ (0 | 1)) => Some(Creation { guarded: how == 1, verifier: None, attributes: Fattr::decode(from)? }),
+            Some(2) => Some(Creation { guarded: true, verifier: Some(from.u64()?), attributes: Fattr::default() }),
+            Some(3) => Some(Creation { guarded: true, verifier: Some(from.u64()?), attributes: Fattr::decode(from)? }),
+            Some(_) => return Err(Status::BADXDR),
+        };
+        let name = match from.u32()? {
+            0 => Some(from.bytes(ANY)?),
+            4 => None,
+            // The table keeps all state, so no client has to reclaim any.
+            1 => return Err(Status::NO_GRACE),
+            // The server grants no delegations.
+            2 | 5 => return Err(Status::BAD_STATEID),
+            3 | 6 => return Err(Status::NOTSUPP),
+            _ => return Err(Status::BADXDR),
+        };
+        Ok(Open { access, deny, owner, create, name })
+    }
+}

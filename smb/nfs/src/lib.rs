@@ -1,0 +1,49 @@
+//! The NFSv4.1 server of a node (RFC 8881), over TCP with AUTH_SYS. It is a second front end on the file service.
+//!
+//! | state | where it is | after a failover |
+//! | --- | --- | --- |
+//! | sessions and their reply caches | the node's memory | the client gets BADSESSION, and makes a new session |
+//! | opens and locks | the lease table | the next node takes them over when the client makes that session |
+//! | the file behind a handle | the share | any node finds it by its id |
+//!
+//! Operators use it through the program `tenure`. This is no stable API.
+
+mod attributes;
+mod client;
+mod compound;
+mod connection;
+mod decode;
+mod handle;
+mod life;
+mod onc;
+mod server;
+mod session;
+mod state;
+mod status;
+mod xdr;
+
+pub use server::{Clients, Config, NfsServer};
+
+/// The fuzz target: decodes a record as the server does. Returns the number of valid operations.
+#[doc(hidden)]
+pub fn fuzz(record: &[u8]) -> usize {
+    let mut reader = xdr::Reader::new(bytes::Bytes::copy_from_slice(record));
+    let Some(Ok(_)) = onc::Call::decode(&mut reader) else { return 0 };
+    let Ok(head) = decode::Head::decode(&mut reader) else { return 0 };
+    (0..head.count).map_while(|_| reader.u32().and_then(|code| decode::Operation::decode(code, &mut reader)).ok()).count()
+}
+
+#[cfg(test)]
+mod tests {
+    use fuzz_input::{Shown, corpus, random};
+
+    #[test]
+    fn the_decoder_takes_the_corpus_and_survives_input_like_it() {
+        let corpus = corpus("nfs");
+        assert!(corpus.iter().all(|record| super::fuzz(record) > 0) && !corpus.is_empty());
+        for input in random(&corpus, 5000) {
+            let _shown = Shown(&input);
+            super::fuzz(&input);
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! The listener, and one life of the server for each incarnation of the file service.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use lease::OpenId;
+use parking_lot::Mutex;
+use rpc::proto::v1 as pb;
+use smb_logon::auth::{ServerNames, Users};
+use smb_pool::Pool;
+use smb_service::Service;
+use smb_service::budget::{self, Descriptors};
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use crate::connection;
+use crate::life::Life;
+
+const CONNECTIONS_MAX: usize = 8192;
+/// Linux opens up to 16 connections to a server.
+const CONNECTIONS_PER_ADDRESS_MAX: usize = 1024;
+/// The pause after the host has failed to hand over a connection.
+const RETRY: Duration = Duration::from_millis(500);
+
+/// The settings of the server.
+#[derive(Debug, Clone)]
+pub struct Config {
+    /// Its address and port. It serves the addresses of the pool only if this covers them.
+    pub listen: SocketAddr,
+    /// A client that is silent for so long loses its opens and locks.
+    pub lease_time: Duration,
+    /// Clients have to use a port below 1024, which only root can.
+    pub privileged_port: bool,
+    /// The name of the cluster.
+    pub cluster: String,
+    /// The names of the SMB server.
+    pub names: ServerNames,
+    /// The users, which give uids their SIDs.
+    pub users: Users,
+}
+
+/// A running server. It stops when it is dropped.
+#[derive(Debug)]
+pub struct NfsServer {
+    clients: Clients,
+    _stop: DropGuard,
+}
+
+/// A handle to the clients of a server. It has none while the node has no contact with the cluster.
+#[derive(Debug, Clone)]
+pub struct Clients(watch::Receiver<Option<(Arc<Life>, CancellationToken)>>);
+
+impl NfsServer {
+    /// Listens, and serves clients while `service` has an incarnation.
+    pub async fn start(config: Config, service: watch::Receiver<Option<Arc<Service>>>, pool: Arc<Pool>) -> io::Result<NfsServer> {
+        let listener = TcpListener::bind(config.listen).await?;
+        tracing::info!(address = %listener.local_addr()?, "serving NFS");
+        let (stop, (present, lives)) = (CancellationToken::new(), watch::channel(None));
+        tokio::spawn(stop.clone().run_until_cancelled_owned(live(Arc::new(config), service, present)));
+        tokio::spawn(stop.clone().run_until_cancelled_owned(accept(listener, Clients(lives.clone()), pool)));
+        Ok(NfsServer { clients: Clients(lives), _stop: stop.drop_guard() })
+    }
+
+    /// Its clients.
+    pub fn clients(&self) -> Clients {
+        self.clients.clone()
+    }
+}
+
+async fn live(
+    config: Arc<Config>,
+    mut services: watch::Receiver<Option<Arc<Service>>>,
+    present: watch::Sender<Option<(Arc<Life>, CancellationToken)>>,
+) {
+    loop {
+        let life = services.borrow_and_update().clone().map(|service| Arc::new(Life::new(service, Arc::clone(&config))));
+        let ended = CancellationToken::new();
+        present.send_replace(life.clone().map(|life| (life, ended.clone())));
+        let _ends_connections = ended.drop_guard();
+        tokio::select! {
+            changed = services.changed() => if changed.is_err() {
+                present.send_replace(None);
+                return;
+            },
+            Some(()) = futures::future::OptionFuture::from(life.as_ref().map(|life| life.expire_clients())) => {}
+        }
+    }
+}
+
+async fn accept(listener: TcpListener, clients: Clients, pool: Arc<Pool>) {
+    let counts = Arc::new(Mutex::new(BTreeMap::<IpAddr, usize>::new()));
+    loop {
+        let (stream, peer) = match listener.accept().await {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                tracing::warn!(%error, "cannot accept an NFS connection; retrying");
+                tokio::time::sleep(RETRY).await;
+                continue;
+            }
+        };
+        // Without a life the connection is dropped, and the client tries again.
+        let Some((life, ended)) = clients.0.borrow().clone() else { continue };
+        let Some(descriptors) = Descriptors::take(budget::OF_CONNECTION, &peer) else { continue };
+        let mut counted = counts.lock();
+        if counted.values().sum::<usize>() >= CONNECTIONS_MAX || counted.get(&peer.ip()) >= Some(&CONNECTIONS_PER_ADDRESS_MAX) {
+            tracing::debug!(%peer, "refusing an NFS connection: there are too many");
+            continue;
+        }
+        *counted.entry(peer.ip()).or_default() += 1;
+        let (pool, counts) = (Arc::clone(&pool), Arc::clone(&counts));
+        tokio::spawn(async move {
+            let serve = |stream, leaving| connection::serve(stream, &life, (leaving, ended));
+            if let Err(error) = pool.serve(stream, &life.service, CancellationToken::new(), serve).await {
+                tracing::debug!(%peer, %error, "an NFS connection could not be served");
+            }
+            drop(descriptors);
+            counts.lock().retain(|address, count| {
+                *count -= usize::from(*address == peer.ip());
+                *count > 0
+            });
+        });
+    }
+}
+
+impl Clients {
+    fn life(&self) -> Option<Arc<Life>> {
+        self.0.borrow().as_ref().map(|(life, _)| Arc::clone(life))
+    }
+
+    /// An entry of `tenure session list` for each client, with the id of its session in the table.
+    pub fn sessions(&self) -> Vec<pb::SessionEntry> {
+        let Some(life) = self.life() else { return Vec::new() };
+        let name = |share: &u64| Some(life.service.shares.with_id(*share)?.config().name.clone());
+        let entry = |client: Arc<crate::client::Client>| {
+            Some(pb::SessionEntry {
+                id: client.session()?.get(),
+                user: format!("nfs:{}", client.principal.address),
+                address: client.principal.address.to_string(),
+                client: client.id.in_table().to_bytes().to_vec(),
+                shares: client.shares.lock().iter().filter_map(name).collect(),
+                dialect: "NFSv4.1".to_owned(),
+                opens: client.states.lock().opens.len() as u64,
+                age_seconds: client.since.elapsed().as_secs(),
+                ..pb::SessionEntry::default()
+            })
+        };
+        life.all_clients().into_iter().filter_map(entry).collect()
+    }
+
+    /// The number of clients that have a session.
+    pub fn count(&self) -> usize {
+        self.life().map_or(0, |life| life.clients.lock().values().filter(|client| client.session().is_some()).count())
+    }
+
+    /// Adds the number of clients of each share, by its id.
+    pub fn count_by_share(&self, counts: &mut BTreeMap<u64, u64>) {
+        for client in self.life().iter().flat_map(|life| life.all_clients()) {
+            client.shares.lock().iter().for_each(|share| *counts.entry(*share).or_default() += 1);
+        }
+    }
+
+    /// Closes the opens on shares that are no longer exported to their clients.
+    pub async fn apply_changes(&self) {
+        if let Some(life) = self.life() {
+            life.apply_changes().await;
+        }
+    }
+
+    /// Closes an open. Returns its path, or none if no client has it.
+    pub async fn close(&self, open: OpenId) -> Option<String> {
+        self.life()?.close_for_operator(open).await
+    }
+}

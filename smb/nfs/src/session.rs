@@ -1,0 +1,137 @@
+//! A session with its slots and their cached replies (RFC 8881, 2.10.6). The slots limit how many requests a client has under way.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use crate::client::Client;
+use crate::decode::Sequence;
+use crate::status::{Result, Status};
+use crate::xdr::{Reader, Writer};
+
+pub(crate) type SessionId = [u8; 16];
+
+/// The most data in a READ or a WRITE.
+pub(crate) const DATA_BYTES_MAX: u32 = 1 << 20;
+/// The longest request and reply.
+pub(crate) const RECORD_BYTES_MAX: u32 = DATA_BYTES_MAX + 4096;
+pub(crate) const SLOTS_MAX: u32 = 64;
+const CACHED_BYTES_MAX: u32 = 8192;
+const OPERATIONS_MAX: u32 = 128;
+/// A request or reply with SEQUENCE alone needs about this much.
+const RECORD_BYTES_MIN: u32 = 80;
+
+/// A channel_attrs4.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Channel {
+    pub(crate) request_bytes: u32,
+    pub(crate) reply_bytes: u32,
+    pub(crate) cached_bytes: u32,
+    pub(crate) operations: u32,
+    pub(crate) slots: u32,
+}
+
+impl Channel {
+    pub(crate) fn decode(from: &mut Reader) -> Result<Channel> {
+        let (_padding, request_bytes, reply_bytes, cached_bytes) = (from.u32()?, from.u32()?, from.u32()?, from.u32()?);
+        let (operations, slots, _rdma) = (from.u32()?, from.u32()?, from.list(1, Reader::u32)?);
+        Ok(Channel { request_bytes, reply_bytes, cached_bytes, operations, slots })
+    }
+
+    pub(crate) fn encode(self, out: &mut Vec<u8>) {
+        out.u32(0)
+            .u32(self.request_bytes)
+            .u32(self.reply_bytes)
+            .u32(self.cached_bytes)
+            .u32(self.operations)
+            .u32(self.slots)
+            .count(0);
+    }
+
+    /// The limits that the server grants of those that a client has asked for.
+    pub(crate) fn granted(self) -> Result<Channel> {
+        Status::TOOSMALL.when(self.request_bytes.min(self.reply_bytes) < RECORD_BYTES_MIN)?;
+        Ok(Channel {
+            request_bytes: self.request_bytes.min(RECORD_BYTES_MAX),
+            reply_bytes: self.reply_bytes.min(RECORD_BYTES_MAX),
+            cached_bytes: self.cached_bytes.min(CACHED_BYTES_MAX),
+            operations: self.operations.min(OPERATIONS_MAX),
+            slots: self.slots.clamp(1, SLOTS_MAX),
+        })
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Session {
+    pub(crate) id: SessionId,
+    pub(crate) client: Arc<Client>,
+    pub(crate) limits: Channel,
+    pub(crate) slots: Slots,
+}
+
+#[derive(Debug)]
+pub(crate) struct Slots(Mutex<Vec<Slot>>);
+
+#[derive(Debug, Clone, Default)]
+struct Slot {
+    /// Of its last request. None before the first.
+    number: Option<u32>,
+    is_busy: bool,
+    reply: Option<Bytes>,
+}
+
+/// What a slot says of a request.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Turn {
+    /// The server carries it out, and then calls [`Slots::finish`].
+    New,
+    /// It has been carried out. This is its reply, if that was short enough to keep.
+    Repeated(Option<Bytes>),
+}
+
+impl Slots {
+    pub(crate) fn new(count: u32) -> Slots {
+        Slots(Mutex::new(vec![Slot::default(); count as usize]))
+    }
+
+    pub(crate) fn begin(&self, request: Sequence) -> Result<Turn> {
+        let mut slots = self.0.lock();
+        let slot = slots.get_mut(request.slot as usize).ok_or(Status::BADSLOT)?;
+        Status::DELAY.when(slot.is_busy)?;
+        if slot.number == Some(request.number) {
+            return Ok(Turn::Repeated(slot.reply.clone()));
+        }
+        Status::SEQ_MISORDERED.when(request.number != slot.number.unwrap_or(0).wrapping_add(1))?;
+        *slot = Slot { number: Some(request.number), is_busy: true, reply: None };
+        Ok(Turn::New)
+    }
+
+    pub(crate) fn finish(&self, slot: u32, reply: Option<Bytes>) {
+        if let Some(slot) = self.0.lock().get_mut(slot as usize) {
+            (slot.is_busy, slot.reply) = (false, reply);
+        }
+    }
+
+    pub(crate) fn are_busy(&self) -> bool {
+        self.0.lock().iter().any(|slot| slot.is_busy)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_repeated_request_gets_its_reply_and_is_not_carried_out_again() {
+        let (slots, request) = (Slots::new(2), |slot, number| Sequence { session: [0; 16], number, slot, cache: true });
+        assert_eq!(slots.begin(request(2, 1)), Err(Status::BADSLOT));
+        assert_eq!(slots.begin(request(0, 0)), Err(Status::SEQ_MISORDERED));
+        assert_eq!(slots.begin(request(0, 1)), Ok(Turn::New));
+        assert_eq!(slots.begin(request(0, 1)), Err(Status::DELAY));
+        slots.finish(0, Some("reply".into()));
+        assert_eq!(slots.begin(request(0, 1)), Ok(Turn::Repeated(Some("reply".into()))));
+        assert_eq!(slots.begin(request(0, 3)), Err(Status::SEQ_MISORDERED));
+        assert_eq!(slots.begin(request(0, 2)), Ok(Turn::New));
+    }
+}

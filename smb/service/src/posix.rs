@@ -1,0 +1,252 @@
+//! Files as an NFS client uses them: by their ids, with exact names, with symbolic links, and mostly without an open.
+//!
+//! | step | with |
+//! | --- | --- |
+//! | find a file | [`Share::top_inode`], [`Share::inode`], [`Inode::lookup`], [`Inode::list`] |
+//! | read and set attributes | [`Inode::attributes`], [`Inode::set`] |
+//! | make, delete and rename | [`Inode::make_folder`], [`Inode::remove`], [`Inode::rename`] |
+//! | open and lock, in a way that outlives the node | [`Inode::open`], [`Service::take_over`](crate::Service::take_over), [`Inode::lock`] |
+
+mod attributes;
+mod lasting;
+mod names;
+
+use std::sync::Arc;
+
+use lease::{FileId, FileKey};
+use smb_files::{self as files, Handle, Object, Symlink};
+use smb_logon::Token;
+
+pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
+pub use self::lasting::{Holdings, OpenRequest};
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::open::Open;
+use crate::share::{Cost, Share};
+use crate::terms::{AccessMask, CreateOptions, FileError, Kind, Name, SmbPath};
+
+/// A file, folder or symbolic link of a share, for the time of one request.
+#[derive(Debug, Clone)]
+pub struct Inode {
+    /// The share through which the client has reached it.
+    pub share: Arc<Share>,
+    entry: Entry,
+}
+
+#[derive(Debug, Clone)]
+enum Entry {
+    File(Arc<Handle>),
+    Symlink(Arc<Symlink>),
+}
+
+impl Share {
+    /// The folder that clients see as the root.
+    pub async fn top_inode(self: &Arc<Self>, caller: &mut Caller<'_>) -> Result<Inode> {
+        self.find_inode(caller, |share| {
+            share.volume.record_path(&share.top())?;
+            share.volume.open_exact(&share.top())
+        })
+        .await
+    }
+
+    /// The file with this id. Fails with [`FileError::NotFound`] if it is gone, or lies outside the share.
+    pub async fn inode(self: &Arc<Self>, caller: &mut Caller<'_>, id: FileId) -> Result<Inode> {
+        self.find_inode(caller, move |share| share.volume.open_by_id(id)).await
+    }
+
+    async fn find_inode(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        find: impl FnOnce(&Share) -> files::Result<Object> + Send + 'static,
+    ) -> Result<Inode> {
+        self.volume.keep_places(caller.service.shares.is_exported(self.volume.id()));
+        let share = Arc::clone(self);
+        // A search can take seconds, so it must not run on a thread of the runtime.
+        Ok(caller.run_opening(self, Cost::Long, move || Ok(Inode::of(&share, find(&share)?)?)).await?.0)
+    }
+}
+
+impl Open {
+    /// The open file, as a client reaches it through this share. It may have been deleted. None if it lies outside the share.
+    pub fn inode_in(&self, share: &Arc<Share>) -> Option<Inode> {
+        let is_same = self.share.config().share == share.config().share && !self.share.is_removed() && !self.share.is_withdrawn();
+        is_same.then(|| Inode { share: Arc::clone(share), entry: Entry::File(Arc::clone(&self.handle)) })
+    }
+}
+
+impl Inode {
+    fn of(share: &Arc<Share>, object: Object) -> files::Result<Inode> {
+        let entry = match object {
+            Object::File(handle) => Entry::File(handle.into()),
+            Object::Symlink(link) => Entry::Symlink(link.into()),
+        };
+        let inode = Inode { share: Arc::clone(share), entry };
+        if share.reaches(&inode.path()) { Ok(inode) } else { Err(FileError::NotFound) }
+    }
+
+    /// Its id, which never changes.
+    pub fn id(&self) -> FileId {
+        match &self.entry {
+            Entry::File(handle) => handle.id(),
+            Entry::Symlink(link) => link.id,
+        }
+    }
+
+    /// Its key in the lease table.
+    pub fn key(&self) -> FileKey {
+        FileKey { volume: self.share.volume.id(), file: self.id(), stream: None }
+    }
+
+    /// File, folder or symbolic link.
+    pub fn file_type(&self) -> FileType {
+        match &self.entry {
+            Entry::File(handle) if handle.kind() == Kind::Directory => FileType::Folder,
+            Entry::File(_) => FileType::File,
+            Entry::Symlink(_) => FileType::Symlink,
+        }
+    }
+
+    /// The text of a symbolic link.
+    pub fn target(&self) -> Option<&[u8]> {
+        if let Entry::Symlink(link) = &self.entry { Some(&link.target) } else { None }
+    }
+
+    /// Its path in the volume.
+    fn path(&self) -> SmbPath {
+        match &self.entry {
+            Entry::File(handle) => handle.path(),
+            Entry::Symlink(link) => link.path.clone(),
+        }
+    }
+
+    /// Its path in the share.
+    pub fn path_in_share(&self) -> SmbPath {
+        self.path().seen_from(&self.share.view.top).unwrap_or_default()
+    }
+
+    fn handle(&self) -> files::Result<&Arc<Handle>> {
+        if let Entry::File(handle) = &self.entry { Ok(handle) } else { Err(FileError::InvalidParameter) }
+    }
+
+    /// The security descriptors of the folders above it. It blocks, because the handle of an open has forgotten them.
+    fn above(&self) -> files::Result<Vec<Vec<u8>>> {
+        match &self.entry {
+            Entry::File(handle) if handle.above().is_empty() => handle.above_now(),
+            Entry::File(handle) => Ok(handle.above().to_vec()),
+            Entry::Symlink(link) => Ok(link.above.clone()),
+        }
+    }
+
+    /// Runs file work on it, as the caller's user.
+    async fn run<T: Send + 'static>(
+        &self,
+        caller: &mut Caller<'_>,
+        cost: Cost,
+        work: impl FnOnce(&Inode, &Token) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let (inode, token) = (self.clone(), Arc::clone(&caller.token));
+        caller.run(&self.share, cost, move || Ok(work(&inode, &token))).await?
+    }
+
+    /// All that a user may do with it. It blocks.
+    fn allowed(&self, token: &Token) -> files::Result<AccessMask> {
+        let own = match &self.entry {
+            Entry::File(handle) => self.share.allowed(token, handle, &self.above()?)?,
+            Entry::Symlink(_) => AccessMask::FILE_GENERIC_READ,
+        };
+        Ok(own & self.share.config().allows(token))
+    }
+
+    /// All that the caller may do with it. EXECUTE on a folder allows lookups.
+    pub async fn rights(&self, caller: &mut Caller<'_>) -> Result<AccessMask> {
+        self.run(caller, Cost::Short, |inode, token| {
+            let mut allowed = inode.allowed(token)?;
+            if inode.file_type() == FileType::Folder && !inode.share.volume.is_unix() {
+                // Windows lets everybody pass a folder, and a file's own list may allow its deletion.
+                allowed |= AccessMask::EXECUTE;
+                allowed.set(AccessMask::DELETE_CHILD, allowed.intersects(AccessMask::DELETE_CHILD | AccessMask::WRITE_DATA));
+            }
+            Ok(allowed)
+        })
+        .await
+    }
+
+    /// The entry of this folder with exactly this name. It blocks.
+    fn child(&self, token: &Token, name: &Name) -> files::Result<Inode> {
+        if self.share.volume.is_unix() && !self.allowed(token)?.contains(AccessMask::EXECUTE) {
+            return Err(FileError::AccessDenied);
+        }
+        Inode::of(&self.share, self.handle()?.entry(name)?)
+    }
+
+    /// Records its place, so that every node can find it by its id. It blocks.
+    fn recorded(self) -> files::Result<Inode> {
+        match &self.entry {
+            Entry::File(handle) => handle.record_place()?,
+            Entry::Symlink(link) => self.share.volume.record_symlink(link)?,
+        }
+        Ok(self)
+    }
+
+    /// Records its place before a client gets its id, so that every node can find it.
+    pub async fn record(self, caller: &mut Caller<'_>) -> Result<Inode> {
+        self.run(caller, Cost::Short, |inode, _| Ok(inode.clone().recorded()?)).await
+    }
+
+    /// The entry of this folder with exactly this name.
+    pub async fn lookup(&self, caller: &mut Caller<'_>, name: Name) -> Result<Inode> {
+        self.run(caller, Cost::Short, move |folder, token| Ok(folder.child(token, &name)?.recorded()?)).await
+    }
+
+    /// The folder above this one. None for the top of the share.
+    pub async fn parent(&self, caller: &mut Caller<'_>) -> Result<Option<Inode>> {
+        let Some(path) = self.path().parent().filter(|_| !self.share.is_top(&self.path())) else { return Ok(None) };
+        self.share.find_inode(caller, move |share| share.volume.open_exact(&path)).await.map(Some)
+    }
+
+    /// The names in this folder, in no order.
+    pub async fn names(&self, caller: &mut Caller<'_>) -> Result<Vec<Name>> {
+        self.require(caller, AccessMask::READ_DATA).await?;
+        self.run(caller, Cost::Long, |folder, _| Ok(folder.handle()?.entry_names()?)).await
+    }
+
+    /// The attributes of these entries. Each is none if it has gone or is hidden. With `by_id` the client can find them by their ids afterwards.
+    pub async fn list(&self, caller: &mut Caller<'_>, names: Vec<Name>, by_id: bool) -> Result<Vec<Option<InodeAttributes>>> {
+        self.require(caller, AccessMask::READ_DATA).await?;
+        self.run(caller, Cost::Long, move |folder, token| {
+            let hides_unreadable = folder.share.config().hide_unreadable;
+            let look = |name| {
+                let entry = Inode::of(&folder.share, folder.handle()?.entry(name)?)?;
+                if hides_unreadable && !entry.allowed(token)?.contains(AccessMask::READ_DATA) {
+                    return Err(FileError::NotFound);
+                }
+                if by_id { entry.recorded()? } else { entry }.attributes_now()
+            };
+            let shown = |name| match look(name) {
+                Err(FileError::NotFound | FileError::AccessDenied) => Ok(None),
+                found => Ok(Some(found?)),
+            };
+            names.iter().map(shown).collect()
+        })
+        .await
+    }
+
+    /// Fails unless the caller has one of these rights.
+    pub async fn require(&self, caller: &mut Caller<'_>, any: AccessMask) -> Result<()> {
+        if self.rights(caller).await?.intersects(any) { Ok(()) } else { Err(FileError::AccessDenied.into()) }
+    }
+
+    /// An open that the table does not know, for one operation. The caller has to have one of these rights.
+    pub async fn without_open(&self, caller: &mut Caller<'_>, any: AccessMask) -> Result<Open> {
+        self.require(caller, any).await?;
+        self.foreign(caller, any)
+    }
+
+    /// Such an open, with rights that have been checked.
+    fn foreign(&self, caller: &Caller<'_>, access: AccessMask) -> Result<Open> {
+        let mut open =
+            Open::new(caller.service.next_look(), &self.share, Arc::clone(self.handle()?), access, CreateOptions::empty());
+        (open.is_posix, open.is_foreign) = (true, true);
+        Ok(open)
+    }
+}

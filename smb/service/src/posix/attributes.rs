@@ -1,0 +1,156 @@
+//! Reads and sets the attributes that POSIX has.
+
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use lease::{FileId, Operation};
+use smb_files::{self as files, Handle, Stat, Times};
+use smb_logon::Token;
+use smb_logon::unix::NOBODY;
+
+use super::{Entry, Inode};
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::notify::Event;
+use crate::security::OwnerChange;
+use crate::share::Cost;
+use crate::terms::{AccessMask, CompletionFilter, FileError};
+
+/// The kinds of entries that clients see.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FileType {
+    /// A regular file.
+    File,
+    /// A folder.
+    Folder,
+    /// A symbolic link.
+    Symlink,
+}
+
+/// What stat(2) shows.
+#[derive(Debug, Clone, Copy)]
+pub struct InodeAttributes {
+    /// The id of the file.
+    pub id: FileId,
+    /// Its kind.
+    pub file_type: FileType,
+    /// The owner.
+    pub uid: u32,
+    /// The group.
+    pub gid: u32,
+    /// The mode, without the bits of the type.
+    pub mode: u32,
+    /// Sizes and times.
+    pub stat: Stat,
+}
+
+/// A time to set.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NewTime {
+    /// The node's present time. A user who may write the file may set it.
+    Now,
+    /// A time that the client has chosen.
+    At(SystemTime),
+}
+
+/// Attributes to set. Each that is none stays.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct NewAttributes {
+    /// The owner.
+    pub uid: Option<u32>,
+    /// The group.
+    pub gid: Option<u32>,
+    /// The mode.
+    pub mode: Option<u32>,
+    /// The time of the last read.
+    pub accessed: Option<NewTime>,
+    /// The time of the last write.
+    pub written: Option<NewTime>,
+}
+
+impl NewAttributes {
+    fn owners(self) -> OwnerChange {
+        OwnerChange { uid: self.uid, gid: self.gid, mode: self.mode }
+    }
+
+    fn times(self) -> Times {
+        let now = SystemTime::now();
+        let time = |time| if let NewTime::At(time) = time { time } else { now };
+        Times { accessed: self.accessed.map(time), written: self.written.map(time), ..Times::default() }
+    }
+}
+
+impl Inode {
+    /// Its attributes, with all changes through other nodes.
+    pub async fn attributes(&self, caller: &mut Caller<'_>) -> Result<InodeAttributes> {
+        self.run(caller, Cost::Short, |inode, _| Ok(inode.attributes_now()?)).await
+    }
+
+    pub(super) fn attributes_now(&self) -> files::Result<InodeAttributes> {
+        let is_unix = self.share.volume.is_unix();
+        let (stat, (uid, gid, mode)) = match &self.entry {
+            Entry::File(handle) => {
+                (handle.stat()?, self.share.owners_and_mode(handle, &if is_unix { Vec::new() } else { self.above()? })?)
+            }
+            Entry::Symlink(link) => {
+                (link.stat, if is_unix { (link.owners.0, link.owners.1, 0o777) } else { (NOBODY, NOBODY, 0o777) })
+            }
+        };
+        Ok(InodeAttributes { id: self.id(), file_type: self.file_type(), uid, gid, mode, stat })
+    }
+
+    /// Sets the owners, the mode and the times. It checks all of them before it changes any.
+    pub async fn set(&self, caller: &mut Caller<'_>, new: NewAttributes) -> Result<()> {
+        if new == NewAttributes::default() {
+            return Ok(());
+        }
+        if new.owners() != OwnerChange::default() {
+            caller.audit(&self.share, "permissions", || self.path_in_share(), None);
+        }
+        self.check_writable(&caller.token)?;
+        self.run(caller, Cost::Short, move |inode, token| inode.check_setting(token, new)).await?;
+        if let Entry::Symlink(link) = &self.entry {
+            let (volume, changed) = (self.share.volume.clone(), Arc::clone(link));
+            // With Windows permissions a link has no owner.
+            let owners = if volume.is_unix() { (new.uid, new.gid) } else { (None, None) };
+            return self.change_folders(caller, &[link.parent], move || volume.change_symlink(&changed, owners, new.times())).await;
+        }
+        let open = self.foreign(caller, AccessMask::WRITE_ATTRIBUTES)?;
+        if new.owners() != OwnerChange::default() {
+            let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
+            let set = move |handle: &Handle| share.change_owners(&token, handle, new.owners());
+            open.change(caller, (&Operation::SetSecurity, Cost::Long), set).await?;
+            self.share.changes.tell(&[Event::modified(&open.handle, CompletionFilter::SECURITY)]);
+        }
+        open.set_times_once(caller, new.times()).await
+    }
+
+    fn check_setting(&self, token: &Token, new: NewAttributes) -> Result<()> {
+        let (before, allowed) = (self.attributes_now()?, self.allowed(token)?);
+        let is_owner = self.share.acts_as_owner(token, before.uid)?;
+        match &self.entry {
+            // The user may not pass the folders above it.
+            Entry::File(_) if allowed.is_empty() && is_owner.is_some() => return Err(FileError::AccessDenied.into()),
+            Entry::File(handle) => self.share.check_owner_change(token, handle, allowed, new.owners())?,
+            Entry::Symlink(link) if is_owner.is_some() => self.share.check_unix_change(token, link.owners, new.owners())?,
+            Entry::Symlink(_) => return self.check_removable(token),
+        }
+        let times = || [new.accessed, new.written].into_iter().flatten();
+        match is_owner {
+            _ if times().next().is_none() => Ok(()),
+            Some(true) => Ok(()),
+            Some(false) if times().any(|time| time != NewTime::Now) => Err(Error::NotPrivileged),
+            Some(false) | None if allowed.contains(AccessMask::WRITE_ATTRIBUTES) => Ok(()),
+            Some(false) | None => Err(FileError::AccessDenied.into()),
+        }
+    }
+}
+
+impl crate::open::Open {
+    /// Sets times. Later writes through the file's handle change them again, as in POSIX.
+    async fn set_times_once(&self, caller: &mut Caller<'_>, times: Times) -> Result<()> {
+        let set = self.set_attributes(caller, None, times, None).await;
+        self.handle.keep_written(false);
+        set
+    }
+}

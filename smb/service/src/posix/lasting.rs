@@ -1,0 +1,153 @@
+//! The opens and locks of NFS clients. The table keeps them when a node is lost, and the next node takes them over.
+
+use std::sync::Arc;
+
+use lease::{
+    ByteRange, ClientGuid, CreateGuid, FileKey, LASTING_SINCE, LastingOpen, LockOwner, NfsLock, NfsOwner, NfsUnlock, OpenId,
+    Operation, RangeLock, Reconnect, SessionId,
+};
+
+use super::{Entry, Inode};
+use crate::caller::Caller;
+use crate::create::{Created, PosixOpen, Wanted};
+use crate::error::{Error, Result};
+use crate::open::Open;
+use crate::service::Service;
+use crate::share::{Cost, Share};
+use crate::terms::{AccessMask, CreateDisposition, CreateOptions, FileError, Name, ShareAccess, SmbPath};
+
+/// What an NFS client asks for when it opens a file.
+#[derive(Debug, Clone, Copy)]
+pub struct OpenRequest {
+    /// The rights.
+    pub access: AccessMask,
+    /// What other opens may do meanwhile.
+    pub share_access: ShareAccess,
+    /// The mode and verifier of a new file, and the name of the open.
+    pub posix: PosixOpen,
+}
+
+/// What the table has of one NFS client.
+#[derive(Debug, Clone, Default)]
+pub struct Holdings {
+    /// Its opens, through any node.
+    pub opens: Vec<LastingOpen>,
+    /// The session that the caller has named still exists.
+    pub has_session: bool,
+}
+
+impl OpenRequest {
+    fn wanted(self, path: SmbPath, disposition: CreateDisposition) -> Wanted {
+        let (share_access, options, posix) = (self.share_access, CreateOptions::NON_DIRECTORY_FILE, Some(self.posix));
+        Wanted { share_access, options, posix, ..Wanted::new(path, self.access, disposition) }
+    }
+}
+
+impl Inode {
+    /// Opens this file. Fails with [`Error::Unavailable`] if it has just been renamed, so that the client tries again.
+    pub async fn open(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
+        // The handle of an earlier open may have a former path.
+        let path = self.share.inode(caller, self.id()).await?.path_in_share();
+        let open = match self.share.open(caller, request.wanted(path, CreateDisposition::Open)).await {
+            Err(Error::File(FileError::NotFound | FileError::PathNotFound | FileError::Exists)) => return Err(Error::Unavailable),
+            opened => opened?.open,
+        };
+        if open.key.file == self.id() { Ok(open) } else { open.release(caller).await.and(Err(Error::Unavailable)) }
+    }
+
+    /// Makes a file in this folder, and opens it. Unless the creation is `guarded`, it opens a file that has the name.
+    pub async fn create(&self, caller: &mut Caller<'_>, name: &Name, guarded: bool, request: OpenRequest) -> Result<Created> {
+        self.check_writable(&caller.token)?;
+        let disposition = if guarded { CreateDisposition::Create } else { CreateDisposition::OpenIf };
+        let created = self.share.open(caller, request.wanted(self.path_in_share().join(name), disposition)).await?;
+        let made = Inode { share: Arc::clone(&self.share), entry: Entry::File(Arc::clone(&created.open.handle)) };
+        match made.record(caller).await {
+            Ok(_) => Ok(created),
+            Err(error) => created.open.release(caller).await.and(Err(error)),
+        }
+    }
+
+    /// The open of this file that the caller's session has in the table. Its rights stay, as far as the share still allows them.
+    pub fn resume(&self, id: OpenId, access: AccessMask) -> Result<Arc<Open>> {
+        let mut open = Open::new(id, &self.share, Arc::clone(self.handle()?), access, CreateOptions::empty());
+        (open.is_posix, open.guards_folder) = (true, false);
+        open.keep();
+        Ok(Arc::new(open))
+    }
+
+    /// Locks a range, or fails at once if another owner has locked it. It waits for the breaks of SMB leases.
+    pub async fn lock(&self, caller: &mut Caller<'_>, owner: NfsOwner, lock: RangeLock) -> Result<()> {
+        let stat = self.run(caller, Cost::Short, |inode, _| Ok(inode.handle()?.stat()?)).await?;
+        let (name, allocation) = (self.handle()?.table_path(), stat.allocated.max(stat.size));
+        let lock = NfsLock { file: self.key(), name, owner, lock, wait: false, reclaim: false, allocation };
+        caller.answer_to(caller.service.table.begin_nfs_lock(&lock)).await
+    }
+
+    /// Has SMB clients send the locks that they cache of this file.
+    pub async fn recall_cached_locks(&self, caller: &mut Caller<'_>) -> Result<()> {
+        self.foreign(caller, AccessMask::empty())?.ask(caller, &Operation::Read { range: None }).await.map(drop)
+    }
+}
+
+impl Share {
+    /// True if opens through it can go on. Otherwise they have to be [resumed](Inode::resume) on the share that has taken its place.
+    pub fn is_current(&self) -> bool {
+        !self.is_removed() && !self.is_withdrawn()
+    }
+}
+
+impl Service {
+    /// True once the cluster follows the rules that NFS needs.
+    pub fn has_lasting_opens(&self) -> bool {
+        self.near.as_ref().is_some_and(|near| near.rule_level() >= LASTING_SINCE)
+    }
+
+    async fn read_table<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Result<T> {
+        self.near.as_ref().ok_or(Error::Unavailable)?.read_newest(read).await.ok_or(Error::Unavailable)
+    }
+
+    /// The opens of a client whose names lie between these two.
+    pub async fn holdings(
+        &self,
+        client: ClientGuid,
+        (first, last): (CreateGuid, CreateGuid),
+        session: Option<SessionId>,
+    ) -> Result<Holdings> {
+        self.read_table(move |state| Holdings {
+            opens: state.lasting_opens(client, first, last),
+            has_session: session.is_some_and(|session| state.has_session(session)),
+        })
+        .await
+    }
+
+    /// Gives a session an open that waits for its client. It touches no file, so it works while a share is not served.
+    pub async fn take_over(&self, session: SessionId, open: &LastingOpen) -> Result<()> {
+        let request =
+            Reconnect { session, open: Some(open.id), file: None, create_guid: Some(open.name), persistent: false, lease: None };
+        Ok(self.table.reconnect(request).await.map(drop)?)
+    }
+
+    /// Closes an open that was taken over, and whose file this node has not opened.
+    pub async fn close_unused(&self, session: SessionId, open: OpenId) -> Result<()> {
+        if self.table.close(session, open).await? {
+            // An SMB client has marked the file for deletion. The table then orders that by a notice.
+            self.table.fetch_owed();
+        }
+        Ok(())
+    }
+
+    /// Unlocks whatever an owner has locked in a range.
+    pub async fn unlock_range(&self, file: FileKey, owner: NfsOwner, range: ByteRange) -> Result<()> {
+        Ok(self.table.nfs_unlock(NfsUnlock { file, owner, range }).await?)
+    }
+
+    /// A lock of either protocol that would refuse this one, with its holder.
+    pub async fn lock_in_the_way(&self, file: FileKey, owner: NfsOwner, lock: RangeLock) -> Result<Option<(LockOwner, RangeLock)>> {
+        self.read_table(move |state| state.lock_in_the_way(&file, owner, lock)).await
+    }
+
+    /// True if this owner has locked any byte of the file.
+    pub async fn has_locks(&self, file: FileKey, owner: NfsOwner) -> Result<bool> {
+        self.read_table(move |state| state.has_nfs_locks(&file, owner)).await
+    }
+}

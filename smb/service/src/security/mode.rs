@@ -1,0 +1,162 @@
+//! The owner, group and mode that an NFS client sees and sets. With Windows permissions, the mode is computed from the access list.
+
+use smb_files::{self as files, Extra, Handle, Kind, NewFile, UnixChange, UnixRights};
+use smb_logon::sid::{ADMINISTRATORS, EVERYONE, USERS};
+use smb_logon::unix::{NOBODY, UnixId};
+use smb_logon::{Sid, Token};
+
+use super::check::unix_rights;
+use super::descriptor::{DACL_PRESENT, Descriptor};
+use super::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT, entries};
+use super::unix::{EXECUTE, READ, WRITE, mask_of};
+use crate::error::{Error, Result};
+use crate::share::Share;
+use crate::terms::AccessMask;
+
+const SETGID: u32 = 0o2000;
+
+/// What chown(2) and chmod(2) set. Each part that is none stays.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct OwnerChange {
+    pub(crate) uid: Option<u32>,
+    pub(crate) gid: Option<u32>,
+    pub(crate) mode: Option<u32>,
+}
+
+impl Share {
+    /// The uid, gid and mode of a file below these folders.
+    pub(crate) fn owners_and_mode(&self, handle: &Handle, above: &[Vec<u8>]) -> files::Result<(u32, u32, u32)> {
+        if self.volume.is_unix() {
+            return unix_rights(handle).map(|rights| (rights.uid, rights.gid, rights.mode & 0o7777));
+        }
+        let descriptor =
+            Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?).completed(&self.config(), above, handle.kind());
+        let bits = |sids: &[&Vec<u8>]| {
+            let sids: Vec<Sid> = sids.iter().filter_map(|sid| Sid::decode(sid)).collect();
+            let mask = descriptor.allows(&Token::of_user(UnixId::User(u32::MAX).sid(), &sids));
+            // Windows lets everybody pass a folder.
+            let passes =
+                if handle.kind() == Kind::Directory { AccessMask::READ_DATA | AccessMask::EXECUTE } else { AccessMask::EXECUTE };
+            let needs = [(READ, AccessMask::READ_DATA), (WRITE, AccessMask::WRITE_DATA), (EXECUTE, passes)];
+            needs.into_iter().filter(|(_, need)| mask.intersects(*need)).map(|(bit, _)| bit).sum::<u32>()
+        };
+        let mode = bits(&[&descriptor.owner]) << 6 | bits(&[&descriptor.group]) << 3 | bits(&[]);
+        let uid = if let Some(UnixId::User(uid)) = self.id_of(&descriptor.owner) { uid } else { NOBODY };
+        let gid = if let Some(UnixId::Group(gid)) = self.id_of(&descriptor.group) { gid } else { NOBODY };
+        Ok((if descriptor.owner == ADMINISTRATORS { 0 } else { uid }, gid, mode))
+    }
+
+    fn id_of(&self, sid: &[u8]) -> Option<UnixId> {
+        self.view.ids.as_ref()?.known(Sid::decode(sid)).into_values().flatten().next().or_else(|| UnixId::of(sid))
+    }
+
+    fn sid_for(&self, id: UnixId) -> Vec<u8> {
+        self.view.ids.as_ref().map_or_else(|| id.sid(), |ids| ids.sid(id)).as_bytes().to_vec()
+    }
+
+    /// The permissions of a file that an NFS client makes. With Windows permissions it inherits its list, and the mode does not count.
+    pub(crate) fn new_posix_file(
+        &self,
+        token: &Token,
+        folders: &[Vec<u8>],
+        kind: Kind,
+        mode: Option<u32>,
+    ) -> files::Result<NewFile> {
+        let Some(actor) = self.actor(token)? else {
+            let group = token.gids().first().map(|gid| self.sid_for(UnixId::Group(*gid))).unwrap_or_default();
+            return self.new_file(token, folders, kind, Some(Descriptor { group, ..Descriptor::default() }));
+        };
+        let mut new = self.new_file(token, folders, kind, None)?;
+        if let Some(mode) = mode.filter(|_| new.rights.descriptor.is_empty()) {
+            let is_member = actor.uid == 0 || new.rights.gid.is_some_and(|gid| actor.token.gids().contains(&gid));
+            new.mode = if is_member { mode } else { mode & !SETGID };
+            new.rights.mode = new.rights.mode.and(Some(new.mode));
+        }
+        Ok(new)
+    }
+
+    /// The owners of a symbolic link that a user makes in the last of these folders. None with Windows permissions.
+    pub(crate) fn new_symlink_owners(&self, token: &Token, folders: &[Vec<u8>]) -> files::Result<Option<(u32, u32)>> {
+        let rights = self.new_file(token, folders, Kind::File, None)?.rights;
+        Ok(rights.uid.zip(rights.gid))
+    }
+
+    /// True if a user may do what Unix leaves to the owner of a file. None with Windows permissions.
+    pub(crate) fn acts_as_owner(&self, token: &Token, uid: u32) -> files::Result<Option<bool>> {
+        Ok(self.actor(token)?.map(|actor| [0, uid].contains(&actor.uid)))
+    }
+
+    /// Fails unless the kernel would let a user make this change to a file of these owners.
+    pub(crate) fn check_unix_change(&self, token: &Token, (uid, gid): (u32, u32), change: OwnerChange) -> Result<()> {
+        let actor = self.actor(token)?.ok_or(Error::NotPrivileged)?;
+        let is_allowed = actor.uid == uid
+            && change.uid.is_none_or(|new| new == uid)
+            && change.gid.is_none_or(|new| new == gid || actor.token.gids().contains(&new));
+        if actor.uid == 0 || is_allowed || change == OwnerChange::default() { Ok(()) } else { Err(Error::NotPrivileged) }
+    }
+
+    /// Fails unless a user with these rights to a file may make this change. It blocks.
+    pub(crate) fn check_owner_change(
+        &self,
+        token: &Token,
+        handle: &Handle,
+        allowed: AccessMask,
+        change: OwnerChange,
+    ) -> Result<()> {
+        if self.volume.is_unix() {
+            return self.check_unix_change(token, unix_rights(handle).map(|rights| (rights.uid, rights.gid))?, change);
+        }
+        let mut needed = AccessMask::empty();
+        needed.set(AccessMask::WRITE_DAC, change.mode.is_some());
+        needed.set(AccessMask::WRITE_OWNER, change.uid.is_some() || change.gid.is_some());
+        let may_assign = change.uid.is_none_or(|uid| token.may_assign(&self.sid_for(UnixId::User(uid))));
+        if allowed.contains(needed) && may_assign { Ok(()) } else { Err(Error::NotPrivileged) }
+    }
+
+    /// Makes a change that has been checked. It blocks.
+    pub(crate) fn change_owners(&self, token: &Token, handle: &Handle, change: OwnerChange) -> files::Result<()> {
+        let OwnerChange { uid, gid, mode } = change;
+        if let Some(actor) = self.actor(token)? {
+            return handle.change_unix_rights(|rights: UnixRights| {
+                // The file may have been given away since the check.
+                self.check_unix_change(token, (rights.uid, rights.gid), change).map_err(|_| files::Error::AccessDenied)?;
+                let is_member = actor.uid == 0 || actor.token.gids().contains(&gid.unwrap_or(rights.gid));
+                let mode = mode.map(|mode| if is_member { mode } else { mode & !SETGID });
+                Ok(UnixChange { uid, gid, mode, is_exact: true, ..UnixChange::default() })
+            });
+        }
+        let above = handle.above_now()?;
+        handle.change_extra(Extra::SecurityDescriptor, |kept| {
+            let mut own = Descriptor::kept(&kept);
+            own.owner = uid.map_or(own.owner, |uid| self.sid_for(UnixId::User(uid)));
+            own.group = gid.map_or(own.group, |gid| self.sid_for(UnixId::Group(gid)));
+            if let Some(mode) = mode {
+                own = own.completed(&self.config(), &above, handle.kind());
+                own.list = own.list_with_mode(mode, handle.kind()).ok_or(files::Error::DescriptorTooLarge)?;
+                own.control |= DACL_PRESENT;
+            }
+            Ok(own.to_keep())
+        })
+    }
+}
+
+impl Descriptor {
+    /// The list with new entries for the owner, the group and everyone. All other entries stay, and so does what a folder hands down.
+    fn list_with_mode(&self, mode: u32, kind: Kind) -> Option<Vec<u8>> {
+        let is_folder = kind == Kind::Directory;
+        let classes = [&self.owner[..], &self.group, &EVERYONE];
+        let stays = |entry: Entry<'_>| {
+            !classes.contains(&entry.sid) || is_folder && entry.flags & (OBJECT_INHERIT | CONTAINER_INHERIT) != 0
+        };
+        let others = entries(&self.list).filter(|entry| stays(*entry));
+        let others = others
+            .map(|entry| if classes.contains(&entry.sid) { Entry { flags: entry.flags | INHERIT_ONLY, ..entry } } else { entry });
+        let mask = |shift: u32| mask_of(mode >> shift & 7, is_folder).difference(AccessMask::WRITE_DAC | AccessMask::WRITE_OWNER);
+        let of_owner = AccessMask::DELETE | AccessMask::WRITE_OWNER | AccessMask::READ_ATTRIBUTES | AccessMask::WRITE_ATTRIBUTES;
+        // A file without a group has the group of all users, which must get no more than everyone.
+        let masks = [mask(6) | of_owner | AccessMask::SYNCHRONIZE, mask(if self.group == USERS { 0 } else { 3 }), mask(0)];
+        let own =
+            classes.into_iter().zip(masks).filter(|(_, mask)| !mask.is_empty()).map(|(sid, mask)| Entry::allowed(sid, mask, 0));
+        list::encode(others.chain(own))
+    }
+}
