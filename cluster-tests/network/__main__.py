@@ -14,6 +14,7 @@ import catalog
 import domain
 import joining
 import linux
+import nfs
 import pool
 import scale
 import speed
@@ -22,7 +23,7 @@ import witness
 import writer
 from harness.runner import checks_in, main
 
-GROUPS = {module.__name__: module for module in (pool, alternatives, linux, domain, witness, joining, catalog, access, torture, speed, scale)}
+GROUPS = {module.__name__: module for module in (pool, alternatives, linux, domain, witness, joining, catalog, access, nfs, torture, speed, scale)}
 
 parser = argparse.ArgumentParser(prog="network", description=__doc__)
 parser.add_argument("what", nargs="+", choices=GROUPS, help="groups of checks")
