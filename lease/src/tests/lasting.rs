@@ -73,9 +73,14 @@ fn an_nfs_client_may_replace_the_open_file_and_an_smb_client_may_not() {
     let (mut world, _) = locked(LASTING_SINCE);
     let operation = Operation::Rename { name: "a".into(), parent: None, replaces: Some(file(7).file) };
     let session = world.session(2, 2, 2);
-    let Ok(Outcome::Opened { open, .. }) = world.outcome(2, Command::Open(Open { file: file(8), ..open(session) })) else { panic!() };
+    let Ok(Outcome::Opened { open, .. }) = world.outcome(2, Command::Open(Open { file: file(8), ..open(session) })) else {
+        panic!()
+    };
     assert_eq!(world.outcome(2, Command::Operate { session, open, operation: operation.clone() }), Err(Rejection::AccessDenied));
-    assert_eq!(world.outcome(2, Command::ForeignAccess(ForeignAccess { file: file(9), parent: None, operation })), Ok(Outcome::Clear));
+    assert_eq!(
+        world.outcome(2, Command::ForeignAccess(ForeignAccess { file: file(9), parent: None, operation })),
+        Ok(Outcome::Clear)
+    );
 }
 
 #[test]

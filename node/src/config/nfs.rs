@@ -64,6 +64,9 @@ pub(super) fn check(config: &Config, faults: &mut Faults) {
     });
     let covers = |ip: std::net::IpAddr| nfs.listen.ip().is_unspecified() && (nfs.listen.is_ipv6() || ip.is_ipv4());
     faults.unless(config.smb.iter().flat_map(|smb| &smb.addresses).all(|address| covers(address.ip)), || {
-        format!("nfs.listen ({}) does not cover smb.addresses: write \"0.0.0.0:2049\", or \"[::]:2049\" for IPv6 too", nfs.listen)
+        format!(
+            "nfs.listen ({}) does not cover all of smb.addresses: write \"[::]:2049\", or \"0.0.0.0:2049\" if all are IPv4",
+            nfs.listen
+        )
     });
 }

@@ -129,12 +129,12 @@ pub(super) async fn start(
     if let Some(own) = config.nfs {
         let (listen, lease_time, privileged_port, cluster) =
             (own.listen, own.lease_time, own.privileged_port, config.cluster.clone());
-        let server = nfs::NfsServer::start(
+        let listening = nfs::NfsServer::start(
             nfs::Config { listen, lease_time, privileged_port, cluster, names, users },
             started.service(),
             pool,
         );
-        nfs = Some(server.await.map_err(|error| Failure::Refused(format!("cannot listen on {listen} for NFS: {error}")))?);
+        nfs = Some(listening.await.map_err(|error| Failure::Refused(format!("cannot listen on {listen} for NFS: {error}")))?);
     }
     let clients = super::clients::Clients { smb: started.clients(), nfs: nfs.as_ref().map(nfs::NfsServer::clients) };
     catalog.front().inspect(|front| drop(front.clients.set(clients)));

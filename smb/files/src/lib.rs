@@ -110,7 +110,7 @@ pub use late_errors::SyncMark;
 pub use listing::{Entry, LISTING_NAMES_MAX, Listing};
 pub use mount::{Cache, Caches, Mount};
 pub use name::{NAME_BYTES_MAX, Name, fold};
-pub use object::{Object, Symlink};
+pub use object::{Object, Special, SpecialKind};
 pub use path::{PATH_BYTES_MAX, SmbPath, StreamPart};
 pub use pattern::{PATTERN_CHARS_MAX, Pattern};
 pub use probe::{Changed, Defect, Probe};

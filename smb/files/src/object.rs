@@ -1,9 +1,10 @@
-//! Entries as a POSIX client sees them: found by their exact names, and with symbolic links as objects that are never followed.
-
-use std::os::fd::AsFd;
+//! Entries as a POSIX client sees them: found by their exact names, and with special files, which the node never opens or follows.
 
 use lease::FileId;
-use rustix::fs::{AtFlags, FileType, Gid, Statx, Timestamps, Uid, chownat, readlinkat, renameat, symlinkat, unlinkat, utimensat};
+use rustix::fs::{
+    AtFlags, FileType, Gid, Mode, OFlags, Timestamps, Uid, chmod, chownat, makedev, mknodat, openat, readlinkat, renameat,
+    symlinkat, unlinkat, utimensat,
+};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::create::no_parent;
@@ -15,21 +16,37 @@ use super::name::Name;
 use super::path::SmbPath;
 use super::rename::lock_both;
 use super::stat::{Kind, Stat};
+use super::unix::UnixChange;
 use super::volume::Volume;
 
-/// An entry of a folder. Pipes, sockets and devices count as absent.
+/// An entry of a folder.
 #[derive(Debug)]
 pub enum Object {
     /// A file or a folder.
     File(Box<Handle>),
-    /// A symbolic link.
-    Symlink(Box<Symlink>),
+    /// Anything else.
+    Special(Box<Special>),
 }
 
-/// A symbolic link as it was when it was looked up.
+/// The kinds of special files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SpecialKind {
+    /// A symbolic link.
+    Symlink,
+    /// A named pipe.
+    Pipe,
+    /// A Unix socket.
+    Socket,
+    /// A character device, with its major and minor number.
+    Character(u32, u32),
+    /// A block device, with its major and minor number.
+    Block(u32, u32),
+}
+
+/// A special file as it was when it was looked up.
 #[derive(Debug, Clone)]
-pub struct Symlink {
-    /// It follows from the inode number and the target, because a link cannot have extended attributes.
+pub struct Special {
+    /// It follows from the inode number and the target, because a special file cannot have extended attributes.
     pub id: FileId,
     /// Its folder.
     pub parent: FileId,
@@ -37,7 +54,11 @@ pub struct Symlink {
     pub path: SmbPath,
     /// The security descriptors of the folders above it.
     pub above: Vec<Vec<u8>>,
-    /// The text of the link.
+    /// Its kind.
+    pub kind: SpecialKind,
+    /// Its mode, without the bits of the type.
+    pub mode: u32,
+    /// The text of a symbolic link.
     pub target: Vec<u8>,
     /// The uid and gid that the host has.
     pub owners: (u32, u32),
@@ -51,13 +72,9 @@ impl Object {
     pub fn id(&self) -> FileId {
         match self {
             Object::File(handle) => handle.id,
-            Object::Symlink(link) => link.id,
+            Object::Special(link) => link.id,
         }
     }
-}
-
-fn id_of_symlink(facts: &Statx, target: &[u8]) -> FileId {
-    identity::id_of(facts.stx_ino, xxh3_64(target).cast_signed())
 }
 
 impl Volume {
@@ -75,33 +92,37 @@ impl Volume {
         }
         let (facts, above) = (parent.entry(name)?, parent.descriptors.clone());
         names.push(name.clone());
-        match identity::file_type(&facts) {
+        let kind = match identity::file_type(&facts) {
             kind @ (FileType::RegularFile | FileType::Directory) => {
                 let opened = directory::open_entry(parent, name, kind, true)?;
                 let handle = Handle::new(self.clone(), opened, Location { parent: parent.id, names })?;
-                Ok(Object::File(Box::new(Handle { above, ..handle })))
+                return Ok(Object::File(Box::new(Handle { above, ..handle })));
             }
-            FileType::Symlink => {
-                let target = readlinkat(parent, name.on_host(), Vec::new())?.into_bytes();
-                Ok(Object::Symlink(Box::new(Symlink {
-                    id: id_of_symlink(&facts, &target),
-                    parent: parent.id,
-                    path: SmbPath::of_names(names, None),
-                    above,
-                    target,
-                    owners: (facts.stx_uid, facts.stx_gid),
-                    stat: Stat::new(Kind::File, &facts, None),
-                    inode: facts.stx_ino,
-                })))
-            }
-            FileType::Fifo | FileType::Socket | FileType::CharacterDevice | FileType::BlockDevice | FileType::Unknown => {
-                Err(Error::NotFound)
-            }
-        }
+            FileType::Symlink => SpecialKind::Symlink,
+            FileType::Fifo => SpecialKind::Pipe,
+            FileType::Socket => SpecialKind::Socket,
+            FileType::CharacterDevice => SpecialKind::Character(facts.stx_rdev_major, facts.stx_rdev_minor),
+            FileType::BlockDevice => SpecialKind::Block(facts.stx_rdev_major, facts.stx_rdev_minor),
+            FileType::Unknown => return Err(Error::NotFound),
+        };
+        let target =
+            if kind == SpecialKind::Symlink { readlinkat(parent, name.on_host(), Vec::new())?.into_bytes() } else { Vec::new() };
+        Ok(Object::Special(Box::new(Special {
+            id: identity::id_of(facts.stx_ino, xxh3_64(&target).wrapping_add((facts.stx_mode >> 12).into()).cast_signed()),
+            parent: parent.id,
+            path: SmbPath::of_names(names, None),
+            above,
+            kind,
+            mode: u32::from(facts.stx_mode) & 0o7777,
+            target,
+            owners: (facts.stx_uid, facts.stx_gid),
+            stat: Stat::new(Kind::File, &facts, None),
+            inode: facts.stx_ino,
+        })))
     }
 
-    /// Makes a symbolic link, with these owners if they are given.
-    pub fn create_symlink(&self, path: &SmbPath, target: &[u8], owners: Option<(u32, u32)>) -> Result<Object> {
+    /// Makes a special file, with these owners if they are given. Only a symbolic link has a `target`. The others get the mode 0600.
+    pub fn create_special(&self, path: &SmbPath, kind: SpecialKind, target: &[u8], owners: Option<(u32, u32)>) -> Result<Object> {
         self.check_length(path)?;
         let (parent, names, name) = self.parent_of(path, false)?.ok_or(Error::Exists)?;
         if parent.hides(name) {
@@ -113,22 +134,31 @@ impl Volume {
         }
         parent.clear(name)?;
         lock.confirm()?;
-        symlinkat(target, &parent, name.on_host()).map_err(no_parent)?;
+        let make = |kind, device| mknodat(&parent, name.on_host(), kind, Mode::RUSR | Mode::WUSR, device);
+        match kind {
+            SpecialKind::Symlink => symlinkat(target, &parent, name.on_host()),
+            SpecialKind::Pipe => make(FileType::Fifo, 0),
+            SpecialKind::Socket => make(FileType::Socket, 0),
+            SpecialKind::Character(major, minor) => make(FileType::CharacterDevice, makedev(major, minor)),
+            SpecialKind::Block(major, minor) => make(FileType::BlockDevice, makedev(major, minor)),
+        }
+        .map_err(no_parent)?;
         if let Some((uid, gid)) = owners
-            && let Err(error) = give(&parent, name, Some(uid), Some(gid))
+            && let Err(error) =
+                chownat(&parent, name.on_host(), Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)), AtFlags::SYMLINK_NOFOLLOW)
         {
             lock.confirm()?;
             unlinkat(&parent, name.on_host(), AtFlags::empty())?;
-            return Err(error);
+            return Err(error.into());
         }
         parent.added(name, identity::facts_at(&parent, name)?.stx_ino);
         lock.finish();
         self.open_in_folder(&parent, names, name)
     }
 
-    /// Deletes a symbolic link, unless its name has gone to something else.
-    pub fn remove_symlink(&self, link: &Symlink) -> Result<()> {
-        self.with_symlink(link, |parent, name| {
+    /// Deletes a special file, unless its name has gone to something else.
+    pub fn remove_special(&self, link: &Special) -> Result<()> {
+        self.with_special(link, |parent, name| {
             unlinkat(parent, name.on_host(), AtFlags::empty())?;
             parent.removed(name);
             self.mount().note_folder_changed(parent);
@@ -137,19 +167,25 @@ impl Volume {
         })
     }
 
-    /// Sets the owners and times of a symbolic link.
-    pub fn change_symlink(&self, link: &Symlink, (uid, gid): (Option<u32>, Option<u32>), times: Times) -> Result<()> {
-        self.with_symlink(link, |parent, name| {
-            if uid.is_some() || gid.is_some() {
-                give(parent, name, uid, gid)?;
+    /// Sets the owners, the mode and the times of a special file. A symbolic link has no mode.
+    pub fn change_special(&self, link: &Special, change: &UnixChange, times: Times) -> Result<()> {
+        self.with_special(link, |parent, name| {
+            // The descriptor keeps a user of the host from putting another file under the name meanwhile.
+            let file = openat(parent, name.on_host(), OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?;
+            link.check(&identity::facts(&file)?)?;
+            if change.uid.is_some() || change.gid.is_some() {
+                chownat(&file, "", change.uid.map(Uid::from_raw), change.gid.map(Gid::from_raw), AtFlags::EMPTY_PATH)?;
+            }
+            if let Some(mode) = change.mode.filter(|_| link.kind != SpecialKind::Symlink) {
+                chmod(super::entries::path_of(&file), Mode::from_raw_mode(mode))?;
             }
             let stamps = Timestamps { last_access: timespec(times.accessed), last_modification: timespec(times.written) };
             Ok(utimensat(parent, name.on_host(), &stamps, AtFlags::SYMLINK_NOFOLLOW)?)
         })
     }
 
-    /// Renames a symbolic link. The new name has to be free, or to be that of the link `replaces`.
-    pub fn rename_symlink(&self, link: &Symlink, to: &SmbPath, replaces: Option<&Symlink>) -> Result<()> {
+    /// Renames a special file. The new name has to be free, or to be that of `replaces`.
+    pub fn rename_special(&self, link: &Special, to: &SmbPath, replaces: Option<&Special>) -> Result<()> {
         self.check_length(to)?;
         let (source, _, old) = self.parent_of(&link.path, false)?.ok_or(Error::NotFound)?;
         let (target, _, new) = self.parent_of(to, false)?.ok_or(Error::Exists)?;
@@ -161,7 +197,7 @@ impl Volume {
         target.forget_names();
         match (target.find(new)?, replaces) {
             (None, _) => target.clear(new)?,
-            (Some((found, _)), Some(replaced)) if found == *new => replaced.check_at(&target, new)?,
+            (Some((found, _)), Some(other)) if found == *new => other.check_at(&target, new)?,
             // Only the case of its own name changes.
             (Some((found, _)), _) if source.id == target.id && found == *old => {}
             (Some(_), _) => return Err(Error::Exists),
@@ -176,8 +212,8 @@ impl Volume {
         Ok(())
     }
 
-    /// Changes a symbolic link under the lock of its folder.
-    fn with_symlink(&self, link: &Symlink, change: impl FnOnce(&Directory, &Name) -> Result<()>) -> Result<()> {
+    /// Changes a special file under the lock of its folder.
+    fn with_special(&self, link: &Special, change: impl FnOnce(&Directory, &Name) -> Result<()>) -> Result<()> {
         let (parent, _, name) = self.parent_of(&link.path, false)?.ok_or(Error::NotFound)?;
         let lock = parent.changing()?;
         link.check_at(&parent, name)?;
@@ -188,15 +224,17 @@ impl Volume {
     }
 }
 
-fn give(parent: impl AsFd, name: &Name, uid: Option<u32>, gid: Option<u32>) -> Result<()> {
-    Ok(chownat(parent, name.on_host(), uid.map(Uid::from_raw), gid.map(Gid::from_raw), AtFlags::SYMLINK_NOFOLLOW)?)
-}
-
-impl Symlink {
-    /// Fails unless this entry is the link. The answer comes past all caches.
+impl Special {
+    /// Fails unless this entry is the special file. The answer comes past all caches.
     fn check_at(&self, parent: &Directory, name: &Name) -> Result<()> {
-        let facts = parent.entry_now(name)?;
-        let is_same = identity::file_type(&facts) == FileType::Symlink && facts.stx_ino == self.inode;
+        self.check(&parent.entry_now(name)?)
+    }
+
+    fn check(&self, facts: &rustix::fs::Statx) -> Result<()> {
+        let kind = identity::file_type(facts);
+        let is_special = ![FileType::RegularFile, FileType::Directory].contains(&kind);
+        let is_same =
+            is_special && facts.stx_ino == self.inode && (kind == FileType::Symlink) == (self.kind == SpecialKind::Symlink);
         if is_same { Ok(()) } else { Err(Error::NotFound) }
     }
 }

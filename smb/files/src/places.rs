@@ -17,7 +17,7 @@ use super::directory::open_directory;
 use super::error::{Error, Result};
 use super::handle::{Handle, Location};
 use super::name::Name;
-use super::object::{Object, Symlink};
+use super::object::{Object, Special};
 use super::path::SmbPath;
 use super::volume::Volume;
 use super::{hidden, identity};
@@ -95,7 +95,7 @@ impl Volume {
         self.places().are_kept.store(keep, Ordering::Relaxed);
     }
 
-    /// Opens a file, folder or symbolic link whose place has been recorded. [`Error::NotFound`] if it is gone.
+    /// Opens a file, folder or special file whose place has been recorded. [`Error::NotFound`] if it is gone.
     pub fn open_by_id(&self, id: FileId) -> Result<Object> {
         let root = self.root()?.id;
         for from_disk in [false, true] {
@@ -120,14 +120,14 @@ impl Volume {
             at = at.join(name);
             match self.open_exact(&at)? {
                 Object::File(handle) => handle.record_place()?,
-                Object::Symlink(link) => self.record_symlink(&link)?,
+                Object::Special(link) => self.record_special(&link)?,
             }
         }
         Ok(())
     }
 
-    /// Records the place of a symbolic link whose folder has a record.
-    pub fn record_symlink(&self, link: &Symlink) -> Result<()> {
+    /// Records the place of a special file whose folder has a record.
+    pub fn record_special(&self, link: &Special) -> Result<()> {
         let name = link.path.file_name().ok_or(Error::NotFound)?.clone();
         self.record_place(link.id, Place { folder: link.parent, inode: link.inode, name })
     }
@@ -156,7 +156,7 @@ impl Volume {
             match unlinkat(self.hidden(), record_of(id), AtFlags::empty()) {
                 Ok(()) | Err(Errno::NOENT) => {}
                 Err(errno) => {
-                    tracing::warn!(%errno, file = %id, "cannot remove the record of a deleted file; it still uses an inode")
+                    tracing::warn!(%errno, file = %id, "cannot remove the record of a deleted file; it still uses an inode");
                 }
             }
         }

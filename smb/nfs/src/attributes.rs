@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use smb_service::posix::{FileType, InodeAttributes, NewAttributes, NewTime};
+use smb_service::posix::{FileType, InodeAttributes, NewAttributes, NewTime, SpecialKind};
 use smb_service::{FILE_BYTES_MAX, Space, index_number};
 
 use crate::handle::FileHandle;
@@ -132,7 +132,11 @@ impl Source {
                 1 => out.u32(match file_type {
                     FileType::File => 1,
                     FileType::Folder => 2,
-                    FileType::Symlink => 5,
+                    FileType::Special(SpecialKind::Block(..)) => 3,
+                    FileType::Special(SpecialKind::Character(..)) => 4,
+                    FileType::Special(SpecialKind::Symlink) => 5,
+                    FileType::Special(SpecialKind::Socket) => 6,
+                    FileType::Special(SpecialKind::Pipe) => 7,
                 }),
                 // Handles never expire. No named attributes, no error, no ACLs, and names are exact. A file has one handle for each share.
                 2 | 7 | 9 | 11 | 13 | 16 => out.u32(0),
@@ -152,7 +156,12 @@ impl Source {
                 35 => out.u32(stat.links),
                 36 => out.bytes(uid.to_string().as_bytes()),
                 37 => out.bytes(gid.to_string().as_bytes()),
-                41 => out.u64(0),
+                41 => match file_type {
+                    FileType::Special(SpecialKind::Block(major, minor) | SpecialKind::Character(major, minor)) => {
+                        out.u32(major).u32(minor)
+                    }
+                    FileType::File | FileType::Folder | FileType::Special(_) => out.u64(0),
+                },
                 42 => out.u64(space(|space| space.available_units)),
                 43 => out.u64(space(|space| space.free_units)),
                 44 => out.u64(space(|space| space.total_units)),

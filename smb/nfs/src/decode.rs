@@ -1,6 +1,7 @@
 //! The arguments of each operation (RFC 8881, 18). Decoding has no effect and does no I/O.
 
 use bytes::Bytes;
+use smb_service::posix::SpecialKind;
 
 use crate::attributes::Fattr;
 use crate::onc::{AUTH_SYS, Credential};
@@ -84,21 +85,54 @@ pub(crate) enum Place {
 /// The operations on a file of a share.
 #[derive(Debug)]
 pub(crate) enum OnFile {
-    Create { kind: u32, target: Bytes, name: Bytes, attributes: Fattr },
+    /// Without a `kind` it makes a folder.
+    Create {
+        kind: Option<SpecialKind>,
+        target: Bytes,
+        name: Bytes,
+        attributes: Fattr,
+    },
     Link(Bytes),
     ReadLink,
     Remove(Bytes),
     Rename(Bytes, Bytes),
     SetAttributes(StateId, Fattr),
     Open(Open),
-    Downgrade { state: StateId, access: u32, deny: u32 },
+    Downgrade {
+        state: StateId,
+        access: u32,
+        deny: u32,
+    },
     Close(StateId),
-    Read { state: StateId, offset: u64, count: u32 },
-    Write { state: StateId, offset: u64, stable: u32, data: Bytes },
-    Commit { offset: u64, count: u32 },
-    Lock { range: Range, reclaim: bool, state: StateId, new_owner: Option<Bytes> },
-    TestLock { range: Range, owner: Bytes },
-    Unlock { range: Range, state: StateId },
+    Read {
+        state: StateId,
+        offset: u64,
+        count: u32,
+    },
+    Write {
+        state: StateId,
+        offset: u64,
+        stable: u32,
+        data: Bytes,
+    },
+    Commit {
+        offset: u64,
+        count: u32,
+    },
+    Lock {
+        range: Range,
+        reclaim: bool,
+        state: StateId,
+        new_owner: Option<Bytes>,
+    },
+    TestLock {
+        range: Range,
+        owner: Bytes,
+    },
+    Unlock {
+        range: Range,
+        state: StateId,
+    },
 }
 
 #[derive(Debug)]
@@ -249,12 +283,16 @@ impl OnFile {
             4 => OnFile::Close(numbered_state(from)?),
             5 => OnFile::Commit { offset: from.u64()?, count: from.u32()? },
             6 => {
-                let kind = from.u32()?;
-                let target = match kind {
-                    3 | 4 => from.u64().map(|_device| Bytes::new())?,
-                    5 => from.bytes(ANY)?,
-                    _ => Bytes::new(),
+                let kind = match from.u32()? {
+                    2 => None,
+                    3 => Some(SpecialKind::Block(from.u32()?, from.u32()?)),
+                    4 => Some(SpecialKind::Character(from.u32()?, from.u32()?)),
+                    5 => Some(SpecialKind::Symlink),
+                    6 => Some(SpecialKind::Socket),
+                    7 => Some(SpecialKind::Pipe),
+                    _ => return Err(Status::BADTYPE),
                 };
+                let target = if kind == Some(SpecialKind::Symlink) { from.bytes(ANY)? } else { Bytes::new() };
                 OnFile::Create { kind, target, name: from.bytes(ANY)?, attributes: Fattr::decode(from)? }
             }
             11 => OnFile::Link(from.bytes(ANY)?),

@@ -40,6 +40,7 @@ const SHORT_BYTES_MAX: usize = 64 << 10;
 
 /// An open of a file, a folder or a named stream.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each says something else about the open")]
 pub struct Open {
     /// Its id in the lease table. An open for attributes only has an id of this node.
     pub id: OpenId,

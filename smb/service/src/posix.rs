@@ -14,7 +14,7 @@ mod names;
 use std::sync::Arc;
 
 use lease::{FileId, FileKey};
-use smb_files::{self as files, Handle, Object, Symlink};
+use smb_files::{self as files, Handle, Object, Special};
 use smb_logon::Token;
 
 pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
@@ -24,8 +24,9 @@ use crate::error::Result;
 use crate::open::Open;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateOptions, FileError, Kind, Name, SmbPath};
+pub use smb_files::SpecialKind;
 
-/// A file, folder or symbolic link of a share, for the time of one request.
+/// A file, folder or special file of a share, for the time of one request.
 #[derive(Debug, Clone)]
 pub struct Inode {
     /// The share through which the client has reached it.
@@ -36,7 +37,7 @@ pub struct Inode {
 #[derive(Debug, Clone)]
 enum Entry {
     File(Arc<Handle>),
-    Symlink(Arc<Symlink>),
+    Special(Arc<Special>),
 }
 
 impl Share {
@@ -78,7 +79,7 @@ impl Inode {
     fn of(share: &Arc<Share>, object: Object) -> files::Result<Inode> {
         let entry = match object {
             Object::File(handle) => Entry::File(handle.into()),
-            Object::Symlink(link) => Entry::Symlink(link.into()),
+            Object::Special(link) => Entry::Special(link.into()),
         };
         let inode = Inode { share: Arc::clone(share), entry };
         if share.reaches(&inode.path()) { Ok(inode) } else { Err(FileError::NotFound) }
@@ -88,7 +89,7 @@ impl Inode {
     pub fn id(&self) -> FileId {
         match &self.entry {
             Entry::File(handle) => handle.id(),
-            Entry::Symlink(link) => link.id,
+            Entry::Special(link) => link.id,
         }
     }
 
@@ -97,25 +98,31 @@ impl Inode {
         FileKey { volume: self.share.volume.id(), file: self.id(), stream: None }
     }
 
-    /// File, folder or symbolic link.
+    /// File, folder or special file.
     pub fn file_type(&self) -> FileType {
         match &self.entry {
             Entry::File(handle) if handle.kind() == Kind::Directory => FileType::Folder,
             Entry::File(_) => FileType::File,
-            Entry::Symlink(_) => FileType::Symlink,
+            Entry::Special(special) => FileType::Special(special.kind),
         }
     }
 
     /// The text of a symbolic link.
     pub fn target(&self) -> Option<&[u8]> {
-        if let Entry::Symlink(link) = &self.entry { Some(&link.target) } else { None }
+        if let Entry::Special(link) = &self.entry
+            && link.kind == SpecialKind::Symlink
+        {
+            Some(&link.target)
+        } else {
+            None
+        }
     }
 
     /// Its path in the volume.
     fn path(&self) -> SmbPath {
         match &self.entry {
             Entry::File(handle) => handle.path(),
-            Entry::Symlink(link) => link.path.clone(),
+            Entry::Special(link) => link.path.clone(),
         }
     }
 
@@ -133,7 +140,7 @@ impl Inode {
         match &self.entry {
             Entry::File(handle) if handle.above().is_empty() => handle.above_now(),
             Entry::File(handle) => Ok(handle.above().to_vec()),
-            Entry::Symlink(link) => Ok(link.above.clone()),
+            Entry::Special(link) => Ok(link.above.clone()),
         }
     }
 
@@ -152,7 +159,8 @@ impl Inode {
     fn allowed(&self, token: &Token) -> files::Result<AccessMask> {
         let own = match &self.entry {
             Entry::File(handle) => self.share.allowed(token, handle, &self.above()?)?,
-            Entry::Symlink(_) => AccessMask::FILE_GENERIC_READ,
+            // The data of a pipe, socket or device never passes through the server, so its mode decides.
+            Entry::Special(special) => self.share.allowed_by_mode(token, special)?,
         };
         Ok(own & self.share.config().allows(token))
     }
@@ -183,7 +191,7 @@ impl Inode {
     fn recorded(self) -> files::Result<Inode> {
         match &self.entry {
             Entry::File(handle) => handle.record_place()?,
-            Entry::Symlink(link) => self.share.volume.record_symlink(link)?,
+            Entry::Special(link) => self.share.volume.record_special(link)?,
         }
         Ok(self)
     }

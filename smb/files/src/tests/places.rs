@@ -4,7 +4,7 @@ use std::path::Path;
 
 use lease::{FileId, VolumeId};
 
-use crate::{Attributes, Error, Kind, Name, Object, SmbPath, Volume};
+use crate::{Attributes, Error, Kind, Name, Object, SmbPath, SpecialKind, Volume};
 
 fn node(top: &Path) -> Volume {
     let volume = Volume::open(top, VolumeId::new(1)).unwrap();
@@ -19,7 +19,7 @@ fn path(text: &str) -> SmbPath {
 fn found_at(top: &Path, id: FileId) -> Result<SmbPath, Error> {
     node(top).open_by_id(id).map(|found| match found {
         Object::File(handle) => handle.path(),
-        Object::Symlink(link) => link.path,
+        Object::Special(link) => link.path,
     })
 }
 
@@ -43,12 +43,12 @@ fn an_id_leads_to_its_file_through_renames_by_a_node_and_by_the_host() {
 fn a_link_is_an_object_that_leads_nowhere_and_names_are_exact() {
     let folder = tempfile::tempdir().unwrap();
     let (top, volume) = (folder.path(), node(folder.path()));
-    let Ok(Object::Symlink(link)) = volume.create_symlink(&path("link"), b".tenure", None) else { panic!() };
-    volume.record_symlink(&link).unwrap();
-    volume.rename_symlink(&link, &path("Link"), None).unwrap();
+    let Ok(Object::Special(link)) = volume.create_special(&path("link"), SpecialKind::Symlink, b".tenure", None) else { panic!() };
+    volume.record_special(&link).unwrap();
+    volume.rename_special(&link, &path("Link"), None).unwrap();
     assert_eq!(found_at(top, link.id), Ok(path("Link")));
     for (name, error) in [("link", Error::NotFound), (".tenure", Error::NotFound), ("Link/places", Error::PathNotFound)] {
         assert_eq!(volume.open_exact(&path(name)).err(), Some(error), "{name}");
     }
-    assert_eq!(volume.create_symlink(&path("LINK"), b"x", None).err(), Some(Error::Exists));
+    assert_eq!(volume.create_special(&path("LINK"), SpecialKind::Symlink, b"x", None).err(), Some(Error::Exists));
 }

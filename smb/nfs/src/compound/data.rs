@@ -110,7 +110,7 @@ impl Compound {
     pub(super) async fn set_attributes(&mut self, caller: &mut Caller<'_>, id: StateId, attributes: &Fattr) -> Result<()> {
         let (inode, (size, mut new)) = (self.inode(caller).await?, attributes.to_set()?);
         if let Some(size) = size {
-            Status::INVAL.when(inode.file_type() == FileType::Symlink)?;
+            Status::INVAL.when(matches!(inode.file_type(), FileType::Special(_)))?;
             self.open_for(caller, id, WRITE).await?.set_end(caller, size).await.map_err(|error| refused(error, id))?;
             // The host has set that time, and the open's right to write is enough for it.
             new.written.take_if(|time| *time == smb_service::posix::NewTime::Now);

@@ -1,7 +1,7 @@
 //! The operations that change a folder: CREATE, LINK, REMOVE and RENAME. READLINK is here too.
 
 use smb_service::Caller;
-use smb_service::posix::{Inode, NewAttributes};
+use smb_service::posix::{Inode, NewAttributes, SpecialKind};
 
 use super::Compound;
 use super::listing::not_folder;
@@ -10,8 +10,6 @@ use crate::attributes::{Fattr, SIZE, change, fresh_change};
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
 
-const FOLDER: u32 = 2;
-const SYMLINK: u32 = 5;
 /// PATH_MAX, without the null byte.
 const TARGET_BYTES_MAX: usize = 4095;
 
@@ -29,23 +27,20 @@ impl Compound {
     pub(super) async fn create(
         &mut self,
         caller: &mut Caller<'_>,
-        (kind, target): (u32, &[u8]),
+        (kind, target): (Option<SpecialKind>, &[u8]),
         name: &[u8],
         attributes: &Fattr,
     ) -> Result<()> {
         let (folder, name) = (self.folder(caller).await.map_err(not_folder)?, name_of(name)?);
         let ((_, new), before) = (attributes.to_set()?, change_of(caller, &folder).await?);
+        Status::NAMETOOLONG.when(target.len() > TARGET_BYTES_MAX)?;
+        Status::INVAL.when(kind == Some(SpecialKind::Symlink) && target.is_empty() || target.contains(&0))?;
         let made = match kind {
-            FOLDER => folder.make_folder(caller, name, new.mode).await?,
-            SYMLINK => {
-                Status::NAMETOOLONG.when(target.len() > TARGET_BYTES_MAX)?;
-                Status::INVAL.when(target.is_empty() || target.contains(&0))?;
-                folder.make_symlink(caller, name, target.to_vec()).await?
-            }
-            // SMB clients could neither see nor delete pipes, sockets and devices.
-            _ => return Err(Status::BADTYPE),
+            None => folder.make_folder(caller, name, new.mode).await?,
+            Some(kind) => folder.make_special(caller, name, kind, target.to_vec()).await?,
         };
-        made.set(caller, NewAttributes { mode: None, ..new }).await?;
+        let mode = new.mode.filter(|_| kind.is_some_and(|kind| kind != SpecialKind::Symlink));
+        made.set(caller, NewAttributes { mode, ..new }).await?;
         self.tell_change(before);
         self.out.bitmap(attributes.mask & !SIZE);
         self.enter(made)

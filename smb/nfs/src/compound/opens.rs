@@ -57,6 +57,8 @@ impl Compound {
     pub(super) async fn open(&mut self, caller: &mut Caller<'_>, asked: decode::Open) -> Result<()> {
         let (client, wanted) = (self.client()?, modes(asked.access, asked.deny)?);
         let (size, new) = asked.create.as_ref().map(|how| how.attributes.to_set()).transpose()?.unwrap_or_default();
+        // RFC 8881, 18.51.3. It delays only this client, and only until that has said that it reclaims nothing.
+        Status::GRACE.when(!client.has_completed_reclaim.load(std::sync::atomic::Ordering::Relaxed))?;
         // The client must learn of an open that the table has granted.
         self.check_length(64)?;
         let (mut before, mut created) = (None, None);

@@ -8,7 +8,7 @@ use smb_logon::domain::Query;
 use smb_logon::sid::ADMINISTRATORS;
 use smb_logon::unix::{NOBODY, UnixId};
 use smb_logon::{Accounts, Sid, Token};
-use smb_service::posix::{FileType, Inode, InodeAttributes};
+use smb_service::posix::{FileType, Inode, InodeAttributes, SpecialKind};
 use smb_service::{AccessMask, Attributes, Caller, Error, FileError, Kind, Name, Share, ShareSpec, Stat};
 
 use super::Compound;
@@ -156,8 +156,8 @@ impl Compound {
         let inode = self.inode(caller).await?;
         match inode.file_type() {
             FileType::Folder => Ok(inode),
-            FileType::File => Err(Status::NOTDIR),
-            FileType::Symlink => Err(Status::SYMLINK),
+            FileType::Special(SpecialKind::Symlink) => Err(Status::SYMLINK),
+            FileType::File | FileType::Special(_) => Err(Status::NOTDIR),
         }
     }
 
@@ -247,7 +247,8 @@ pub(super) fn regular(inode: Inode) -> Result<Inode> {
     match inode.file_type() {
         FileType::File => Ok(inode),
         FileType::Folder => Err(Status::ISDIR),
-        FileType::Symlink => Err(Status::SYMLINK),
+        FileType::Special(SpecialKind::Symlink) => Err(Status::SYMLINK),
+        FileType::Special(_) => Err(Status::WRONG_TYPE),
     }
 }
 

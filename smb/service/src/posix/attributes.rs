@@ -23,8 +23,8 @@ pub enum FileType {
     File,
     /// A folder.
     Folder,
-    /// A symbolic link.
-    Symlink,
+    /// A symbolic link, pipe, socket or device.
+    Special(files::SpecialKind),
 }
 
 /// What stat(2) shows.
@@ -92,8 +92,8 @@ impl Inode {
             Entry::File(handle) => {
                 (handle.stat()?, self.share.owners_and_mode(handle, &if is_unix { Vec::new() } else { self.above()? })?)
             }
-            Entry::Symlink(link) => {
-                (link.stat, if is_unix { (link.owners.0, link.owners.1, 0o777) } else { (NOBODY, NOBODY, 0o777) })
+            Entry::Special(link) => {
+                (link.stat, if is_unix { (link.owners.0, link.owners.1, link.mode) } else { (NOBODY, NOBODY, 0o777) })
             }
         };
         Ok(InodeAttributes { id: self.id(), file_type: self.file_type(), uid, gid, mode, stat })
@@ -109,11 +109,16 @@ impl Inode {
         }
         self.check_writable(&caller.token)?;
         self.run(caller, Cost::Short, move |inode, token| inode.check_setting(token, new)).await?;
-        if let Entry::Symlink(link) = &self.entry {
+        if let Entry::Special(link) = &self.entry {
             let (volume, changed) = (self.share.volume.clone(), Arc::clone(link));
-            // With Windows permissions a link has no owner.
-            let owners = if volume.is_unix() { (new.uid, new.gid) } else { (None, None) };
-            return self.change_folders(caller, &[link.parent], move || volume.change_symlink(&changed, owners, new.times())).await;
+            // With Windows permissions a special file has neither owner nor mode.
+            let mut change = files::UnixChange::default();
+            if volume.is_unix() {
+                (change.uid, change.gid, change.mode) = (new.uid, new.gid, new.mode);
+            }
+            return self
+                .change_folders(caller, &[link.parent], move || volume.change_special(&changed, &change, new.times()))
+                .await;
         }
         let open = self.foreign(caller, AccessMask::WRITE_ATTRIBUTES)?;
         if new.owners() != OwnerChange::default() {
@@ -132,8 +137,8 @@ impl Inode {
             // The user may not pass the folders above it.
             Entry::File(_) if allowed.is_empty() && is_owner.is_some() => return Err(FileError::AccessDenied.into()),
             Entry::File(handle) => self.share.check_owner_change(token, handle, allowed, new.owners())?,
-            Entry::Symlink(link) if is_owner.is_some() => self.share.check_unix_change(token, link.owners, new.owners())?,
-            Entry::Symlink(_) => return self.check_removable(token),
+            Entry::Special(link) if is_owner.is_some() => self.share.check_unix_change(token, link.owners, new.owners())?,
+            Entry::Special(_) => return self.check_removable(token),
         }
         let times = || [new.accessed, new.written].into_iter().flatten();
         match is_owner {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use lease::{FileId, FileKey, ForeignAccess, Operation};
-use smb_files::{self as files, Handle, Symlink};
+use smb_files::{self as files, Handle, Special};
 use smb_logon::Token;
 
 use super::{Entry, FileType, Inode};
@@ -25,16 +25,16 @@ impl Inode {
         self.check_writable(&caller.token)?;
         let mut wanted = Wanted::new(self.path_in_share().join(&name), AccessMask::READ_ATTRIBUTES, CreateDisposition::Create);
         (wanted.options, wanted.posix) = (CreateOptions::DIRECTORY_FILE, Some(PosixOpen { mode, ..PosixOpen::default() }));
-        self.check_no_symlink(caller, &name).await?;
+        self.check_no_special(caller, &name).await?;
         self.share.open(caller, wanted).await?.open.release(caller).await?;
         self.run(caller, Cost::Short, move |folder, _| Ok(Inode::of(&folder.share, folder.handle()?.entry(&name)?)?.recorded()?))
             .await
     }
 
-    /// Fails if a symbolic link has this name. An open would be refused for it, or would follow it.
-    async fn check_no_symlink(&self, caller: &mut Caller<'_>, name: &Name) -> Result<()> {
+    /// Fails if a special file has this name. An open would be refused for it, or would follow it.
+    async fn check_no_special(&self, caller: &mut Caller<'_>, name: &Name) -> Result<()> {
         match self.look_for(caller, name).await? {
-            Some(found) if found.file_type() == FileType::Symlink => Err(FileError::Exists.into()),
+            Some(Inode { entry: Entry::Special(_), .. }) => Err(FileError::Exists.into()),
             Some(_) | None => Ok(()),
         }
     }
@@ -48,28 +48,40 @@ impl Inode {
         }
     }
 
-    /// Makes a symbolic link in this folder.
-    pub async fn make_symlink(&self, caller: &mut Caller<'_>, name: Name, target: Vec<u8>) -> Result<Inode> {
+    /// Makes a special file in this folder. Only a symbolic link has a `target`.
+    pub async fn make_special(
+        &self,
+        caller: &mut Caller<'_>,
+        name: Name,
+        kind: files::SpecialKind,
+        target: Vec<u8>,
+    ) -> Result<Inode> {
         caller.audit(&self.share, "create", || self.path_in_share().join(&name), None);
         self.check_writable(&caller.token)?;
+        // A device would give its owner the hardware of every machine that mounts the file system.
+        let is_device = matches!(kind, files::SpecialKind::Character(..) | files::SpecialKind::Block(..));
+        if is_device && self.share.acts_as_owner(&caller.token, 0)? != Some(true) {
+            return Err(Error::NotPrivileged);
+        }
         let (folder, token, path) = (self.clone(), Arc::clone(&caller.token), self.path().join(&name));
-        let make = move || {
-            let owners = folder.share.new_symlink_owners(&token, &folder.check_adding(&token, &name)?)?;
-            Inode::of(&folder.share, folder.share.volume.create_symlink(&folder.path().join(&name), &target, owners)?)?.recorded()
+        let create = move || {
+            let owners = folder.share.new_special_owners(&token, &folder.check_adding(&token, &name)?)?;
+            Inode::of(&folder.share, folder.share.volume.create_special(&folder.path().join(&name), kind, &target, owners)?)?
+                .recorded()
         };
-        let made = self.change_folders(caller, &[self.id()], make).await?;
+        let made = self.change_folders(caller, &[self.id()], create).await?;
         self.share.changes.tell(&[Event::linked(path)]);
         Ok(made)
     }
 
-    /// Fails unless a user may give this name to a symbolic link. Returns the descriptors of this folder and of those above. It blocks.
+    /// Fails unless a user may give this name to a special file. Returns the descriptors of this folder and of those above. It blocks.
     fn check_adding(&self, token: &Token, name: &Name) -> files::Result<Vec<Vec<u8>>> {
         self.share.check_new_name(&self.path().join(name))?;
         let folders = self.handle()?.with_above()?;
         if self.share.may_add(token, &folders, Kind::File)? { Ok(folders) } else { Err(FileError::AccessDenied) }
     }
 
-    /// Changes symbolic links, which no client can cache. Afterwards the table breaks the leases on their folders.
+    /// Changes special files, which no client can cache. Afterwards the table breaks the leases on their folders.
     pub(super) async fn change_folders<T: Send + 'static>(
         &self,
         caller: &mut Caller<'_>,
@@ -80,7 +92,7 @@ impl Inode {
         let changed = caller.run(&self.share, Cost::Long, move || service.allows().then(change).transpose()).await;
         if changed.as_ref().is_ok_and(Option::is_some) || matches!(changed, Err(FileError::Io(_))) {
             for folder in folders {
-                // The access names a file that does not exist, because the table knows no links.
+                // The access names a file that does not exist, because the table knows no special files.
                 let file = FileKey { file: FileId::from_u128(1), ..self.key() };
                 caller
                     .service
@@ -99,9 +111,9 @@ impl Inode {
                 self.share.check_unlink(token, handle)?;
                 self.allowed(token)?.contains(AccessMask::DELETE)
             }
-            (Entry::Symlink(link), Some(actor)) => actor.may_unlink(&link.above, link.owners.0),
-            // A link has no list, so a user who may make one in its folder may also delete it.
-            (Entry::Symlink(link), None) => self.share.may_add(token, &link.above, Kind::File)?,
+            (Entry::Special(link), Some(actor)) => actor.may_unlink(&link.above, link.owners.0),
+            // A special file has no list, so a user who may make one in its folder may also delete it.
+            (Entry::Special(link), None) => self.share.may_add(token, &link.above, Kind::File)?,
         };
         if is_allowed { Ok(()) } else { Err(FileError::AccessDenied.into()) }
     }
@@ -121,9 +133,9 @@ impl Inode {
             }
         })
         .await?;
-        if let Entry::Symlink(link) = &self.entry {
+        if let Entry::Special(link) = &self.entry {
             let (volume, removed) = (self.share.volume.clone(), Arc::clone(link));
-            self.change_folders(caller, &[link.parent], move || volume.remove_symlink(&removed)).await?;
+            self.change_folders(caller, &[link.parent], move || volume.remove_special(&removed)).await?;
             self.share.changes.tell(&[Event::unlinked(link.path.clone(), Kind::File)]);
             return Ok(());
         }
@@ -139,7 +151,7 @@ impl Inode {
     /// Gives this file one more name, in a folder.
     pub async fn link(&self, caller: &mut Caller<'_>, folder: &Inode, name: Name) -> Result<()> {
         self.check_writable(&caller.token)?;
-        if self.file_type() == FileType::Symlink {
+        if matches!(self.entry, Entry::Special(_)) {
             return Err(FileError::Unsupported.into());
         }
         if folder.look_for(caller, &name).await?.is_some() {
@@ -150,7 +162,7 @@ impl Inode {
 
     /// Moves this entry to a name in a folder, in place of the entry that has it. False if that is this very file, so that nothing changes.
     ///
-    /// Only a file replaces a file, and a link a link, in one step. Otherwise the service deletes the old entry first.
+    /// Only a file replaces a file, and a special file another, in one step. Otherwise the service deletes the old entry first.
     pub async fn rename(&self, caller: &mut Caller<'_>, folder: &Inode, name: Name) -> Result<bool> {
         let (to, is_folder) = (folder.path_in_share().join(&name), self.file_type() == FileType::Folder);
         self.check_writable(&caller.token)?;
@@ -165,7 +177,11 @@ impl Inode {
             caller.audit(&self.share, "rename", || self.path_in_share(), Some(&to));
             return Err(error);
         }
-        if let Some(old) = replaced.take_if(|old| is_folder || old.file_type() != self.file_type()) {
+        if let Some(old) = replaced.take_if(|old| {
+            is_folder
+                || (old.file_type() == FileType::File) != (self.file_type() == FileType::File)
+                || old.file_type() == FileType::Folder
+        }) {
             if is_folder != (old.file_type() == FileType::Folder) {
                 return Err(FileError::Exists.into());
             }
@@ -173,17 +189,17 @@ impl Inode {
         }
         match &self.entry {
             Entry::File(_) => self.foreign(caller, AccessMask::DELETE)?.rename(caller, to, replaced.is_some()).await.map(|()| true),
-            Entry::Symlink(link) => {
+            Entry::Special(link) => {
                 caller.audit(&self.share, "rename", || self.path_in_share(), Some(&to));
-                self.rename_symlink(caller, link, (folder, name), replaced).await.map(|()| true)
+                self.rename_special(caller, link, (folder, name), replaced).await.map(|()| true)
             }
         }
     }
 
-    async fn rename_symlink(
+    async fn rename_special(
         &self,
         caller: &mut Caller<'_>,
-        link: &Arc<Symlink>,
+        link: &Arc<Special>,
         (folder, name): (&Inode, Name),
         replaced: Option<Inode>,
     ) -> Result<()> {
@@ -193,8 +209,8 @@ impl Inode {
         let (into, moved, token, to) = (folder.clone(), Arc::clone(link), Arc::clone(&caller.token), folder.path().join(&name));
         let rename = move || {
             into.check_adding(&token, &name)?;
-            let replaced = replaced.as_ref().and_then(|old| if let Entry::Symlink(old) = &old.entry { Some(&**old) } else { None });
-            into.share.volume.rename_symlink(&moved, &into.path().join(&name), replaced)
+            let replaced = replaced.as_ref().and_then(|old| if let Entry::Special(old) = &old.entry { Some(&**old) } else { None });
+            into.share.volume.rename_special(&moved, &into.path().join(&name), replaced)
         };
         let mut folders = vec![link.parent, folder.id()];
         folders.dedup();

@@ -75,10 +75,16 @@ impl Share {
         Ok(new)
     }
 
-    /// The owners of a symbolic link that a user makes in the last of these folders. None with Windows permissions.
-    pub(crate) fn new_symlink_owners(&self, token: &Token, folders: &[Vec<u8>]) -> files::Result<Option<(u32, u32)>> {
+    /// The owners of a special file that a user makes in the last of these folders. None with Windows permissions.
+    pub(crate) fn new_special_owners(&self, token: &Token, folders: &[Vec<u8>]) -> files::Result<Option<(u32, u32)>> {
         let rights = self.new_file(token, folders, Kind::File, None)?.rights;
         Ok(rights.uid.zip(rights.gid))
+    }
+
+    /// The rights that the mode of a special file gives. With Windows permissions it has no owner, and is open to all.
+    pub(crate) fn allowed_by_mode(&self, token: &Token, special: &files::Special) -> files::Result<AccessMask> {
+        let rights = UnixRights { uid: special.owners.0, gid: special.owners.1, mode: special.mode, ..UnixRights::default() };
+        Ok(self.actor(token)?.map_or(AccessMask::FILE_ALL, |actor| actor.allowed(&rights, &special.above)))
     }
 
     /// True if a user may do what Unix leaves to the owner of a file. None with Windows permissions.
