@@ -170,7 +170,8 @@ async fn own(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> 
     timeline
         .tell(format!("{} nodes, seed {seed}, {}. Ctrl-C ends it early and still writes the report.", chaos.nodes, chaos.duration));
     let settings = "timeouts_until_barred = 0\n";
-    let scene = Scene { name: "chaos", nodes: chaos.nodes, break_timeout: BREAK_TIMEOUT, settings, smb: false, pool: None };
+    let scene =
+        Scene { name: "chaos", nodes: chaos.nodes, break_timeout: BREAK_TIMEOUT, settings, smb: false, nfs: false, pool: None };
     let linked = faults.iter().any(|fault| matches!(fault, Fault::Partition | Fault::Delay));
     let prepare = async |stage: &mut Stage| {
         if let Some(program) = &chaos.other_build {

@@ -183,6 +183,9 @@ pub(crate) struct Demo {
     /// Serve a folder over SMB through all three nodes, and kill the one that a client is on
     #[arg(long)]
     pub(crate) smb: bool,
+    /// Serve a folder with SMB and NFS, and let an NFS write break an SMB lease
+    #[arg(long, conflicts_with = "smb")]
+    pub(crate) nfs: bool,
 }
 
 /// How to reach the cluster, and how to print what it says.

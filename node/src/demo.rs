@@ -2,6 +2,7 @@
 
 mod actors;
 mod checks;
+mod nfs;
 mod pool;
 mod pulse;
 mod smb;
@@ -62,7 +63,9 @@ async fn interrupted() -> Failure {
 
 async fn play(demo: &Demo) -> Result<(), Failure> {
     let timeline = Timeline::begin(true);
-    timeline.tell(if demo.smb {
+    timeline.tell(if demo.nfs {
+        "Tenure serves one folder with SMB and NFS. Watch a write of an NFS client break the lease of an SMB client."
+    } else if demo.smb {
         "Tenure serves one folder over SMB through three nodes. Watch a client keep what it caches while its node is killed."
     } else {
         "Tenure keeps the leases of SMB clients on three nodes. Watch two SMB servers use it while its leader is killed."
@@ -73,9 +76,19 @@ async fn play(demo: &Demo) -> Result<(), Failure> {
     ));
     timeline.act("A cluster of three");
     let pool = demo.smb.then(|| pool::choose(&timeline)).flatten();
-    let scene = Scene { name: "demo", nodes: 3, break_timeout: demo.break_timeout.0, settings: "", smb: demo.smb, pool };
+    let scene = Scene {
+        name: "demo",
+        nodes: 3,
+        break_timeout: demo.break_timeout.0,
+        settings: "",
+        smb: demo.smb || demo.nfs,
+        nfs: demo.nfs,
+        pool,
+    };
     let (stage, leader, ()) = Stage::form(&scene, &timeline, async |_| Ok(())).await?;
-    let played = if demo.smb {
+    let played = if demo.nfs {
+        nfs::play(&timeline, &stage).await
+    } else if demo.smb {
         smb::play(&timeline, &stage, leader, scene.pool.map(|pool| pool.ip), demo.keep).await
     } else {
         perform(&timeline, &stage, leader, demo).await

@@ -31,6 +31,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(5);
 const ROOM_FOR_LAST_WORDS: u64 = 16 * 1024;
 /// The share of a stage that serves SMB.
 pub(crate) const SHARE: &str = "demo";
+/// Its folder, in that of the stage.
+const SERVED: &str = "share";
 /// How much of a node's log is shown when something went wrong.
 const LOG_LINES_SHOWN: usize = 15;
 
@@ -46,6 +48,8 @@ pub(crate) struct Scene {
     pub(crate) settings: &'static str,
     /// Whether the nodes serve a folder over SMB.
     pub(crate) smb: bool,
+    /// They serve NFS too. The share is then left for the catalog, which alone has the key `nfs`.
+    pub(crate) nfs: bool,
     /// An address on loopback that they share, if they serve SMB.
     pub(crate) pool: Option<smb::pool::PoolAddress>,
 }
@@ -54,6 +58,7 @@ pub(crate) struct Scene {
 pub(crate) struct Stage {
     addresses: BTreeMap<NodeId, String>,
     smb: BTreeMap<NodeId, SocketAddr>,
+    nfs: BTreeMap<NodeId, SocketAddr>,
     peer_addresses: PeerAddresses,
     /// What a node runs, if not this program.
     programs: Mutex<BTreeMap<NodeId, PathBuf>>,
@@ -91,20 +96,30 @@ impl Stage {
     fn set(scene: &Scene) -> Result<Stage, Failure> {
         let launcher = Launcher::on_loopback(scene.name, scene.nodes)?;
         let addresses: BTreeMap<_, _> = launcher.addresses.iter().map(|(node, at)| (NodeId::new(*node), at.clone())).collect();
-        let (mut smb, served) = (BTreeMap::new(), launcher.folder.path().join("share"));
+        let (mut smb, served) = (BTreeMap::new(), launcher.folder.path().join(SERVED));
         if scene.smb {
             smb.extend(addresses.keys().copied().zip(scene.smb_addresses()?));
             std::fs::create_dir(&served).map_err(|error| cannot("make a folder to serve", &error))?;
         }
+        let nfs =
+            if scene.nfs { free_addresses(scene.nodes).map_err(|error| cannot("find a free port", &error))? } else { Vec::new() };
+        let nfs: BTreeMap<NodeId, SocketAddr> = addresses.keys().copied().zip(nfs).collect();
         let (timeout, scan) = (Period(scene.break_timeout), Period(Duration::from_secs(1).min(scene.break_timeout)));
         let common = format!("{}break_timeout = \"{timeout}\"\nscan_interval = \"{scan}\"\n{}", launcher.members(), scene.settings);
         for id in addresses.keys() {
-            let own = smb.get(id).map(|listen| scene.smb_settings(*listen, &served)).unwrap_or_default();
+            let own = match (smb.get(id), nfs.get(id)) {
+                (Some(smb), Some(nfs)) => format!(
+                    "share_roots = [{}]\n[smb]\nlisten = \"{smb}\"\n[nfs]\nlisten = \"{nfs}\"\nprivileged_port = false\n",
+                    quoted(launcher.folder.path().display())
+                ),
+                (smb, _) => smb.map(|listen| scene.smb_settings(*listen, &served)).unwrap_or_default(),
+            };
             launcher.configure(id.get(), &format!("{common}{own}"))?;
         }
         Ok(Stage {
             addresses,
             smb,
+            nfs,
             peer_addresses: PeerAddresses::new(),
             programs: Mutex::default(),
             rule_level: lease::RULE_LEVEL,
@@ -150,6 +165,16 @@ impl Stage {
     /// Where each node serves SMB, if they do.
     pub(crate) fn smb(&self) -> BTreeMap<NodeId, SocketAddr> {
         self.smb.clone()
+    }
+
+    /// The address of each node's NFS server, if they have one.
+    pub(crate) fn nfs(&self) -> BTreeMap<NodeId, SocketAddr> {
+        self.nfs.clone()
+    }
+
+    /// The folder that they serve.
+    pub(crate) fn served(&self) -> Result<PathBuf, Failure> {
+        Ok(self.launcher()?.folder.path().join(SERVED))
     }
 
     /// From now on a panic, on whatever thread, leaves nothing behind.

@@ -153,3 +153,12 @@ fn commands_to_try_are_printed_while_there_is_something_to_try() {
     assert!(shell(stop).status.success());
     assert_nothing_left(folder.path());
 }
+
+#[test]
+fn an_nfs_write_breaks_an_smb_lease() {
+    let folder = stage();
+    let output = tenure().args(["demo", "--nfs"]).env("TMPDIR", folder.path()).output().expect("the binary starts");
+    assert_eq!(output.status.code(), Some(0), "{}{}", out(&output), err(&output));
+    assert!(out(&output).contains("writes its cache back") && out(&output).contains("All held"), "{}", out(&output));
+    assert_nothing_left(folder.path());
+}

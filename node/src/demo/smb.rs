@@ -120,26 +120,26 @@ async fn conflict(
 }
 
 /// A client of a node, as soon as the node takes one.
-async fn connect(address: SocketAddr, guid: ClientGuid, previous: Option<u64>) -> Result<Client, Failure> {
+pub(super) async fn connect(address: SocketAddr, guid: ClientGuid, previous: Option<u64>) -> Result<Client, Failure> {
     within("a node to take a client", local::connect(address, guid, SHARE, previous)).await
 }
 
 /// The state and the epoch of the lease that an open was granted.
-fn lease_of(response: &CreateResponse) -> (Caching, u16) {
+pub(super) fn lease_of(response: &CreateResponse) -> (Caching, u16) {
     let lease = response.contexts.lease;
     let state = lease.and_then(|lease| Caching::from_bits(lease.state)).unwrap_or_default();
     (state, lease.and_then(|lease| lease.v2).map_or(0, |v2| v2.epoch.get()))
 }
 
-fn opened(answer: Result<CreateResponse, ClientError>, what: &'static str) -> Result<CreateResponse, Failure> {
+pub(super) fn opened(answer: Result<CreateResponse, ClientError>, what: &'static str) -> Result<CreateResponse, Failure> {
     answer.map_err(failed(what))
 }
 
-fn failed(what: &'static str) -> impl Fn(ClientError) -> Failure {
+pub(super) fn failed(what: &'static str) -> impl Fn(ClientError) -> Failure {
     move |error| Failure::Refused(format!("{what}: {error}"))
 }
 
-fn expect(held: bool, otherwise: &str) -> Result<(), Failure> {
+pub(super) fn expect(held: bool, otherwise: &str) -> Result<(), Failure> {
     if held { Ok(()) } else { Err(Failure::Refused(otherwise.to_owned())) }
 }
 

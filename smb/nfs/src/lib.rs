@@ -13,6 +13,7 @@ mod client;
 mod compound;
 mod connection;
 mod decode;
+mod demo;
 mod handle;
 mod life;
 mod onc;
@@ -22,6 +23,7 @@ mod state;
 mod status;
 mod xdr;
 
+pub use demo::DemoClient;
 pub use server::{Clients, Config, NfsServer};
 
 /// The fuzz target: decodes a record as the server does. Returns the number of valid operations.
