@@ -2,7 +2,7 @@
 
 use lease::FileId;
 use rustix::fs::{
-    AtFlags, FileType, Gid, Mode, OFlags, Timestamps, Uid, chmod, chownat, makedev, mknodat, openat, readlinkat, renameat,
+    AtFlags, FileType, Gid, Mode, OFlags, Timestamps, Uid, chmod, chownat, linkat, makedev, mknodat, openat, readlinkat, renameat,
     symlinkat, unlinkat, utimensat,
 };
 use xxhash_rust::xxh3::xxh3_64;
@@ -18,6 +18,8 @@ use super::rename::lock_both;
 use super::stat::{Kind, Stat};
 use super::unix::UnixChange;
 use super::volume::Volume;
+
+type End<'a> = (Directory, &'a Name);
 
 /// An entry of a folder.
 #[derive(Debug)]
@@ -162,7 +164,9 @@ impl Volume {
             unlinkat(parent, name.on_host(), AtFlags::empty())?;
             parent.removed(name);
             self.mount().note_folder_changed(parent);
-            self.forget_place(link.id);
+            if link.stat.links <= 1 {
+                self.forget_place(link.id);
+            }
             Ok(())
         })
     }
@@ -186,12 +190,7 @@ impl Volume {
 
     /// Renames a special file. The new name has to be free, or to be that of `replaces`.
     pub fn rename_special(&self, link: &Special, to: &SmbPath, replaces: Option<&Special>) -> Result<()> {
-        self.check_length(to)?;
-        let (source, _, old) = self.parent_of(&link.path, false)?.ok_or(Error::NotFound)?;
-        let (target, _, new) = self.parent_of(to, false)?.ok_or(Error::Exists)?;
-        if target.hides(new) {
-            return Err(Error::AccessDenied);
-        }
+        let ((source, old), (target, new)) = self.both_ends(link, to)?;
         let lock = lock_both(&source, &target)?;
         link.check_at(&source, old)?;
         target.forget_names();
@@ -207,9 +206,32 @@ impl Volume {
         source.removed(old);
         target.added(new, link.inode);
         self.mount().note_folder_changed(&source);
-        replaces.inspect(|replaced| self.forget_place(replaced.id));
+        replaces.filter(|replaced| replaced.stat.links <= 1).inspect(|replaced| self.forget_place(replaced.id));
         self.note_move(link.id, link.inode, &Location { parent: target.id, names: to.names().to_vec() });
         Ok(())
+    }
+
+    /// Gives a special file one more name.
+    pub fn link_special(&self, link: &Special, to: &SmbPath) -> Result<()> {
+        let ((source, old), (target, new)) = self.both_ends(link, to)?;
+        let lock = lock_both(&source, &target)?;
+        link.check_at(&source, old)?;
+        if target.find(new)?.is_some() {
+            return Err(Error::Exists);
+        }
+        target.clear(new)?;
+        lock.confirm()?;
+        linkat(&source, old.on_host(), &target, new.on_host(), AtFlags::empty()).map_err(no_parent)?;
+        target.added(new, link.inode);
+        Ok(())
+    }
+
+    /// The folder and the name that a special file has, and those that it is to get.
+    fn both_ends<'a>(&self, link: &'a Special, to: &'a SmbPath) -> Result<(End<'a>, End<'a>)> {
+        self.check_length(to)?;
+        let (source, _, old) = self.parent_of(&link.path, false)?.ok_or(Error::NotFound)?;
+        let (target, _, new) = self.parent_of(to, false)?.ok_or(Error::Exists)?;
+        if target.hides(new) { Err(Error::AccessDenied) } else { Ok(((source, old), (target, new))) }
     }
 
     /// Changes a special file under the lock of its folder.
@@ -250,6 +272,11 @@ impl Handle {
     /// The security descriptors of the folders above this one, and its own.
     pub fn with_above(&self) -> Result<Vec<Vec<u8>>> {
         Ok([&self.above[..], &[self.volume.descriptor(&self.file, self.id, self.kind)?]].concat())
+    }
+
+    /// The number of links as the host has it. That of a folder counts its subfolders.
+    pub fn host_links(&self) -> Result<u32> {
+        Ok(identity::facts(&self.file)?.stx_nlink)
     }
 
     /// The names in this folder, without those that no client may see.

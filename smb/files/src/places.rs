@@ -107,8 +107,10 @@ impl Volume {
         }
         // A read-only mount has no records. Most ids begin with the inode number.
         let guess = id.to_bytes().first_chunk().map(|bytes| u64::from_le_bytes(*bytes)).filter(|_| self.is_read_only());
-        let inode = self.read_place(id)?.map(|place| place.inode).or(guess).ok_or(Error::NotFound)?;
-        let (path, found) = self.search(id, inode)?.ok_or(Error::NotFound)?;
+        let place = self.read_place(id)?;
+        let inode = place.as_ref().map(|place| place.inode).or(guess).ok_or(Error::NotFound)?;
+        let near = place.map(|place| self.recorded_path(place.folder, root, true)).transpose()?.flatten();
+        let (path, found) = self.search(id, inode, near.unwrap_or_default())?.ok_or(Error::NotFound)?;
         self.record_path(&path)?;
         Ok(found)
     }
@@ -223,10 +225,29 @@ impl Volume {
         Ok(())
     }
 
-    /// Lists the folders from the top down, and looks at the entries with this inode number.
-    fn search(&self, id: FileId, inode: u64) -> Result<Option<(SmbPath, Object)>> {
-        let (begun, mut folders) = (Instant::now(), VecDeque::from([SmbPath::default()]));
-        while let Some(path) = folders.pop_front().filter(|_| begun.elapsed() < SEARCH_FOR) {
+    /// Looks at the entries with this inode number: first below the folder `near`, and then below each folder above it.
+    ///
+    /// A file that has lost one of its hard links mostly has another close by.
+    fn search(&self, id: FileId, inode: u64, near: SmbPath) -> Result<Option<(SmbPath, Object)>> {
+        let (until, mut searched) = (Instant::now() + SEARCH_FOR, None);
+        for top in std::iter::successors(Some(near), SmbPath::parent) {
+            if let Some(found) = self.search_below((id, inode), &top, searched.as_ref(), until)? {
+                return Ok(Some(found));
+            }
+            searched = Some(top);
+        }
+        Ok(None)
+    }
+
+    fn search_below(
+        &self,
+        (id, inode): (FileId, u64),
+        top: &SmbPath,
+        searched: Option<&SmbPath>,
+        until: Instant,
+    ) -> Result<Option<(SmbPath, Object)>> {
+        let mut folders = VecDeque::from([top.clone()]);
+        while let Some(path) = folders.pop_front().filter(|_| Instant::now() < until) {
             let folder = match self.walk(path.names(), false, |_| Ok(())) {
                 Err(Error::PathNotFound | Error::AccessDenied) => continue,
                 walked => walked?.0,
@@ -239,7 +260,7 @@ impl Volume {
                 {
                     return Ok(Some((path.join(&name), found)));
                 }
-                if matches!(entry.file_type(), FileType::Directory | FileType::Unknown) {
+                if matches!(entry.file_type(), FileType::Directory | FileType::Unknown) && searched != Some(&path.join(&name)) {
                     folders.push_back(path.join(&name));
                 }
             }

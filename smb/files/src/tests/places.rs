@@ -35,7 +35,10 @@ fn an_id_leads_to_its_file_through_renames_by_a_node_and_by_the_host() {
     assert_eq!(found_at(top, file.id()), Ok(path("new/inner/f")));
     std::fs::rename(top.join("new"), top.join("moved")).unwrap();
     assert_eq!(found_at(top, file.id()), Ok(path("moved/inner/f")));
+    file.hard_link(&path("moved/g"), None).unwrap();
     file.unlink().unwrap();
+    assert_eq!(found_at(top, file.id()), Ok(path("moved/g")));
+    volume.open_existing(&path("moved/g")).unwrap().unlink().unwrap();
     assert_eq!(found_at(top, file.id()), Err(Error::NotFound));
 }
 

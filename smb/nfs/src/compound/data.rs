@@ -116,6 +116,7 @@ impl Compound {
             new.written.take_if(|time| *time == smb_service::posix::NewTime::Now);
         }
         inode.set(caller, new).await.map_err(stale)?;
+        self.note_changed();
         self.out.bitmap(attributes.mask);
         Ok(())
     }

@@ -39,11 +39,11 @@ impl Compound {
             None => folder.make_folder(caller, name, new.mode).await?,
             Some(kind) => folder.make_special(caller, name, kind, target.to_vec()).await?,
         };
-        let mode = new.mode.filter(|_| kind.is_some_and(|kind| kind != SpecialKind::Symlink));
-        made.set(caller, NewAttributes { mode, ..new }).await?;
+        let bits = new.mode.filter(|_| kind.is_some_and(|kind| kind != SpecialKind::Symlink));
+        made.set(caller, NewAttributes { mode: bits, ..new }).await?;
         self.tell_change(before);
         self.out.bitmap(attributes.mask & !SIZE);
-        self.enter(made)
+        self.enter(made).map(|()| self.note_changed())
     }
 
     pub(super) async fn read_link(&mut self, caller: &mut Caller<'_>) -> Result<()> {
@@ -79,6 +79,7 @@ impl Compound {
         let (file, folder) = self.saved_and_folder(caller).await?;
         let before = change_of(caller, &folder).await?;
         file.link(caller, &folder, name_of(name)?).await?;
+        self.note_changed();
         self.tell_change(before);
         Ok(())
     }

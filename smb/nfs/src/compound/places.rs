@@ -174,6 +174,13 @@ impl Compound {
         Ok(())
     }
 
+    /// Makes the next operation look at a special file again, because its inode has the attributes from before a change.
+    pub(super) fn note_changed(&mut self) {
+        for place in self.current.iter_mut().chain(&mut self.saved) {
+            place.inode.take_if(|inode| matches!(inode.file_type(), FileType::Special(_)));
+        }
+    }
+
     async fn lookup(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         if self.current()?.handle != FileHandle::Root {
             let found = self.folder(caller).await?.lookup(caller, name_of(name)?).await?;

@@ -96,6 +96,8 @@ impl Inode {
                 (link.stat, if is_unix { (link.owners.0, link.owners.1, link.mode) } else { (NOBODY, NOBODY, 0o777) })
             }
         };
+        let links = if self.file_type() == FileType::Folder { self.handle()?.host_links()? } else { stat.links };
+        let stat = Stat { links, ..stat };
         Ok(InodeAttributes { id: self.id(), file_type: self.file_type(), uid, gid, mode, stat })
     }
 

@@ -126,7 +126,7 @@ impl Inode {
         self.run(caller, cost, |inode, token| {
             inode.check_removable(token)?;
             // No lease should break for a request that fails anyway.
-            if inode.file_type() == FileType::Folder && !inode.handle()?.is_empty()? {
+            if inode.file_type() == FileType::Folder && !inode.handle()?.entry_names()?.is_empty() {
                 Err(FileError::NotEmpty.into())
             } else {
                 Ok(())
@@ -151,13 +151,31 @@ impl Inode {
     /// Gives this file one more name, in a folder.
     pub async fn link(&self, caller: &mut Caller<'_>, folder: &Inode, name: Name) -> Result<()> {
         self.check_writable(&caller.token)?;
-        if matches!(self.entry, Entry::Special(_)) {
-            return Err(FileError::Unsupported.into());
-        }
         if folder.look_for(caller, &name).await?.is_some() {
             return Err(FileError::Exists.into());
         }
-        self.foreign(caller, AccessMask::empty())?.link(caller, folder.path_in_share().join(&name), false).await
+        let to = folder.path_in_share().join(&name);
+        if let Entry::Special(special) = &self.entry {
+            caller.audit(&self.share, "link", || self.path_in_share(), Some(&to));
+            let (into, linked, token, new) = (folder.clone(), Arc::clone(special), Arc::clone(&caller.token), name.clone());
+            let link = move || {
+                into.check_adding(&token, &new)?;
+                // With fs.protected_hardlinks, only its owner may link to a special file.
+                if into.share.acts_as_owner(&token, linked.owners.0)? == Some(false) {
+                    return Err(FileError::AccessDenied);
+                }
+                into.share.volume.link_special(&linked, &into.path().join(&new))
+            };
+            self.change_folders(caller, &[folder.id()], link).await?;
+            self.share.changes.tell(&[Event::linked(folder.path().join(&name))]);
+        } else {
+            self.foreign(caller, AccessMask::empty())?.link(caller, to, false).await?;
+        }
+        // Programs mostly delete the older name next, so the record gets the new one. If that is gone already, the record stays.
+        match folder.lookup(caller, name).await {
+            Err(Error::File(FileError::NotFound)) => Ok(()),
+            found => found.map(drop),
+        }
     }
 
     /// Moves this entry to a name in a folder, in place of the entry that has it. False if that is this very file, so that nothing changes.
