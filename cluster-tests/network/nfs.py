@@ -311,7 +311,8 @@ def check_a_lock_outlives_its_node_and_not_its_client() -> None:
                 _, longest = writer.summary("kill", [kill_the_holder() for _ in range(writer.ROUNDS)])
             finally:
                 linux.call(stop.touch)
-            assert (host / "file").read_bytes() == b"".join(map(errands.block, range(writing.result(PATIENCE))))
+            written = b"".join(map(errands.block, range(writing.result(PATIENCE))))
+            equal((host / "file").read_bytes(), written)
 
             # An idle client renews its lease.
             idle_until = time.monotonic() + LEASE_SECONDS + 2

@@ -16,6 +16,15 @@ fn owner(number: u128) -> NfsOwner {
     NfsOwner { client: NfsClient::from_u128(1), owner: NfsOwnerId::from_u128(number) }
 }
 
+fn lock() -> NfsLock {
+    NfsLock { file: file(7), name: "a".into(), owner: owner(1), lock: LOCK, wait: false, reclaim: false, allocation: 0 }
+}
+
+fn reconnect(session: SessionId, open: &LastingOpen) -> Command {
+    let (open, create_guid) = (Some(open.id), Some(open.name));
+    Command::Reconnect(Reconnect { session, open, file: None, create_guid, persistent: false, lease: None })
+}
+
 impl World {
     fn nfs_session(&mut self, server: u64, previous: Option<SessionId>) -> SessionId {
         let (connection, user) = (crate::ConnectionId::new(1), Some(Arc::from("nfs:10.0.0.9")));
@@ -40,8 +49,7 @@ fn locked(level: u32) -> (World, SessionId) {
     for name in [1, 2] {
         world.ask(1, Command::Open(Open { file: file(7), ..open(session) }.lasting(CreateGuid::from_u128(name), LEASE_TIME)));
     }
-    let lock = NfsLock { file: file(7), name: "a".into(), owner: owner(1), lock: LOCK, wait: false, reclaim: false, allocation: 0 };
-    assert_eq!(world.outcome(1, Command::NfsLock(lock)), Ok(Outcome::Locked));
+    assert_eq!(world.outcome(1, Command::NfsLock(lock())), Ok(Outcome::Locked));
     (world, session)
 }
 
@@ -50,10 +58,9 @@ fn another_server_takes_the_opens_over_and_the_lock_ends_with_the_last_one() {
     let (mut world, first) = locked(LASTING_SINCE);
     let session = world.nfs_session(2, Some(first));
     assert!(!world.state.has_session(first) && world.lasting().len() == 2);
-    for LastingOpen { id, name, .. } in world.lasting() {
-        let back = Reconnect { session, open: Some(id), file: None, create_guid: Some(name), persistent: false, lease: None };
-        assert!(world.outcome(2, Command::Reconnect(back)).is_ok() && world.is_locked());
-        world.ask(2, Command::Close { session, open: id });
+    for open in world.lasting() {
+        assert!(world.outcome(2, reconnect(session, &open)).is_ok() && world.is_locked());
+        world.ask(2, Command::Close { session, open: open.id });
     }
     assert!(!world.is_locked());
 }
@@ -88,4 +95,40 @@ fn older_rules_keep_the_lock_and_no_open() {
     let (mut world, _) = locked(LASTING_SINCE - 1);
     world.ask(1, Command::StopServer);
     assert!(world.is_locked() && world.state.counts().opens == 0);
+}
+
+/// The client opens, locks, closes, moves between two servers and stays away, in an order that the step's hash picks.
+#[test]
+fn a_lock_lasts_exactly_as_long_as_an_open_of_its_file() {
+    let (mut world, mut session) = locked(LASTING_SINCE);
+    let (mut server, mut is_locked, mut endings) = (1, true, 0);
+    for step in 10..3000_u64 {
+        let dice = xxhash_rust::xxh3::xxh3_64(&step.to_le_bytes()).to_le_bytes();
+        let own = world.lasting().into_iter().find(|open| open.session == Some(session));
+        match (dice[0] % 8, own) {
+            (0 | 1, _) => {
+                let name = CreateGuid::from_u128(step.into());
+                world.ask(server, Command::Open(Open { file: file(7), ..open(session) }.lasting(name, LEASE_TIME)));
+            }
+            (2, Some(_)) => is_locked = world.outcome(server, Command::NfsLock(lock())) == Ok(Outcome::Locked),
+            (3..=5, Some(own)) => drop(world.ask(server, Command::Close { session, open: own.id })),
+            (6, _) => {
+                server = 3 - server;
+                session = world.nfs_session(server, Some(session));
+                for open in world.lasting().iter().filter(|_| dice[1] % 4 > 0) {
+                    assert!(world.outcome(server, reconnect(session, open)).is_ok(), "step {step}");
+                }
+            }
+            _ => {
+                world.advance(LEASE_TIME / 3);
+                world.ask(1, Command::RenewServer);
+                world.ask(2, Command::RenewServer);
+            }
+        }
+        if is_locked && world.lasting().is_empty() {
+            (is_locked, endings) = (false, endings + 1);
+        }
+        assert_eq!(world.is_locked(), is_locked, "step {step}");
+    }
+    assert!(endings > 20, "{endings}");
 }
