@@ -66,6 +66,7 @@ class Chart:
 
     def compare_schema(self) -> list[str]:
         """The schema refuses what it does not know; what it knows must be shown in values.yaml."""
+        assert self.helm.schema, "the chart has no values.schema.json"
         return missing(self.helm.schema, yaml.load((self.folder / "values.yaml").read_text(), Loader), "")
 
     def accepts_wrong_values(self) -> list[str]:

@@ -115,7 +115,7 @@ fn a_lock_lasts_exactly_as_long_as_an_open_of_its_file() {
             (6, _) => {
                 server = 3 - server;
                 session = world.nfs_session(server, Some(session));
-                for open in world.lasting().iter().filter(|_| dice[1] % 4 > 0) {
+                for open in world.lasting().iter().filter(|_| dice[1] >= 64) {
                     assert!(world.outcome(server, reconnect(session, open)).is_ok(), "step {step}");
                 }
             }
