@@ -117,8 +117,7 @@ impl Open {
             self.follow_rename(caller).await;
         }
         // After a failed sync the host may have discarded answered writes, unless each of them was synced before its answer.
-        // An NFS client sends them again.
-        let mark = if self.writes_through() || self.is_posix { self.handle.sync_mark() } else { SyncMark::default() };
+        let mark = if self.writes_through() { self.handle.sync_mark() } else { SyncMark::default() };
         let flush = move |handle: &Handle| {
             if available { handle.flush_with_names() } else { handle.flush() }?;
             handle.check_syncs_since(mark)
