@@ -81,7 +81,7 @@ struct Slot {
     reply: Option<Bytes>,
 }
 
-/// What a slot says of a request.
+/// A request is new to its slot, or the client has sent it before.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Turn {
     /// The server carries it out, and then calls [`Slots::finish`].

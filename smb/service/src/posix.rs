@@ -68,9 +68,9 @@ impl Share {
 }
 
 impl Open {
-    /// The open file, as a client reaches it through this share. It may have been deleted. None if it lies outside the share.
+    /// The open file, which may have been deleted. None if the client has opened it through another share, or through a former one.
     pub fn inode_in(&self, share: &Arc<Share>) -> Option<Inode> {
-        let is_same = self.share.config().share == share.config().share && !self.share.is_removed() && !self.share.is_withdrawn();
+        let is_same = self.share.config().share == share.config().share && self.share.is_current();
         is_same.then(|| Inode { share: Arc::clone(share), entry: Entry::File(Arc::clone(&self.handle)) })
     }
 }

@@ -52,7 +52,7 @@ pub struct Wanted {
     pub posix: Option<PosixOpen>,
 }
 
-/// What only an NFS client asks for.
+/// The parts of an open that only an NFS client asks for.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct PosixOpen {
     /// The mode of a new file, in place of the share's masks.

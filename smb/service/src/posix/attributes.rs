@@ -27,7 +27,7 @@ pub enum FileType {
     Special(files::SpecialKind),
 }
 
-/// What stat(2) shows.
+/// The attributes that an NFS client shows in stat(2).
 #[derive(Debug, Clone, Copy)]
 pub struct InodeAttributes {
     /// The id of the file.

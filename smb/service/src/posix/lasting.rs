@@ -16,18 +16,18 @@ use crate::service::Service;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions, FileError, Name, ShareAccess, SmbPath};
 
-/// What an NFS client asks for when it opens a file.
+/// An NFS client's request to open a file.
 #[derive(Debug, Clone, Copy)]
 pub struct OpenRequest {
     /// The rights.
     pub access: AccessMask,
-    /// What other opens may do meanwhile.
+    /// The access that this open allows other opens to have.
     pub share_access: ShareAccess,
     /// The mode and verifier of a new file, and the name of the open.
     pub posix: PosixOpen,
 }
 
-/// What the table has of one NFS client.
+/// The state of one NFS client in the table, which a node reads before it takes the client over.
 #[derive(Debug, Clone, Default)]
 pub struct Holdings {
     /// Its opens, through any node.

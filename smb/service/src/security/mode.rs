@@ -15,7 +15,7 @@ use crate::terms::AccessMask;
 
 const SETGID: u32 = 0o2000;
 
-/// What chown(2) and chmod(2) set. Each part that is none stays.
+/// The owner, group and mode that a client sets. Each part that is none stays.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct OwnerChange {
     pub(crate) uid: Option<u32>,
