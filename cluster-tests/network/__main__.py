@@ -12,6 +12,7 @@ import access
 import alternatives
 import catalog
 import domain
+import ganesha
 import joining
 import linux
 import nfs
@@ -23,7 +24,7 @@ import witness
 import writer
 from harness.runner import checks_in, main
 
-GROUPS = {module.__name__: module for module in (pool, alternatives, linux, domain, witness, joining, catalog, access, nfs, torture, speed, scale)}
+GROUPS = {module.__name__: module for module in (pool, alternatives, linux, domain, witness, joining, catalog, access, nfs, torture, speed, ganesha, scale)}
 
 parser = argparse.ArgumentParser(prog="network", description=__doc__)
 parser.add_argument("what", nargs="+", choices=GROUPS, help="groups of checks")

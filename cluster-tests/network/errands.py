@@ -22,6 +22,22 @@ def shell(command: str, uid: int) -> tuple[int, str]:
     return ended.returncode, ended.stdout.strip()
 
 
+def timed(command: str) -> float:
+    """The seconds that a command takes."""
+    begun = time.monotonic()
+    subprocess.run(["bash", "-ec", command], check=True)
+    return time.monotonic() - begun
+
+
+def stat_each(descriptors: list[int]) -> list[float]:
+    """The seconds that fstat takes for each."""
+    times = [time.monotonic()]
+    for descriptor in descriptors:
+        os.fstat(descriptor)
+        times.append(time.monotonic())
+    return [ended - begun for begun, ended in itertools.pairwise(times)]
+
+
 def write(descriptor: int, data: bytes, offset: int = 0) -> None:
     """Returns when the server has the data."""
     os.pwrite(descriptor, data, offset)
@@ -63,6 +79,12 @@ def read_write_and_stat(descriptor: int) -> None:
         os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
         assert os.pread(descriptor, BLOCK, 0) == block(number)
         os.fstat(descriptor)
+
+
+def write_and_set_attributes(descriptor: int) -> None:
+    write(descriptor, b"data")
+    os.utime(descriptor, (1, 1))
+    os.fchmod(descriptor, 0o666)
 
 
 def make_files(folder: Path, count: int) -> None:

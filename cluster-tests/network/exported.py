@@ -29,7 +29,7 @@ Result = TypeVar("Result")
 
 class Exporting(Administered):
     def __init__(self, smb: str = "", more: str = "") -> None:
-        super().__init__(smb, f'[nfs]\nlisten = "0.0.0.0:2049"\nlease_time = "{LEASE_SECONDS}s"\n{more}')
+        super().__init__(smb, f'[nfs]\nlisten = "[::]:2049"\nlease_time = "{LEASE_SECONDS}s"\n{more}')
 
     def export(self, name: str, *keys: str) -> Path:
         """Adds a share on which the guest's root is root."""

@@ -171,6 +171,36 @@ def check_the_keys_of_a_share_hold() -> None:
             cluster.refused("nfs", "share", "set", "open", key)
         cluster.refused("allow", "share", "set", "closed", NETWORK)
 
+    def hidden_names() -> None:
+        host = cluster.export("hiding", "permissions=unix", "veto=*.tmp", "hide_unreadable=true")
+        host.chmod(0o777)
+        for name, mode in (("shown", 0o644), ("draft.tmp", 0o644), ("private", 0o600)):
+            (host / name).touch(mode)
+        point = linux.mount("10.0.0.1:/hiding")
+        equal(linux.run(f"ls {point}", OWNER), "shown")
+        equal(linux.error(os.stat, point / "draft.tmp"), "ENOENT")
+        assert linux.error((point / "new.tmp").touch) and not (host / "new.tmp").exists()
+
+    def forced_users_and_admins() -> None:
+        cluster.do("user", "add", "owner", f"uid={OWNER}", f"gid={TEAM}")
+        forced, ruled = cluster.export("forced", "permissions=unix", "force_user=owner"), cluster.export("ruled", "permissions=unix", "admins=owner")
+        forced.chmod(0o777)
+        ruled.chmod(0o755)
+        (ruled / "private").touch(0o600)
+        linux.run(f"touch {linux.mount('10.0.0.1:/forced')}/file", STRANGER)
+        equal((forced / "file").stat().st_uid, OWNER)
+        point = linux.mount("10.0.0.1:/ruled")
+        linux.run(f"cat {point}/private", OWNER)
+        linux.fails(f"cat {point}/private", STRANGER)
+
+    def a_share_inside_another_over_ipv6() -> None:
+        (inner := cluster.add_share("outer") / "inner").mkdir()
+        cluster.do("share", "add", "inner", "--path", inner, "nfs=fd00::/64", "nfs_root_squash=false")
+        linux.run(f"ip addr add fd00::{GUEST}/64 dev vec0 nodad")
+        point = linux.mount("[fd00::2]:/inner")
+        linux.run(f"echo text >{point}/file")
+        equal(((inner / "file").read_text(), linux.run(f"ls -A {point}")), ("text\n", "file"))
+
     def audit() -> None:
         cluster.export("seen", "audit=true")
         linux.run(f"cd {linux.mount('10.0.0.2:/seen')}; echo text >a; mv a b; rm b")
@@ -182,6 +212,7 @@ def check_the_keys_of_a_share_hold() -> None:
 
     with Exporting(more='[log]\nformat = "json"') as cluster, booted() as linux:
         each(root_is_squashed, other_networks_are_refused, other_ports_are_refused, read_only, keys_that_nfs_could_not_keep, audit)
+        each(hidden_names, forced_users_and_admins, a_share_inside_another_over_ipv6)
 
 
 def check_smb_clients_use_the_same_files() -> None:
@@ -247,25 +278,37 @@ def check_smb_clients_use_the_same_files() -> None:
         has(cluster.do("file", "who", host / "watched").upper(), "NFS")
         has(cluster.do("lock", "list", "--file", host / "watched").upper(), "NFS", "4321")
 
-    def entries_of(work: Callable[[], None]) -> int:
-        """The fewest of several tries, because the nodes' own renewals go into the log too."""
+    def operators_close_and_evict() -> None:
+        def is_free(name: str) -> bool:
+            with smb.open(name) as file:
+                return bool(status(file.lock, True) == OK)
+
+        for name, command, field in (("closed", ("file", "close"), "open"), ("evicted", ("client", "evict"), "client")):
+            linux.call(errands.lock, opened(name))
+            assert not is_free(name)
+            cluster.do(*command, re.findall(f'"{field}": "(\\w+)"', cluster.do("file", "who", host / name, "-o", "json"))[-1], "--yes")
+            assert is_free(name), name
+        linux.call((point / "afterwards").write_text, "goes on")
+
+    def takes_entries(most: int, work: Callable[..., None], *arguments: object) -> None:
+        """It tries several times, because the nodes' own renewals go into the log too."""
 
         def applied() -> int:
             return int(re.findall(r"^tenure_applied_index (\d+)", page(1, "/metrics"), re.MULTILINE)[0])
 
-        counts = []
-        for _ in range(12):
+        def is_spared() -> bool:
             before = applied()
-            work()
-            counts.append(applied() - before)
-        return min(counts)
+            linux.call(work, *arguments)
+            return applied() - before <= most
+
+        until(f"{work.__name__} takes at most {most} entries of the log", is_spared)
 
     def the_log_is_spared() -> None:
         linux.call(os.mkdir, point / "counted")
-        using = entries_of(partial(linux.call, errands.read_write_and_stat, linux.call(os.open, point / "counted/file", os.O_RDWR | os.O_CREAT)))
-        making = entries_of(partial(linux.call, errands.make_files, point / "counted", 2)) / 2
-        print(f"        entries of the log: {using} to read, write and stat; {making:g} to create, write and close", flush=True)
-        assert using == 0 and making <= 2
+        descriptor = linux.call(os.open, point / "counted/file", os.O_RDWR | os.O_CREAT)
+        takes_entries(0, errands.read_write_and_stat, descriptor)
+        takes_entries(0, errands.write_and_set_attributes, descriptor)
+        takes_entries(4, errands.make_files, point / "counted", 2)
 
     with Exporting() as cluster, booted() as linux:
         host = cluster.export("both")
@@ -278,6 +321,7 @@ def check_smb_clients_use_the_same_files() -> None:
             partial(handles_last, "smb", lambda old, new: smb.rename(old, new.replace("/", "\\"))),
             partial(handles_last, "host", lambda old, new: os.rename(host / old, host / new)),
             operators_see_the_client,
+            operators_close_and_evict,
         )
 
 

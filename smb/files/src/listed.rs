@@ -11,11 +11,14 @@ use super::listing::Entry;
 use super::mount::Cache;
 use super::name::Name;
 use super::stat::{Kind, Stat};
+use super::volume::Volume;
 use super::{entries, identity};
 
-/// Threads that look up the entries of one listing, and the entries that each takes at a time.
+/// Threads that look up the entries of one listing, and the entries that are worth a thread.
 const THREADS: usize = 4;
-const ENTRIES_PER_THREAD: usize = 32;
+const ENTRIES_PER_THREAD_MIN: usize = 8;
+/// The entries that a listing looks up before their turn.
+const AHEAD: usize = 128;
 
 /// A name that a listing has found.
 #[derive(Debug)]
@@ -25,22 +28,30 @@ pub(super) struct Listed {
     pub(super) inode: Option<u64>,
 }
 
-/// Looks up the first of these entries side by side, since each takes round trips to the storage.
+impl Volume {
+    /// Looks up the entries of a listing. On a remote mount several threads do, since each entry takes round trips to the storage.
+    pub fn side_by_side<E: Sync, T: Send>(&self, entries: &[E], look_at: impl Fn(&E) -> T + Sync) -> Vec<T> {
+        let look_at = |part: &[E]| part.iter().map(&look_at).collect::<Vec<_>>();
+        let threads = if self.mount().is_remote() { THREADS } else { 1 };
+        let mut parts = entries.chunks(entries.len().div_ceil(threads).max(ENTRIES_PER_THREAD_MIN));
+        let first = parts.next().unwrap_or_default();
+        thread::scope(|scope| {
+            let others: Vec<_> =
+                parts.map(|part| thread::Builder::new().spawn_scoped(scope, || look_at(part)).map_err(|_| part)).collect();
+            let mut found = look_at(first);
+            for other in others {
+                found.extend(
+                    other.map_or_else(look_at, |thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))),
+                );
+            }
+            found
+        })
+    }
+}
+
+/// Looks up the first of these entries.
 pub(super) fn look_at_first(listed: &[Listed], folder: &Handle, term: Option<Term>) -> Vec<Result<Option<Entry>>> {
-    let look_at = |part: &[Listed]| part.iter().map(|listed| listed.look_at(folder, term)).collect::<Vec<_>>();
-    let mut parts = listed.chunks(ENTRIES_PER_THREAD).take(THREADS);
-    let first = parts.next().unwrap_or_default();
-    thread::scope(|scope| {
-        let others: Vec<_> =
-            parts.map(|part| thread::Builder::new().spawn_scoped(scope, || look_at(part)).map_err(|_| part)).collect();
-        let mut found = look_at(first);
-        for other in others {
-            found.extend(
-                other.map_or_else(look_at, |thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))),
-            );
-        }
-        found
-    })
+    folder.volume.side_by_side(&listed[..listed.len().min(AHEAD)], |listed| listed.look_at(folder, term))
 }
 
 impl Listed {

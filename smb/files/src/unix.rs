@@ -200,12 +200,19 @@ impl Handle {
     /// # Errors
     /// Those of `change`, and [`Error::Unsupported`] if an ACL names users or groups and the mount has no POSIX ACLs.
     pub fn change_unix_rights(&self, change: impl FnOnce(UnixRights) -> Result<UnixChange>) -> Result<()> {
-        self.alone(|| {
-            let change = change(self.volume.unix_rights(&self.file, self.id, true)?)?;
-            let changed = self.apply(&change, &identity::facts(&self.file)?, false);
-            self.volume.forget_attributes(self.id);
-            changed
-        })
+        self.alone(|| self.change_rights(true, change))
+    }
+
+    /// Changes the mode and the owners. That needs no lock, because the host sets each in one step.
+    pub fn change_mode_and_owners(&self, change: impl FnOnce(UnixRights) -> Result<UnixChange>) -> Result<()> {
+        self.change_rights(false, change)
+    }
+
+    fn change_rights(&self, is_synced: bool, change: impl FnOnce(UnixRights) -> Result<UnixChange>) -> Result<()> {
+        let change = change(self.volume.unix_rights(&self.file, self.id, is_synced)?)?;
+        let changed = self.apply(&change, &identity::facts(&self.file)?, false);
+        self.volume.forget_attributes(self.id);
+        changed
     }
 
     /// A new file does without ACLs that the mount refuses, since its mode is no wider than the share's masks.

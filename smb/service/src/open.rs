@@ -71,6 +71,8 @@ pub struct Open {
     pub(crate) is_posix: bool,
     /// The table does not know it, and hears of each operation as a `ForeignAccess`.
     pub(crate) is_foreign: bool,
+    /// Of such an open: one in the table through which its client has written the file.
+    pub(crate) writer: Option<OpenId>,
     has_locked: AtomicBool,
     has_audited_write: AtomicBool,
     kept: AtomicBool,
@@ -106,6 +108,7 @@ impl Open {
             link: None.into(),
             is_posix: false,
             is_foreign: false,
+            writer: None,
             has_locked: false.into(),
             has_audited_write: false.into(),
             kept,

@@ -13,7 +13,7 @@ mod names;
 
 use std::sync::Arc;
 
-use lease::{FileId, FileKey};
+use lease::{FileId, FileKey, OpenId};
 use smb_files::{self as files, Handle, Object, Special};
 use smb_logon::Token;
 
@@ -32,6 +32,8 @@ pub struct Inode {
     /// The share through which the client has reached it.
     pub share: Arc<Share>,
     entry: Entry,
+    /// The client's open, if it has written the file through that.
+    writer: Option<OpenId>,
 }
 
 #[derive(Debug, Clone)]
@@ -71,7 +73,8 @@ impl Open {
     /// The open file, which may have been deleted. None if the client has opened it through another share, or through a former one.
     pub fn inode_in(&self, share: &Arc<Share>) -> Option<Inode> {
         let is_same = self.share.config().share == share.config().share && self.share.is_current();
-        is_same.then(|| Inode { share: Arc::clone(share), entry: Entry::File(Arc::clone(&self.handle)) })
+        let writer = self.handle.has_written().then_some(self.id);
+        is_same.then(|| Inode { share: Arc::clone(share), entry: Entry::File(Arc::clone(&self.handle)), writer })
     }
 }
 
@@ -81,7 +84,7 @@ impl Inode {
             Object::File(handle) => Entry::File(handle.into()),
             Object::Special(link) => Entry::Special(link.into()),
         };
-        let inode = Inode { share: Arc::clone(share), entry };
+        let inode = Inode { share: Arc::clone(share), entry, writer: None };
         if share.reaches(&inode.path()) { Ok(inode) } else { Err(FileError::NotFound) }
     }
 
@@ -223,18 +226,18 @@ impl Inode {
         self.require(caller, AccessMask::READ_DATA).await?;
         self.run(caller, Cost::Long, move |folder, token| {
             let hides_unreadable = folder.share.config().hide_unreadable;
-            let look = |name| {
+            let look = |name: &Name| {
                 let entry = Inode::of(&folder.share, folder.handle()?.entry(name)?)?;
                 if hides_unreadable && !entry.allowed(token)?.contains(AccessMask::READ_DATA) {
                     return Err(FileError::NotFound);
                 }
                 if by_id { entry.recorded()? } else { entry }.attributes_now()
             };
-            let shown = |name| match look(name) {
+            let shown = |name: &Name| match look(name) {
                 Err(FileError::NotFound | FileError::AccessDenied) => Ok(None),
                 found => Ok(Some(found?)),
             };
-            names.iter().map(shown).collect()
+            folder.share.volume.side_by_side(&names, shown).into_iter().collect()
         })
         .await
     }
@@ -254,7 +257,7 @@ impl Inode {
     fn foreign(&self, caller: &Caller<'_>, access: AccessMask) -> Result<Open> {
         let mut open =
             Open::new(caller.service.next_look(), &self.share, Arc::clone(self.handle()?), access, CreateOptions::empty());
-        (open.is_posix, open.is_foreign) = (true, true);
+        (open.is_posix, open.is_foreign, open.writer) = (true, true, self.writer);
         Ok(open)
     }
 }

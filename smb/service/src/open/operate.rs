@@ -23,7 +23,9 @@ impl Open {
     /// What the service may do without asking holds since it has last heard from the cluster.
     pub(crate) async fn ask(&self, caller: &mut Caller<'_>, operation: &Operation) -> Result<Instant> {
         self.note_use();
-        if let Some(since) = caller.service.table.uses_freely(self.id, operation) {
+        if let Some(since) =
+            caller.service.table.uses_freely(self.id, operation).or_else(|| self.counts_as_write(caller, operation))
+        {
             return Ok(since);
         }
         let asked = Instant::now();
@@ -34,6 +36,13 @@ impl Open {
         let id = caller.service.known(caller.session, self).await?;
         caller.answer_to(caller.service.table.begin_operation(caller.session, id, operation)).await?;
         Ok(asked)
+    }
+
+    /// A client that writes a file under free use also sets its attributes without a question, as `tar` and `cp -p` do.
+    /// No other client caches the file then, and the leases on its folder break at the close.
+    fn counts_as_write(&self, caller: &Caller<'_>, operation: &Operation) -> Option<Instant> {
+        let writer = self.writer.filter(|_| matches!(operation, Operation::SetSecurity | Operation::SetAttributes))?;
+        caller.service.table.uses_freely(writer, &Operation::Write { range: None })
     }
 
     /// Changes a file between two questions to the table. The first breaks the leases that are in the way, the second those granted meanwhile.
@@ -122,6 +131,9 @@ impl Open {
 
     /// Asks again after a change, to break the leases that were granted in between. There are none if the service may still do it without asking.
     pub(super) async fn settle(&self, caller: &mut Caller<'_>, operation: &Operation) -> Result<()> {
+        if self.counts_as_write(caller, operation).is_some() {
+            return Ok(());
+        }
         if self.is_foreign {
             return match self.report_foreign(caller, operation).await {
                 // A client has opened or locked the file since, as it is now. The leases on its folder still have to break.

@@ -60,7 +60,7 @@ impl Inode {
         self.check_writable(&caller.token)?;
         let disposition = if guarded { CreateDisposition::Create } else { CreateDisposition::OpenIf };
         let created = self.share.open(caller, request.wanted(self.path_in_share().join(name), disposition)).await?;
-        let made = Inode { share: Arc::clone(&self.share), entry: Entry::File(Arc::clone(&created.open.handle)) };
+        let made = Inode { share: Arc::clone(&self.share), entry: Entry::File(Arc::clone(&created.open.handle)), writer: None };
         match made.record(caller).await {
             Ok(_) => Ok(created),
             Err(error) => created.open.release(caller).await.and(Err(error)),

@@ -123,7 +123,7 @@ impl Share {
     pub(crate) fn change_owners(&self, token: &Token, handle: &Handle, change: OwnerChange) -> files::Result<()> {
         let OwnerChange { uid, gid, mode } = change;
         if let Some(actor) = self.actor(token)? {
-            return handle.change_unix_rights(|rights: UnixRights| {
+            return handle.change_mode_and_owners(|rights: UnixRights| {
                 // The file may have been given away since the check.
                 self.check_unix_change(token, (rights.uid, rights.gid), change).map_err(|_| files::Error::AccessDenied)?;
                 let is_member = actor.uid == 0 || actor.token.gids().contains(&gid.unwrap_or(rights.gid));

@@ -1,0 +1,105 @@
+"""The speed of Linux' NFS client on CephFS: the nodes and NFS-Ganesha, by turns. Also the time that a node needs to find a file by its id."""
+
+import os
+import statistics
+from collections import defaultdict
+from collections.abc import Callable
+from pathlib import Path
+
+import errands
+import writer
+from exported import NETWORK, UNCACHED, Exporting, Linux, booted
+from harness import mounts
+from harness.host import folder, logged, start, until
+from machines import V4, holders
+
+# Ganesha reaches CephFS through its own library, with the settings of Ceph's manual, and through a mount like that of a node.
+GANESHA = """
+NFS_CORE_PARAM {{ Bind_Addr = 10.0.0.100; Protocols = 4; Enable_NLM = false; Enable_RQUOTA = false; Enable_UDP = false; }}
+NFSv4 {{ Graceless = true; RecoveryRoot = "{own}"; Only_Numeric_Owners = true; }}
+NFS_KRB5 {{ Active_krb5 = false; }}
+MDCACHE {{ Dir_Chunk = 0; }}
+CEPH {{ Ceph_Conf = "{ceph}"; }}
+EXPORT_DEFAULTS {{ Access_Type = RW; Squash = None; SecType = sys; Protocols = 4; Attr_Expiration_Time = 0; }}
+EXPORT {{ Export_Id = 1; Path = /library; Pseudo = /library; FSAL {{ Name = CEPH; }} }}
+EXPORT {{ Export_Id = 2; Path = "{mount}/mount"; Pseudo = /mount; FSAL {{ Name = VFS; }} }}
+"""
+SERVERS = {"nodes": "10.0.0.1:/nodes", "library": "10.0.0.100:/library", "mount": "10.0.0.100:/mount"}
+# Each command gets a new mount, so the client has cached nothing.
+WORK = {
+    "unpack an archive": "tar xf /run/tree.tar",
+    "`ls -lR`": "ls -lR >/dev/null",
+    "read all its files": "find . -type f -exec cat {} + >/dev/null",
+    "`rm -r`": "rm -r ./*",
+    "write 256 MiB": "dd if=/dev/zero of=large bs=1M count=256 conv=fsync status=none",
+    "read 256 MiB": "dd if=large of=/dev/null bs=1M status=none",
+}
+FILES = 300
+
+
+class Mounted(Exporting):
+    """Each node has a mount of its own, under the same path. The share `nodes` is a folder in it."""
+
+    def __init__(self, points: list[Path]) -> None:
+        self.points = points
+        (points[0] / "nodes").mkdir()
+        super().__init__(f'addresses = ["{V4}/24 on eth0"]')
+        self.do("share", "add", "nodes", "--path", self.root / "nodes", NETWORK, "nfs_root_squash=false", "permissions=unix")
+        until("the nodes have probed their mounts", lambda: "still probing" not in self.ask("doctor").stdout, seconds=180)
+
+    def start(self, node: int, *through: str) -> None:
+        super().start(node, *through, "unshare", "--mount", "sh", "-c", f'mount --bind {self.points[node - 1]} {self.root} && exec "$@"', "sh")
+
+
+def start_ganesha(mount: Path) -> None:
+    own = folder("ganesha")
+    for name in ("library", "mount"):
+        (mount / name).mkdir()
+    (own / "conf").write_text(GANESHA.format(own=own, ceph=os.environ["CEPH_CONF"], mount=mount))
+    start(own / "log", "ganesha.nfsd", "-F", "-f", own / "conf", "-L", "STDOUT", "-p", own / "pid")
+    logged((own / "log").read_text, "NFS SERVER INITIALIZED")
+
+
+def seconds_of(linux: Linux, source: str, command: str) -> float:
+    point = linux.mount(source)
+    seconds = linux.call(errands.timed, f"cd {point}; {command}", seconds=600)
+    linux.run(f"umount {point}")
+    return seconds
+
+
+def check_files_on_cephfs() -> None:
+    points = mounts.ceph()
+    times: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
+    with Mounted(points), booted() as linux:
+        start_ganesha(points[2])
+        linux.run("cd /usr/lib; tar chf /run/tree.tar --exclude=__pycache__ --exclude='*.so*' --exclude='*.a' $(ls -d python3.* | head -1)")
+        for _ in range(min(writer.ROUNDS, 5)):
+            for server, source in SERVERS.items():
+                for work, command in WORK.items():
+                    times[work][server].append(seconds_of(linux, source, command))
+                    print(f"        {server}, {work}: {times[work][server][-1]:.2f} s", flush=True)
+                seconds_of(linux, source, "rm large")
+    for work, of in times.items():
+        nodes, library, mount = (statistics.median(of[server]) for server in SERVERS)
+        print(f"        | {work} | {nodes:.2f} s | {mount:.2f} s | {nodes / mount:.2f} | {library:.2f} s | {nodes / library:.2f} |")
+
+
+def find_by_id(file_system: Callable[[], list[Path]]) -> None:
+    """The guest has handles of files that lie four folders deep, and uses them at a node that has never seen them."""
+    with Mounted(file_system()) as cluster, booted() as linux:
+        point = linux.mount(f"{V4}:/nodes", UNCACHED)
+        linux.run(f"mkdir -p {point}/a/b/c/d; cd {point}/a/b/c/d; touch {{1..{FILES}}}")
+        descriptors = [linux.call(os.open, point / f"a/b/c/d/{number + 1}", os.O_PATH) for number in range(FILES)]
+        other = holders(V4)[0] % 3 + 1
+        cluster.move(V4, other)
+        until("the address has moved", lambda: holders(V4) == [other])
+        first, again = (statistics.median(linux.call(errands.stat_each, descriptors)) * 1000 for _ in range(2))
+        print(f"        | {file_system.__name__} | {first:.1f} ms | {again:.1f} ms |")
+
+
+def check_finding_by_id_on_cephfs() -> None:
+    find_by_id(mounts.ceph)
+
+
+def check_finding_by_id_on_glusterfs() -> None:
+    find_by_id(mounts.gluster)
