@@ -5,13 +5,18 @@ use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::history::{Answer, Exchange, History, Request};
+use crate::history::{Answer, Exchange, Greeting, History, Request};
 use crate::{PATIENCE, wait_until};
+
+/// The error of a request whose node has dropped the client.
+pub(crate) const DISCONNECTED: &str = "the connection is lost";
 
 pub(crate) struct Client {
     node: usize,
     socket: PathBuf,
     share: &'static str,
+    /// The id of an NFS client. Such a client keeps its open when it loses its connection.
+    nfs_client: Option<u64>,
     history: Arc<History>,
     connection: Option<BufReader<UnixStream>>,
     /// The line of the request that has opened its file.
@@ -19,29 +24,29 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) fn new(node: usize, socket: PathBuf, share: &'static str, history: Arc<History>) -> Client {
-        Client { node, socket, share, history, connection: None, open: None }
+    pub(crate) fn new(node: usize, socket: PathBuf, share: &'static str, is_nfs: bool, history: Arc<History>) -> Client {
+        Client { node, socket, share, nfs_client: is_nfs.then(rand::random), history, connection: None, open: None }
     }
 
     /// Sends a request. None if the request needs an open file, and the client has none.
     pub(crate) fn ask(&mut self, request: &Request) -> Option<Answer> {
-        let needs_file = !request.opens() && !matches!(request, Request::List(_));
-        if !needs_file {
+        if !request.needs_file() {
             self.ask(&Request::Close);
+            self.open = None;
         }
-        let held = if needs_file { Some(self.open?) } else { None };
+        let held = if request.needs_file() { Some(self.open?) } else { None };
         self.connect();
-        let name = self.node + 1;
+        let name = format!("{}{}", self.node + 1, if self.nfs_client.is_some() { " (NFS)" } else { "" });
         let asked = self.history.note(format!("n{name}: {request:?}"));
         let answer = self.exchange(request).unwrap_or_else(|error| {
             assert!(error.kind() != ErrorKind::WouldBlock, "n{name} has not answered line {asked} in {PATIENCE:?}");
-            (self.connection, self.open) = (None, None);
-            Answer::Failed("the connection is lost".to_owned())
+            (self.connection, self.open) = (None, self.open.filter(|_| self.nfs_client.is_some()));
+            Answer::Failed(DISCONNECTED.to_owned())
         });
         let answered = self.history.note(format!("n{name}: {request:?} -> {answer:?}"));
         if request.opens() && answer == Answer::Done {
             self.open = Some(asked);
-        } else if matches!(request, Request::Close | Request::Delete) {
+        } else if request.closes() && self.connection.is_some() {
             self.open = None;
         }
         let (node, request, open) = (self.node, request.clone(), held.unwrap_or(asked));
@@ -57,7 +62,8 @@ impl Client {
             {
                 stream.set_read_timeout(Some(PATIENCE)).expect("the timeout is not zero");
                 self.connection = Some(BufReader::new(stream));
-                if !self.exchange(self.share).is_ok_and(|answer| answer == Answer::Done) {
+                let greeting = Greeting { share: self.share.to_owned(), nfs_client: self.nfs_client };
+                if !self.exchange(greeting).is_ok_and(|answer| answer == Answer::Done) {
                     self.connection = None;
                 }
             }

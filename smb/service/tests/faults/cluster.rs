@@ -78,8 +78,8 @@ impl Cluster {
         self.processes[node] = Some(process.expect("the node starts"));
     }
 
-    pub(crate) fn client(&self, node: usize, share: &'static str) -> Client {
-        Client::new(node, self.home(node).join(node::SOCKET), share, Arc::clone(&self.history))
+    pub(crate) fn client(&self, node: usize, share: &'static str, is_nfs: bool) -> Client {
+        Client::new(node, self.home(node).join(node::SOCKET), share, is_nfs, Arc::clone(&self.history))
     }
 
     /// Kills a node. Its mount loses the writes that it has not handed over.

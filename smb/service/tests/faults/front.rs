@@ -8,39 +8,67 @@ use smb_service::{
     AccessMask, Caller, CreateDisposition, Entry, Error, FileError, ListRequest, Open, Result, Service, Share, ShareAccess,
     SilentWaiter, SmbPath, Wanted, WriteAt,
 };
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::net::UnixStream;
+use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio_util::sync::CancellationToken;
 
-use crate::history::{Answer, Request};
+use crate::history::{Answer, Greeting, Request};
 use crate::model::FILE_BYTES_MAX;
+use crate::nfs;
 
+/// The session of an SMB client.
 struct Session<'a> {
     caller: Caller<'a>,
     share: Arc<Share>,
     open: Option<Arc<Open>>,
 }
 
-/// Serves one client until it leaves or the incarnation has `ended`. The client's first line names its share.
+/// Serves one client until it leaves or the incarnation has `ended`. The client's first line is a [`Greeting`].
 pub(crate) async fn serve(service: Arc<Service>, client: UnixStream, ended: CancellationToken) -> Option<()> {
-    let (requests, mut answers) = client.into_split();
+    let (requests, answers) = client.into_split();
     let mut requests = BufReader::new(requests).lines();
-    let name: String = serde_json::from_str(&requests.next_line().await.ok()??).ok()?;
-    let (share, connection) = (service.shares.named(&name)?.served().await?, service.next_connection());
-    let session = service.start_session((ClientGuid::from_u128(rand::random()), connection), "model", None, None).await.ok()?;
-    let caller = Caller { service: Arc::clone(&service), session, token: Arc::new(Token::anonymous()), waiter: &mut SilentWaiter };
-    let (mut session, mut answer) = (Session { caller, share, open: None }, Answer::Done);
-    while answers.write_all(format!("{}\n", serde_json::to_string(&answer).ok()?).as_bytes()).await.is_ok()
-        && let Some(Ok(Some(line))) = ended.run_until_cancelled(requests.next_line()).await
-        && !session.share.is_withdrawn()
-    {
-        answer = session.carry_out(serde_json::from_str(&line).ok()?).await.unwrap_or_else(answer_of);
+    let Greeting { share, nfs_client } = serde_json::from_str(&requests.next_line().await.ok()??).ok()?;
+    let (share, connection) = (service.shares.named(&share)?.served().await?, service.next_connection());
+    let (mut line, waiter) = (Line { requests, answers, share: Arc::clone(&share), ended }, &mut SilentWaiter);
+    let mut answer = Answer::Done;
+    if let Some(client) = nfs_client {
+        let mut session = nfs::Session::start(&service, &share, (client, connection), waiter).await;
+        while let Some(session) = &mut session
+            && let Some(request) = line.next(&answer).await
+        {
+            answer = session.carry_out(request).await.unwrap_or_else(answer_of);
+        }
+    } else {
+        let session = service.start_session((ClientGuid::from_u128(rand::random()), connection), "model", None, None).await.ok()?;
+        let caller = Caller { service: Arc::clone(&service), session, token: Arc::new(Token::anonymous()), waiter };
+        let mut session = Session { caller, share, open: None };
+        while let Some(request) = line.next(&answer).await {
+            answer = session.carry_out(request).await.unwrap_or_else(answer_of);
+        }
     }
     service.disconnect(connection).await;
     Some(())
 }
 
-fn data_of(bytes: &[u8]) -> Answer {
+/// The connection to a client.
+struct Line {
+    requests: Lines<BufReader<OwnedReadHalf>>,
+    answers: OwnedWriteHalf,
+    share: Arc<Share>,
+    ended: CancellationToken,
+}
+
+impl Line {
+    /// Sends an answer, and waits for the next request. None if the session is over.
+    async fn next(&mut self, answer: &Answer) -> Option<Request> {
+        self.answers.write_all(format!("{}\n", serde_json::to_string(answer).ok()?).as_bytes()).await.ok()?;
+        let line = self.ended.run_until_cancelled(self.requests.next_line()).await?.ok()??;
+        serde_json::from_str(&line).ok().filter(|_| !self.share.is_withdrawn())
+    }
+}
+
+pub(crate) fn data_of(bytes: &[u8]) -> Answer {
     Answer::Data(String::from_utf8_lossy(bytes).replace('\0', "."))
 }
 

@@ -6,6 +6,14 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
+/// The first line that a client sends on a connection.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Greeting {
+    pub(crate) share: String,
+    /// The id under which the table keeps the opens of an NFS client. None for an SMB client.
+    pub(crate) nfs_client: Option<u64>,
+}
+
 /// A client has at most one file open, and most requests are about that file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Request {
@@ -37,6 +45,14 @@ pub(crate) enum Request {
 impl Request {
     pub(crate) fn opens(&self) -> bool {
         matches!(self, Request::Create(_) | Request::Open(_) | Request::OpenAlone(_) | Request::OpenToRead(_))
+    }
+
+    pub(crate) fn needs_file(&self) -> bool {
+        !self.opens() && !matches!(self, Request::List(_))
+    }
+
+    pub(crate) fn closes(&self) -> bool {
+        matches!(self, Request::Close | Request::Delete)
     }
 }
 

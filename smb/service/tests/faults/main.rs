@@ -10,17 +10,19 @@ mod cluster;
 mod front;
 mod history;
 mod model;
+mod nfs;
 mod node;
 mod plan;
 mod round;
 mod storage;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
 use cluster::Cluster;
-use plan::{Fault, Plan};
+use plan::{Plan, Sight};
 use storage::Caching;
 
 const NODES: usize = 3;
@@ -80,29 +82,33 @@ fn clients_lose_nothing_on_storage_that_misbehaves() {
     };
     (0..NODES).for_each(|node| cluster.start(node));
     let (first, count) = (setting("FAULTS_FIRST_SEED").unwrap_or(0), setting("FAULTS_SEEDS"));
-    let mut met = BTreeMap::<Fault, u64>::new();
-    for seed in first..first + count.unwrap_or(SEEDS) {
-        play(&mut cluster, seed, count == Some(1), &mut met);
+    let rounds = |seeds: Range<u64>| seeds.flat_map(|seed| [false, true].map(|with_nfs| (seed, Plan::of(seed, with_nfs))));
+    let mut met = BTreeMap::<Sight, u64>::new();
+    for round in rounds(first..first + count.unwrap_or(SEEDS)) {
+        play(&mut cluster, round, count == Some(1), &mut met);
     }
     // On a busy machine a request can fail before it meets its fault. Further seeds make up for that.
-    let mut further = first + SEEDS..first + 10 * SEEDS;
-    while let Some(missing) = Fault::ALL.iter().find(|fault| count.is_none() && !met.contains_key(fault)) {
-        play(&mut cluster, further.next().unwrap_or_else(|| panic!("no round has met {missing:?}")), false, &mut met);
+    for (seed, plan) in rounds(first + SEEDS..first + 20 * SEEDS).filter(|_| count.is_none()) {
+        if Sight::all().any(|sight| !met.contains_key(&sight) && sight.may_come_in(&plan)) {
+            play(&mut cluster, (seed, plan), false, &mut met);
+        }
     }
-    println!("faults that have happened: {met:?}");
+    println!("the rounds have seen: {met:?}");
+    let missing: Vec<_> = Sight::all().filter(|sight| count.is_none() && !met.contains_key(sight)).collect();
+    assert!(missing.is_empty(), "no round has seen {missing:?}");
 }
 
-/// Plays the round of a seed, and counts its fault. Prints the history if the round fails, or if the caller `wants_history`.
-fn play(cluster: &mut Cluster, seed: u64, wants_history: bool, met: &mut BTreeMap<Fault, u64>) {
-    let plan = Plan::of(seed);
-    eprintln!("seed {seed}: {:?} during {:?} on the share {}", plan.fault, plan.struck, plan.share.name);
+/// Plays a round of a seed, and counts what it sees. Prints the history if the round fails, or if the caller `wants_history`.
+fn play(cluster: &mut Cluster, (seed, plan): (u64, Plan), wants_history: bool, met: &mut BTreeMap<Sight, u64>) {
+    let nfs = if plan.nfs.contains(&true) { ", with NFS clients" } else { "" };
+    eprintln!("seed {seed}: {:?} during {:?} on the share {}{nfs}", plan.fault, plan.struck, plan.share.name);
     let played = catch_unwind(AssertUnwindSafe(|| round::play(cluster, &plan)));
     if played.is_err() || wants_history {
         eprintln!("the history of seed {seed}:\n{}", cluster.history);
         cluster.print_logs();
     }
-    if played.unwrap_or_else(|_| panic!("found by seed {seed}; to repeat it: FAULTS_FIRST_SEED={seed} FAULTS_SEEDS=1")) {
-        *met.entry(plan.fault).or_default() += 1;
+    for sight in played.unwrap_or_else(|_| panic!("found by seed {seed}; to repeat it: FAULTS_FIRST_SEED={seed} FAULTS_SEEDS=1")) {
+        *met.entry(sight).or_default() += 1;
     }
 }
 

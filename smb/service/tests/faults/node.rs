@@ -11,7 +11,7 @@ use rpc::{NearTable, PeerOptions, PeerTransport, ServeOptions};
 use rustix::process::{Signal, set_parent_process_death_signal};
 use serde::{Deserialize, Serialize};
 use smb_logon::auth::Users;
-use smb_service::{CONTENDED_PAUSE, Service, ShareConfig, Shares};
+use smb_service::{CONTENDED_PAUSE, Service, ShareConfig, ShareSpec, Shares};
 use tenure_sdk::{Admin, ServerOptions};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::watch;
@@ -44,7 +44,9 @@ pub(crate) fn run(setup: &Setup) {
     tracing_subscriber::fmt().with_env_filter("warn,smb=info,openraft=off").with_ansi(false).init();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("a runtime");
     runtime.block_on(async {
-        let shares = Arc::new(Shares::new(&share_configs(setup)));
+        let configs = share_configs(setup);
+        let shares = Arc::new(Shares::new(&configs));
+        shares.replace(configs.into_iter().map(exported).collect());
         let (near, options) = start_raft(setup, &shares).await;
         let (others, (present, service)) = (Admin::new(options.endpoints.clone(), Duration::from_secs(2)), watch::channel(None));
         let socket = setup.home.join(SOCKET);
@@ -76,6 +78,13 @@ fn share_configs(setup: &Setup) -> Vec<ShareConfig> {
         scale_out: false,
     };
     (1..).zip(SHARES).map(config).collect()
+}
+
+/// A node keeps the places of files up to date only on a share that is exported to NFS clients.
+fn exported(config: ShareConfig) -> ShareSpec {
+    let mut spec = ShareSpec::from(config);
+    spec.nfs.push("127.0.0.1/32".parse().expect("a network"));
+    spec
 }
 
 /// Starts the node. Returns its table, and how its file service reaches it.

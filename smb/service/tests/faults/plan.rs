@@ -31,11 +31,42 @@ impl Fault {
         [Fault::Hang, Fault::Fail, Fault::Full, Fault::Kill, Fault::Pause, Fault::Late, Fault::LateAndFull];
 }
 
+/// What the rounds of `cargo test` have to see, each at least once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Sight {
+    Fault(Fault),
+    /// The COMMIT of an NFS client has reported a late error.
+    FailedCommit,
+    /// Its CLOSE has.
+    FailedClose,
+    /// An NFS client has used its open after the death of its node.
+    TakeOver,
+}
+
+impl Sight {
+    pub(crate) fn all() -> impl Iterator<Item = Sight> {
+        Fault::ALL.map(Sight::Fault).into_iter().chain([Sight::FailedCommit, Sight::FailedClose, Sight::TakeOver])
+    }
+
+    /// True if the round is made for this.
+    pub(crate) fn may_come_in(self, plan: &Plan) -> bool {
+        let (is_nfs, is_late) = (plan.nfs[plan.victim], matches!(plan.fault, Fault::Late | Fault::LateAndFull));
+        match self {
+            Sight::Fault(fault) => plan.fault == fault,
+            Sight::FailedCommit => is_nfs && is_late && plan.at.0 == Call::Sync,
+            Sight::FailedClose => is_nfs && is_late && plan.at.0 == Call::Close,
+            Sight::TakeOver => is_nfs && plan.fault == Fault::Kill && plan.struck.needs_file(),
+        }
+    }
+}
+
 /// Requests, each with the node whose client sends it.
 pub(crate) type Script = Vec<(usize, Request)>;
 
 pub(crate) struct Plan {
     pub(crate) share: Share,
+    /// True for each node whose client uses NFS.
+    pub(crate) nfs: [bool; NODES],
     pub(crate) folders: [String; 2],
     pub(crate) before: Script,
     pub(crate) victim: usize,
@@ -53,29 +84,50 @@ struct Planner {
     random: Xoshiro256PlusPlus,
     folders: [String; 2],
     victim: usize,
+    with_nfs: bool,
     /// Each write has its own letter, so that a read shows which write it sees.
     letters: std::ops::RangeInclusive<char>,
 }
 
 impl Plan {
-    pub(crate) fn of(seed: u64) -> Plan {
+    /// A seed has two rounds with the same story: one with SMB clients only, and one `with_nfs` clients on one or two nodes.
+    pub(crate) fn of(seed: u64, with_nfs: bool) -> Plan {
+        let mark = if with_nfs { "n" } else { "" };
         let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
-        let (folders, victim) = (['a', 'b'].map(|letter| format!("{seed}{letter}")), random.random_range(0..NODES));
-        let mut planner = Planner { random, folders, victim, letters: 'A'..='Z' };
-        match seed % 7 {
+        let (folders, victim) = (['a', 'b'].map(|letter| format!("{seed}{mark}{letter}")), random.random_range(0..NODES));
+        let mut planner = Planner { random, folders, victim, with_nfs, letters: 'A'..='Z' };
+        let mut plan = match seed % 7 {
             0 | 1 => planner.shared_file(),
             2 => planner.late_error(),
             3 => planner.names(),
             4 => planner.cached_file(),
             5 => planner.own_cache(),
             _ => planner.move_to_wanted_name(),
+        };
+        if with_nfs {
+            planner.add_nfs(&mut plan);
         }
+        plan
     }
 }
 
 impl Planner {
     fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
         choices[self.random.random_range(0..choices.len())].clone()
+    }
+
+    /// Has one or two clients use NFS, mostly the victim's. A late error always strikes an NFS client.
+    fn add_nfs(&mut self, plan: &mut Plan) {
+        let is_victim = self.pick(&[true, true, false]) || matches!(plan.fault, Fault::Late | Fault::LateAndFull);
+        plan.nfs[self.rival()] = self.pick(&[true, false]) || !is_victim;
+        plan.nfs[self.victim] = is_victim;
+        let scripts = plan.before.iter_mut().chain(&mut plan.meanwhile).chain(&mut plan.after);
+        for (node, request) in scripts.map(|(node, request)| (*node, request)).chain([(self.victim, &mut plan.struck)]) {
+            // A rename of NFS always replaces.
+            if let (Request::Rename(path), true) = (&*request, plan.nfs[node]) {
+                *request = Request::Replace(path.clone());
+            }
+        }
     }
 
     fn any_node(&mut self) -> usize {
@@ -99,7 +151,9 @@ impl Planner {
     /// The file system takes names that differ in case for two, so only the nodes' locks keep them from both being made.
     fn in_any_case(&mut self, path: &str) -> String {
         let (folder, name) = path.split_at(path.len() - 1);
-        self.pick(&[path.to_owned(), path.to_owned(), format!("{folder}{}", name.to_uppercase())])
+        // An NFS client finds only the exact name, and the model knows no case.
+        let other = if self.with_nfs { path.to_owned() } else { format!("{folder}{}", name.to_uppercase()) };
+        self.pick(&[path.to_owned(), path.to_owned(), other])
     }
 
     fn write(&mut self) -> Request {
@@ -258,8 +312,8 @@ impl Planner {
         let is_fair = |(call, _): &(Call, u32)| fault != Fault::Pause || *call != Call::LookUp;
         let (call, count) = self.pick(&calls_of(&struck).into_iter().filter(is_fair).collect::<Vec<_>>());
         let (at, share) = ((call, self.random.random_range(0..count)), self.pick(&SHARES));
-        let (before, meanwhile, after) = Default::default();
-        Plan { share, folders: self.folders.clone(), before, victim: self.victim, struck, fault, at, meanwhile, after }
+        let (nfs, before, meanwhile, after) = Default::default();
+        Plan { share, nfs, folders: self.folders.clone(), before, victim: self.victim, struck, fault, at, meanwhile, after }
     }
 }
 

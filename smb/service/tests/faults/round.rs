@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::thread;
 use std::time::Duration;
 
-use crate::client::Client;
+use crate::client::{Client, DISCONNECTED};
 use crate::cluster::Cluster;
 use crate::history::{Answer, Exchange, Request};
 use crate::model::{self, NAMES};
-use crate::plan::{Fault, Plan, Script};
+use crate::nfs::NO_OPEN;
+use crate::plan::{Fault, Plan, Script, Sight};
 use crate::storage::{Call, Effect, Trap};
 use crate::{NODES, happens_within, wait_until};
 
@@ -19,15 +20,15 @@ const HANG_MAX: Duration = Duration::from_millis(300);
 /// The same for a pause. It is longer than the life of a node, so the node's locks end.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
-/// Plays a round. Returns true if its fault has happened, and panics if the history is wrong.
-pub(crate) fn play(cluster: &mut Cluster, plan: &Plan) -> bool {
+/// Plays a round. Returns what it has seen, which is nothing unless its fault has happened. Panics if the history is wrong.
+pub(crate) fn play(cluster: &mut Cluster, plan: &Plan) -> Vec<Sight> {
     let Plan { share, victim, fault, at: (call, after), .. } = *plan;
     cluster.history.clear();
     cluster.history.note(format!("{share:?}"));
     for folder in &plan.folders {
         cluster.storage.add_folder(share.name, folder);
     }
-    let mut clients: Vec<_> = (0..NODES).map(|node| Some(cluster.client(node, share.name))).collect();
+    let mut clients: Vec<_> = (0..NODES).map(|node| Some(cluster.client(node, share.name, plan.nfs[node]))).collect();
     clients.iter_mut().flatten().for_each(Client::connect);
     run(&mut clients, &plan.before);
     let begun = cluster.history.note(format!("fault of n{}: {fault:?} at {call:?} number {}", victim + 1, after + 1));
@@ -46,8 +47,30 @@ pub(crate) fn play(cluster: &mut Cluster, plan: &Plan) -> bool {
     if happened {
         check_errors(plan, &exchanges, begun);
     }
+    check_opens_last(&exchanges);
     assert!(!cluster.has_panicked(), "a node has panicked");
-    happened
+    let later: Vec<_> = exchanges.iter().filter(|it| it.node == victim && it.asked > begun).collect();
+    Sight::all().filter(|sight| happened && sight.may_come_in(plan) && shows(&later, *sight)).collect()
+}
+
+/// True if the victim's exchanges since the start of the fault show this.
+fn shows(later: &[&Exchange], sight: Sight) -> bool {
+    let mut through_file = later.iter().filter(|exchange| exchange.open == later[0].open);
+    let is_error = |answer: &Answer| matches!(answer, Answer::Failed(why) if why != DISCONNECTED && why != NO_OPEN);
+    match sight {
+        Sight::Fault(_) => true,
+        Sight::FailedCommit => through_file.any(|it| it.request == Request::Flush && is_error(&it.answer)),
+        Sight::FailedClose => through_file.any(|it| it.request == Request::Close && is_error(&it.answer)),
+        Sight::TakeOver => through_file.skip(1).any(|it| matches!(it.answer, Answer::Data(_))),
+    }
+}
+
+/// Checks that each NFS client has kept its open until it has asked to close it, whatever has happened to its node.
+fn check_opens_last(exchanges: &[Exchange]) {
+    for lost in exchanges.iter().filter(|it| matches!(&it.answer, Answer::Failed(why) if why == NO_OPEN)) {
+        let was_closed = exchanges.iter().any(|it| it.open == lost.open && it.asked < lost.asked && it.request.closes());
+        assert!(was_closed, "{WRONG}line {} shows that an NFS client has lost its open", lost.answered);
+    }
 }
 
 fn run(clients: &mut [Option<Client>], script: &Script) {
@@ -125,8 +148,10 @@ fn check_errors(plan: &Plan, exchanges: &[Exchange], begun: usize) {
         }
         // The storage reports such an error only if the client's last write has reached it.
         Fault::Late | Fault::LateAndFull if earlier.last().is_some_and(|write| write.answer == Answer::Done) => {
+            // The program of an NFS client would never learn of an error that only a READ or GETATTR has reported.
+            let counts = |request: &Request| !plan.nfs[plan.victim] || !matches!(request, Request::Read | Request::Size);
             assert!(
-                through_file.iter().any(has_failed),
+                through_file.iter().any(|exchange| has_failed(exchange) && counts(&exchange.request)),
                 "{WRONG}no answer has the error that the storage has reported at a {call:?}"
             );
         }

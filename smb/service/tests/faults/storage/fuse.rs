@@ -4,6 +4,7 @@
 //! reach other mounts.
 
 use std::ffi::OsStr;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -37,7 +38,11 @@ macro_rules! answer {
 }
 
 fn kind(inode: &Inode) -> FileType {
-    if inode.entries.is_some() { FileType::Directory } else { FileType::RegularFile }
+    match inode.entries {
+        Some(_) => FileType::Directory,
+        None if inode.is_link => FileType::Symlink,
+        None => FileType::RegularFile,
+    }
 }
 
 fn facts(daemon: &mut Daemon, tree: &mut Tree, number: u64) -> FileAttr {
@@ -137,6 +142,22 @@ impl Filesystem for Mount {
 
     fn mkdir(&self, _: &Request, folder: INodeNo, name: &OsStr, _: u32, _: u32, _: Owner, reply: ReplyEntry) {
         answer!(reply, self.make(folder, name, true), |(facts, _)| reply.entry(&CACHED_FOR, &facts, Generation(0)));
+    }
+
+    fn symlink(&self, _: &Request, folder: INodeNo, name: &OsStr, text: &Path, _: Owner, reply: ReplyEntry) {
+        let made = self.call(Call::Create, folder, |daemon, tree| {
+            let number = tree.create(folder.0, name, false)?;
+            let link = tree.inode(number);
+            (link.is_link, link.data) = (true, text.as_os_str().as_encoded_bytes().to_vec());
+            daemon.note_name(tree, folder.0, name, number);
+            Ok(facts(daemon, tree, number))
+        });
+        answer!(reply, made, |facts| reply.entry(&CACHED_FOR, &facts, Generation(0)));
+    }
+
+    fn readlink(&self, _: &Request, link: INodeNo, reply: ReplyData) {
+        let text = self.call(Call::Read, link, |daemon, tree| Ok(daemon.view(tree, link.0).data));
+        answer!(reply, text, |text: Vec<u8>| reply.data(&text));
     }
 
     fn unlink(&self, _: &Request, folder: INodeNo, name: &OsStr, reply: ReplyEmpty) {

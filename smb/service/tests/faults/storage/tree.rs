@@ -19,6 +19,8 @@ pub(super) struct Inode {
     /// None for a file.
     pub(super) entries: Option<BTreeMap<OsString, u64>>,
     pub(super) data: Vec<u8>,
+    /// It is a symbolic link, whose text is its data. The nodes record the places of files in such links.
+    pub(super) is_link: bool,
     pub(super) attributes: BTreeMap<OsString, Vec<u8>>,
     pub(super) deleted: bool,
     pub(super) modified: SystemTime,
@@ -30,7 +32,7 @@ pub(super) struct Inode {
 impl Inode {
     fn new(is_folder: bool, caching: Caching, watched: bool) -> Inode {
         let (entries, modified) = (is_folder.then(BTreeMap::new), SystemTime::now());
-        Inode { entries, data: Vec::new(), attributes: BTreeMap::new(), deleted: false, modified, caching, watched }
+        Inode { entries, data: Vec::new(), is_link: false, attributes: BTreeMap::new(), deleted: false, modified, caching, watched }
     }
 
     pub(super) fn write(&mut self, offset: usize, bytes: &[u8]) {
