@@ -141,12 +141,15 @@ impl Client {
         let (user, connection) = (format!("nfs:{}", self.principal.address), service.next_connection());
         let previous = opens.iter().find_map(|open| open.session);
         let session = service.start_session((guid, connection), &user, previous, None).await?;
+        let refused = &Mutex::new(BTreeSet::new());
         let take = |open: lease::LastingOpen| async move {
             match service.take_over(session, &open).await {
                 Ok(()) if is_current(&open) => self.states.lock().adopt(&open),
                 Ok(()) => service.close_unused(session, open.id).await?,
-                // It has expired meanwhile, or belongs to another machine.
-                Err(Error::Rejected(Rejection::NoSuchDurableOpen | Rejection::AccessDenied)) => {}
+                // It has expired meanwhile, or another session has it.
+                Err(Error::Rejected(Rejection::NoSuchDurableOpen)) => drop(refused.lock().insert(open.id)),
+                // It belongs to another machine.
+                Err(Error::Rejected(Rejection::AccessDenied)) => {}
                 Err(error) => return Err(error),
             }
             Ok(())
@@ -155,7 +158,16 @@ impl Client {
             // The former node may have opened further files until its session ended.
             let opens =
                 if previous.is_some() { service.holdings(guid, self.id.names_of_opens(), None).await?.opens } else { opens };
-            stream::iter(opens).map(Ok).try_for_each_concurrent(TAKEN_AT_ONCE, take).await
+            stream::iter(opens).map(Ok).try_for_each_concurrent(TAKEN_AT_ONCE, take).await?;
+            if refused.lock().is_empty() {
+                return Ok(());
+            }
+            // A node that the client has left during a take-over may have got an open first. The client's next attempt ends that
+            // node's session. If the previous session still has the open, that session is another machine's.
+            let left = service.holdings(guid, self.id.names_of_opens(), None).await?.opens;
+            let is_astray =
+                |open: &lease::LastingOpen| refused.lock().contains(&open.id) && (previous.is_none() || open.session != previous);
+            if left.iter().any(is_astray) { Err(Error::Unavailable) } else { Ok(()) }
         };
         if let Err(error) = taken.await {
             *self.states.lock() = States::default();
