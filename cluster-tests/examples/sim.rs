@@ -14,7 +14,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use clap::Parser;
 use cluster_tests::sim::fleet::{Plan, Summary, VIOLATED, reborn};
-use cluster_tests::sim::options::Options;
+use cluster_tests::sim::marks::{DEMANDED, DEMANDED_OF_NFS};
+use cluster_tests::sim::options::{NFS_CLIENTS, Options};
 use cluster_tests::sim::run::run;
 use lease::mutation::Mutation;
 use tracing_subscriber::filter::Targets;
@@ -43,6 +44,9 @@ struct Arguments {
     /// Nodes and SMB servers speak gRPC, over simulated connections.
     #[arg(long)]
     grpc: bool,
+    /// NFS clients work beside the SMB clients.
+    #[arg(long)]
+    nfs: bool,
     /// Prints what happens.
     #[arg(long)]
     trace: bool,
@@ -100,7 +104,8 @@ fn one(seed: u64, arguments: &Arguments) -> Result<ExitCode> {
         let lines = tracing_subscriber::fmt::layer().without_time().with_ansi(false);
         tracing_subscriber::registry().with(lines.with_filter(filter.clone())).init();
     }
-    let options = Options { grpc: arguments.grpc, ..Options::of(seed, Duration::from_secs(arguments.seconds)) };
+    let nfs_clients = if arguments.nfs { NFS_CLIENTS } else { 0 };
+    let options = Options { grpc: arguments.grpc, nfs_clients, ..Options::of(seed, Duration::from_secs(arguments.seconds)) };
     let report = run(options, arguments.trace)?;
     println!("{}", serde_json::to_string(&report)?);
     // Whatever is left of the cluster ends with the process.
@@ -139,8 +144,8 @@ fn main() -> Result<ExitCode> {
     let seeds = range(&arguments.seeds).context("--seeds is a range like 0..1000")?;
     let program = std::env::current_exe()?;
     let begun = Instant::now();
-    let Arguments { seconds, twice, grpc, mutation, .. } = arguments;
-    let plan = Plan { seeds, seconds, twice, grpc, mutation };
+    let Arguments { seconds, twice, grpc, nfs, mutation, .. } = arguments;
+    let plan = Plan { seeds, seconds, twice, grpc, nfs, mutation };
     if arguments.mutations || mutation.is_some() {
         anyhow::ensure!(cfg!(feature = "mutations"), "this build has no bugs to choose from: build it with `--features mutations`");
     }
@@ -149,7 +154,7 @@ fn main() -> Result<ExitCode> {
     }
     let summary = plan.run(&program)?;
     tell(&summary, begun.elapsed());
-    let missing = if arguments.demand { summary.marks.missing() } else { Vec::new() };
+    let missing = if arguments.demand { summary.marks.missing(if nfs { DEMANDED_OF_NFS } else { DEMANDED }) } else { Vec::new() };
     if !missing.is_empty() {
         eprintln!("never came across: {}", missing.join(", "));
     }

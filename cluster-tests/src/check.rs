@@ -7,6 +7,7 @@ pub mod coherence;
 pub mod deadlines;
 pub mod epochs;
 pub mod free_use;
+pub mod lasting;
 pub mod promises;
 pub mod replicas;
 pub mod search;

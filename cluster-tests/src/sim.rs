@@ -15,6 +15,7 @@ pub mod fleet;
 pub mod judge;
 pub mod marks;
 pub mod net;
+pub mod nfs;
 pub mod node;
 pub mod options;
 pub mod run;

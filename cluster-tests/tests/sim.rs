@@ -2,12 +2,13 @@
 
 use cluster_tests::cluster::sim;
 use cluster_tests::sim::fleet::{Plan, Summary};
+use cluster_tests::sim::marks::DEMANDED_OF_NFS;
 
 /// Seeds that have found something, one a line, with what it was behind it.
 const FOUND: &str = include_str!("../sim/seeds.txt");
 
 fn run(seeds: Vec<u64>, seconds: u64, twice: bool) -> Summary {
-    check(&Plan { seeds, seconds, twice, grpc: false, mutation: None })
+    check(&Plan { seeds, seconds, twice, grpc: false, nfs: false, mutation: None })
 }
 
 fn check(plan: &Plan) -> Summary {
@@ -29,8 +30,16 @@ fn a_seed_repeats_to_the_byte() {
 
 #[test]
 fn the_same_holds_over_grpc() {
-    let summary = check(&Plan { seeds: vec![0, 1, 2], seconds: 2, twice: true, grpc: true, mutation: None });
+    let summary = check(&Plan { seeds: vec![0, 1, 2], seconds: 2, twice: true, grpc: true, nfs: false, mutation: None });
     assert!(summary.marks.count("requests answered") > 20, "{summary:?}");
+}
+
+#[test]
+fn nfs_clients_keep_their_opens_and_locks_for_their_lease_time() {
+    let summary = check(&Plan { seeds: vec![4, 6, 14], seconds: 12, twice: false, grpc: false, nfs: true, mutation: None });
+    assert!(summary.marks.missing(DEMANDED_OF_NFS).is_empty() && summary.marks.count("server crashes") > 0, "{summary:?}");
+    let summary = check(&Plan { seeds: vec![14], seconds: 3, twice: true, grpc: true, nfs: true, mutation: None });
+    assert!(summary.marks.count("NFS locks granted") > 0, "{summary:?}");
 }
 
 #[test]
@@ -39,6 +48,6 @@ fn what_was_found_once_is_not_found_again() {
         let seeds = FOUND.lines().filter_map(|line| if grpc { line.strip_prefix("grpc ") } else { Some(line) });
         let seeds: Vec<u64> = seeds.filter_map(|line| line.split_once(' ')?.0.parse().ok()).collect();
         assert!(!seeds.is_empty());
-        check(&Plan { seeds, seconds: 30, twice: false, grpc, mutation: None });
+        check(&Plan { seeds, seconds: 30, twice: false, grpc, nfs: false, mutation: None });
     }
 }

@@ -8,6 +8,7 @@ use lease::{Effect, Entry, FileKey, Incarnation, OpenId, Outcome, Rejection, Req
 use super::Verdict;
 use super::coherence::Coherence;
 use super::free_use::FreeUse;
+use super::lasting::Lasting;
 use super::promises::Promises;
 
 /// What the lease table said.
@@ -40,6 +41,7 @@ pub struct Witness {
     coherence: Coherence,
     free_use: FreeUse,
     promises: Promises,
+    lasting: Lasting,
     requests: BTreeMap<RequestId, Known>,
     /// The last place in the log that anybody was told of.
     told: u64,
@@ -49,6 +51,11 @@ impl Witness {
     /// The table after all entries.
     pub fn state(&self) -> &State {
         &self.state
+    }
+
+    /// The checker of NFS clients, which tell it of their locks.
+    pub fn lasting(&mut self) -> &mut Lasting {
+        &mut self.lasting
     }
 
     /// A request is sent for the first time.
@@ -82,6 +89,7 @@ impl Witness {
             self.coherence.entered(index, entry, &effects, &self.state)?;
             self.free_use.entered(&effects, &self.state)?;
             self.promises.entered(&effects, &self.state);
+            self.lasting.entered(entry, &effects, &self.state)?;
             all.extend(effects);
         }
         drop(self.state.take_touched());

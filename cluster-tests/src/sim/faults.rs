@@ -52,7 +52,9 @@ impl Faults {
 
     /// Has things go wrong for as long as the options say, then repairs everything.
     pub async fn run(&mut self) {
-        let end = self.world.options.faults_for;
+        // A simulation with NFS clients has spent seconds waiting for its rule level.
+        let begun = if self.world.options.nfs_clients > 0 { self.world.now() } else { Duration::ZERO };
+        let end = begun + self.world.options.faults_for;
         let mut next = self.dice.around(self.world.options.fault_every);
         while self.world.now() < end {
             self.tend().await;

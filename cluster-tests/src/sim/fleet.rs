@@ -33,6 +33,8 @@ pub struct Plan {
     pub twice: bool,
     /// Everybody speaks gRPC.
     pub grpc: bool,
+    /// NFS clients work beside the SMB clients.
+    pub nfs: bool,
     /// What the cluster does wrong on purpose. Then the first seed that finds it is the last.
     pub mutation: Option<Mutation>,
 }
@@ -56,6 +58,7 @@ pub struct Failure {
     seed: u64,
     seconds: u64,
     grpc: bool,
+    nfs: bool,
     why: String,
 }
 
@@ -68,9 +71,10 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Failure { seed, seconds, grpc, why } = self;
+        let Failure { seed, seconds, grpc, nfs, why } = self;
         let grpc = if *grpc { " --grpc" } else { "" };
-        write!(f, "seed {seed}: {why}\n  repeat it with: sim{grpc} --seed {seed} --seconds {seconds} --trace")
+        let nfs = if *nfs { " --nfs" } else { "" };
+        write!(f, "seed {seed}: {why}\n  repeat it with: sim{grpc}{nfs} --seed {seed} --seconds {seconds} --trace")
     }
 }
 
@@ -130,7 +134,7 @@ impl Plan {
                 Err(error) => Some(format!("{error:#}")),
             };
             if let Some(why) = why {
-                summary.failures.push(Failure { seed, seconds: self.seconds, grpc: self.grpc, why });
+                summary.failures.push(Failure { seed, seconds: self.seconds, grpc: self.grpc, nfs: self.nfs, why });
                 if self.mutation.is_some() {
                     // Nobody listens to the others any more.
                     return summary;
@@ -150,7 +154,7 @@ impl Plan {
     fn command(&self, program: &Path, seed: u64) -> Command {
         let mut command = Command::new(program);
         command.args(["--seed", &seed.to_string(), "--seconds", &self.seconds.to_string()]).env(VARIABLE, seed.to_string());
-        command.args(self.twice.then_some("--trace")).args(self.grpc.then_some("--grpc"));
+        command.args(self.twice.then_some("--trace")).args(self.grpc.then_some("--grpc")).args(self.nfs.then_some("--nfs"));
         if let Some(mutation) = self.mutation {
             command.args(["--mutation", &format!("{mutation:?}")]);
         }

@@ -134,6 +134,7 @@ impl Judge {
         self.windows.enter(entry.index, self.witness.state(), &entries, |id| self.sent.get(&id).copied())?;
         let before = self.witness.state().now();
         let effects = self.witness.enter(entry.index, &entries)?;
+        self.marks.add("NFS locks expired", self.witness.lasting().take_expired_bytes().min(1));
         let (log, most) = (self.witness.state().now(), super::node::SCAN_INTERVAL * 2);
         // A leader that stood still, or whose clock jumped, does not let everything expire at once.
         if log.since(before) > most {

@@ -61,6 +61,16 @@ pub const DEMANDED: &[Mark] = &[
     "writes asked about when they were done",
 ];
 
+/// The same for a run with NFS clients.
+pub const DEMANDED_OF_NFS: &[Mark] = &[
+    "lasting opens taken over",
+    "lasting opens expired",
+    "NFS locks granted",
+    "NFS locks refused",
+    "NFS locks taken over",
+    "NFS locks expired",
+];
+
 /// How often each thing happened.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Marks {
@@ -90,8 +100,8 @@ impl Marks {
         self.counts.iter().map(|(mark, times)| (mark.as_str(), *times))
     }
 
-    /// What should have happened and did not.
-    pub fn missing(&self) -> Vec<Mark> {
-        DEMANDED.iter().filter(|mark| self.count(mark) == 0).copied().collect()
+    /// Those of the `demanded` things that have not happened.
+    pub fn missing(&self, demanded: &[Mark]) -> Vec<Mark> {
+        demanded.iter().filter(|mark| self.count(mark) == 0).copied().collect()
     }
 }

@@ -8,6 +8,9 @@ use super::dice::Dice;
 /// Nodes that join in the course of a simulation, at most.
 pub const JOINING_MAX: u64 = 2;
 
+/// The NFS clients of a simulation that has any.
+pub const NFS_CLIENTS: u64 = 3;
+
 /// How the process of a node ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ending {
@@ -112,6 +115,8 @@ pub struct Options {
     pub servers: u64,
     /// SMB clients.
     pub clients: u64,
+    /// NFS clients. Only `--nfs` adds any, so that a recorded seed keeps its course.
+    pub nfs_clients: u64,
     /// What the clients call themselves: fewer than there are clients where some share a ClientGuid.
     pub guids: u64,
     /// Files that they fight over.
@@ -167,6 +172,7 @@ impl Options {
             nodes: dice.pick(&[3, 3, 3, 5]),
             servers: dice.between(2, 4),
             clients,
+            nfs_clients: 0,
             guids: dice.between(2, clients),
             files: dice.between(1, 4),
             // Who asks often is told by the answers what he has missed.

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use super::client::Client;
 use super::faults::Faults;
 use super::marks::Marks;
+use super::nfs::NfsClient;
 use super::node::Node;
 use super::options::Options;
 use super::server::Server;
@@ -19,6 +20,8 @@ use crate::check::Violation;
 
 /// How long whatever should happen in a healthy cluster may take, beyond the timeouts of the protocol.
 const PATIENCE: Duration = Duration::from_secs(5);
+/// How long a new cluster may take to raise its rule level, on a network that loses messages.
+const RAISED_WITHIN: Duration = Duration::from_secs(60);
 
 /// What came of a seed.
 #[derive(Debug, serde::Serialize, serde::Deserialize)]
@@ -73,6 +76,9 @@ async fn play(world: &Arc<World>) {
 
 async fn play_through(world: &Arc<World>) -> Result<(), Violation> {
     let nodes = form(world).await?;
+    if world.options.nfs_clients > 0 {
+        timeout(RAISED_WITHIN, raise(world)).await.map_err(|_| "start: the cluster does not reach the rules that NFS needs")?;
+    }
     let servers: Vec<Arc<Server>> = (1..=world.options.servers).map(|id| Server::new(world, id)).collect();
     for server in &servers {
         tokio::spawn(Arc::clone(server).run());
@@ -81,13 +87,17 @@ async fn play_through(world: &Arc<World>) -> Result<(), Violation> {
     for number in 0..world.options.clients {
         tokio::spawn(Client::new(world, number, &servers).run(done.clone()));
     }
+    let clients = world.options.clients + world.options.nfs_clients;
+    for number in world.options.clients..clients {
+        tokio::spawn(NfsClient::new(world, number, &servers).run(done.clone()));
+    }
     let mut faults = Faults::new(world, nodes, &servers);
     faults.run().await;
     // Whoever waits for somebody that never answers waits as long as a break does, and then for the next one. And each thinks before he closes
     // what he has.
     let patience = (world.options.break_timeout + world.options.durable_timeout) * 2 + world.options.think * 20 + PATIENCE;
     let all = async {
-        for _ in 0..world.options.clients {
+        for _ in 0..clients {
             let client = finished.recv().await;
             world.trace("world", || format!("client {client:?} is done"));
         }
@@ -127,6 +137,14 @@ async fn form(world: &Arc<World>) -> Result<BTreeMap<NodeId, Node>, Violation> {
     }
     world.form().await?;
     Ok(nodes)
+}
+
+/// Waits until the table knows lasting opens. A cluster raises its rule level only while all nodes answer, so the faults must not
+/// have begun.
+async fn raise(world: &Arc<World>) {
+    while world.tell(|judge| judge.witness.state().rule_level()) < lease::LASTING_SINCE {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
 }
 
 /// Waits until the table is as empty as nobody having anything leaves it.

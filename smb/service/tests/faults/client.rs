@@ -16,7 +16,7 @@ pub(crate) struct Client {
     socket: PathBuf,
     share: &'static str,
     /// The id of an NFS client. Such a client keeps its open when it loses its connection.
-    nfs_client: Option<u64>,
+    nfs_id: Option<u64>,
     history: Arc<History>,
     connection: Option<BufReader<UnixStream>>,
     /// The line of the request that has opened its file.
@@ -25,7 +25,7 @@ pub(crate) struct Client {
 
 impl Client {
     pub(crate) fn new(node: usize, socket: PathBuf, share: &'static str, is_nfs: bool, history: Arc<History>) -> Client {
-        Client { node, socket, share, nfs_client: is_nfs.then(rand::random), history, connection: None, open: None }
+        Client { node, socket, share, nfs_id: is_nfs.then(rand::random), history, connection: None, open: None }
     }
 
     /// Sends a request. None if the request needs an open file, and the client has none.
@@ -36,11 +36,11 @@ impl Client {
         }
         let held = if request.needs_file() { Some(self.open?) } else { None };
         self.connect();
-        let name = format!("{}{}", self.node + 1, if self.nfs_client.is_some() { " (NFS)" } else { "" });
+        let name = format!("{}{}", self.node + 1, if self.nfs_id.is_some() { " (NFS)" } else { "" });
         let asked = self.history.note(format!("n{name}: {request:?}"));
         let answer = self.exchange(request).unwrap_or_else(|error| {
             assert!(error.kind() != ErrorKind::WouldBlock, "n{name} has not answered line {asked} in {PATIENCE:?}");
-            (self.connection, self.open) = (None, self.open.filter(|_| self.nfs_client.is_some()));
+            (self.connection, self.open) = (None, self.open.filter(|_| self.nfs_id.is_some()));
             Answer::Failed(DISCONNECTED.to_owned())
         });
         let answered = self.history.note(format!("n{name}: {request:?} -> {answer:?}"));
@@ -62,7 +62,7 @@ impl Client {
             {
                 stream.set_read_timeout(Some(PATIENCE)).expect("the timeout is not zero");
                 self.connection = Some(BufReader::new(stream));
-                let greeting = Greeting { share: self.share.to_owned(), nfs_client: self.nfs_client };
+                let greeting = Greeting { share: self.share.to_owned(), nfs_id: self.nfs_id };
                 if !self.exchange(greeting).is_ok_and(|answer| answer == Answer::Done) {
                     self.connection = None;
                 }

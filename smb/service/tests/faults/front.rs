@@ -28,11 +28,11 @@ struct Session<'a> {
 pub(crate) async fn serve(service: Arc<Service>, client: UnixStream, ended: CancellationToken) -> Option<()> {
     let (requests, answers) = client.into_split();
     let mut requests = BufReader::new(requests).lines();
-    let Greeting { share, nfs_client } = serde_json::from_str(&requests.next_line().await.ok()??).ok()?;
+    let Greeting { share, nfs_id } = serde_json::from_str(&requests.next_line().await.ok()??).ok()?;
     let (share, connection) = (service.shares.named(&share)?.served().await?, service.next_connection());
     let (mut line, waiter) = (Line { requests, answers, share: Arc::clone(&share), ended }, &mut SilentWaiter);
     let mut answer = Answer::Done;
-    if let Some(client) = nfs_client {
+    if let Some(client) = nfs_id {
         let mut session = nfs::Session::start(&service, &share, (client, connection), waiter).await;
         while let Some(session) = &mut session
             && let Some(request) = line.next(&answer).await

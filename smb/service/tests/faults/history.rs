@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct Greeting {
     pub(crate) share: String,
     /// The id under which the table keeps the opens of an NFS client. None for an SMB client.
-    pub(crate) nfs_client: Option<u64>,
+    pub(crate) nfs_id: Option<u64>,
 }
 
 /// A client has at most one file open, and most requests are about that file.
