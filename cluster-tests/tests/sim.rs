@@ -12,6 +12,9 @@ fn run(seeds: Vec<u64>, seconds: u64, twice: bool) -> Summary {
 }
 
 fn check(plan: &Plan) -> Summary {
+    // A plan uses all processors, and a seed fails after a minute of real time. So the tests take turns.
+    static TURN: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
+    let _turn = TURN.lock();
     let summary = plan.run(sim().expect("the program that runs seeds")).expect("seeds can be run");
     assert!(summary.failures.is_empty(), "{:?}", summary.failures);
     summary

@@ -45,9 +45,14 @@ impl Lasting {
     ///
     /// When the table lacks an open or a lock that has to last, or has one that must not be there.
     pub fn entered(&mut self, entry: &Entry, effects: &[Effect], state: &State) -> Verdict {
+        let asks_to_last = matches!(&entry.command, Command::Open(open) if open.delegation.is_some());
+        // A simulation without NFS clients spends no time here.
+        if self.asked.is_empty() && !asks_to_last {
+            return Ok(());
+        }
         self.expire(state.now());
-        let is_about_open = matches!(&entry.command, Command::Open(open) if open.delegation.is_some())
-            || matches!(entry.command, Command::Reconnect(_) | Command::Close { .. } | Command::CloseWritten { .. });
+        let is_about_open =
+            asks_to_last || matches!(entry.command, Command::Reconnect(_) | Command::Close { .. } | Command::CloseWritten { .. });
         if let Some(request) = entry.request.filter(|_| is_about_open) {
             self.asked.entry(request.id).or_insert_with(|| Some(entry.command.clone()));
         }
