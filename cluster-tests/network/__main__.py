@@ -11,20 +11,24 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))
 import access
 import alternatives
 import catalog
+import cephfs
 import domain
 import ganesha
 import joining
 import linux
+import macs
 import nfs
 import pool
 import scale
 import speed
 import torture
+import versions
 import witness
 import writer
 from harness.runner import checks_in, main
 
-GROUPS = {module.__name__: module for module in (pool, alternatives, linux, domain, witness, joining, catalog, access, nfs, torture, speed, ganesha, scale)}
+CHECKS = (pool, alternatives, linux, domain, witness, joining, catalog, access, nfs, versions, macs, cephfs, torture)
+GROUPS = {module.__name__: module for module in (*CHECKS, speed, ganesha, scale)}
 
 parser = argparse.ArgumentParser(prog="network", description=__doc__)
 parser.add_argument("what", nargs="+", choices=GROUPS, help="groups of checks")

@@ -13,6 +13,7 @@ import errands
 from administered import Administered
 from guest import guest
 from harness.host import PATIENCE, equal, until
+from machines import V4
 
 GUEST, NETWORK = 120, "nfs=10.0.0.0/24"
 LEASE_SECONDS = 10
@@ -34,6 +35,20 @@ class Exporting(Administered):
     def export(self, name: str, *keys: str) -> Path:
         """Adds a share on which the guest's root is root."""
         return self.add_share(name, NETWORK, "nfs_root_squash=false", *keys)
+
+
+class Mounted(Exporting):
+    """Each node has a mount of its own, under the same path. The share `nodes` is a folder in it."""
+
+    def __init__(self, points: list[Path]) -> None:
+        self.points = points
+        (points[0] / "nodes").mkdir()
+        super().__init__(f'addresses = ["{V4}/24 on eth0"]')
+        self.do("share", "add", "nodes", "--path", self.root / "nodes", NETWORK, "nfs_root_squash=false", "permissions=unix")
+        until("the nodes have probed their mounts", lambda: "still probing" not in self.ask("doctor").stdout, seconds=180)
+
+    def start(self, node: int, *through: str) -> None:
+        super().start(node, *through, "unshare", "--mount", "sh", "-c", f'mount --bind {self.points[node - 1]} {self.root} && exec "$@"', "sh")
 
 
 class Linux:

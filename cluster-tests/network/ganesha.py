@@ -8,7 +8,7 @@ from pathlib import Path
 
 import errands
 import writer
-from exported import NETWORK, UNCACHED, Exporting, Linux, booted
+from exported import UNCACHED, Linux, Mounted, booted
 from harness import mounts
 from harness.host import folder, logged, start, until
 from machines import V4, holders
@@ -35,20 +35,6 @@ WORK = {
     "read 256 MiB": "dd if=large of=/dev/null bs=1M status=none",
 }
 FILES = 300
-
-
-class Mounted(Exporting):
-    """Each node has a mount of its own, under the same path. The share `nodes` is a folder in it."""
-
-    def __init__(self, points: list[Path]) -> None:
-        self.points = points
-        (points[0] / "nodes").mkdir()
-        super().__init__(f'addresses = ["{V4}/24 on eth0"]')
-        self.do("share", "add", "nodes", "--path", self.root / "nodes", NETWORK, "nfs_root_squash=false", "permissions=unix")
-        until("the nodes have probed their mounts", lambda: "still probing" not in self.ask("doctor").stdout, seconds=180)
-
-    def start(self, node: int, *through: str) -> None:
-        super().start(node, *through, "unshare", "--mount", "sh", "-c", f'mount --bind {self.points[node - 1]} {self.root} && exec "$@"', "sh")
 
 
 def start_ganesha(mount: Path) -> None:

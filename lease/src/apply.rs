@@ -149,7 +149,7 @@ impl Step<'_> {
             Command::ReturnDelegation { session, open } => self.return_delegation(id, *session, *open),
             Command::ForeignAccess(access) => self.access(id, access),
             Command::NfsLock(lock) => self.nfs_lock(id, lock),
-            Command::NfsUnlock(unlock) => Some(self.nfs_unlock(unlock)),
+            Command::NfsUnlock(unlock) => Some(self.nfs_unlock(id, unlock)),
             Command::ReleaseNfsClient { client } => Some(Ok(self.release_nfs_client(*client))),
             Command::Lock(lock) => self.lock(id, lock),
             Command::Unlock(unlock) => Some(self.unlock(id, unlock)),

@@ -12,8 +12,8 @@ mod operation;
 
 pub use foreign::{ForeignAccess, NfsLock, NfsOwner, NfsUnlock};
 pub use handle::{AppInstance, AppInstanceVersion, DurableRequest, Reconnect};
-pub(crate) use open::LASTING;
 pub use open::{Access, Delegation, Disposition, LeaseRequest, LeaseRequestV2, Open, Share};
+pub(crate) use open::{LASTING, LONG_TIMEOUT, POSIX_RENAME};
 pub use operation::Operation;
 
 use crate::address::AddressOffer;

@@ -58,6 +58,7 @@ mod tests;
 pub use invariants::Violation;
 pub use snapshot::{Group, Piece, Record, Records, RestoreError, StateHash, VALUE_BYTES_MAX, View};
 pub use state::{
-    BreakInfo, ClientInfo, Counts, DelegationInfo, FAILOVER_SINCE, FileInfo, LASTING_SINCE, LastingOpen, LeaseInfo, LockInfo,
-    NFS_EVICTION_SINCE, NoSuchBreak, OpenInfo, OplockInfo, ParkedInfo, Period, RULE_LEVEL, SEED_SINCE, ServerInfo, State,
+    BreakInfo, CachedWrites, ClientInfo, Counts, DelegationInfo, FAILOVER_SINCE, FileInfo, LASTING_SINCE, LastingOpen, LeaseInfo,
+    LockInfo, MACS_SINCE, NFS_EVICTION_SINCE, NoSuchBreak, OpenInfo, OplockInfo, ParkedInfo, Period, RULE_LEVEL, SEED_SINCE,
+    ServerInfo, State,
 };

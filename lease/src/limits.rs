@@ -38,6 +38,8 @@ pub const DISPUTES_MAX: usize = 1024;
 pub const SHARES_MAX: usize = 1024;
 /// The longest time that an open without a connection is kept (MS-SMB2 3.3.5.9.10, 3.3.5.15.9).
 pub const DURABLE_TIMEOUT_MAX: Duration = Duration::from_secs(300);
+/// That time for an open [with a long timeout](crate::Open::with_long_timeout). Apple's client asks for no more.
+pub const LONG_TIMEOUT_MAX: Duration = Duration::from_secs(960);
 /// Bytes of the name of a user, in UTF-8.
 pub const USER_BYTES_MAX: usize = 256;
 /// Byte-range locks on one stream of one file.

@@ -33,6 +33,7 @@ mod table;
 mod tally;
 mod touched;
 mod who;
+mod writers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
@@ -74,6 +75,7 @@ pub(crate) use table::{Keyed, Slot, Spread, Table};
 pub(crate) use touched::Changed;
 use touched::Touched;
 pub use who::{FileInfo, ParkedInfo};
+pub use writers::CachedWrites;
 
 /// The newest level of the rules that this program knows. A table begins at level 1, and comes to the next by
 /// [`Command::RaiseRules`](crate::Command::RaiseRules) once every member knows it: until then what is new is inert, so that nodes of two
@@ -91,7 +93,10 @@ pub use who::{FileInfo, ParkedInfo};
 /// | 8 | servers cache files and folders under [promises](crate::Promises) |
 /// | 9 | the table keeps a [catalog](crate::Catalog), and carries out [orders](crate::Order) |
 /// | 10 | [lasting opens](crate::Open::lasting) of NFS clients outlive their server, and carry the client's locks |
-pub const RULE_LEVEL: u32 = 10;
+/// | 11 | for Macs, an open can have a [long timeout](crate::Open::with_long_timeout) and [rename a directory](crate::Open::renaming_as_posix) with open files; a server that an NFS client has left cannot change its locks |
+pub const RULE_LEVEL: u32 = 11;
+/// From this rule level on every SMB server of the cluster answers Apple's extensions, and knows snapshots.
+pub const MACS_SINCE: u32 = 11;
 /// From this rule level on the table knows [lasting opens](crate::Open::lasting).
 pub const LASTING_SINCE: u32 = 10;
 /// From this rule level on a table gets a [seed](State::seed) when its first server starts.

@@ -16,6 +16,7 @@ mod limits;
 mod lists;
 mod lives;
 mod locks;
+mod macs;
 mod older_rules;
 mod opened_as;
 mod opens;

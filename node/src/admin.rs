@@ -1,6 +1,7 @@
 //! The operator's commands.
 
 mod addresses;
+mod avahi;
 mod bundle;
 pub(crate) mod catalog;
 mod clients;
@@ -19,6 +20,7 @@ mod overview;
 pub(crate) mod records;
 mod servers;
 mod sessions;
+mod share_snapshot;
 mod snapshot;
 mod status;
 mod survey;

@@ -23,7 +23,7 @@ pub(crate) use value::FileName;
 use value::{caching, client, endpoint, file_name, key, server};
 
 pub(crate) use catalog::{
-    AddressAdd, Apply, Changing, Convert, DomainSet, Export, ExportTo, Group, Import, Share, SomeShares, setting,
+    AddressAdd, Apply, Changing, Convert, DomainSet, Export, ExportTo, Group, Import, Share, ShareAvahi, SomeShares, setting,
 };
 pub(crate) use cert::{Cert, CertInit, CertIssue};
 pub(crate) use chaos::{Chaos, Fault};

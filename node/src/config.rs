@@ -15,6 +15,7 @@ mod read;
 mod share;
 mod smb;
 mod smb_limits;
+mod snapshots;
 mod units;
 
 use std::collections::BTreeMap;
@@ -38,7 +39,8 @@ pub(crate) use read::invisible_character;
 pub(crate) use share::NamedShare;
 use share::Share;
 pub(crate) use smb::Smb;
-pub(crate) use units::{Period, Size, truth};
+pub(crate) use snapshots::SnapshotCommands;
+pub(crate) use units::{Capacity, Period, Size, truth};
 
 /// What a node runs with. Each value is possible, and they go together.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,6 +79,8 @@ pub(crate) struct Config {
     pub(crate) smb: Option<Smb>,
     /// Its NFS server, if it has one.
     pub(crate) nfs: Option<nfs::Nfs>,
+    /// The programs that make and remove snapshots.
+    pub(crate) snapshots: Option<SnapshotCommands>,
     /// The newest level of the lease rules that the cluster may follow while this node is a member.
     pub(crate) rule_level: NonZeroU32,
     /// How often the break scanner looks.
@@ -164,6 +168,7 @@ impl Config {
             shares: BTreeMap::from([Share::example()]),
             smb: Some(Smb::example()),
             nfs: Some(nfs::Nfs::example()),
+            snapshots: Some(SnapshotCommands::example()),
             rule_level: check::RULE_LEVEL,
             scan_interval: check::SCAN_INTERVAL,
             checkpoint_interval: check::CHECKPOINT_INTERVAL,
@@ -229,6 +234,7 @@ impl Config {
             admin: file::Extra { listen: self.admin.map(Place::from) },
             smb: self.smb.as_ref().map(Smb::written),
             nfs: self.nfs.map(nfs::Nfs::written),
+            snapshots: self.snapshots.clone(),
             share: self.shares.iter().map(|(id, share)| Share::written(*id, share)).collect(),
         }
     }

@@ -30,8 +30,8 @@ pub use server::{Figures, Served, SmbServer, StartError};
 pub use smb_logon::{Accounts, Sid, Token, auth, domain, unix};
 pub use smb_service::budget::descriptor_refusals;
 pub use smb_service::{
-    AUDIT_TARGET, Fault, Homes, LATENCY_BOUNDS_MICROS, Permissions, ServerRules, ShareConfig, ShareSource, ShareSpec, Shares,
-    TrafficTotals, UnixRules, samba,
+    AUDIT_TARGET, Fault, Homes, LATENCY_BOUNDS_MICROS, LateClient, Permissions, ServerRules, ShareConfig, ShareSource, ShareSpec,
+    Shares, Snapshotting, TrafficTotals, UnixRules, samba,
 };
 pub use smb_wire::{crypto, inbound, wire};
 
@@ -40,7 +40,8 @@ pub mod files {
     pub use smb_files::{
         Abilities, Attributes, Defect, EXTRA_BYTES_MAX, Entry, Error, Extra, Follower, Found, Handle, History, Journal, Kind,
         LISTING_NAMES_MAX, Listing, Lookup, NAME_BYTES_MAX, Name, PATH_BYTES_MAX, PATTERN_CHARS_MAX, Pattern, RECORD_BYTES_MAX,
-        Result, STREAMS_PER_FILE_MAX, SmbPath, Space, Stat, StreamInfo, StreamPart, Times, Volume, fold, index_number, short_name,
+        Result, STREAMS_PER_FILE_MAX, SmbPath, Snapshot, SnapshotFolder, Space, Stat, StreamInfo, StreamPart, Times, Volume, fold,
+        index_number, is_on_ceph, short_name,
     };
 }
 

@@ -18,6 +18,7 @@ pub(crate) fn status(error: ServiceError) -> NtStatus {
         ServiceError::InvalidDescriptor => NtStatus::INVALID_SECURITY_DESCR,
         ServiceError::NoData => NtStatus::INVALID_DEVICE_REQUEST,
         ServiceError::BeyondSource => NtStatus::INVALID_VIEW_SIZE,
+        ServiceError::StreamTooLong => NtStatus::ALLOTTED_SPACE_EXCEEDED,
         ServiceError::NoMatch => NtStatus::NO_SUCH_FILE,
         ServiceError::NoMoreEntries => NtStatus::NO_MORE_FILES,
         ServiceError::PageTooSmall => NtStatus::INFO_LENGTH_MISMATCH,

@@ -19,6 +19,7 @@ use crate::crypto::{Cipher, Opener, Sealer, Signer, SigningAlgorithm};
 use crate::dcerpc::Pipes;
 use crate::open::Open;
 use crate::wire::NtStatus;
+use crate::wire::apple::AppleCapabilities;
 use crate::wire::negotiate::Dialect;
 
 /// Who has not said who he is, as Windows names him: all of them are one.
@@ -48,6 +49,8 @@ pub(crate) struct Session {
     /// Whether what is not signed is refused.
     pub(crate) signing_required: bool,
     pub(crate) usage: Usage,
+    /// The capabilities that a Mac was last told of. None for a client that has not asked for Apple's extensions.
+    pub(crate) apple: Mutex<Option<AppleCapabilities>>,
     /// Session.ChannelList (MS-SMB2 3.3.1.8).
     channels: Mutex<BTreeMap<ConnectionId, Channel>>,
     /// What ends the requests that go on though their connection is lost; none once the session has ended.
@@ -146,6 +149,7 @@ impl Session {
             keys,
             signing_required,
             usage: Usage::default(),
+            apple: Mutex::default(),
             channels: Mutex::new(BTreeMap::from([(connection.id, channel)])),
             kept_requests: Mutex::new(Some(Vec::new())),
             trees: Mutex::default(),

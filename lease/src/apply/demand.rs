@@ -202,9 +202,11 @@ impl State {
                 self.demand_target(&mut demands, file, actor, *replaces)?;
                 if record.is_none_or(File::directory) {
                     let below = self.opens_below(file, OPENS_BELOW_MAX).ok_or(Rejection::AccessDenied)?;
+                    let spared = self.posix_renamer(file, actor);
                     demands.all_have_to_go(
                         below
                             .into_iter()
+                            .filter(|(_, below)| Some(below.client) != spared)
                             .filter(|(of, below)| Some(below.id) != actor.open && self.blocks_rename(of, below, actor)),
                     )?;
                 }
@@ -259,6 +261,12 @@ impl State {
         let streams = streams.iter().filter_map(|stream| self.file(stream));
         let opens = streams.flat_map(|target| target.opens().iter().map(move |open| (target, open)));
         demands.all_have_to_go(opens.filter(|(target, open)| self.blocks_rename(target, open, actor)))
+    }
+
+    /// The client whose own opens below a directory do not block its rename.
+    pub(super) fn posix_renamer(&self, directory: &FileKey, actor: &Actor) -> Option<ClientGuid> {
+        let (file, id) = self.file(directory).zip(actor.open)?;
+        self.has_option(file.handle(id)?.options, crate::command::POSIX_RENAME).then_some(file.open(id)?.client)
     }
 
     /// True if an open of the replaced file, or one below the renamed directory, blocks a rename. Among NFS clients none does, as in POSIX.

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use super::Step;
 use crate::command::{DurableRequest, Open};
+use crate::command::{LONG_TIMEOUT, POSIX_RENAME};
 use crate::id::{FileKey, OpenId, RequestId, SessionId};
-use crate::limits::DURABLE_TIMEOUT_MAX;
+use crate::limits::{DURABLE_TIMEOUT_MAX, LONG_TIMEOUT_MAX};
 use crate::oplock::OplockLevel;
 use crate::outcome::{CreateAction, Grant, Outcome, Rejection};
 use crate::range::LockOwner;
@@ -51,7 +52,12 @@ impl State {
     fn durable_timeout(&self, open: &Open, asked: Duration) -> Duration {
         let share = self.share(open.share_id).and_then(|share| share.durable_timeout);
         let wanted = if asked.is_zero() { share.unwrap_or(self.settings().durable_timeout) } else { asked };
-        kept(wanted.min(DURABLE_TIMEOUT_MAX))
+        kept(wanted.min(if self.has_option(open.options, LONG_TIMEOUT) { LONG_TIMEOUT_MAX } else { DURABLE_TIMEOUT_MAX }))
+    }
+
+    /// True if the options of an open have this reserved bit, and the rules know it.
+    pub(super) fn has_option(&self, options: u32, bit: u32) -> bool {
+        self.rule_level() >= crate::MACS_SINCE && options & bit != 0
     }
 
     /// What is to be kept beside an open that was granted this (LS-154 to LS-158): nothing for most.
@@ -73,7 +79,7 @@ impl State {
             }
         };
         let create_guid = open.create_guid();
-        if survival.is_none() && create_guid.is_none() && open.app.is_none() {
+        if survival.is_none() && create_guid.is_none() && open.app.is_none() && !self.has_option(open.options, POSIX_RENAME) {
             return None;
         }
         let repeatable = survival == Some(Survival::Persistent) || !open.directory && open.access.takes_part();

@@ -24,7 +24,9 @@ fn check_range(range: ByteRange) -> Result<(), Rejection> {
 impl Step<'_> {
     /// Answers, or parks the request and says so.
     pub(super) fn nfs_lock(&mut self, id: RequestId, asked: &NfsLock) -> Option<Answer> {
-        if let Err(rejection) = self.check_nfs_lock(asked) {
+        if let Err(rejection) =
+            self.check_nfs_lock(asked).and_then(|()| self.state.check_nfs_server(id.server, &asked.file, asked.owner))
+        {
             return Some(Err(rejection));
         }
         let answer = self.attempt_nfs_lock(id, asked, false);
@@ -106,9 +108,10 @@ impl Step<'_> {
     }
 
     /// Unlocks whatever the owner has locked in a range, which may be nothing. Nobody's caching is in the way (LS-062).
-    pub(super) fn nfs_unlock(&mut self, asked: &NfsUnlock) -> Answer {
+    pub(super) fn nfs_unlock(&mut self, id: RequestId, asked: &NfsUnlock) -> Answer {
         let NfsUnlock { file, owner, range } = asked;
         check_range(*range)?;
+        self.state.check_nfs_server(id.server, file, *owner)?;
         self.replace_locks(file, owner.client, LockOwner::Nfs(*owner), *range, None)?;
         Ok(Outcome::Unlocked)
     }

@@ -7,7 +7,7 @@ use super::demand::{Actor, Taken, Taker};
 use crate::command::Operation;
 use crate::custody::Folder;
 use crate::id::{FileId, FileKey, OpenId, RequestId, SessionId};
-use crate::limits::path_bytes_max;
+use crate::limits::{OPENS_BELOW_MAX, path_bytes_max};
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::promise::Subject;
 use crate::range::LockOwner;
@@ -99,6 +99,9 @@ impl Step<'_> {
         let key = actor.parent_lease.map(|lease| lease.key);
         match operation {
             Operation::Rename { name, parent, replaces: _ } => {
+                if self.state.posix_renamer(file, actor).is_some() {
+                    self.rename_below(file, name);
+                }
                 self.rename(file, name);
                 self.child_changed(file, actor.parent, key);
                 if parent.is_some() && *parent != actor.parent {
@@ -133,6 +136,18 @@ impl Step<'_> {
                 }
             }
             Operation::Read { .. } | Operation::SetSecurity => (),
+        }
+    }
+
+    /// Gives the open files below a directory their new paths, by which a server finds them at a reconnect.
+    fn rename_below(&mut self, directory: &FileKey, name: &str) {
+        let Some(old) = self.state.file(directory).map(|record| format!("{}\\", record.name())) else { return };
+        let below = self.state.opens_below(directory, OPENS_BELOW_MAX).unwrap_or_default();
+        let moved = |file: &File| Some((file.key().clone(), format!("{name}\\{}", file.name().strip_prefix(&old)?)));
+        let paths: Vec<(FileKey, String)> = below.into_iter().filter_map(|(file, _)| moved(file)).collect();
+        let bytes_max = path_bytes_max(self.state.rule_level());
+        for (file, path) in paths.into_iter().filter(|(_, path)| path.len() <= bytes_max) {
+            self.state.edit_file(&file).rename(&Arc::from(path));
         }
     }
 

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use super::{File, Keyed, LASTING_SINCE, Locks, OpenRecord, State};
+use super::{File, Keyed, LASTING_SINCE, Locks, MACS_SINCE, OpenRecord, State};
 use crate::command::{Access, LASTING, NfsOwner, Open, Share};
-use crate::id::{ClientGuid, CreateGuid, FileKey, OpenId, SessionId, ShareId};
+use crate::id::{ClientGuid, CreateGuid, FileKey, OpenId, ServerId, SessionId, ShareId};
+use crate::outcome::Rejection;
 use crate::range::{ByteRange, LockOwner, RangeLock};
 
 /// A lasting open, with all that a server needs to take it over.
@@ -65,6 +66,15 @@ impl State {
             })
         };
         named.filter_map(describe).collect()
+    }
+
+    /// Refuses a lock or an unlock from a server that the client has left, which could undo what the client has done since.
+    pub(crate) fn check_nfs_server(&self, server: ServerId, file: &FileKey, owner: NfsOwner) -> Result<(), Rejection> {
+        let Some(file) = self.file(file).filter(|_| self.rule_level() >= MACS_SINCE) else { return Ok(()) };
+        let mut own = file.opens().iter().filter(|open| open.client == owner.client.guid() && self.lasts(file, open)).peekable();
+        let is_here =
+            |open: &OpenRecord| open.session.and_then(|id| self.session(id)).is_some_and(|session| session.route.server == server);
+        if own.peek().is_none() || own.any(is_here) { Ok(()) } else { Err(Rejection::NoSuchSession) }
     }
 
     /// True if the session has neither ended nor been evicted.

@@ -66,6 +66,18 @@ fn another_server_takes_the_opens_over_and_the_lock_ends_with_the_last_one() {
 }
 
 #[test]
+fn a_late_unlock_from_the_former_server_changes_nothing() {
+    let unlock = Command::NfsUnlock(crate::NfsUnlock { file: file(7), owner: owner(1), range: LOCK.range });
+    for (level, is_refused) in [(LASTING_SINCE, false), (crate::MACS_SINCE, true)] {
+        let (mut world, first) = locked(level);
+        let session = world.nfs_session(2, Some(first));
+        assert!(world.outcome(2, reconnect(session, &world.lasting()[0])).is_ok());
+        assert_eq!((world.outcome(1, unlock.clone()).is_err(), world.is_locked()), (is_refused, is_refused));
+        assert!(world.outcome(2, unlock.clone()).is_ok() && !world.is_locked());
+    }
+}
+
+#[test]
 fn the_lock_of_an_absent_client_ends_after_its_lease_time() {
     let (mut world, _) = locked(LASTING_SINCE);
     world.ask(1, Command::StopServer);

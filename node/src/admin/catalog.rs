@@ -143,6 +143,8 @@ pub(crate) async fn share(verb: Share) -> Result<(), Failure> {
         Share::Remove(asked) => remove(Kind::Share, &asked.name, &asked.how).await,
         Share::List(remote) => records::list(Kind::Share, &remote).await,
         Share::Show(asked) => records::show(Kind::Share, &asked.name, &asked.remote).await,
+        Share::Snapshot(asked) => super::share_snapshot::take(&asked.name, &asked.remote).await,
+        Share::Avahi(asked) => super::avahi::print(&asked).await,
     }
 }
 

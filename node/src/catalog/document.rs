@@ -56,7 +56,7 @@ pub(crate) fn value(of_type: Type, values: &[String]) -> Value {
     let text = values.first().map_or("", String::as_str);
     if let Type::Flag(default) = of_type {
         text.parse().unwrap_or(default).into()
-    } else if matches!(of_type, Type::Id | Type::UnixId) {
+    } else if matches!(of_type, Type::Id | Type::UnixId | Type::Count) {
         text.parse::<i64>().unwrap_or_default().into()
     } else if of_type.is_list() {
         values.to_vec().into()

@@ -20,6 +20,8 @@ pub(crate) enum Kind {
     Cluster = 6,
     /// A node that has joined with a token. The leader adds and promotes it.
     Newcomer = 7,
+    /// The last interval for which a share has had its scheduled snapshot. It is named by the share's id.
+    Schedule = 8,
     User = CatalogKey::FIRST_SECRET_KIND,
     Domain = CatalogKey::FIRST_SECRET_KIND + 1,
     /// The certificate authority that `tenure init` has made.
@@ -47,6 +49,12 @@ pub(crate) enum Type {
     Text,
     Path,
     Time,
+    /// The time between two snapshots.
+    Interval,
+    /// A number of snapshots.
+    Count,
+    /// A number of bytes.
+    Capacity,
     Sid,
     Dialect,
     Interface,
@@ -104,6 +112,13 @@ const OF_SHARE: &[(&str, Type)] = &[
     ("veto", Type::Patterns),
     ("delete_vetoed", OFF),
     ("samba_formats", Type::Choices(&["fork_file", "netatalk", "native_names"])),
+    ("snapshots", Type::Text),
+    ("snapshot_every", Type::Interval),
+    ("snapshot_keep", Type::Count),
+    ("size", Type::Capacity),
+    ("time_machine", OFF),
+    ("mac_modes", OFF),
+    ("mac_streams", Type::Flag(true)),
     ("anonymous", OFF),
     ("read_only", OFF),
     ("encrypt", OFF),
@@ -150,6 +165,7 @@ impl Kind {
             Kind::Sid => "sid",
             Kind::Cluster => "cluster",
             Kind::Newcomer => "newcomer",
+            Kind::Schedule => "schedule",
             Kind::User => "user",
             Kind::Domain => "domain",
             Kind::Authority => "authority",
@@ -183,7 +199,7 @@ impl Kind {
             Kind::User => 200_000,
             Kind::Group => 20_000,
             Kind::Token | Kind::Newcomer => 1_000,
-            Kind::Server | Kind::Sid | Kind::Cluster | Kind::Domain | Kind::Authority => usize::MAX,
+            Kind::Server | Kind::Sid | Kind::Cluster | Kind::Schedule | Kind::Domain | Kind::Authority => usize::MAX,
         }
     }
 
@@ -196,7 +212,7 @@ impl Kind {
             Kind::Address => OF_ADDRESS,
             Kind::Server => OF_SERVER,
             Kind::Domain => OF_DOMAIN,
-            Kind::Sid | Kind::Cluster | Kind::Newcomer | Kind::Authority | Kind::Token => &[],
+            Kind::Sid | Kind::Cluster | Kind::Newcomer | Kind::Schedule | Kind::Authority | Kind::Token => &[],
         }
     }
 

@@ -106,7 +106,8 @@ impl Draft {
                 self.put(share.with("id", id));
             }
         }
-        self.nest_shares()
+        self.nest_shares()?;
+        self.check_snapshots()
     }
 }
 
@@ -176,6 +177,7 @@ pub(crate) fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec>
         (share.text("write").map(|_| sids("write")), sids("deny_write"), sids("admins"));
     super::permissions::read(share, catalog, &mut spec);
     place(share, &mut spec);
+    super::snapshots::read(share, &mut spec);
     spec.hosts = share.list("hosts").iter().filter_map(|network| network.parse().ok()).collect();
     spec.nfs = share.list("nfs").iter().filter_map(|network| network.parse().ok()).collect();
     spec.nfs_root_squash = share.flag("nfs_root_squash");

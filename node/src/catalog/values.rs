@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::net::IpAddr;
 use std::path::{Component, Path, PathBuf};
+use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use ipnet::IpNet;
@@ -15,7 +16,7 @@ use smb::pool::PoolAddress;
 use smb::{DIALECT_NAMES, ShareConfig, Sid};
 
 use super::{Kind, Record, Type, quoted};
-use crate::config::{Period, truth};
+use crate::config::{Capacity, Period, truth};
 
 /// The items of one list.
 pub(super) const LIST_ITEMS_MAX: usize = 1024;
@@ -23,6 +24,8 @@ pub(super) const LIST_ITEMS_MAX: usize = 1024;
 const TEXT_BYTES_MAX: usize = 1024;
 const SHARE_NAME_BYTES_MAX: usize = 256;
 const PATH_BYTES_MAX: usize = 4096;
+const INTERVAL_SECONDS: std::ops::RangeInclusive<u64> = 10..=31 * 24 * 3600;
+const KEPT_MAX: u16 = 10_000;
 const KEYTAB_BYTES_MAX: usize = 256 << 10;
 
 /// A new record with this name. The error says what is wrong with the name.
@@ -37,7 +40,14 @@ pub(super) fn named(kind: Kind, name: &str) -> Result<Record, String> {
             Some("begins with @ or is a SID, so a share's lists could not name it".to_owned())
         }
         Kind::User | Kind::Group => check_user_name(name).err().map(str::to_owned),
-        Kind::Server | Kind::Sid | Kind::Cluster | Kind::Newcomer | Kind::Domain | Kind::Authority | Kind::Token => None,
+        Kind::Server
+        | Kind::Sid
+        | Kind::Cluster
+        | Kind::Newcomer
+        | Kind::Schedule
+        | Kind::Domain
+        | Kind::Authority
+        | Kind::Token => None,
     };
     match fault {
         Some(why) => Err(format!("the name {} of a {} {why}", quoted(name), kind.name())),
@@ -137,6 +147,19 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
             time.map(|time| time.to_string())
                 .ok_or_else(|| wrong(&format!("a time from {} to {}, such as 35s", Period(least), Period(most))))
         }
+        Type::Interval => {
+            interval(text).map(|time| time.to_string()).ok_or_else(|| wrong("a time from 10s to 31d, such as 1h or daily"))
+        }
+        Type::Count => text
+            .parse::<u16>()
+            .ok()
+            .filter(|count| (1..=KEPT_MAX).contains(count))
+            .map(|count| count.to_string())
+            .ok_or_else(|| wrong(&format!("a number from 1 to {KEPT_MAX}"))),
+        Type::Capacity => {
+            let size = text.parse::<Capacity>().ok().filter(|size| size.0 >= 1024);
+            size.map(|size| size.to_string()).ok_or_else(|| wrong("a size with its unit, such as 500GiB or 2TB"))
+        }
         Type::Sid => text
             .to_ascii_uppercase()
             .parse::<Sid>()
@@ -163,6 +186,17 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
         Type::Password => Ok(hex(&nt_hash(text))),
         Type::Keytab => keytab(text),
     }
+}
+
+/// Reads the time between two snapshots, also in days and as a word. It has whole seconds.
+fn interval(text: &str) -> Option<Period> {
+    let lower = text.to_ascii_lowercase();
+    let word = [("hourly", 1), ("daily", 24), ("weekly", 168)].into_iter().find(|(word, _)| *word == lower).map(|(_, hours)| hours);
+    let days = ["d", "day", "days"].iter().find_map(|unit| lower.strip_suffix(unit)?.trim().parse::<u8>().ok());
+    let hours = word.or(days.map(|days| u64::from(days) * 24)).map(|hours| Period(Duration::from_secs(hours * 3600)));
+    hours
+        .or_else(|| text.parse().ok())
+        .filter(|Period(time)| time.subsec_nanos() == 0 && INTERVAL_SECONDS.contains(&time.as_secs()))
 }
 
 /// Reads octal permission bits.

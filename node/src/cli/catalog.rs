@@ -22,6 +22,20 @@ pub(crate) enum Share {
     List(Remote),
     /// Show all keys of a share
     Show(RecordOne),
+    /// Have clients write back their caches, and take a snapshot of a share
+    Snapshot(RecordOne),
+    /// Print the Avahi service file by which Macs find the shares for Time Machine
+    Avahi(ShareAvahi),
+}
+
+/// See [`Share::Avahi`].
+#[derive(Debug, Args)]
+pub(crate) struct ShareAvahi {
+    /// The DNS name under which clients reach the cluster; by default that of the machine which has the file
+    #[arg(long, value_name = "NAME")]
+    pub(crate) host: Option<String>,
+    #[command(flatten)]
+    pub(crate) remote: Remote,
 }
 
 /// See [`Share::Add`].

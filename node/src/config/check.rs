@@ -74,6 +74,7 @@ impl Config {
             waits(config, &mut faults);
             exposure::clients(config, &mut faults);
             super::nfs::check(config, &mut faults);
+            super::snapshots::check(config, &mut faults);
         }
         (config, faults.0)
     }
@@ -126,6 +127,7 @@ impl Config {
             },
             shares: faults.note(shares(file.share)).unwrap_or_default(),
             nfs,
+            snapshots: file.snapshots,
             smb: file.smb.zip(front).map(|(written, listen)| Smb::read(written, listen, node)),
             rule_level: file.rule_level.unwrap_or(RULE_LEVEL),
             scan_interval: period(file.scan_interval, SCAN_INTERVAL),

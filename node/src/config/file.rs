@@ -50,6 +50,8 @@ pub(crate) struct File {
     pub(super) smb: Option<Smb>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) nfs: Option<super::nfs::Written>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) snapshots: Option<super::SnapshotCommands>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) share: Vec<Share>,
 }

@@ -14,6 +14,10 @@ pub(crate) struct Period(pub(crate) Duration);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Size(pub(crate) u64);
 
+/// The size of a share in bytes, written as `500GiB`, `500G` or `2TB`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Capacity(pub(crate) u64);
+
 /// A text that is no value of the expected kind.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("'{text}' is not a {kind}")]
@@ -34,6 +38,19 @@ const TIMES: [Unit; 4] = [
 ];
 /// Units of size and their bytes, largest first.
 const SIZES: [Unit; 4] = [("GiB", &[], 1 << 30), ("MiB", &[], 1 << 20), ("KiB", &[], 1 << 10), ("B", &["byte", "bytes"], 1)];
+/// A single letter is a power of 1,024, as in `smb.conf`.
+const CAPACITIES: [Unit; 10] = [
+    ("PiB", &["P"], 1 << 50),
+    ("PB", &[], 10_u64.pow(15)),
+    ("TiB", &["T"], 1 << 40),
+    ("TB", &[], 10_u64.pow(12)),
+    ("GiB", &["G"], 1 << 30),
+    ("GB", &[], 10_u64.pow(9)),
+    ("MiB", &["M"], 1 << 20),
+    ("MB", &[], 10_u64.pow(6)),
+    ("KiB", &["K"], 1 << 10),
+    ("B", &["byte", "bytes"], 1),
+];
 /// Nobody waits longer than this for anything; it also keeps sums of periods from overflowing.
 const PERIOD_MAX_MILLIS: u64 = 365 * 24 * 3_600_000;
 
@@ -126,6 +143,20 @@ impl FromStr for Size {
             text: text.to_owned(),
             kind: "size: write a number and B, KiB, MiB or GiB, as in \"64MiB\"",
         })
+    }
+}
+
+impl FromStr for Capacity {
+    type Err = NotAValue;
+
+    fn from_str(text: &str) -> Result<Capacity, NotAValue> {
+        scaled(text, &CAPACITIES).map(Capacity).ok_or_else(|| NotAValue { text: text.to_owned(), kind: "size, such as \"500GiB\"" })
+    }
+}
+
+impl fmt::Display for Capacity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        unscaled(self.0, &CAPACITIES, f)
     }
 }
 

@@ -34,7 +34,11 @@ const LIMITING: [(&str, &[&str], &str); 16] = [
     ("config backend", &["file"], "the import does not read Samba's registry; save it with net conf list, and import that file"),
 ];
 /// Where the settings of a node do the same.
-const ADVICE: [(&str, &str); 7] = [
+const ADVICE: [(&str, &str); 11] = [
+    ("shadow:snapdir", "set the share's key snapshots"),
+    ("fruit:time machine", "set the share's key time_machine"),
+    ("fruit:time machine max size", "set the share's key size"),
+    ("max disk size", "set the share's key size"),
     ("netbios name", "set smb.name in the nodes' configuration"),
     ("interfaces", "set smb.listen in the nodes' configuration"),
     ("server signing", "set smb.signing_required in the nodes' configuration"),

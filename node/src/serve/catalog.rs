@@ -6,7 +6,9 @@ mod enrol;
 mod files;
 mod follow;
 mod members;
+mod schedule;
 mod service;
+mod snapshots;
 mod upkeep;
 
 use std::collections::BTreeMap;
@@ -51,6 +53,8 @@ pub(super) struct CatalogNode {
     /// The folders of the shares without symbolic links, by id.
     real_paths: Mutex<BTreeMap<u64, PathBuf>>,
     activity: Mutex<activity::Activity>,
+    /// For each share by its id, a lock that is held while this node takes a snapshot of it.
+    snapshotting: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 /// The parts of the node's SMB server.
@@ -81,7 +85,7 @@ impl CatalogNode {
     ) -> Result<Arc<CatalogNode>, Failure> {
         let applied =
             coordinator.catalog().await.map_err(|error| Failure::Refused(format!("the node stopped during startup: {error}")))?;
-        let (followed, changing, real_paths, activity) = Default::default();
+        let (followed, changing, real_paths, activity, snapshotting) = Default::default();
         let node = CatalogNode {
             config,
             config_file,
@@ -94,6 +98,7 @@ impl CatalogNode {
             changing,
             real_paths,
             activity,
+            snapshotting,
         };
         let node = Arc::new(node);
         if node.config.rule_level.get() >= lease::CATALOG_SINCE {
@@ -106,6 +111,7 @@ impl CatalogNode {
             }
             tokio::spawn(Arc::clone(&node).follow());
             tokio::spawn(Arc::clone(&node).keep_up());
+            tokio::spawn(Arc::clone(&node).keep_schedules());
         }
         tokio::spawn(Arc::clone(&node).sample());
         Ok(node)

@@ -71,7 +71,7 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.v1.CatalogService" => matches!(call, "ChangeCatalog" | "CreateToken") && role == Role::Admin,
         // The status page of a node shows the whole cluster.
         "tenure.v1.FileServerService" if looks(call) => matches!(role, Role::Admin | Role::Viewer | Role::Node(_)),
-        "tenure.v1.FileServerService" => call == "CloseOpen" && role == Role::Admin,
+        "tenure.v1.FileServerService" => matches!(call, "CloseOpen" | "TakeSnapshot") && role == Role::Admin,
         // A node enters in the log whatever it wants; that of its SMB front end needs no certificate of its own.
         "tenure.v1.LeaseService" => matches!(role, Role::Server(_) | Role::Node(_)),
         "tenure.v1.FileService" => call == "FindFile" && matches!(role, Role::Admin | Role::Viewer),

@@ -44,6 +44,9 @@ impl Volume {
     }
 
     fn stored_descriptor(&self, hash: &[u8]) -> Result<Option<Vec<u8>>> {
+        if let Some(live) = self.live() {
+            return live.stored_descriptor(hash);
+        }
         if self.is_bare() {
             return Ok(None);
         }

@@ -115,6 +115,8 @@ impl Directory {
         let mut reading = match self.volume.known().presence(self, name) {
             Presence::Absent => return Ok(None),
             Presence::Possible => None,
+            // A dated copy is writable, and must not get the node's mark.
+            Presence::Unknown if self.volume.is_read_only() => None,
             Presence::Unknown => self.volume.known().read(self),
         };
         let mut entries = 0;
@@ -248,6 +250,7 @@ impl Directory {
     pub(super) fn hides(&self, name: &Name) -> bool {
         (name.same(hidden::HIDDEN) && (self.top || hidden::is_kept_in(&self.fd)))
             || self.volume.mount().is_control_folder(self, name)
+            || self.top && self.volume.holds_snapshots_in(name)
     }
 
     /// The names in it as clients see them, without `.` and `..`.

@@ -55,7 +55,8 @@ pub(super) fn is_kept_in(folder: impl AsFd) -> bool {
 
 /// The bytes of a small file; none if there is none.
 pub(super) fn read(directory: impl AsFd, name: &str) -> Result<Option<Vec<u8>>> {
-    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    // NONBLOCK, because a user's pipe may have the name.
+    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::CLOEXEC | OFlags::NONBLOCK;
     let file = match openat(directory, name, flags, Mode::empty()) {
         Ok(file) => File::from(file),
         Err(Errno::NOENT) => return Ok(None),

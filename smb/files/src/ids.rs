@@ -93,6 +93,11 @@ impl Volume {
     }
 
     fn identify(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<FileId> {
+        if self.live().is_some() {
+            // The streams of a snapshot are under the stored id, whatever inode the file has there.
+            let id = Stored::read(file)?.map(|stored| stored.id).or(identity::computed_ids(file, facts)?.next());
+            return Ok(id.unwrap_or(identity::id_of(facts.stx_ino, 0)));
+        }
         let inode = self.inode_of(file, facts)?;
         if self.is_read_only() {
             let stored = Stored::read(file)?.filter(|stored| stored.inode == inode).map(|stored| stored.id);

@@ -137,6 +137,11 @@ impl Listing {
         ahead.remove(&index).unwrap_or(Ok(None))
     }
 
+    /// The host's name of the entry that came last. None for `.` and `..`.
+    pub fn last_name(&self) -> Option<&Name> {
+        if let Some(Position::Name(index)) = self.last { self.batch.get(index).map(|listed| &listed.name) } else { None }
+    }
+
     /// True if no entry is left to list.
     pub fn has_ended(&self) -> bool {
         self.complete && self.next == Position::Name(self.batch.len())

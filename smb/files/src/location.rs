@@ -66,7 +66,7 @@ impl Handle {
     /// Those that are kept with the directories in which it lies now. A file that is deleted lies where it lay.
     pub fn above_now(&self) -> Result<Vec<Vec<u8>>> {
         if self.location().names.is_empty() {
-            return Ok(Vec::new());
+            return Ok(self.volume.above_root());
         }
         match self.locate() {
             Ok(_) | Err(Error::NotFound) => {}

@@ -105,6 +105,13 @@ impl Mount {
         }
     }
 
+    /// The mount of a snapshot. Nothing changes there, so no cache is stale.
+    pub(super) fn of_snapshot(&self, remote: bool) -> Mount {
+        let mount = Mount { coherent: true, snapshot_folder: self.snapshot_folder.clone(), ..Mount::untried(remote) };
+        mount.note_tried(false, self.attribute_blocks());
+        mount
+    }
+
     /// Takes the results of trying the file system.
     pub(super) fn note_tried(&self, punches: bool, attribute_blocks: u64) {
         self.punches.get_or_init(|| punches);

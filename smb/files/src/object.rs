@@ -96,7 +96,7 @@ impl Volume {
         names.push(name.clone());
         let kind = match identity::file_type(&facts) {
             kind @ (FileType::RegularFile | FileType::Directory) => {
-                let opened = directory::open_entry(parent, name, kind, true)?;
+                let opened = directory::open_entry(parent, name, kind, !self.is_read_only())?;
                 let handle = Handle::new(self.clone(), opened, Location { parent: parent.id, names })?;
                 return Ok(Object::File(Box::new(Handle { above, ..handle })));
             }

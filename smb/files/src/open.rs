@@ -112,13 +112,16 @@ impl Volume {
             let root = self.root()?;
             let place = Location { parent: root.id, names: Vec::new() };
             let opened = OpenEntry::new(directory::open_directory(&root, ".")?, true)?;
-            return Ok(Handle::with_id(self.clone(), opened, (root.id, Kind::Directory), place));
+            return Ok(Handle {
+                above: self.above_root(),
+                ..Handle::with_id(self.clone(), opened, (root.id, Kind::Directory), place)
+            });
         };
         let (name, facts) = parent.find(name)?.ok_or(Error::NotFound)?;
         if follow && let Some(target) = self.follow(&parent, &name, &facts)? {
             return Ok(target);
         }
-        let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), true)?;
+        let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), !self.is_read_only())?;
         names.push(name);
         let handle = Handle::new(self.clone(), opened, Location { parent: parent.id, names })?;
         Ok(Handle { above: parent.descriptors, ..handle })

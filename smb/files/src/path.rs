@@ -83,6 +83,17 @@ impl SmbPath {
         SmbPath::of_names(self.names.iter().chain([name]).cloned().collect(), None)
     }
 
+    /// The path of a named stream of this file.
+    #[must_use]
+    pub fn with_stream(&self, stream: &Name) -> SmbPath {
+        SmbPath::of_names(self.names.clone(), Some(stream.clone()))
+    }
+
+    /// This path with its names in another spelling.
+    pub(super) fn with_names(self, names: Vec<Name>) -> SmbPath {
+        SmbPath { names, ..self }
+    }
+
     /// This path, taken as one below a folder.
     #[must_use]
     pub fn below(mut self, folder: &[Name]) -> SmbPath {

@@ -37,6 +37,16 @@ pub struct StreamInfo {
 impl Handle {
     /// The streams of the file: the unnamed one, which a directory has not, then the named ones in order.
     pub fn streams(&self) -> Result<Vec<StreamInfo>> {
+        let mut all = self.named_streams()?;
+        if self.kind == Kind::File {
+            let data = Stat::new(Kind::File, &self.refresh(&self.file)?, None);
+            all.insert(0, StreamInfo::new(None, &data));
+        }
+        Ok(all)
+    }
+
+    /// Only the named ones.
+    pub fn named_streams(&self) -> Result<Vec<StreamInfo>> {
         let mut all = Vec::new();
         if let Some(directory) = self.volume.stream_directory(self.id)? {
             for name in directory::names(&directory, Name::stream)? {
@@ -46,10 +56,6 @@ impl Handle {
             }
         }
         all.sort_by_cached_key(|stream| stream.name.as_ref().map(Name::folded));
-        if self.kind == Kind::File {
-            let data = Stat::new(Kind::File, &self.refresh(&self.file)?, None);
-            all.insert(0, StreamInfo::new(None, &data));
-        }
         Ok(all)
     }
 
@@ -96,7 +102,7 @@ impl Handle {
     pub(super) fn open_stream(self, name: &Name) -> Result<Handle> {
         let directory = self.volume.stream_directory(self.id)?.ok_or(Error::NotFound)?;
         let (name, _) = directory::find_stream(self.volume.mount(), &directory, name)?.ok_or(Error::NotFound)?;
-        let opened = directory::open_entry(&directory, &name, FileType::RegularFile, true)?;
+        let opened = directory::open_entry(&directory, &name, FileType::RegularFile, !self.volume.is_read_only())?;
         self.with_stream(opened, name)
     }
 

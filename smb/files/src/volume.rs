@@ -1,5 +1,8 @@
 //! A directory of the host as the volume of a share.
 
+mod version;
+mod walk;
+
 use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::sync::Arc;
@@ -9,28 +12,22 @@ use parking_lot::Mutex;
 use rustix::fs::{CWD, Mode, OFlags, Statx, fstatvfs, openat};
 
 use super::cached::Items;
-use super::cached_names::OpenFolder;
 use super::cluster::Cluster;
-use super::directory::{self, Directory};
 use super::error::{Error, Result};
 use super::generation::Generations;
 use super::graveyard::Graveyard;
 use super::known::KnownNames;
 use super::left_out::LeftOut;
 use super::mount::{self, Mount};
-use super::name::Name;
 use super::pace::Pace;
-use super::path::{PATH_BYTES_MAX, SmbPath};
+use super::path::PATH_BYTES_MAX;
 use super::places::Places;
 use super::record::Records;
-use super::stat::Kind;
+use super::snapshots::Snapshots;
 use super::threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
 use super::turns::Turns;
 use super::unix::HostView;
 use super::{hidden, identity};
-
-/// Symbolic links that are followed in one path, as by Linux.
-const SYMLINKS_PER_PATH_MAX: usize = 40;
 
 /// The volume of a share: one directory of the host and what is below it.
 ///
@@ -61,6 +58,9 @@ struct Inner {
     turns: Arc<Turns>,
     left_out: LeftOut,
     places: Places,
+    snapshots: Snapshots,
+    /// Set if this is a snapshot of another volume.
+    past: Option<version::Past>,
     /// None on a file system without extended attributes, where ids are computed.
     generations: Option<Generations>,
     /// The mount is read-only, so the volume stores nothing.
@@ -170,6 +170,8 @@ impl Volume {
             turns: Arc::default(),
             left_out: LeftOut::default(),
             places: Places::default(),
+            snapshots: Snapshots::default(),
+            past: None,
             generations,
             read_only,
             bare,
@@ -239,82 +241,6 @@ impl Volume {
         Ok(Space { unit_bytes: all.f_frsize, total_units: all.f_blocks, free_units: all.f_bfree, available_units: all.f_bavail })
     }
 
-    /// The root. Unless it is cached it is opened anew, so that a `flock` on it is the caller's own.
-    pub(super) fn root(&self) -> Result<Directory> {
-        let id = *self.0.root_id.lock();
-        let item = id.and_then(|id| self.cached(id, Kind::Directory));
-        if let Some(root) = item.as_ref().and_then(|item| item.facts().names.itself.clone()) {
-            return Ok(Directory::known(root.fd, root.id, true, self));
-        }
-        let root = Directory::new(directory::open_directory(&self.0.root, ".")?, true, self)?;
-        *self.0.root_id.lock() = Some(root.id);
-        if let Some((item, kept)) =
-            item.filter(|_| id == Some(root.id)).and_then(|item| Some((item, OpenFolder::new(&root.fd, root.id, None)?)))
-        {
-            item.facts().names.itself.get_or_insert(kept);
-        }
-        Ok(root)
-    }
-
-    /// The directory at the end of these names, and the names as the host has them.
-    pub(super) fn directory(&self, names: &[Name]) -> Result<(Directory, Vec<Name>)> {
-        self.walk(names, true, |_| Ok(()))
-    }
-
-    /// The same with the security descriptors on the way.
-    pub(super) fn described_directory(&self, names: &[Name], follow: bool) -> Result<(Directory, Vec<Name>)> {
-        self.walk(names, follow, |here| {
-            let descriptor = self.descriptor(&*here, here.id, Kind::Directory)?;
-            here.descriptors.push(descriptor);
-            Ok(())
-        })
-    }
-
-    /// Goes down from the root, and shows each directory on the way. With `follow` it heeds the share's setting for symbolic links.
-    pub(super) fn walk(
-        &self,
-        names: &[Name],
-        follow: bool,
-        show: impl Fn(&mut Directory) -> Result<()> + Copy,
-    ) -> Result<(Directory, Vec<Name>)> {
-        self.0.graveyard.tidy();
-        let mut here = self.root()?;
-        let mut actual = Vec::with_capacity(names.len());
-        let mut links = if follow && self.follows_symlinks() { SYMLINKS_PER_PATH_MAX } else { 0 };
-        self.want_cached(here.id, Kind::Directory);
-        show(&mut here)?;
-        for name in names {
-            match here.enter(name) {
-                Err(Error::PathNotFound) if links > 0 => {
-                    links -= 1;
-                    let (link, facts) = here.find(name)?.ok_or(Error::PathNotFound)?;
-                    let target = match self.follow(&here, &link, &facts) {
-                        Err(Error::AccessDenied) => None,
-                        target => target?,
-                    };
-                    (here, actual) = self.walk(&target.ok_or(Error::PathNotFound)?.location().names, false, show)?;
-                }
-                entered => {
-                    let (mut next, name) = entered?;
-                    next.descriptors = std::mem::take(&mut here.descriptors);
-                    here = next;
-                    actual.push(name);
-                    self.want_cached(here.id, Kind::Directory);
-                    show(&mut here)?;
-                }
-            }
-        }
-        Ok((here, actual))
-    }
-
-    /// The directory that a file is in or is to be in, with the security descriptors on the way; the names to it as the host has them, and the name
-    /// asked for. None for the root.
-    pub(super) fn parent_of<'a>(&self, path: &'a SmbPath, follow: bool) -> Result<Option<(Directory, Vec<Name>, &'a Name)>> {
-        let Some((name, above)) = path.names().split_last() else { return Ok(None) };
-        let (parent, actual) = self.described_directory(above, follow)?;
-        Ok(Some((parent, actual, name)))
-    }
-
     /// What the node knows of its mount.
     pub fn mount(&self) -> &Arc<Mount> {
         &self.0.setting.mount
@@ -356,6 +282,10 @@ impl Volume {
 
     pub(super) fn places(&self) -> &Places {
         &self.0.places
+    }
+
+    pub(super) fn snapshot_state(&self) -> &Snapshots {
+        &self.0.snapshots
     }
 
     pub(super) fn left_out(&self) -> &LeftOut {

@@ -110,9 +110,12 @@ impl From<Error> for Status {
             Error::CannotDelete => Status::ACCESS,
             Error::NotPrivileged | Error::InvalidOwner => Status::PERM,
             Error::NoData => Status::ISDIR,
-            Error::InvalidDescriptor | Error::BeyondSource | Error::NoMatch | Error::NoMoreEntries | Error::PageTooSmall => {
-                Status::SERVERFAULT
-            }
+            Error::InvalidDescriptor
+            | Error::BeyondSource
+            | Error::StreamTooLong
+            | Error::NoMatch
+            | Error::NoMoreEntries
+            | Error::PageTooSmall => Status::SERVERFAULT,
         }
     }
 }

@@ -45,6 +45,11 @@ pub trait Waiter: Debug + Send + Sync {
         None
     }
 
+    /// True if the client has asked for Apple's extensions.
+    fn is_mac(&self) -> bool {
+        false
+    }
+
     /// Ends a wait for other clients early.
     fn cancellation(&self) -> CancellationToken {
         CancellationToken::new()

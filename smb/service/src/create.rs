@@ -5,8 +5,10 @@ mod ask;
 mod find;
 mod link;
 mod look;
+mod mac;
 mod rights;
 mod target;
+mod version;
 mod wanted;
 
 use std::sync::Arc;
@@ -58,10 +60,15 @@ impl Share {
     /// Opens or creates a file, a folder or a named stream.
     pub async fn open(self: &Arc<Self>, caller: &mut Caller<'_>, mut wanted: Wanted) -> Result<Created> {
         let audited = self.config().audit.then(|| (wanted.path.clone(), wanted.options.contains(CreateOptions::DELETE_ON_CLOSE)));
-        wanted.path = self.in_volume(wanted.path);
+        wanted.path = self.spelled(caller, wanted.path).await?;
         self.volume.keep_places(caller.service.shares.is_exported(self.volume.id()));
         let of_link = link::may_be_meant(self, &wanted).then(|| wanted.clone());
-        let opened = match (self.open_file(caller, wanted).await, of_link) {
+        let opened = if mac::may_count_as_absent(self, caller, &wanted) {
+            Box::pin(mac::open_stream(caller, self, wanted)).await
+        } else {
+            self.open_file(caller, wanted).await
+        };
+        let opened = match (opened, of_link) {
             (Err(Error::File(files::Error::AccessDenied)), Some(wanted)) => Box::pin(link::open(caller, self, wanted)).await,
             (opened, _) => opened,
         };

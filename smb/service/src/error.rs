@@ -35,6 +35,9 @@ pub enum Error {
     /// A copy reaches behind the end of its source.
     #[error("the source of the copy is shorter")]
     BeyondSource,
+    /// Finder info has a fixed length.
+    #[error("the stream cannot be so long")]
+    StreamTooLong,
     /// No entry of the folder matches the pattern.
     #[error("no entry matches")]
     NoMatch,

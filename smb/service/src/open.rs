@@ -1,9 +1,11 @@
 //! An open file or folder of a client (MS-FSA 2.1.1.6). Each module below has one kind of request on it.
 
+mod apple;
 mod attributes;
 mod close;
 mod copy;
 mod disposition;
+mod finder;
 mod hidden;
 mod list;
 mod lock;
@@ -24,6 +26,7 @@ use smb_files::{self as files, Handle, Kind, Listing, SmbPath};
 use tokio::sync::{Mutex, OnceCell, OwnedSemaphorePermit};
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::apple::AppleStream;
 pub use self::copy::{Copied, Extent};
 pub use self::list::ListRequest;
 pub use self::query::Details;
@@ -128,8 +131,27 @@ impl Open {
 
     /// The path in the share that the file had when this node last looked for it.
     pub fn path(&self) -> SmbPath {
+        let (path, top) = (self.live_path(), &self.share.live().view.top);
+        if top.is_empty() { path } else { path.seen_from(top).unwrap_or_default() }
+    }
+
+    fn live_path(&self) -> SmbPath {
         let path = self.handle.path();
-        if self.share.view.top.is_empty() { path } else { path.seen_from(&self.share.view.top).unwrap_or_default() }
+        match &self.share.view.version {
+            Some(version) => version.live_path(path),
+            None => path,
+        }
+    }
+
+    /// True if it is of a previous version, which the table does not know.
+    fn is_version(&self) -> bool {
+        self.share.view.version.is_some()
+    }
+
+    /// The times of the snapshots that may have its file, in seconds since 1970 and newest first.
+    pub async fn snapshot_times(&self, caller: &mut Caller<'_>) -> Result<Vec<i64>> {
+        let (volume, path, resolve) = (self.share.live().volume.clone(), self.live_path(), caller.service.shares.resolver());
+        Ok(caller.run(&self.share, Cost::Long, move || volume.snapshot_times(&path, &resolve)).await?)
     }
 
     /// Fails unless the open has all of these rights.
@@ -144,6 +166,9 @@ impl Open {
 
     /// Fails if the share's settings let this user change nothing now, whatever the open was granted.
     fn require_writable(&self, caller: &Caller<'_>) -> Result<()> {
+        if self.is_version() {
+            return Err(FileError::WriteProtected.into());
+        }
         if self.share.is_read_only_for(&caller.token) { Err(FileError::AccessDenied.into()) } else { Ok(()) }
     }
 
@@ -164,6 +189,9 @@ impl Open {
 
     /// Has the table keep the open for this long without a connection, whatever it caches.
     pub async fn make_resilient(&self, caller: &mut Caller<'_>, timeout: Duration) -> Result<()> {
+        if self.is_version() {
+            return Err(FileError::Unsupported.into());
+        }
         let id = caller.service.known(caller.session, self).await?;
         caller.service.table.make_resilient(caller.session, id, timeout).await?;
         self.keep();

@@ -7,7 +7,7 @@ use std::ops::Deref;
 
 use ipnet::IpNet;
 use lease::ShareId;
-use smb_files::{HostView, Pattern};
+use smb_files::{HostView, Pattern, SnapshotFolder};
 use smb_logon::{Sid, Token};
 
 pub use self::unix::{Permissions, UnixRules};
@@ -53,6 +53,16 @@ pub struct ShareSpec {
     pub nfs: Vec<IpNet>,
     /// Root of an NFS client acts as `nobody`.
     pub nfs_root_squash: bool,
+    /// The folder with the snapshots of its volume. None means those of CephFS.
+    pub snapshots: Option<SnapshotFolder>,
+    /// The size that clients see, in bytes.
+    pub size: Option<u64>,
+    /// Macs can keep their backups on it.
+    pub time_machine: bool,
+    /// Macs read and set Unix modes.
+    pub mac_modes: bool,
+    /// The streams for Finder info and resource forks behave as on a Mac's server.
+    pub mac_streams: bool,
     /// Clients have to encrypt.
     pub encrypt: bool,
     /// The list of shares shows it.
@@ -109,6 +119,11 @@ impl From<ShareConfig> for ShareSpec {
             hosts,
             nfs: Vec::new(),
             nfs_root_squash: true,
+            snapshots: None,
+            size: None,
+            time_machine: false,
+            mac_modes: false,
+            mac_streams: true,
             encrypt: false,
             browseable: true,
             comment,

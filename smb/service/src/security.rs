@@ -13,6 +13,7 @@ mod file;
 mod ids;
 mod inherit;
 mod list;
+mod mac;
 mod mode;
 mod posix;
 #[cfg(test)]

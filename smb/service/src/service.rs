@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use lease::{AddressOffer, Command, Custodian, Incarnation, ServerId};
+use lease::{AddressOffer, Command, Custodian, Incarnation, MACS_SINCE, ServerId};
 use rpc::NearTable;
 use tenure_sdk::{Attached, ClientError, Fence, Server, ServerOptions};
 use tokio::sync::{Semaphore, watch};
@@ -101,6 +101,13 @@ impl Service {
     /// The [seed](lease::State::seed) of the cluster's table.
     pub fn seed(&self) -> Option<NonZeroU64> {
         self.seed
+    }
+
+    /// True once every node answers Apple's extensions. A Mac gives up a mount if the node that it reconnects to does not.
+    pub async fn serves_macs(&self) -> bool {
+        let Some(near) = &self.near else { return true };
+        // This node's copy of the table may lag behind that of the Mac's last node.
+        near.rule_level() >= MACS_SINCE || near.read_newest(|state| state.rule_level() >= MACS_SINCE).await == Some(true)
     }
 
     /// Until when the cluster counts this incarnation as alive.

@@ -1,5 +1,7 @@
 //! A share that is served: its settings, its files, and the one way in which work reaches them.
 
+mod space;
+mod version;
 mod view;
 
 use std::sync::Arc;
@@ -7,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::RwLock;
-use smb_files::{self as files, Abilities, InlineCall, Journal, Setting, SmbPath, Space, Stat, Volume};
+use smb_files::{self as files, Abilities, InlineCall, Journal, Setting, SmbPath, Volume};
 use smb_logon::Token;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -15,8 +17,6 @@ use tokio_util::sync::CancellationToken;
 pub(crate) use self::view::View;
 pub use self::view::{Connecting, NotConnected};
 use crate::budget::{self, Descriptors};
-use crate::caller::Caller;
-use crate::error::Result;
 use crate::notify::Changes;
 use crate::rules::ShareSpec;
 use crate::terms::AccessMask;
@@ -43,6 +43,9 @@ pub struct Share {
     pub(crate) changes: Arc<Changes>,
     /// Room for names of directories that clients are in the midst of listing. Who has none reads the directory again for each request.
     pub(crate) listed: Arc<Semaphore>,
+    /// Each write to the volume holds it for reading, so that a snapshot can wait for those under way.
+    pub(crate) writing: Arc<tokio::sync::RwLock<()>>,
+    bundles: Arc<space::Bundles>,
     withdrawn: AtomicBool,
     /// The share whose volume it uses, if it has none of its own.
     base: Option<Arc<Share>>,
@@ -98,8 +101,9 @@ impl Share {
             }
         };
         let (listed, descriptors) = (Arc::new(Semaphore::new(LISTED_MAX)), Descriptors::in_use(budget::OF_SHARE));
-        let (changes, base, view) = (Arc::new(changes), None, View::default());
-        Share { registration, volume, changes, listed, withdrawn: false.into(), base, view, _descriptors: descriptors }
+        let (changes, (writing, bundles, withdrawn, base, view)) = (Arc::new(changes), Default::default());
+        volume.set_snapshot_folder(config.snapshots.as_ref());
+        Share { registration, volume, changes, listed, writing, bundles, withdrawn, base, view, _descriptors: descriptors }
     }
 
     /// Its settings at this moment.
@@ -155,13 +159,6 @@ impl Share {
 
     pub(crate) fn withdraw(&self) {
         self.withdrawn.store(true, Ordering::SeqCst);
-    }
-
-    /// The size of the file system, and the attributes of the share's top folder.
-    pub async fn space(&self, caller: &mut Caller<'_>) -> Result<(Space, Stat)> {
-        let (volume, top) = (self.volume.clone(), self.top());
-        let look = move || Ok((volume.space()?, volume.open_existing(&top)?.stat()?));
-        Ok(caller.run(self, Cost::Short, look).await?)
     }
 
     /// True if this user may list the top folder.

@@ -6,6 +6,7 @@ pub use smb_files::{
     Attributes, EXTRA_BYTES_MAX, Entry, Error as FileError, Kind, Name, STUCK_AFTER, SmbPath, Space, Stat, StreamInfo, StreamPart,
     Times, id_for_clients, index_number, short_name, worker_is_stuck,
 };
+pub use smb_wire::wire::apple::FinderEntry;
 pub use smb_wire::wire::change_notify::{Change, ChangeAction, CompletionFilter};
 pub use smb_wire::wire::create::{AccessMask, CreateAction, CreateDisposition, CreateOptions, ShareAccess};
 // Files keep their extended attributes in the format of MS-FSCC.

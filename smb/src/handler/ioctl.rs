@@ -4,6 +4,7 @@
 mod copy;
 mod interfaces;
 mod ranges;
+mod snapshots;
 mod testing;
 mod validate;
 
@@ -78,6 +79,7 @@ async fn of_open(context: &mut Context, open: &Open, request: &IoctlRequest<'_>)
         codes::LMR_REQUEST_RESILIENCY => make_resilient(context, open, request.input).await?,
         codes::CREATE_OR_GET_OBJECT_ID | codes::GET_OBJECT_ID => object_id(context, open, request.max_output)?,
         codes::SRV_REQUEST_RESUME_KEY => copy::resume_key(context, open, request.max_output)?,
+        codes::SRV_ENUMERATE_SNAPSHOTS => snapshots::list(context, open, request.max_output).await?,
         codes::SET_ZERO_DATA => ranges::zero(context, open, request.input).await?,
         codes::SET_SPARSE => ranges::set_sparse(context, open, request.input).await?,
         codes::GET_COMPRESSION => UNCOMPRESSED.to_le_bytes().to_vec(),

@@ -5,6 +5,7 @@ use smb_service::{Entry, ListRequest, short_name};
 use super::{Answer, malformed, transfer};
 use crate::ntstatus::status;
 use crate::request::Context;
+use crate::wire::apple::AppleCapabilities;
 use crate::wire::buffer::BufferResponse;
 use crate::wire::create::FileAttributes;
 use crate::wire::info::directory::{self, DirectoryClass, DirectoryEntry};
@@ -29,8 +30,19 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         pattern: request.pattern,
     };
     let page = directory::Listing::new(class, budget);
-    let page =
-        open.list(&mut context.caller()?, &request, page, |page, entry| page.push(&of_entry(entry))).await.map_err(status)?;
+    let listings = AppleCapabilities::DIRECTORY_ATTRIBUTES | AppleCapabilities::DIRECTORY_ATTRIBUTES_V2;
+    let apple = context.session()?.apple.lock().filter(|capabilities| capabilities.intersects(listings));
+    let caller = &mut context.caller()?;
+    let page = match apple {
+        Some(capabilities) => {
+            let push = |(page, capabilities): &mut (directory::Listing, _), entry, finder: &_| {
+                page.push_for_mac(&of_entry(entry), finder, *capabilities)
+            };
+            Box::pin(open.list_for_mac(caller, request, (page, capabilities), push)).await.map(|(page, _)| page)
+        }
+        None => open.list(caller, &request, page, |page, entry| page.push(&of_entry(entry))).await,
+    };
+    let page = page.map_err(status)?;
     BufferResponse { data: &page.finish() }.encode(out);
     Ok(NtStatus::SUCCESS)
 }

@@ -1,14 +1,14 @@
 //! WRITE (MS-SMB2 3.3.5.13) and FLUSH (MS-SMB2 3.3.5.11).
 
-use smb_service::WriteAt;
+use smb_service::{Waiter as _, WriteAt};
 
 use super::{Answer, malformed, transfer};
 use crate::ntstatus::status;
 use crate::request::Context;
-use crate::wire::NtStatus;
 use crate::wire::flush::FlushRequest;
 use crate::wire::simple::Empty;
 use crate::wire::write::{WriteFlags, WriteRequest, WriteResponse};
+use crate::wire::{NtStatus, apple};
 
 /// The offset of a write to wherever the file ends (MS-FSA 2.1.5.4).
 const AT_THE_END: u64 = u64::MAX;
@@ -27,7 +27,8 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
 
 pub(super) async fn flush(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let request = FlushRequest::decode(message).map_err(malformed)?;
-    context.open(request.file_id)?.flush(&mut context.caller()?).await.map_err(status)?;
+    let is_full = context.is_mac() && apple::is_full_sync(message);
+    context.open(request.file_id)?.flush_with(&mut context.caller()?, is_full).await.map_err(status)?;
     Empty::default().encode(out);
     Ok(NtStatus::SUCCESS)
 }

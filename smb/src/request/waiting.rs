@@ -65,6 +65,10 @@ impl Waiter for Context {
         Some(&self.connection.peer)
     }
 
+    fn is_mac(&self) -> bool {
+        self.session.as_ref().is_some_and(|session| session.apple.lock().is_some())
+    }
+
     fn cancellation(&self) -> CancellationToken {
         self.cancel.clone()
     }

@@ -6,6 +6,7 @@
 //! refuses what lies outside of the message, ignores flags and contexts that it does not know, and never panics. Whether a value is
 //! allowed is for the server to say; only what can not be read at all is a [`WireError`].
 
+pub mod apple;
 pub mod buffer;
 mod bytes;
 pub mod change_notify;

@@ -44,7 +44,14 @@ impl CatalogNode {
             Kind::User | Kind::Group => self.front.as_ref().is_some_and(|front| front.users.is_in_file(name)),
             Kind::Share => self.config.shares.values().any(|share| lease::case::same(&share.name, name)),
             Kind::Address => self.file_addresses().iter().any(|address| address.place() == kind.place(name)),
-            Kind::Server | Kind::Sid | Kind::Cluster | Kind::Newcomer | Kind::Domain | Kind::Authority | Kind::Token => false,
+            Kind::Server
+            | Kind::Sid
+            | Kind::Cluster
+            | Kind::Newcomer
+            | Kind::Schedule
+            | Kind::Domain
+            | Kind::Authority
+            | Kind::Token => false,
         }
     }
 
@@ -176,6 +183,9 @@ impl CatalogNode {
             ));
         }
         let Some(path) = &folder_of(record) else { return Ok(None) };
+        if !stays("snapshots") || !stays("snapshot_every") {
+            self.check_snapshots(record, path)?;
+        }
         // An operator has to be able to close a share whose file system hangs or is gone.
         if stays("path") {
             return Ok(Some(self.real_paths.lock().get(&record.parsed("id").unwrap_or_default()).unwrap_or(path).clone()));

@@ -1,6 +1,7 @@
 //! Gives the SMB server the shares, users, addresses and domain of the catalog, and keeps it from serving while the node may lack a change.
 
 use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -60,6 +61,10 @@ impl ShareSource for Source {
         let real = self.0.allowed_folder(&share.path)?;
         self.0.real_paths.lock().insert(share.share.get(), real);
         Ok(())
+    }
+
+    fn snapshot_folder(&self, path: &Path) -> Result<PathBuf, String> {
+        self.0.allowed_folder(path)
     }
 }
 

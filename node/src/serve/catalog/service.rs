@@ -168,6 +168,12 @@ impl FileServerService for Service {
         let close = move |node: Arc<CatalogNode>| async move { node.close(open).await.map(|file| pb::CloseOpenResponse { file }) };
         self.0.audited((format!("close open {open}"), reason), close).await
     }
+
+    async fn take_snapshot(&self, request: Request<pb::TakeSnapshotRequest>) -> Answer<pb::TakeSnapshotResponse> {
+        let share = request.into_inner().share;
+        let what = format!("take a snapshot of share {}", quoted(&share));
+        self.0.audited((what, String::new()), |node| async move { node.take_snapshot(&share).await }).await
+    }
 }
 
 #[tonic::async_trait]
@@ -194,6 +200,17 @@ impl MemberService for Service {
             self.0.require_privacy().await?;
         }
         self.0.node_files().await.map(Response::new)
+    }
+
+    async fn take_own_snapshot(&self, request: Request<pb::TakeOwnSnapshotRequest>) -> Answer<pb::TakeOwnSnapshotResponse> {
+        // It goes on if the caller leaves, so that a leader's death does not kill the command.
+        let node = Arc::clone(&self.0);
+        let taken = rpc::for_caller(async move { node.take_own(request.into_inner()).await }).await?;
+        Ok(Response::new(pb::TakeOwnSnapshotResponse { taken }))
+    }
+
+    async fn await_writes(&self, request: Request<pb::AwaitWritesRequest>) -> Answer<pb::AwaitWritesResponse> {
+        Ok(Response::new(pb::AwaitWritesResponse { done: self.0.await_writes(request.into_inner().share).await }))
     }
 
     async fn close_own_open(&self, request: Request<pb::CloseOwnOpenRequest>) -> Answer<pb::CloseOwnOpenResponse> {

@@ -41,6 +41,8 @@ impl Admin {
         list_sessions(ListSessionsRequest) -> ListSessionsResponse;
         /// Closes an open of any node.
         close_open(CloseOpenRequest) -> CloseOpenResponse;
+        /// Takes a snapshot of a share.
+        take_snapshot(TakeSnapshotRequest) -> TakeSnapshotResponse;
     }
 
     calls! { MemberServiceClient:
@@ -54,6 +56,10 @@ impl Admin {
         read_node_files(ReadNodeFilesRequest) -> ReadNodeFilesResponse;
         /// Closes an open of one node. Only nodes may call it.
         close_own_open(CloseOwnOpenRequest) -> CloseOwnOpenResponse;
+        /// Takes a snapshot on one node. Only nodes may call it.
+        take_own_snapshot(TakeOwnSnapshotRequest) -> TakeOwnSnapshotResponse;
+        /// Waits for the writes of one node. Only nodes may call it.
+        await_writes(AwaitWritesRequest) -> AwaitWritesResponse;
     }
 
     /// Makes a call at the best informed node, and again while no node can answer and this client's time lasts. The call has to be safe to repeat.

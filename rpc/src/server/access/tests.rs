@@ -50,6 +50,7 @@ const TABLE: &str = "
     tenure.v1.FileServerService/CloseOpen                  admin
     tenure.v1.FileServerService/DescribeFileServer         node admin viewer
     tenure.v1.FileServerService/ListSessions               node admin viewer
+    tenure.v1.FileServerService/TakeSnapshot               admin
     tenure.v1.FileService/FindFile                         admin viewer
     tenure.v1.LeaseService/*                               node server
     tenure.v1.MemberService/*                              node

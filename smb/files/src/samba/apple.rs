@@ -1,6 +1,8 @@
-//! The formats of Samba's modules `fruit` and `catia`: AppleDouble, Finder info and names.
+//! The formats of Samba's modules `fruit` and `catia`: AppleDouble and Finder info.
 
 use std::ops::Range;
+
+pub(super) use crate::spelling::{for_clients, for_host};
 
 pub(super) const FORK_STREAM: &str = "AFP_Resource";
 pub(super) const INFO_STREAM: &str = "AFP_AfpInfo";
@@ -9,8 +11,6 @@ pub(super) const NETATALK_XATTR: &str = "user.org.netatalk.Metadata";
 pub(super) const FORK: u32 = 2;
 const FINDER_INFO: u32 = 9;
 const MAGIC: [u8; 8] = [0, 5, 0x16, 7, 0, 2, 0, 0];
-/// The characters that Macs send as U+F020 and following.
-const ILLEGAL: [char; 8] = ['"', '*', ':', '<', '>', '?', '\\', '|'];
 
 /// Where an entry of AppleDouble is. `header` has the start of the file.
 pub(super) fn entry(header: &[u8], id: u32) -> Option<Range<u64>> {
@@ -47,22 +47,4 @@ pub(super) fn netatalk_attribute(stream: &[u8]) -> Option<Vec<u8>> {
     let mut bytes = header(&[[[4, 154, 0], [8, 354, 16], [FINDER_INFO, 122, 32], [14, 370, 4]], private].concat(), [0; 16], 402);
     bytes.get_mut(122..154)?.copy_from_slice(stream.get(16..48)?);
     Some(bytes)
-}
-
-/// A name of the host as a Mac sends it.
-pub(super) fn for_clients(name: &str) -> String {
-    let mapped = |c: char| match (0xF020..).zip(ILLEGAL).find(|(_, illegal)| *illegal == c) {
-        Some((private, _)) => char::from_u32(private),
-        None => char::from_u32(0xF000 + u32::from(c)).filter(|_| c < ' '),
-    };
-    name.chars().map(|c| mapped(c).unwrap_or(c)).collect()
-}
-
-/// A name of a Mac as `catia` stores it.
-pub(super) fn for_host(name: &str) -> String {
-    let mapped = |c: char| match u32::from(c) {
-        control @ 0xF001..0xF020 => char::from_u32(control - 0xF000),
-        code => ILLEGAL.get(code.checked_sub(0xF020)? as usize).copied(),
-    };
-    name.chars().map(|c| mapped(c).unwrap_or(c)).collect()
 }

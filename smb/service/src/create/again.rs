@@ -52,7 +52,7 @@ impl Share {
         Descriptors::take(budget::OF_CREATE, &caller.waiter.client().unwrap_or("unknown")).ok_or(Exhausted)?;
         let mut file = None;
         if let Some(path) = path.filter(|_| lease.is_some()) {
-            let (volume, path) = (self.volume.clone(), self.in_volume(path));
+            let (volume, path) = (self.volume.clone(), self.spelled(caller, path).await?);
             file = match caller.run(self, Cost::Long, move || Ok(volume.open_existing(&path)?.key())).await {
                 Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied) => None,
                 key => Some(key?),

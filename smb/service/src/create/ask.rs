@@ -34,8 +34,11 @@ pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted,
     };
     let open = match wanted.posix.and_then(|posix| posix.lasting) {
         Some((name, lease_time)) => open.lasting(name, lease_time),
+        None if share.config().time_machine => open.with_long_timeout(),
         None => open,
     };
+    let renames = open.directory && rights.granted.contains(AccessMask::DELETE) && !share.config().early_answers;
+    let open = if renames && caller.waiter.is_mac() { open.renaming_as_posix() } else { open };
     caller.waiter.note_granted(None);
     let (service, parent) = (Arc::clone(&caller.service), open.parent);
     // The folder's promise brings one for the file, under which its close need not wait.

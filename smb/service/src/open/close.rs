@@ -30,6 +30,10 @@ impl Open {
 
     /// The same without waiting for other clients, for an open that its client has left behind or never got.
     pub async fn release(self: Arc<Self>, caller: &mut Caller<'_>) -> Result<()> {
+        if self.is_deleting() && self.is_resource_fork() {
+            // If the table cannot be told, the close fails too.
+            self.set_deleting(Box::pin(self.ask(caller, &Operation::Dispose { delete: false })).await.is_err());
+        }
         self.closed.cancel();
         caller.waiter.note_closing(&self);
         if self.is_plain()

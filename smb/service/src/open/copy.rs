@@ -9,10 +9,14 @@ use smb_files::{Handle, Kind};
 use super::Open;
 use super::write::{FILE_BYTES_MAX, check_room};
 use crate::caller::Caller;
+use crate::create::Wanted;
 use crate::error::{Error, Result};
 use crate::notify::Event;
 use crate::share::Cost;
-use crate::terms::{AccessMask, FileError};
+use crate::terms::{AccessMask, CreateDisposition, FileError, Name, Stat, Times};
+
+/// The bytes of a whole file that are copied in one step.
+const PIECE_BYTES: u32 = 8 << 20;
 
 /// One piece of a copy, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,6 +59,61 @@ impl Open {
             copied = Copied { extents: copied.extents + more.extents, ..more };
         }
         copied
+    }
+
+    /// Copies a whole file into this one, with its streams and times, as a Mac asks for. Returns the bytes of its data.
+    pub async fn copy_whole(&self, caller: &mut Caller<'_>, source: &Open) -> Result<u64> {
+        let bytes = self.copy_data(caller, source).await?;
+        if self.is_stream() || source.is_stream() {
+            return Ok(bytes);
+        }
+        for name in source.details(caller, true, false).await?.streams.into_iter().filter_map(|stream| stream.name) {
+            let from = source.open_stream(caller, &name, AccessMask::READ_DATA, CreateDisposition::Open).await?;
+            let copied = match self.open_stream(caller, &name, AccessMask::WRITE_DATA, CreateDisposition::OverwriteIf).await {
+                Ok(to) => to.copy_data(caller, &from).await.and(to.release(caller).await),
+                Err(error) => Err(error),
+            };
+            copied.and(from.release(caller).await)?;
+        }
+        if self.access.contains(AccessMask::WRITE_ATTRIBUTES) {
+            let Stat { created, written, .. } = source.stat(caller).await?;
+            self.set_attributes(caller, None, Times { created: Some(created), written: Some(written), ..Times::default() }, None)
+                .await?;
+        }
+        Ok(bytes)
+    }
+
+    async fn copy_data(&self, caller: &mut Caller<'_>, source: &Open) -> Result<u64> {
+        self.check_copy_from(source)?;
+        // Another client may have cached writes that make the source longer.
+        source.ask(caller, &Operation::Read { range: None }).await?;
+        let size = source.run(caller, Cost::Short, Handle::stat).await?.size;
+        for from in (0..size).step_by(PIECE_BYTES as usize) {
+            if caller.waiter.cancellation().is_cancelled() {
+                return Err(Error::Rejected(lease::Rejection::Cancelled));
+            }
+            let length = u32::try_from(size - from).map_or(PIECE_BYTES, |rest| rest.min(PIECE_BYTES));
+            self.copy_run(caller, source, &[Extent { from, to: from, length }]).await?.error.map_or(Ok(()), Err)?;
+        }
+        Ok(size)
+    }
+
+    /// Opens a stream of this open's file.
+    async fn open_stream(
+        &self,
+        caller: &mut Caller<'_>,
+        name: &Name,
+        access: AccessMask,
+        how: CreateDisposition,
+    ) -> Result<Arc<Open>> {
+        self.follow_rename(caller).await;
+        let wanted = Wanted::new(self.path().with_stream(name), access, how);
+        let created = match &self.share.view.version {
+            Some(version) => Box::pin(version.live.open_version(caller, wanted, version.seconds)).await,
+            None => Box::pin(self.share.open(caller, wanted)).await,
+        };
+        let open = created?.open;
+        if open.key.file == self.key.file { Ok(open) } else { open.release(caller).await.and(Err(FileError::NotFound.into())) }
     }
 
     /// Copies extents that follow each other. The table is asked about them as about one read and one write.

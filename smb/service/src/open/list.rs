@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use smb_files::{Entry, Handle, Kind, Listing, Pattern};
+use smb_files::{Entry, Handle, Kind, Listing, Name, Pattern};
 use smb_logon::Token;
 
 use super::Open;
@@ -41,8 +41,19 @@ impl Open {
         &self,
         caller: &mut Caller<'_>,
         request: &ListRequest,
-        mut page: P,
+        page: P,
         push: fn(&mut P, Entry) -> bool,
+    ) -> Result<P> {
+        self.list_with(caller, request, page, move |page, _, (entry, _)| Ok(push(page, entry))).await
+    }
+
+    /// Lists entries. `push` also gets the folder, and the host's name of each entry but `.` and `..`.
+    pub(super) async fn list_with<P: Send + 'static>(
+        &self,
+        caller: &mut Caller<'_>,
+        request: &ListRequest,
+        mut page: P,
+        mut push: impl FnMut(&mut P, &Handle, (Entry, Option<&Name>)) -> Result<bool> + Send + 'static,
     ) -> Result<P> {
         self.check_listing()?;
         let mut kept = caller.wait_for_storage(self.listing.lock()).await;
@@ -52,7 +63,7 @@ impl Open {
         let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
         let listed = self.run(caller, cost, move |handle| {
             listing.look_ahead(!single);
-            let filled = fill((&share, &token), handle, &mut listing, single, |entry| push(&mut page, entry));
+            let filled = fill((&share, &token), handle, &mut listing, single, |entry, name| push(&mut page, handle, (entry, name)));
             listing.look_ahead(false);
             Ok((listing, page, filled))
         });
@@ -96,14 +107,18 @@ fn fill(
     folder: &Handle,
     listing: &mut Listing,
     single: bool,
-    mut push: impl FnMut(Entry) -> bool,
+    mut push: impl FnMut(Entry, Option<&Name>) -> Result<bool>,
 ) -> Result<usize> {
     let mut count = 0;
-    while let Some(entry) = listing.next_entry(folder)? {
+    while let Some(mut entry) = listing.next_entry(folder)? {
         if !super::hidden::is_listed(share, token, folder, &entry.name)? {
             continue;
         }
-        if !push(entry) {
+        if let Some(version) = &share.view.version {
+            let above = folder.path().parent().filter(|_| entry.name == "..").unwrap_or_else(|| folder.path());
+            entry.id = version.id_of(&listing.last_name().map_or(above, |name| folder.path().join(name)));
+        }
+        if !push(entry, listing.last_name())? {
             listing.unread();
             return if count == 0 { Err(Error::PageTooSmall) } else { Ok(count) };
         }

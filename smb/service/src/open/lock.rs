@@ -19,6 +19,10 @@ impl Open {
         sequence: Option<LockSequence>,
     ) -> Result<()> {
         self.check_locking()?;
+        // A lock on a previous version has no writer to keep out.
+        if self.is_version() {
+            return Ok(());
+        }
         self.has_locked.store(true, Ordering::Relaxed);
         let stat = self.stat(caller).await?;
         // A host that has not given the data its place yet, or needs none for it, says less than there is.
@@ -30,6 +34,9 @@ impl Open {
     /// Unlocks ranges in order, up to the first that is not locked.
     pub async fn unlock(&self, caller: &mut Caller<'_>, ranges: Vec<ByteRange>, sequence: Option<LockSequence>) -> Result<()> {
         self.check_locking()?;
+        if self.is_version() {
+            return Ok(());
+        }
         Ok(caller.service.table.unlock(Unlock { session: caller.session, open: self.id, ranges, sequence }).await?)
     }
 

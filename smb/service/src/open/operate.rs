@@ -23,6 +23,10 @@ impl Open {
     /// What the service may do without asking holds since it has last heard from the cluster.
     pub(crate) async fn ask(&self, caller: &mut Caller<'_>, operation: &Operation) -> Result<Instant> {
         self.note_use();
+        if self.is_version() {
+            let only_reads = matches!(operation, Operation::Read { .. } | Operation::Use { .. });
+            return if only_reads { Ok(Instant::now()) } else { Err(files::Error::WriteProtected.into()) };
+        }
         if let Some(since) =
             caller.service.table.uses_freely(self.id, operation).or_else(|| self.counts_as_write(caller, operation))
         {

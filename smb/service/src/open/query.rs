@@ -2,7 +2,7 @@
 
 use smb_files::{Handle, Stat, StreamInfo};
 
-use super::Open;
+use super::{AppleStream, Open};
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::extended;
@@ -23,7 +23,7 @@ pub struct Details {
 impl Open {
     /// Sizes, times and attributes, with all changes through other nodes. It needs no right, since the answer to an open shows the same.
     pub async fn stat(&self, caller: &mut Caller<'_>) -> Result<Stat> {
-        Ok(self.run(caller, Cost::Short, Handle::stat).await?)
+        Ok(self.shown_stat(self.run(caller, Cost::Short, Handle::stat).await?))
     }
 
     /// The same with the `streams` or the `extended` attributes.
@@ -38,6 +38,9 @@ impl Open {
                 extended: if extended { extended::of(handle)? } else { Vec::new() },
             })
         });
-        Ok(details.await?)
+        let (mut details, is_mac) = (details.await?, caller.waiter.is_mac());
+        let kind = |stream: &StreamInfo| AppleStream::of(&self.share, is_mac, stream.name.as_ref()?);
+        details.streams.retain(|stream| !kind(stream).is_some_and(|kind| kind.is_absent(stream.size)));
+        Ok(Details { stat: self.shown_stat(details.stat), ..details })
     }
 }

@@ -19,6 +19,21 @@ impl Open {
         length: usize,
         buffer: impl FnOnce() -> Vec<u8>,
     ) -> Result<(Vec<u8>, usize)> {
+        if !self.is_finder_info() {
+            return self.read_data(caller, offset, length, buffer).await;
+        }
+        let (info, mut buffer) = (Box::pin(self.read_info(caller, offset, length)).await?, buffer());
+        buffer.extend_from_slice(&info);
+        Ok((buffer, info.len()))
+    }
+
+    pub(super) async fn read_data(
+        &self,
+        caller: &mut Caller<'_>,
+        offset: u64,
+        length: usize,
+        buffer: impl FnOnce() -> Vec<u8>,
+    ) -> Result<(Vec<u8>, usize)> {
         if self.kind() == Kind::Directory {
             return Err(Error::NoData);
         }

@@ -38,7 +38,7 @@ impl Open {
         if self.is_stream() {
             return Err(InvalidParameter.into());
         }
-        let path = self.share.in_volume(path);
+        let path = self.new_path(caller, path).await?;
         let Destination { parent, replaces } = self.destination(caller, &path, (replace, false)).await?;
         let operation = Operation::Rename { name: Arc::from(path.to_string()), parent: Some(parent), replaces };
         let (new, left, kind) = (path.clone(), self.handle.parent(), self.kind());
@@ -79,6 +79,18 @@ impl Open {
         Ok(())
     }
 
+    /// The path in the volume for a rename. A Mac that changes only the case of a name must not get the old spelling back.
+    async fn new_path(&self, caller: &mut Caller<'_>, path: SmbPath) -> Result<SmbPath> {
+        let name = path.file_name().cloned();
+        let spelled = self.share.spelled(caller, path).await?;
+        let is_own = caller.waiter.is_mac() && spelled.seen_from(self.handle.path().names()).is_some_and(|rest| rest.is_root());
+        Ok(spelled
+            .parent()
+            .zip(name)
+            .filter(|_| is_own && spelled.stream().is_none())
+            .map_or(spelled.clone(), |(folder, name)| folder.join(&name)))
+    }
+
     /// Gives the stream another name in its file. With `replace`, a stream of that name loses it, and its opens go on without one.
     pub async fn rename_stream(&self, caller: &mut Caller<'_>, name: Name, replace: bool) -> Result<()> {
         caller.audit_open(self, "rename", None);
@@ -100,6 +112,9 @@ impl Open {
         if self.kind() == Kind::Directory {
             return Err(IsDirectory.into());
         }
+        if self.is_version() {
+            return Err(files::Error::WriteProtected.into());
+        }
         if self.share.is_read_only_for(token) { Err(AccessDenied.into()) } else { Ok(()) }
     }
 
@@ -107,7 +122,7 @@ impl Open {
     pub async fn link(&self, caller: &mut Caller<'_>, path: SmbPath, replace: bool) -> Result<()> {
         caller.audit_open(self, "link", Some(&path));
         self.check_linking(&caller.token)?;
-        let path = self.share.in_volume(path);
+        let path = self.share.spelled(caller, path).await?;
         // Only a rename can ask the clients that have the other file open.
         let Destination { parent, replaces: None } = self.destination(caller, &path, (replace, true)).await? else {
             return Err(AccessDenied.into());

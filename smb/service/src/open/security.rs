@@ -9,7 +9,7 @@ use super::Open;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::notify::Event;
-use crate::security::Descriptor;
+use crate::security::{Descriptor, OwnerChange};
 use crate::share::Cost;
 use crate::terms::{AccessMask, CompletionFilter, SecurityInformation};
 
@@ -25,7 +25,38 @@ impl Open {
         needed.set(AccessMask::ACCESS_SYSTEM_SECURITY, parts.contains(SecurityInformation::SACL));
         self.require(needed)?;
         let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
-        Ok(self.run(caller, Cost::Long, move |handle| share.descriptor(&token, handle)).await?.encode(parts))
+        let with_mode = self.has_mac_modes(caller) && parts.contains(SecurityInformation::DACL);
+        let read = move |handle: &Handle| {
+            let descriptor = share.descriptor(&token, handle)?;
+            Ok(if with_mode {
+                descriptor.with_mode_entries(share.owners_and_mode(handle, &handle.above_now()?)?)
+            } else {
+                descriptor
+            })
+        };
+        Ok(self.run(caller, Cost::Long, read).await?.encode(parts))
+    }
+
+    fn has_mac_modes(&self, caller: &Caller<'_>) -> bool {
+        caller.waiter.is_mac() && self.share.config().mac_modes
+    }
+
+    /// Carries out a Mac's chmod. False if the file has this mode already: the Mac then means the other entries, with which it always sends the mode.
+    async fn set_mac_mode(&self, caller: &mut Caller<'_>, mode: u32) -> Result<bool> {
+        let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
+        let of_share = Arc::clone(&share);
+        let (.., before) =
+            self.run(caller, Cost::Long, move |handle| of_share.owners_and_mode(handle, &handle.above_now()?)).await?;
+        if before & 0o777 == mode {
+            return Ok(false);
+        }
+        // A Mac cannot set the other bits, and a folder's setgid bit must stay.
+        let kept = if self.handle.file_kind() == files::Kind::Directory { before & !0o777 } else { 0 };
+        let change = OwnerChange { mode: Some(kept | mode), ..OwnerChange::default() };
+        self.change(caller, (&Operation::SetSecurity, Cost::Long), move |handle| share.change_owners(&token, handle, change))
+            .await?;
+        self.share.changes.tell(&[Event::modified(&self.handle, CompletionFilter::SECURITY)]);
+        Ok(true)
     }
 
     /// Sets these parts of the descriptor. It holds for what is opened from then on.
@@ -36,7 +67,13 @@ impl Open {
         needed.set(AccessMask::WRITE_DAC, parts.contains(SecurityInformation::DACL));
         needed.set(AccessMask::ACCESS_SYSTEM_SECURITY, parts.contains(SecurityInformation::SACL));
         self.require(needed)?;
-        let new = Descriptor::asked(descriptor).ok_or(Error::InvalidDescriptor)?;
+        let mut new = Descriptor::asked(descriptor).ok_or(Error::InvalidDescriptor)?;
+        if self.has_mac_modes(caller)
+            && let Some(mode) = new.take_mode_entries().filter(|_| parts.contains(SecurityInformation::DACL))
+            && Box::pin(self.set_mac_mode(caller, mode)).await?
+        {
+            return Ok(());
+        }
         if self.share.volume.is_unix() {
             return Box::pin(self.set_unix_rights(caller, parts, new)).await;
         }

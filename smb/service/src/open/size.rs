@@ -17,6 +17,9 @@ const UNIT_BYTES: u64 = 4096;
 impl Open {
     /// Cuts the file off, or extends it with zeroes.
     pub async fn set_end(&self, caller: &mut Caller<'_>, bytes: u64) -> Result<()> {
+        if self.is_finder_info() {
+            return self.keep_info_length(bytes);
+        }
         if self.is_posix {
             return self.resize(caller, bytes, Handle::set_len).await;
         }
@@ -25,10 +28,18 @@ impl Open {
 
     /// Reserves space for the file. Less than its size cuts it off.
     pub async fn set_allocation(&self, caller: &mut Caller<'_>, bytes: u64) -> Result<()> {
+        if self.is_finder_info() {
+            return self.keep_info_length(0);
+        }
         self.resize(caller, bytes, Handle::allocate).await
     }
 
-    async fn resize(&self, caller: &mut Caller<'_>, bytes: u64, change: fn(&Handle, u64) -> files::Result<()>) -> Result<()> {
+    pub(super) async fn resize(
+        &self,
+        caller: &mut Caller<'_>,
+        bytes: u64,
+        change: fn(&Handle, u64) -> files::Result<()>,
+    ) -> Result<()> {
         self.require(AccessMask::WRITE_DATA)?;
         self.require_kind(Kind::File)?;
         if bytes > FILE_BYTES_MAX {

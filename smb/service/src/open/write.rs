@@ -26,6 +26,14 @@ pub enum WriteAt {
 impl Open {
     /// Writes all of the data. Every node reads it once this returns. With `through` it is on disk by then.
     pub async fn write(&self, caller: &mut Caller<'_>, at: WriteAt, data: Bytes, through: bool) -> Result<()> {
+        let _writing = self.share.writing.read().await;
+        if self.is_finder_info() && !data.is_empty() {
+            return Box::pin(self.write_info(caller, at, &data, through)).await;
+        }
+        self.write_data(caller, at, data, through).await
+    }
+
+    pub(super) async fn write_data(&self, caller: &mut Caller<'_>, at: WriteAt, data: Bytes, through: bool) -> Result<()> {
         let length = data.len() as u64;
         self.check_write(at, length)?;
         if data.is_empty() {
@@ -102,24 +110,36 @@ impl Open {
 
     /// Waits for the writes that other clients have cached, and puts the file on disk.
     pub async fn flush(&self, caller: &mut Caller<'_>) -> Result<()> {
+        self.flush_with(caller, false).await
+    }
+
+    /// Flushes the file. With `with_names` it also syncs the folders on its path, as a Mac's full sync asks.
+    pub async fn flush_with(&self, caller: &mut Caller<'_>, with_names: bool) -> Result<()> {
         // The rights to add a file or a directory have the same bits.
         self.require_any(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA)?;
         if self.kind() == Kind::File {
             self.ask(caller, &Operation::Read { range: None }).await?;
         }
-        self.sync(caller).await
+        self.sync_with(caller, with_names).await
     }
 
     /// Puts the writes through this node on disk.
     pub async fn sync(&self, caller: &mut Caller<'_>) -> Result<()> {
-        let available = self.share.config().continuously_available;
-        if available {
+        self.sync_with(caller, false).await
+    }
+
+    async fn sync_with(&self, caller: &mut Caller<'_>, with_names: bool) -> Result<()> {
+        if self.is_version() {
+            return Ok(());
+        }
+        let with_names = with_names || self.share.config().continuously_available;
+        if with_names {
             self.follow_rename(caller).await;
         }
         // After a failed sync the host may have discarded answered writes, unless each of them was synced before its answer.
         let mark = if self.writes_through() { self.handle.sync_mark() } else { SyncMark::default() };
         let flush = move |handle: &Handle| {
-            if available { handle.flush_with_names() } else { handle.flush() }?;
+            if with_names { handle.flush_with_names() } else { handle.flush() }?;
             handle.check_syncs_since(mark)
         };
         Ok(self.run(caller, Cost::Long, flush).await?)

@@ -22,10 +22,24 @@ fn require(is_allowed: bool) -> files::Result<()> {
 impl Share {
     /// All that a user may do with an open file below these folders.
     pub(crate) fn allowed(&self, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> files::Result<AccessMask> {
-        match self.actor(token)? {
-            Some(actor) => Ok(actor.allowed(&unix_rights(handle)?, above)),
-            None => file::allowed(&self.config(), token, handle, above),
-        }
+        let allowed = match self.actor(token)? {
+            Some(actor) => actor.allowed(&unix_rights(handle)?, above),
+            None => file::allowed(&self.config(), token, handle, above)?,
+        };
+        self.bounded_by_today(token, handle, allowed)
+    }
+
+    /// The rights to a previous version count only as far as the user has them today.
+    fn bounded_by_today(&self, token: &Token, handle: &Handle, allowed: AccessMask) -> files::Result<AccessMask> {
+        self.view.version.as_ref().map_or(Ok(allowed), |version| Ok(allowed & version.allowed_today(token, &handle.path())?))
+    }
+
+    /// True if the access list of each of these folders that lies in the share lets a user pass or list it. Unix permissions have their own check.
+    pub(crate) fn may_enter_all(&self, token: &Token, folders: &[Vec<u8>]) -> bool {
+        let enters = |count| {
+            file::allowed_in(&self.config(), token, &folders[..count]).intersects(AccessMask::EXECUTE | AccessMask::READ_DATA)
+        };
+        self.volume.is_unix() || (self.view.top.len() + 1..=folders.len()).all(enters)
     }
 
     /// True if a user may put such a file into the last of these folders.
@@ -89,6 +103,7 @@ impl Share {
                 Some(actor) => (actor.passes(handle.above()), actor.own(&unix_rights(&handle)?)),
                 None => (true, file::own(&self.config(), token, &handle)?),
             };
+            let own = self.bounded_by_today(token, &handle, own)?;
             Ok(passes && self.reaches(&handle.path()) && (!must_be_readable || own.contains(READABLE)))
         };
         match shows() {

@@ -19,7 +19,7 @@ static THREADS: LazyLock<Threads> = LazyLock::new(|| Threads::new(8));
 pub(crate) type Mapped = BTreeMap<Sid, Vec<UnixId>>;
 
 /// The accounts that the server knows.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Ids {
     names: ServerNames,
     users: Users,

@@ -8,6 +8,7 @@ use smb_logon::{Accounts, Sid, Token};
 
 use super::{Cost, Registration, Share};
 use crate::budget::Descriptors;
+use crate::caller::Caller;
 use crate::security::Ids;
 
 /// The state of a share that belongs to one tree connect.
@@ -19,6 +20,8 @@ pub(crate) struct View {
     pub(crate) of_host: Option<(Sid, Vec<UnixId>)>,
     /// Maps SIDs to Unix ids and back.
     pub(crate) ids: Option<Ids>,
+    /// Set if the volume is a snapshot.
+    pub(crate) version: Option<super::version::Version>,
 }
 
 /// A client that connects to a share.
@@ -50,7 +53,19 @@ impl Share {
     pub(crate) fn beside(self: &Arc<Self>, registration: Arc<Registration>, view: View) -> Share {
         let (volume, changes, listed) = (self.volume.clone(), Arc::clone(&self.changes), Arc::clone(&self.listed));
         let (base, withdrawn) = (Some(Arc::clone(self)), false.into());
-        Share { registration, volume, changes, listed, withdrawn, base, view, _descriptors: Descriptors::in_use(0) }
+        let (writing, bundles) = (Arc::clone(&self.writing), Arc::clone(&self.bundles));
+        Share {
+            registration,
+            volume,
+            changes,
+            listed,
+            writing,
+            bundles,
+            withdrawn,
+            base,
+            view,
+            _descriptors: Descriptors::in_use(0),
+        }
     }
 
     /// The share as this client is to see it.
@@ -91,7 +106,7 @@ impl Share {
 
     /// The share as NFS clients see it. None if its folder depends on the user.
     pub fn for_posix(self: &Arc<Self>, accounts: Accounts<'_>) -> Option<Arc<Share>> {
-        let view = View { top: top(&self.config().top, None)?, of_host: None, ids: Some(Ids::new(accounts)) };
+        let view = View { top: top(&self.config().top, None)?, ids: Some(Ids::new(accounts)), ..View::default() };
         Some(Arc::new(self.beside(Arc::clone(&self.registration), view)))
     }
 
@@ -108,6 +123,15 @@ impl Share {
     /// The path in the volume for one that a client has named.
     pub(crate) fn in_volume(&self, path: SmbPath) -> SmbPath {
         path.below(&self.view.top)
+    }
+
+    /// The path in the volume for one that this client has named, in the host's spelling if the client is a Mac.
+    pub(crate) async fn spelled(&self, caller: &mut Caller<'_>, path: SmbPath) -> files::Result<SmbPath> {
+        let (path, volume) = (self.in_volume(path), self.volume.clone());
+        if !caller.waiter.is_mac() || path.names().iter().all(|name| name.as_str().is_ascii()) {
+            return Ok(path);
+        }
+        caller.run(self, Cost::Short, move || volume.respelled(path)).await
     }
 
     /// True if clients may reach this path of the volume: it is in the share, and has no vetoed name.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
@@ -21,6 +22,11 @@ pub trait ShareSource: Debug + Send + Sync {
 
     /// Says why the node must not serve the folder that the path of a share in the catalog leads to now. It blocks.
     fn check_folder(&self, share: &ShareSpec) -> Result<(), String>;
+
+    /// The path of a folder of snapshots without symbolic links, or why the node must not show it. It blocks.
+    fn snapshot_folder(&self, path: &Path) -> Result<PathBuf, String> {
+        path.canonicalize().map_err(|error| error.to_string())
+    }
 }
 
 /// The shares at one moment.
@@ -69,6 +75,9 @@ impl Shares {
             let stays = left.get(&id).is_some_and(|slot| slot.config().can_become(&spec));
             slots.push(match stays.then(|| left.remove(&id)).flatten() {
                 Some(slot) => {
+                    if let Some(share) = slot.served_now().filter(|_| spec.inside.is_none()) {
+                        share.volume.set_snapshot_folder(spec.snapshots.as_ref());
+                    }
                     *slot.registration.spec.write() = Arc::new(spec);
                     Arc::clone(slot)
                 }
@@ -100,6 +109,18 @@ impl Shares {
     /// The source of changes, if the list can change.
     pub fn source(&self) -> Option<&dyn ShareSource> {
         self.source.get().map(|source| &**source)
+    }
+
+    /// Checks a folder of snapshots that lies outside its share.
+    pub(crate) fn resolver(&self) -> impl Fn(&Path) -> smb_files::Result<PathBuf> + Send + use<> {
+        let source = self.source.get().cloned();
+        move |path| {
+            let real = path.canonicalize()?;
+            source.as_ref().map_or(Ok(real), |source| source.snapshot_folder(path)).map_err(|why| {
+                tracing::warn!(why, "clients get no previous versions from a share's folder of snapshots");
+                smb_files::Error::AccessDenied
+            })
+        }
     }
 
     fn look_up(&self, position: impl FnOnce(&List) -> Option<&usize>) -> Option<Arc<Slot>> {

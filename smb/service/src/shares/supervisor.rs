@@ -304,6 +304,8 @@ impl Supervisor<'_> {
     async fn check(&mut self, folder: &mut Folder, share: &Arc<Share>) -> Result<(), Vec<String>> {
         let unusable = |error| vec![format!("its folder cannot be used: {error}")];
         let volume = share.volume.clone();
+        // The key may have changed while the node opened the share.
+        volume.set_snapshot_folder(share.config().snapshots.as_ref());
         let look = move |path: &Path| {
             volume.expire_cache();
             volume.is_at(path)

@@ -43,9 +43,6 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
         // A stream of data is no directory, whatever it is of (MS-FSA 2.1.5.1).
         return Err(NtStatus::NOT_A_DIRECTORY);
     }
-    if request.contexts.timewarp.is_some() {
-        return Err(NtStatus::OBJECT_NAME_NOT_FOUND);
-    }
     let extended = request.contexts.extended_attributes.map(extended::parse).transpose()?.unwrap_or_default();
     if !extended.is_empty() && options.contains(CreateOptions::NO_EA_KNOWLEDGE) {
         return Err(NtStatus::ACCESS_DENIED);

@@ -1,6 +1,6 @@
 //! Copying on the server: FSCTL_SRV_REQUEST_RESUME_KEY, FSCTL_SRV_COPYCHUNK and FSCTL_SRV_COPYCHUNK_WRITE (MS-SMB2 3.3.5.15.5, 3.3.5.15.6).
 
-use smb_service::{Copied, Extent};
+use smb_service::{Copied, Extent, Waiter as _};
 
 use super::Output;
 use crate::handler::malformed;
@@ -28,7 +28,7 @@ pub(super) fn resume_key(context: &Context, open: &Open, max_output: u32) -> Res
     Ok(output)
 }
 
-/// Copies pieces of another open into this one. What was copied is said even if the rest failed.
+/// Copies pieces of another open into this one. What was copied is said even if the rest failed. Without pieces, a Mac means the whole file.
 pub(super) async fn copy(context: &mut Context, target: &Open, request: &IoctlRequest<'_>) -> Result<Output, NtStatus> {
     if request.max_output < CopyResponse::LENGTH {
         return Err(NtStatus::INVALID_PARAMETER);
@@ -42,7 +42,10 @@ pub(super) async fn copy(context: &mut Context, target: &Open, request: &IoctlRe
         // The older of the two controls needs this right too.
         target.require(AccessMask::READ_DATA).map_err(status)?;
     }
-    let (copied, status) = if within_limits(&chunks) {
+    let (copied, status) = if chunks.is_empty() && context.is_mac() {
+        let bytes = Box::pin(target.copy_whole(&mut context.caller()?, &source)).await.map_err(status)?;
+        (CopyResponse { chunks: 0, chunk_bytes: 0, total_bytes: u32::try_from(bytes).unwrap_or(u32::MAX) }, NtStatus::SUCCESS)
+    } else if within_limits(&chunks) {
         let extent = |chunk: &Chunk| Extent { from: chunk.source_offset, to: chunk.target_offset, length: chunk.length };
         let extents: Vec<Extent> = chunks.iter().map(extent).collect();
         let Copied { extents, error } = target.copy_from(&mut context.caller()?, &source, &extents).await;

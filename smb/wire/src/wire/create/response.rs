@@ -2,7 +2,7 @@
 
 use binrw::{BinRead, BinWrite};
 
-use super::contexts::{DurableFlags, append, bytes, split};
+use super::contexts::{DurableFlags, RawContext, append, bytes, split};
 use super::{AccessMask, FileAttributes, append_chain, names};
 use crate::wire::bytes::{body, fixed, put, variable};
 use crate::wire::lease_context::LeaseContext;
@@ -193,6 +193,13 @@ impl CreateResponse {
 
     /// Appends the response behind its header.
     pub fn encode(&self, message: &mut Vec<u8>) {
+        self.encode_with(None, message);
+    }
+
+    /// Appends the response with one more context.
+    pub fn encode_with(&self, other: Option<RawContext<'_>>, message: &mut Vec<u8>) {
+        let mut chain = self.contexts.chain();
+        other.inspect(|other| append(&mut chain, other.name, other.data));
         let start = message.len();
         let fixed = Response {
             oplock_level: self.oplock_level,
@@ -210,6 +217,6 @@ impl CreateResponse {
             contexts_length: 0,
         };
         put(message, &fixed);
-        append_chain(&self.contexts.chain(), start, CONTEXTS_OFFSET_AT, CONTEXTS_LENGTH_AT, message);
+        append_chain(&chain, start, CONTEXTS_OFFSET_AT, CONTEXTS_LENGTH_AT, message);
     }
 }

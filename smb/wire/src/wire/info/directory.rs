@@ -4,6 +4,7 @@ use binrw::{BinRead, BinWrite};
 
 use super::FileClass;
 use super::list::{List, entries};
+use crate::wire::apple::{AppleCapabilities, FinderEntry};
 use crate::wire::bytes::{fixed, length, put, span};
 use crate::wire::create::FileAttributes;
 use crate::wire::{FileTime, WireError, text};
@@ -301,6 +302,16 @@ impl Listing {
     #[must_use]
     pub fn push(&mut self, entry: &DirectoryEntry) -> bool {
         self.list.push(&entry.encode(self.class))
+    }
+
+    /// Appends an entry for a Mac. Only FileIdBothDirectoryInformation has room for Finder's data.
+    #[must_use]
+    pub fn push_for_mac(&mut self, entry: &DirectoryEntry, finder: &FinderEntry, capabilities: AppleCapabilities) -> bool {
+        let mut bytes = entry.encode(self.class);
+        if self.class == DirectoryClass::IdBoth {
+            bytes.iter_mut().skip(FinderEntry::AT).zip(finder.bytes(capabilities)).for_each(|(place, byte)| *place = byte);
+        }
+        self.list.push(&bytes)
     }
 
     /// Whether nothing is in it.

@@ -1,0 +1,78 @@
+//! The keys of a share for snapshots, its size and Macs.
+
+use std::time::Duration;
+
+use smb::ShareSpec;
+use smb::files::SnapshotFolder;
+
+use super::{Draft, Kind, Record, Refusal, folder_of, quoted};
+use crate::config::{Capacity, Period};
+
+/// Only the share that has the volume can have these keys.
+const OF_VOLUME: [&str; 3] = ["snapshots", "snapshot_every", "snapshot_keep"];
+
+/// The schedule of a share's snapshots.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Schedule {
+    pub(crate) every: Duration,
+    pub(crate) keep: usize,
+}
+
+impl Schedule {
+    pub(crate) fn of(share: &Record) -> Option<Schedule> {
+        Some(Schedule { every: share.parsed::<Period>("snapshot_every")?.0, keep: share.parsed("snapshot_keep")? })
+    }
+}
+
+/// The share's folder of snapshots, if it names one.
+pub(crate) fn snapshot_folder(share: &Record) -> Option<Result<SnapshotFolder, &'static str>> {
+    Some(SnapshotFolder::parse(share.text("snapshots")?, &folder_of(share)?))
+}
+
+/// A key of the share that nodes below [`lease::MACS_SINCE`] would ignore.
+pub(crate) fn needs_macs_level(share: &Record) -> Option<&'static str> {
+    OF_VOLUME.into_iter().chain(["size", "time_machine", "mac_modes", "mac_streams"]).find(|key| share.text(key).is_some())
+}
+
+pub(super) fn read(share: &Record, spec: &mut ShareSpec) {
+    spec.snapshots = snapshot_folder(share).and_then(Result::ok);
+    spec.size = share.parsed("size").map(|Capacity(bytes)| bytes);
+    (spec.time_machine, spec.mac_modes, spec.mac_streams) =
+        (share.flag("time_machine"), share.flag("mac_modes"), share.flag("mac_streams"));
+}
+
+impl Draft {
+    /// Checks these keys, once each share knows which other one it lies in.
+    pub(super) fn check_snapshots(&self) -> Result<(), Refusal> {
+        let all = self.all(Kind::Share);
+        let volumes: Vec<_> = all
+            .iter()
+            .filter(|share| share.text("inside").is_none())
+            .filter_map(|share| Some((folder_of(share)?, share)))
+            .collect();
+        for share in &all {
+            if let Some((key, outer)) = OF_VOLUME.iter().find(|key| share.text(key).is_some()).zip(share.list("inside").last()) {
+                return Err(Refusal::Conflict(format!(
+                    "{share} has the snapshots of the share at {}: set {key} there",
+                    quoted(outer)
+                )));
+            }
+            if share.text("snapshot_every").is_some() != share.text("snapshot_keep").is_some() {
+                return Err(Refusal::Invalid(format!(
+                    "{share} needs both keys of a schedule, as in snapshot_every=1h snapshot_keep=48"
+                )));
+            }
+            let text = share.text("snapshots").unwrap_or_default();
+            let wrong = |example| Refusal::Invalid(format!("{share}: snapshots cannot be {}: write {example}", quoted(text)));
+            let Some(folder) = snapshot_folder(share).transpose().map_err(wrong)? else { continue };
+            if let Some((_, other)) =
+                volumes.iter().find(|(path, other)| other.name != share.name && folder.path().starts_with(path))
+            {
+                return Err(Refusal::Conflict(format!(
+                    "the snapshots of {share} would lie in {other}, whose clients could reach them by name"
+                )));
+            }
+        }
+        Ok(())
+    }
+}

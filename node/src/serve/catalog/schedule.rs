@@ -1,0 +1,114 @@
+//! The leader starts the scheduled snapshots. A record of the catalog claims each interval, so that a new leader takes none twice.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use lease::Catalog;
+use rpc::proto::v1 as pb;
+use tokio::task::JoinHandle;
+
+use super::CatalogNode;
+use crate::catalog::{Draft, Kind, Record, Schedule};
+
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// The leader tries a snapshot that has failed again after this time, or in the next interval.
+const RETRY_AFTER: Duration = Duration::from_secs(60);
+/// The snapshots that are taken at a time.
+const AT_ONCE: usize = 4;
+
+/// The start of the last interval that has its snapshot, in seconds since 1970.
+fn last_interval(record: Option<Record>) -> u64 {
+    record.and_then(|record| record.parsed("interval")).unwrap_or_default()
+}
+
+/// The shares with a schedule, by their ids.
+fn schedules(catalog: &Catalog) -> Vec<(u64, Schedule)> {
+    Record::all(catalog, Kind::Share).filter_map(|share| share.parsed("id").zip(Schedule::of(&share))).collect()
+}
+
+impl CatalogNode {
+    /// Runs until the process ends.
+    pub(super) async fn keep_schedules(self: Arc<Self>) {
+        let (mut known, mut running) = (None::<(Catalog, Vec<(u64, Schedule)>)>, BTreeMap::<u64, JoinHandle<()>>::new());
+        let turns = Arc::new(tokio::sync::Semaphore::new(AT_ONCE));
+        loop {
+            tokio::time::sleep(LOOK_EVERY).await;
+            running.retain(|_, task| !task.is_finished());
+            if self.coordinator.leader().borrow().as_ref().is_none_or(|(leader, _)| *leader != self.config.node) {
+                continue;
+            }
+            let catalog = self.applied();
+            let all = known.take().filter(|(last, _)| !catalog.may_differ(last, Kind::Share as u8));
+            let (catalog, all) = known.insert((catalog.clone(), all.map_or_else(|| schedules(&catalog), |(_, all)| all)));
+            let now = smb::domain::now();
+            for &(share, Schedule { every, .. }) in &*all {
+                let interval = now - now % every.as_secs().max(1);
+                if last_interval(Record::find(catalog, Kind::Schedule, &share.to_string())) < interval {
+                    let take = || {
+                        Arc::clone(&self).take_scheduled(pb::TakeOwnSnapshotRequest { share, interval }, every, Arc::clone(&turns))
+                    };
+                    running.entry(share).or_insert_with(|| tokio::spawn(take()));
+                }
+            }
+        }
+    }
+
+    async fn take_scheduled(
+        self: Arc<Self>,
+        request: pb::TakeOwnSnapshotRequest,
+        every: Duration,
+        turns: Arc<tokio::sync::Semaphore>,
+    ) {
+        let turn = turns.acquire().await;
+        match self.take_anywhere(request).await {
+            // An earlier leader has had it taken.
+            Ok(taken) if taken.name.is_empty() => {}
+            Ok(pb::TakeSnapshotResponse { name, share, node, late, warnings }) => {
+                tracing::info!(share, name, node, "a scheduled snapshot is taken");
+                for pb::LateClient { client, user, path, files } in late {
+                    tracing::warn!(
+                        share,
+                        name,
+                        client,
+                        user,
+                        path,
+                        files,
+                        "a client has not written back its cache for a snapshot"
+                    );
+                }
+                for warning in warnings {
+                    tracing::warn!(share, name, "{warning}");
+                }
+            }
+            Err(status) => {
+                tracing::error!(
+                    share = request.share,
+                    "a scheduled snapshot has failed, and the leader tries again: {}",
+                    status.message()
+                );
+                drop(turn);
+                tokio::time::sleep(RETRY_AFTER.min(every)).await;
+            }
+        }
+    }
+
+    /// Claims an interval, or gives the claim up. False if that changes nothing.
+    pub(super) async fn claim_interval(&self, request: pb::TakeOwnSnapshotRequest, claims: bool) -> Result<bool, String> {
+        let name = request.share.to_string();
+        let prepare = |mut draft: Draft| {
+            let last = last_interval(draft.get(Kind::Schedule, &name));
+            let changes = if claims { last < request.interval } else { last == request.interval };
+            if changes {
+                let scheduled: BTreeSet<String> = schedules(draft.base()).iter().map(|(id, _)| id.to_string()).collect();
+                for gone in draft.all(Kind::Schedule).iter().filter(|record| !scheduled.contains(&record.name)) {
+                    draft.delete(Kind::Schedule, &gone.name);
+                }
+                draft.put(Record::new(Kind::Schedule, &name).with("interval", request.interval - u64::from(!claims)));
+            }
+            std::future::ready(Ok((draft, changes)))
+        };
+        let (_, changes) = self.transact(rand::random(), prepare).await.map_err(|status| status.message().to_owned())?;
+        Ok(changes.unwrap_or_default())
+    }
+}

@@ -1,0 +1,212 @@
+//! Takes a snapshot of a share on one node that serves it, after the clients of all nodes have written back their caches.
+
+mod command;
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chrono::Utc;
+use futures::future::join_all;
+use rpc::client::AdminError;
+use rpc::proto::v1 as pb;
+use smb::{LateClient, Snapshotting};
+use tonic::Status;
+
+use super::CatalogNode;
+use crate::catalog::{Kind, Record, Schedule, folder_of, quoted, snapshot_folder};
+
+/// How long a member may take to finish the writes under way, and to take a snapshot with the longest time limit of a command.
+const WRITES_WITHIN: Duration = Duration::from_secs(4);
+const SNAPSHOT_WITHIN: Duration = Duration::from_secs(2 * 3600);
+/// The late clients in one answer.
+const LATE_MAX: usize = 1000;
+const SCHEDULED: &str = "scheduled-";
+/// The time in the name of a snapshot, and its length there.
+const STAMP: (&str, usize) = ("%Y%m%dT%H%M%SZ", 16);
+const NO_COMMAND: &str = "the node makes only snapshots of CephFS by itself, on a share without the key snapshots: name a command under \
+                          [snapshots] in the configuration of each node";
+
+impl CatalogNode {
+    /// Checks a share's keys for snapshots against this node. It blocks.
+    pub(super) fn check_snapshots(&self, share: &Record, path: &Path) -> Result<(), String> {
+        let folder = snapshot_folder(share).transpose()?;
+        if let Some(folder) = &folder {
+            // An imported share may lie outside the roots.
+            let real =
+                if folder.path().starts_with(path) { Ok(folder.path().to_owned()) } else { self.allowed_folder(folder.path()) };
+            if !real.map_err(|why| format!("for snapshots, {why}"))?.is_dir() {
+                return Err(format!("its folder of snapshots {} does not exist", folder.path().display()));
+            }
+        }
+        let can_remove = self.config.snapshots.as_ref().is_some_and(|commands| !commands.remove.is_empty());
+        match (Schedule::of(share), folder) {
+            (Some(_), Some(_)) if !can_remove => {
+                Err("a schedule needs snapshots.create and snapshots.remove in the node's configuration".to_owned())
+            }
+            (Some(_), None) if smb::files::is_on_ceph(path) == Ok(false) => {
+                Err("outside CephFS a schedule needs the key snapshots, such as snapshots=.zfs/snapshot".to_owned())
+            }
+            (Some(_) | None, _) => Ok(()),
+        }
+    }
+
+    /// The shares of the catalog and of the node's file.
+    async fn all_shares(&self) -> Result<Vec<Record>, Status> {
+        let catalog = self.newest().await?;
+        let of_file = if Record::single(&catalog, Kind::Cluster).flag("files_imported") { Vec::new() } else { self.file_shares() };
+        Ok(Record::all(&catalog, Kind::Share).chain(of_file).collect())
+    }
+
+    /// Carries out `TakeSnapshot`. A share inside another gets a snapshot of the outer one, which has its streams.
+    pub(super) async fn take_snapshot(&self, name: &str) -> Result<pb::TakeSnapshotResponse, Status> {
+        let share = self.all_shares().await?.into_iter().find(|share| lease::case::same(&share.name, name.trim()));
+        let id = share.and_then(|share| share.parsed("inside").or(share.parsed("id")));
+        let share =
+            id.ok_or_else(|| Status::not_found(format!("there is no share {}: tenure share list shows them", quoted(name))))?;
+        self.take_anywhere(pb::TakeOwnSnapshotRequest { share, interval: 0 }).await
+    }
+
+    /// Has this node take the snapshot, or else the first member that serves the share.
+    pub(super) async fn take_anywhere(&self, request: pb::TakeOwnSnapshotRequest) -> Result<pb::TakeSnapshotResponse, Status> {
+        if let Some(taken) = self.take_own(request).await? {
+            return Ok(taken);
+        }
+        let others = self.others.clone().within(SNAPSHOT_WITHIN);
+        for member in self.members().await?.iter().filter(|member| member.node != self.config.node) {
+            match others.take_own_snapshot(&member.member.address, request).await {
+                Ok(pb::TakeOwnSnapshotResponse { taken: Some(taken) }) => return Ok(taken),
+                Ok(_) | Err(AdminError::Unavailable(_)) => {}
+                Err(error) => return Err(Status::failed_precondition(format!("on {}, {error}", member.node))),
+            }
+        }
+        Err(Status::failed_precondition("no node serves the share now: tenure doctor says why"))
+    }
+
+    /// Carries out `TakeOwnSnapshot`. None if this node does not serve the share.
+    pub(super) async fn take_own(&self, request: pb::TakeOwnSnapshotRequest) -> Result<Option<pb::TakeSnapshotResponse>, Status> {
+        let Some(served) = self.front.as_ref().and_then(|front| front.shares.snapshotting(request.share)) else { return Ok(None) };
+        let Some(share) = self.all_shares().await?.into_iter().find(|share| share.parsed("id") == Some(request.share)) else {
+            return Ok(None);
+        };
+        let lock = Arc::clone(self.snapshotting.lock().entry(request.share).or_default());
+        let _alone = lock.lock().await;
+        let taken = self.take(&served, &share, request).await;
+        taken.map(Some).map_err(|why| Status::failed_precondition(format!("cannot take a snapshot of {share}: {why}")))
+    }
+
+    async fn take(
+        &self,
+        served: &Snapshotting,
+        share: &Record,
+        request: pb::TakeOwnSnapshotRequest,
+    ) -> Result<pb::TakeSnapshotResponse, String> {
+        let commands = if served.is_of_ceph().await? { None } else { Some(self.config.snapshots.as_ref().ok_or(NO_COMMAND)?) };
+        let late = served.write_back().await?.into_iter().take(LATE_MAX).map(late_client).collect();
+        let mut warnings = self.await_all_writes(request.share).await;
+        // Clients tell snapshots apart by their second.
+        if served.list().await?.iter().any(|snapshot| snapshot.seconds == Utc::now().timestamp()) {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+        let is_scheduled = request.interval != 0;
+        if is_scheduled && !self.claim_interval(request, true).await? {
+            return Ok(pb::TakeSnapshotResponse::default());
+        }
+        let name = format!("{}{}-{}", if is_scheduled { SCHEDULED } else { "manual-" }, Utc::now().format(STAMP.0), request.share);
+        let path = folder_of(share).unwrap_or_default();
+        let run = async |words: &[String], name: &str| {
+            command::run(words, [name, &share.name, &path.to_string_lossy()], commands.map(|own| own.timeout.0).unwrap_or_default())
+                .await
+        };
+        let made = match commands {
+            Some(commands) => run(&commands.create, &name).await,
+            None => served.take_of_ceph(name.clone()).await,
+        };
+        if let Err(why) = made {
+            return Err(if is_scheduled {
+                self.claim_interval(request, false).await.err().map_or(why.clone(), |more| format!("{why}; {more}"))
+            } else {
+                why
+            });
+        }
+        let all = served.list().await.inspect_err(|why| warnings.push(format!("the node cannot list the snapshots: {why}")));
+        let names: Vec<String> =
+            all.iter().flat_map(|all| all.iter()).map(|snapshot| snapshot.name.to_string_lossy().into_owned()).collect();
+        if !names.iter().any(|other| other.contains(&name)) {
+            warnings
+                .push("clients do not see the snapshot: the share's key snapshots has to name the folder that has it".to_owned());
+        } else if let Some(schedule) = Schedule::of(share).filter(|_| is_scheduled) {
+            for old in outdated(&names, request.share, schedule.keep) {
+                let removed = match commands {
+                    Some(commands) => run(&commands.remove, old).await,
+                    None => served.remove_of_ceph(old.to_owned()).await,
+                };
+                warnings.extend(removed.err().map(|why| format!("the old snapshot {old} stays: {why}")));
+            }
+        }
+        Ok(pb::TakeSnapshotResponse { name, share: share.name.clone(), node: self.config.node.to_string(), late, warnings })
+    }
+
+    /// Carries out `AwaitWrites`. False if they take too long.
+    pub(super) async fn await_writes(&self, share: u64) -> bool {
+        match self.front.as_ref().and_then(|front| front.shares.snapshotting(share)) {
+            Some(served) => served.await_writes().await,
+            None => true,
+        }
+    }
+
+    /// Waits for the writes that any node has received. Returns a warning for each node that has not confirmed them.
+    async fn await_all_writes(&self, share: u64) -> Vec<String> {
+        let Ok(members) = self.members().await else { return vec!["the node cannot ask the others about their writes".to_owned()] };
+        let others = &self.others.clone().within(WRITES_WITHIN);
+        let ask = |member: raft::MemberStatus| async move {
+            let is_done = if member.node == self.config.node {
+                self.await_writes(share).await
+            } else {
+                others.await_writes(&member.member.address, pb::AwaitWritesRequest { share }).await.is_ok_and(|answer| answer.done)
+            };
+            (!is_done).then(|| format!("{} has not confirmed that its writes are in the snapshot", member.node))
+        };
+        join_all(members.into_iter().map(ask)).await.into_iter().flatten().collect()
+    }
+}
+
+fn late_client(LateClient { first, files, .. }: LateClient) -> pb::LateClient {
+    let (client, user, path) =
+        (first.client.to_string(), first.user.as_deref().unwrap_or_default().to_owned(), first.path.to_string());
+    pb::LateClient { client, user, path, files: files as u64 }
+}
+
+/// The scheduled snapshots of a share beyond the newest `keep`, by the names that a node has given them. A command may have added to those.
+fn outdated(entries: &[String], share: u64, keep: usize) -> Vec<&str> {
+    let ending = format!("-{share}");
+    let own = entries.iter().filter(|entry| !entry.starts_with('_')).filter_map(|entry| {
+        let (name, rest) = entry[entry.find(SCHEDULED)?..].split_at_checked(SCHEDULED.len() + STAMP.1 + ending.len())?;
+        let stamp = name.strip_prefix(SCHEDULED)?.strip_suffix(&ending)?;
+        (chrono::NaiveDateTime::parse_from_str(stamp, STAMP.0).is_ok() && !rest.starts_with(|c: char| c.is_ascii_digit()))
+            .then_some(name)
+    });
+    let mut own: Vec<&str> = own.collect();
+    own.sort_unstable();
+    own.truncate(own.len().saturating_sub(keep));
+    own
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_a_shares_own_scheduled_snapshots_are_outdated() {
+        let entries = [
+            "scheduled-20260103T000000Z-7",
+            "home.scheduled-20260101T000000Z-7_GMT-2026.01.01-00.00.00",
+            "scheduled-20260102T000000Z-7",
+            "scheduled-20250101T000000Z-71",
+            "_scheduled-20250101T000000Z-7_1099511627776",
+            "scheduled-by the operator-7",
+            "manual-20250101T000000Z-7",
+        ];
+        let entries = entries.map(str::to_owned);
+        assert_eq!(super::outdated(&entries, 7, 1), ["scheduled-20260101T000000Z-7", "scheduled-20260102T000000Z-7"]);
+        assert!(super::outdated(&entries, 7, 3).is_empty());
+    }
+}

@@ -1,0 +1,217 @@
+//! The snapshots of a volume: those of CephFS, or those in a folder that an operator has named.
+
+mod folder;
+mod time;
+
+use std::ffi::{OsStr, OsString};
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use parking_lot::{Mutex, RwLock};
+use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, lgetxattr, mkdirat, openat, unlinkat};
+use rustix::io::Errno;
+
+pub use self::folder::SnapshotFolder;
+use super::directory::{Directory, open_directory};
+use super::entries::path_of;
+use super::error::{Error, Result};
+use super::mount_table::{FileSystem, mounts_of};
+use super::name::Name;
+use super::path::SmbPath;
+use super::volume::{Volume, open_root};
+
+/// How long a list of snapshots serves for opens. Explorer opens a file once in each of them.
+const LISTED_FOR: Duration = Duration::from_secs(2);
+/// A folder with more entries is none of snapshots.
+const SNAPSHOTS_MAX: usize = 100_000;
+/// The node looks for snapshots of single folders down to this depth, because it keeps each folder on the way open.
+const CEPH_DEPTH_MAX: usize = 32;
+
+/// Gives the path of a folder outside the share without symbolic links, if the node may show that folder.
+pub type Resolve<'a> = &'a dyn Fn(&Path) -> Result<PathBuf>;
+
+/// One snapshot.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Snapshot {
+    /// Its time, in seconds since 1970.
+    pub seconds: i64,
+    /// Its name in the folder of snapshots.
+    pub name: OsString,
+    /// The path from there to the root of the volume.
+    inside: PathBuf,
+}
+
+/// The setting of a volume, and the last list of its snapshots.
+#[derive(Debug, Default)]
+pub(super) struct Snapshots {
+    folder: RwLock<Option<Arc<SnapshotFolder>>>,
+    listed: Mutex<Option<(Instant, Arc<[Snapshot]>)>>,
+    is_on_ceph: OnceLock<bool>,
+}
+
+/// True if this folder is on CephFS, whose snapshots need no setting.
+pub fn is_on_ceph(path: &Path) -> Result<bool> {
+    is_ceph(open_root(path)?)
+}
+
+fn is_ceph(file: impl AsFd) -> Result<bool> {
+    Ok(mounts_of(file)?.iter().any(|mount| mount.file_system == FileSystem::Ceph))
+}
+
+impl Volume {
+    /// Names the folder of snapshots. None means those of CephFS.
+    pub fn set_snapshot_folder(&self, folder: Option<&SnapshotFolder>) {
+        let state = self.snapshot_state();
+        if state.folder.read().as_deref() != folder {
+            *state.folder.write() = folder.cloned().map(Arc::new);
+            *state.listed.lock() = None;
+        }
+    }
+
+    /// True if the folder of snapshots is this entry of the root, or lies below it.
+    pub(super) fn holds_snapshots_in(&self, name: &Name) -> bool {
+        self.live().unwrap_or(self).snapshot_state().folder.read().as_ref().is_some_and(|folder| folder.hides(name))
+    }
+
+    pub(super) fn is_on_ceph(&self) -> Result<bool> {
+        let known = &self.snapshot_state().is_on_ceph;
+        known.get().copied().map_or_else(|| is_ceph(self.root_fd()).map(|is| *known.get_or_init(|| is)), Ok)
+    }
+
+    /// True if its snapshots are those of CephFS.
+    pub fn has_ceph_snapshots(&self) -> Result<bool> {
+        let is_named = self.snapshot_state().folder.read().is_some();
+        Ok(!is_named && self.is_on_ceph()?)
+    }
+
+    fn ceph_snapshots_of(&self, folder: impl AsFd) -> Result<OwnedFd> {
+        Ok(open_directory(folder, self.mount().snapshot_folder.as_deref().unwrap_or(".snap"))?)
+    }
+
+    /// Takes a snapshot of CephFS.
+    pub fn take_ceph_snapshot(&self, name: &str) -> Result<()> {
+        Ok(mkdirat(self.ceph_snapshots_of(self.root_fd())?, name, Mode::from_raw_mode(0o755))?)
+    }
+
+    /// Removes one.
+    pub fn remove_ceph_snapshot(&self, name: &str) -> Result<()> {
+        Ok(unlinkat(self.ceph_snapshots_of(self.root_fd())?, name, AtFlags::REMOVEDIR)?)
+    }
+
+    /// Opens the folder of the snapshots of the whole volume. None if it has none.
+    fn open_snapshots(&self, resolve: Resolve<'_>) -> Result<Option<(OwnedFd, Option<Arc<SnapshotFolder>>)>> {
+        let named = self.snapshot_state().folder.read().clone();
+        let opened = match &named {
+            Some(folder) => folder.open(self.root_fd(), resolve),
+            None if self.is_on_ceph()? => self.ceph_snapshots_of(self.root_fd()),
+            None => return Ok(None),
+        };
+        match opened {
+            Err(Error::NotFound) => Ok(None),
+            opened => Ok(Some((opened?, named))),
+        }
+    }
+
+    /// The snapshots of the whole volume as they are now, oldest first.
+    pub fn snapshots(&self, resolve: Resolve<'_>) -> Result<Arc<[Snapshot]>> {
+        let Some((folder, named)) = self.open_snapshots(resolve)? else { return Ok(Arc::default()) };
+        let all: Arc<[Snapshot]> = list(&folder, named.as_deref())?.into();
+        *self.snapshot_state().listed.lock() = Some((Instant::now(), Arc::clone(&all)));
+        Ok(all)
+    }
+
+    /// The times of the snapshots that may have this path, newest first. CephFS also has snapshots of single folders.
+    pub fn snapshot_times(&self, path: &SmbPath, resolve: Resolve<'_>) -> Result<Vec<i64>> {
+        let mut times: Vec<i64> = self.snapshots(resolve)?.iter().map(|snapshot| snapshot.seconds).collect();
+        if let Some((_, folder)) = self.ceph_folders_toward(path)?.pop() {
+            times.extend(list(&self.ceph_snapshots_of(&folder)?, None)?.iter().map(|snapshot| snapshot.seconds));
+        }
+        times.sort_unstable_by(|one, other| other.cmp(one));
+        times.dedup();
+        Ok(times)
+    }
+
+    /// The folders below the root on the way to a path, each with its depth, if they can have snapshots of their own.
+    fn ceph_folders_toward(&self, path: &SmbPath) -> Result<Vec<(usize, Directory)>> {
+        let mut folders: Vec<(usize, Directory)> = Vec::new();
+        if !self.has_ceph_snapshots()? {
+            return Ok(folders);
+        }
+        let root = self.root()?;
+        for (index, name) in path.names().iter().enumerate().take(CEPH_DEPTH_MAX) {
+            match folders.last().map_or(&root, |(_, folder)| folder).enter(name) {
+                Err(Error::PathNotFound) => break,
+                entered => folders.push((index + 1, entered?.0)),
+            }
+        }
+        Ok(folders)
+    }
+
+    /// The snapshot of this second that may have the path, and the names from the root to the folder that it is a snapshot of.
+    pub fn version(&self, seconds: i64, path: &SmbPath, resolve: Resolve<'_>) -> Result<(Volume, Vec<Name>)> {
+        let find = |all: &[Snapshot]| all.iter().find(|snapshot| snapshot.seconds == seconds).cloned();
+        let listed = self.snapshot_state().listed.lock().clone().filter(|(since, _)| since.elapsed() < LISTED_FOR);
+        let known = listed.and_then(|(_, all)| find(&all));
+        if let Some(snapshot) = if known.is_some() { known } else { find(&self.snapshots(resolve)?) } {
+            let (folder, _) = self.open_snapshots(resolve)?.ok_or(Error::NotFound)?;
+            return Ok((self.of_snapshot(snapshot.open(&folder)?, Vec::new())?, Vec::new()));
+        }
+        for (depth, live) in self.ceph_folders_toward(path)? {
+            let folder = self.ceph_snapshots_of(&live)?;
+            if let Some(snapshot) = find(&list(&folder, None)?) {
+                let (mut above, names) = self.described_directory(&path.names()[..depth], false)?;
+                above.descriptors.pop();
+                return Ok((self.of_snapshot(snapshot.open(&folder)?, above.descriptors)?, names));
+            }
+        }
+        Err(Error::NotFound)
+    }
+}
+
+impl Snapshot {
+    fn open(&self, folder: &OwnedFd) -> Result<OwnedFd> {
+        open_below(folder, &Path::new(&self.name).join(&self.inside))
+            .map_err(|error| if error == Error::NotDirectory { Error::NotFound } else { error })
+    }
+}
+
+/// Opens a folder below another, and follows no symbolic link on the way.
+fn open_below(top: impl AsFd, path: &Path) -> Result<OwnedFd> {
+    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    let folder = path.iter().try_fold(top.as_fd().try_clone_to_owned()?, |here, name| openat(here, name, flags, Mode::empty()))?;
+    Ok(open_directory(folder, ".")?)
+}
+
+/// The snapshots in a folder, oldest first. Without a setting they are those of CephFS.
+fn list(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<Vec<Snapshot>> {
+    let mut all = Vec::new();
+    for entry in Dir::read_from(folder)?.take(SNAPSHOTS_MAX) {
+        let entry = entry?;
+        let name = OsStr::from_bytes(entry.file_name().to_bytes());
+        if name == "." || name == ".." || !matches!(entry.file_type(), FileType::Directory | FileType::Unknown) {
+            continue;
+        }
+        match named.map_or_else(|| of_ceph(folder, name), |named| named.snapshot(folder, name)) {
+            // It was removed meanwhile.
+            Err(Error::NotFound) => {}
+            snapshot => all.extend(snapshot?),
+        }
+    }
+    all.sort_unstable();
+    Ok(all)
+}
+
+fn of_ceph(folder: &OwnedFd, name: &OsStr) -> Result<Option<Snapshot>> {
+    let mut value = [0; 64];
+    let length = match lgetxattr(path_of(folder).join(name), "ceph.snap.btime", &mut value[..]) {
+        Err(Errno::NODATA) => 0,
+        length => length?,
+    };
+    let stored = String::from_utf8_lossy(&value[..length]).split('.').next().and_then(|seconds| seconds.parse().ok());
+    let seconds = stored.or_else(|| time::in_name(&name.to_string_lossy()));
+    Ok(seconds.map(|seconds| Snapshot { seconds, name: name.to_owned(), inside: PathBuf::new() }))
+}

@@ -1,0 +1,66 @@
+//! A snapshot as a read-only volume of its own. It asks the cluster nothing and caches nothing.
+
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+
+use super::{Inner, Setting, Volume};
+use crate::error::Result;
+use crate::known::KnownNames;
+use crate::pace::Pace;
+use crate::record::Records;
+use crate::threads::DropOnThreads;
+use crate::{hidden, identity, mount};
+
+#[derive(Debug)]
+pub(super) struct Past {
+    live: Volume,
+    /// For a snapshot of a subfolder: today's security descriptors of the folders above it.
+    above: Vec<Vec<u8>>,
+}
+
+impl Volume {
+    /// The volume whose root is this folder of a snapshot.
+    pub(crate) fn of_snapshot(&self, root: OwnedFd, above: Vec<Vec<u8>>) -> Result<Volume> {
+        // In a subfolder, a client may have made the name of the hidden folder.
+        let kept = if above.is_empty() { hidden::existing(&root)? } else { None };
+        let (bare, facts, threads) = (kept.is_none(), identity::facts(&root)?, self.threads().clone());
+        let streams = kept.map_or_else(|| root.try_clone(), |(_, streams)| Ok(streams))?;
+        let mount = Arc::new(self.mount().of_snapshot(mount::is_remote(&root)?));
+        let (root_id, turns, left_out, places, snapshots) = Default::default();
+        Ok(Volume(Arc::new(Inner {
+            id: self.id(),
+            hidden: streams.try_clone()?,
+            streams,
+            root,
+            device: (facts.stx_dev_major, facts.stx_dev_minor),
+            // A snapshot is seldom in memory, so no thread of the runtime should wait for it.
+            pace: Pace::new(false),
+            records: Records::Xattrs,
+            graveyard: DropOnThreads::new(crate::graveyard::Graveyard::default(), &threads),
+            items: DropOnThreads::new(crate::cached::Items::default(), &threads),
+            root_id,
+            threads,
+            known: KnownNames::new(),
+            turns,
+            left_out,
+            places,
+            snapshots,
+            past: Some(Past { live: self.clone(), above }),
+            generations: None,
+            read_only: true,
+            bare,
+            setting: Setting { mount, cluster: None, follow_symlinks: self.follows_symlinks() },
+            host_view: self.host_view(),
+        })))
+    }
+
+    /// The volume that this one is a snapshot of.
+    pub(crate) fn live(&self) -> Option<&Volume> {
+        self.0.past.as_ref().map(|past| &past.live)
+    }
+
+    /// The security descriptors of the folders above the root. Only a snapshot of a subfolder has any.
+    pub(crate) fn above_root(&self) -> Vec<Vec<u8>> {
+        self.0.past.as_ref().map(|past| past.above.clone()).unwrap_or_default()
+    }
+}

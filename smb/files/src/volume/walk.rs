@@ -1,0 +1,91 @@
+//! Goes from the root of a volume to a folder, name by name.
+
+use super::Volume;
+use crate::cached_names::OpenFolder;
+use crate::directory::{self, Directory};
+use crate::error::{Error, Result};
+use crate::name::Name;
+use crate::path::SmbPath;
+use crate::stat::Kind;
+
+/// Symbolic links that are followed in one path, as by Linux.
+const SYMLINKS_PER_PATH_MAX: usize = 40;
+
+impl Volume {
+    /// The root. Unless it is cached it is opened anew, so that a `flock` on it is the caller's own.
+    pub(crate) fn root(&self) -> Result<Directory> {
+        let id = *self.0.root_id.lock();
+        let item = id.and_then(|id| self.cached(id, Kind::Directory));
+        if let Some(root) = item.as_ref().and_then(|item| item.facts().names.itself.clone()) {
+            return Ok(Directory::known(root.fd, root.id, true, self));
+        }
+        let root = Directory::new(directory::open_directory(&self.0.root, ".")?, true, self)?;
+        *self.0.root_id.lock() = Some(root.id);
+        if let Some((item, kept)) =
+            item.filter(|_| id == Some(root.id)).and_then(|item| Some((item, OpenFolder::new(&root.fd, root.id, None)?)))
+        {
+            item.facts().names.itself.get_or_insert(kept);
+        }
+        Ok(root)
+    }
+
+    /// The directory at the end of these names, and the names as the host has them.
+    pub(crate) fn directory(&self, names: &[Name]) -> Result<(Directory, Vec<Name>)> {
+        self.walk(names, true, |_| Ok(()))
+    }
+
+    /// The same with the security descriptors on the way.
+    pub(crate) fn described_directory(&self, names: &[Name], follow: bool) -> Result<(Directory, Vec<Name>)> {
+        self.walk(names, follow, |here| {
+            let descriptor = self.descriptor(&*here, here.id, Kind::Directory)?;
+            here.descriptors.push(descriptor);
+            Ok(())
+        })
+    }
+
+    /// Goes down from the root, and shows each directory on the way. With `follow` it heeds the share's setting for symbolic links.
+    pub(crate) fn walk(
+        &self,
+        names: &[Name],
+        follow: bool,
+        show: impl Fn(&mut Directory) -> Result<()> + Copy,
+    ) -> Result<(Directory, Vec<Name>)> {
+        self.0.graveyard.tidy();
+        let mut here = self.root()?;
+        let mut actual = Vec::with_capacity(names.len());
+        let mut links = if follow && self.follows_symlinks() { SYMLINKS_PER_PATH_MAX } else { 0 };
+        here.descriptors = self.above_root();
+        self.want_cached(here.id, Kind::Directory);
+        show(&mut here)?;
+        for name in names {
+            match here.enter(name) {
+                Err(Error::PathNotFound) if links > 0 => {
+                    links -= 1;
+                    let (link, facts) = here.find(name)?.ok_or(Error::PathNotFound)?;
+                    let target = match self.follow(&here, &link, &facts) {
+                        Err(Error::AccessDenied) => None,
+                        target => target?,
+                    };
+                    (here, actual) = self.walk(&target.ok_or(Error::PathNotFound)?.location().names, false, show)?;
+                }
+                entered => {
+                    let (mut next, name) = entered?;
+                    next.descriptors = std::mem::take(&mut here.descriptors);
+                    here = next;
+                    actual.push(name);
+                    self.want_cached(here.id, Kind::Directory);
+                    show(&mut here)?;
+                }
+            }
+        }
+        Ok((here, actual))
+    }
+
+    /// The directory that a file is in or is to be in, with the security descriptors on the way; the names to it as the host has them, and the name
+    /// asked for. None for the root.
+    pub(crate) fn parent_of<'a>(&self, path: &'a SmbPath, follow: bool) -> Result<Option<(Directory, Vec<Name>, &'a Name)>> {
+        let Some((name, above)) = path.names().split_last() else { return Ok(None) };
+        let (parent, actual) = self.described_directory(above, follow)?;
+        Ok(Some((parent, actual, name)))
+    }
+}

@@ -1,0 +1,76 @@
+//! Opens a previous version of a file (MS-SMB2 3.3.5.9.4). The lease table never hears of it, because nobody can change it.
+
+use std::sync::Arc;
+
+use lease::OplockLevel;
+use smb_files::Error::{Exists, NotFound, WriteProtected};
+use smb_files::{Handle, Resolve, Stat};
+use smb_logon::Token;
+
+use super::rights::{self, Rights};
+use super::{Created, Wanted};
+use crate::audit::Audited;
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::open::Open;
+use crate::share::{Cost, Share};
+use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions};
+
+const READING: AccessMask = AccessMask::FILE_GENERIC_READ.union(AccessMask::FILE_GENERIC_EXECUTE);
+
+impl Share {
+    /// Opens a file as it was in the snapshot of this second since 1970.
+    pub async fn open_version(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted, seconds: i64) -> Result<Created> {
+        let path = wanted.path.clone();
+        self.find_version(caller, wanted, seconds).await.inspect_err(|_| caller.audit(self, Audited::OPEN, || path, None))
+    }
+
+    async fn find_version(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted, seconds: i64) -> Result<Created> {
+        let mut wanted = wanted.checked(&self.config(), &caller.token)?;
+        wanted.path = self.in_volume(wanted.path);
+        let (live, token, resolve) = (Arc::clone(self), Arc::clone(&caller.token), caller.service.shares.resolver());
+        let (options, is_mac) = (wanted.options, caller.waiter.is_mac());
+        let find = move || find(&live, (&token, is_mac), wanted, (seconds, &resolve));
+        let ((share, handle, stat, rights), _descriptors) = caller.run_opening(self, Cost::Long, find).await?;
+        let mut open = Open::new(caller.service.next_look(), &Arc::new(share), Arc::new(handle), rights.granted, options);
+        open.key.file = open.share.view.version.as_ref().map_or(open.key.file, |version| version.id_of(&open.handle.path()));
+        open.look = Some(tokio::sync::OnceCell::new());
+        if open.counts_as_absent(is_mac, stat.size) {
+            return Err(NotFound.into());
+        }
+        let (open, action, oplock) = (Arc::new(open), CreateAction::Opened, OplockLevel::None);
+        Ok(Created { open, action, lease: None, oplock, durable: None, stat, maximal: rights.maximal & READING })
+    }
+}
+
+fn find(
+    live: &Arc<Share>,
+    (token, is_mac): (&Token, bool),
+    wanted: Wanted,
+    (seconds, resolve): (i64, Resolve<'_>),
+) -> Result<(Share, Handle, Stat, Rights)> {
+    live.check_passing(token, &wanted.path)?;
+    if !live.reaches(&wanted.path) {
+        return Err(NotFound.into());
+    }
+    let (share, path) = live.as_of(seconds, &wanted.path, resolve)?;
+    let path = if is_mac { share.volume.respelled(path)? } else { path };
+    share.check_passing(token, &path)?;
+    let creates = !matches!(wanted.disposition, CreateDisposition::Open | CreateDisposition::Overwrite);
+    let mut handle =
+        match share.volume.open_existing(&path).and_then(|found| share.reaches(&found.path()).then_some(found).ok_or(NotFound)) {
+            Err(NotFound) if creates => return Err(WriteProtected.into()),
+            Ok(_) if wanted.disposition == CreateDisposition::Create => return Err(Exists.into()),
+            Ok(_) if wanted.overwrites() || wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) => {
+                return Err(WriteProtected.into());
+            }
+            found => found?,
+        };
+    let stat = handle.stat()?;
+    wanted.allowed_on(&stat)?;
+    // Windows grants an open for writing, and refuses the write.
+    let mut rights = rights::of_existing(&share, token, &wanted, &handle, &stat)?;
+    rights.granted &= READING | wanted.desired;
+    handle.forget_above();
+    Ok((share, handle, stat, rights))
+}

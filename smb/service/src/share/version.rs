@@ -1,0 +1,76 @@
+//! A share as it was in a snapshot. Each open of a previous version has one.
+
+use std::sync::Arc;
+
+use lease::FileId;
+use smb_files::{self as files, Name, Resolve, SmbPath};
+use smb_logon::Token;
+use xxhash_rust::xxh3::xxh3_128_with_seed;
+
+use super::{Share, View};
+use crate::budget::Descriptors;
+use crate::terms::AccessMask;
+
+/// The root of the snapshot, and twice the folder of its streams.
+const DESCRIPTORS: u64 = 3;
+
+#[derive(Debug)]
+pub(crate) struct Version {
+    pub(crate) live: Arc<Share>,
+    /// The time of the snapshot, in seconds since 1970.
+    pub(crate) seconds: i64,
+    /// The names from the root of the live volume to the folder that this is a snapshot of.
+    folder: Vec<Name>,
+}
+
+impl Version {
+    /// The path in the live volume for one in the snapshot.
+    pub(crate) fn live_path(&self, path: SmbPath) -> SmbPath {
+        path.below(&self.folder)
+    }
+
+    /// The id that clients see. Nothing moves in a snapshot, so every node derives the same from the path.
+    pub(crate) fn id_of(&self, path: &SmbPath) -> FileId {
+        FileId::from_u128(xxh3_128_with_seed(self.live_path(path.base()).to_string().as_bytes(), self.seconds.cast_unsigned()))
+    }
+
+    /// All that today's permissions let a user do with a path of the snapshot. It blocks.
+    ///
+    /// The user has to be able to pass its folders, as far as they exist. A file that is gone needs the right to list the last of them.
+    pub(crate) fn allowed_today(&self, token: &Token, path: &SmbPath) -> files::Result<AccessMask> {
+        let live = &self.live;
+        for (gone, path) in std::iter::successors(Some(self.live_path(path.base())), SmbPath::parent).enumerate() {
+            let found = match live.volume.open_existing(&path) {
+                Err(files::Error::NotFound | files::Error::PathNotFound) => continue,
+                Err(files::Error::AccessDenied) => break,
+                found => found?,
+            };
+            let allowed = live.allowed(token, &found, found.above())?;
+            let lists = AccessMask::READ_DATA | if live.volume.is_unix() { AccessMask::EXECUTE } else { AccessMask::empty() };
+            if !live.may_enter_all(token, found.above()) || gone > 0 && !allowed.contains(lists) {
+                break;
+            }
+            return Ok(if gone == 0 { allowed } else { AccessMask::FILE_ALL });
+        }
+        Ok(AccessMask::empty())
+    }
+}
+
+impl Share {
+    /// The share as it is today.
+    pub(crate) fn live(&self) -> &Share {
+        self.view.version.as_ref().map_or(self, |version| &version.live)
+    }
+
+    /// The share in the snapshot of this second, and the path there for one of the live volume. It blocks.
+    pub(crate) fn as_of(self: &Arc<Self>, seconds: i64, path: &SmbPath, resolve: Resolve<'_>) -> files::Result<(Share, SmbPath)> {
+        let (volume, folder) = self.volume.version(seconds, path, resolve)?;
+        let path = path.seen_from(&folder).ok_or(files::Error::NotFound)?;
+        let top = self.view.top.get(folder.len()..).unwrap_or_default().to_vec();
+        let version = Some(Version { live: Arc::clone(self), seconds, folder });
+        let view = View { top, of_host: self.view.of_host.clone(), ids: self.view.ids.clone(), version };
+        // Nothing changes in a snapshot, so its watchers hear nothing.
+        let (changes, descriptors) = (Arc::default(), Descriptors::in_use(DESCRIPTORS));
+        Ok((Share { volume, changes, _descriptors: descriptors, ..self.beside(Arc::clone(&self.registration), view) }, path))
+    }
+}

@@ -1,0 +1,22 @@
+//! Answers the create context `AAPL`, with which a Mac asks what the server can do.
+
+use smb_service::Share;
+
+use crate::request::Context;
+use crate::wire::apple::{AppleCapabilities, ServerQuery};
+
+/// Finder chooses the server's icon by this name, and has a plain one for a name that it does not know.
+const MODEL: &str = "TenureFS";
+
+/// Turns Apple's extensions on for the session. None until every node of the cluster has them.
+pub(super) async fn answer(context: &Context, share: &Share, query: ServerQuery) -> Option<Vec<u8>> {
+    if !context.life.service.serves_macs().await {
+        return None;
+    }
+    let (config, listings) = (share.config(), AppleCapabilities::DIRECTORY_ATTRIBUTES | AppleCapabilities::DIRECTORY_ATTRIBUTES_V2);
+    let mut capabilities = query.capabilities & listings | AppleCapabilities::COPY_FILE | AppleCapabilities::UNIX;
+    capabilities
+        .set(AppleCapabilities::NFS_ENTRIES, config.mac_modes && query.capabilities.contains(AppleCapabilities::NFS_ENTRIES));
+    *context.session().ok()?.apple.lock() = Some(capabilities);
+    Some(query.answer(capabilities, config.time_machine, MODEL))
+}
