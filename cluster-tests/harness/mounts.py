@@ -73,8 +73,9 @@ def is_mounted_with_room(point: Path) -> bool:
     return point.is_mount() and os.statvfs(point).f_bavail > 0
 
 
+@functools.cache
 def ceph() -> list[Path]:
-    """One daemon of each kind, and ceph-fuse."""
+    """One daemon of each kind, and ceph-fuse. The checks of a run share them."""
     add_address()
     own, cluster, disk = folder("ceph"), uuid.uuid4(), str(uuid.uuid4())
     settings: dict[str, object] = {"fsid": cluster, "mon_host": ADDRESS, "public_addr": ADDRESS, "run_dir": own, "log_file": own / "$name.log"}

@@ -60,7 +60,7 @@ def check_snapshots_and_quotas() -> None:
         cluster.do("share", "set", "limited", "size=32M")
         assert size_and_free(client)[0] == 32 << 20 and 23 << 20 < size_and_free(client)[1] <= 24 << 20
 
-    points = mounts.ceph()
-    with Mounted(points) as cluster, booted() as linux:
+    with Mounted(mounts.ceph()) as cluster, booted() as linux:
+        points = cluster.points
         of_folders = (partial(of_a_folder, "below", "below/sub"), partial(of_a_folder, "above", "."))
         each(they_need_no_setting, *of_folders, a_schedule_keeps_its_number, the_size_is_the_quota)

@@ -9,7 +9,7 @@ from smbprotocol.create_contexts import SMB2CreateContextRequest
 from smbprotocol.ioctl import SMB2IOCTLRequest, SMB2IOCTLResponse
 from smbprotocol.open import Open
 
-LEASE, RWH = 0xFF, 7
+LEASE, RWH, UNSOLICITED = 0xFF, 7, 2**64 - 1
 
 
 def create(client: Client, name: str, contexts: dict[bytes, bytes], how: int = OPEN, access: int = ALL) -> tuple[File, dict[bytes, bytes]]:
@@ -20,7 +20,10 @@ def create(client: Client, name: str, contexts: dict[bytes, bytes], how: int = O
         chain[-1]["buffer_name"], chain[-1]["buffer_data"] = own, data
     opened, connection = Open(client.tree, name), client.tree.session.connection
     request, _ = opened.create(2, access, 0, 7, how, 0, chain, LEASE if b"RqLs" in contexts else 0, send=False)
-    body = connection.receive(connection.send(request, client.tree.session.session_id, client.tree.tree_connect_id), timeout=PATIENCE)["data"].get_value()
+    sent = connection.send(request, client.tree.session.session_id, client.tree.tree_connect_id)
+    body = connection.receive(sent, timeout=PATIENCE)["data"].get_value()
+    # smbprotocol hangs up on a break, unless a request has the break's message id.
+    connection.outstanding_requests[UNSOLICITED] = sent
     opened.file_id, opened._connected = body[64:80], True
     client.tree.session.open_table[opened.file_id] = opened
     answered, (at, step) = {}, struct.unpack_from("<II", body, 80)

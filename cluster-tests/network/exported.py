@@ -4,6 +4,7 @@ import contextlib
 import errno
 import itertools
 import sys
+import uuid
 from collections.abc import Callable, Iterator
 from multiprocessing.connection import Client
 from pathlib import Path
@@ -38,11 +39,12 @@ class Exporting(Administered):
 
 
 class Mounted(Exporting):
-    """Each node has a mount of its own, under the same path. The share `nodes` is a folder in it."""
+    """Each node has a mount of its own, under the same path. It shows a new folder, which has the share `nodes`."""
 
     def __init__(self, points: list[Path]) -> None:
-        self.points = points
-        (points[0] / "nodes").mkdir()
+        own = uuid.uuid4().hex
+        self.points = [point / own for point in points]
+        (self.points[0] / "nodes").mkdir(parents=True)
         super().__init__(f'addresses = ["{V4}/24 on eth0"]')
         self.do("share", "add", "nodes", "--path", self.root / "nodes", NETWORK, "nfs_root_squash=false", "permissions=unix")
         until("the nodes have probed their mounts", lambda: "still probing" not in self.ask("doctor").stdout, seconds=180)

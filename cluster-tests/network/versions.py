@@ -32,9 +32,12 @@ def labels(client: Client, name: str = "") -> list[str]:
         return re.findall("@[^\0]+", control(file, ENUMERATE_SNAPSHOTS)[12:].decode("utf-16le"))
 
 
+def file_time(label: str) -> int:
+    return (calendar.timegm(time.strptime(label, "@GMT-%Y.%m.%d-%H.%M.%S")) + 11644473600) * 10**7
+
+
 def version(client: Client, name: str, label: str, how: int = OPEN, access: int = READ) -> File:
-    seconds = calendar.timegm(time.strptime(label, "@GMT-%Y.%m.%d-%H.%M.%S"))
-    return create(client, name, {b"TWrp": struct.pack("<Q", (seconds + 11644473600) * 10**7)}, how, access)[0]
+    return create(client, name, {b"TWrp": struct.pack("<Q", file_time(label))}, how, access)[0]
 
 
 def old(client: Client, name: str, label: str = LABEL) -> bytes:
@@ -75,7 +78,8 @@ def check_previous_versions() -> None:
 
         pass_smbtorture(client, "dated", take)
         has(smbclient("dated", f"allinfo foo; get {LABEL}/foo -", node=3), LABEL, "old")
-        point = linux.mount("//10.0.0.3/dated", f"{CIFS},snapshot={LABEL}", "cifs")
+        # mount.cifs, which the guest lacks, makes this number of a label.
+        point = linux.mount("//10.0.0.3/dated", f"{CIFS},snapshot={file_time(LABEL)}", "cifs")
         equal(linux.run(f"cd {point}; ls; cat foo").split(), ["foo", "subdir", "old"])
         linux.fails(f"touch {point}/new")
 
