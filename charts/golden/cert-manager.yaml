@@ -623,7 +623,10 @@ data:
           "gridPos": {"x": 0, "y": 21, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "fieldConfig": {"defaults": {}, "overrides": []},
-          "targets": [{"refId": "A", "expr": "tenure_smb_sessions{namespace=~\"$namespace\", job=\"$job\"}", "legendFormat": "{{instance}}"}]
+          "targets": [
+            {"refId": "A", "expr": "tenure_smb_sessions{namespace=~\"$namespace\", job=\"$job\"}", "legendFormat": "SMB, {{instance}}"},
+            {"refId": "B", "expr": "tenure_nfs_clients{namespace=~\"$namespace\", job=\"$job\"}", "legendFormat": "NFS, {{instance}}"}
+          ]
         },
         {
           "id": 33,

@@ -4,6 +4,7 @@ import argparse
 import json
 import subprocess
 import sys
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
@@ -24,7 +25,7 @@ from harness.host import folder, until
 from harness.runner import Checks, checks_in, main
 from nodes import UNIX, Nodes
 
-FILE_SYSTEMS = {"local": mounts.local, "fuse": mounts.fuse, "gluster": mounts.gluster, "ceph": mounts.ceph}
+FILE_SYSTEMS: dict[str, Callable[[], list[Path]]] = {"local": mounts.local, "fuse": mounts.fuse, "gluster": mounts.gluster, "ceph": mounts.ceph}
 NO_RESERVED_ROOM = "smb2.durable-open.alloc-size  the file system does not report room that is reserved behind the end of a file\n"
 
 

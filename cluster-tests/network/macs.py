@@ -10,9 +10,20 @@ from xml.etree import ElementTree
 from administered import Administered, connect, logon
 from cephfs import size_and_free
 from contexts import control, create, lease
+from directory import has
 from exported import each
-from harness.client import CREATE, LOOK, NO_MORE_FILES, NOT_FOUND, OK, READ, Client, status
-from harness.host import PATIENCE, equal
+from harness.client import (
+    CREATE,
+    LOOK,
+    NO_MORE_FILES,
+    NOT_FOUND,
+    OK,
+    READ,
+    Client,
+    status,
+)
+from harness.host import PATIENCE, equal, until
+from machines import NODES, Cluster
 from smbprotocol.open import SMB2FlushRequest
 from torture import as_alice
 
@@ -46,7 +57,8 @@ def mount(share: str, node: int = 1) -> tuple[Client, tuple[int, ...]]:
 
 def listing(client: Client, name: str, pattern: str = "*") -> tuple[dict[str, Entry], int]:
     """Also returns the number of QUERY_DIRECTORY requests."""
-    entries, requests = {}, 0
+    entries: dict[str, Entry] = {}
+    requests = 0
     with client.open(name, access=READ) as folder:
         while True:
             request, _ = folder.open.query_directory(pattern, ID_BOTH, max_output=1 << 16, send=False)
@@ -142,3 +154,19 @@ def check_the_requests_of_a_mac() -> None:
         host = cluster.add_share("files")
         mac, capabilities = mount("files")
         each(a_listing_has_finders_data, names_of_the_host_open, a_copy_is_whole, chmod_sets_the_mode, time_machine)
+
+
+def check_all_nodes_begin_at_one_moment() -> None:
+    def answers(node: int) -> bool:
+        return b"AAPL" in create(connect(logon(node), "share"), "", QUERY, access=LOOK)[1]
+
+    with Cluster("") as cluster:
+        cluster.edit(3, "members =", "rule_level = 10\nmembers =")
+        cluster.settle()
+        equal([answers(node) for node in NODES], [False] * 3)
+        has(cluster.tenure("share", "add", "backups", "--path", "/srv", "time_machine=true").stderr, "needs rule level 11")
+        cluster.edit(3, "rule_level = 10", "")
+        with cluster.fault("stop", 3):
+            pass
+        until("one node answers", lambda: answers(1))
+        assert answers(2) and answers(3)

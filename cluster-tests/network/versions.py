@@ -13,7 +13,18 @@ from administered import DENIED, Administered, connect, logon, smbclient
 from contexts import control, create, lease
 from directory import has, output
 from exported import Linux, booted, each
-from harness.client import ALL, CREATE, NOT_FOUND, OK, OPEN, OVERWRITE_IF, READ, Client, File, status
+from harness.client import (
+    ALL,
+    CREATE,
+    NOT_FOUND,
+    OK,
+    OPEN,
+    OVERWRITE_IF,
+    READ,
+    Client,
+    File,
+    status,
+)
 from harness.host import equal, folder, run, until
 from torture import as_alice
 

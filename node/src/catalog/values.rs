@@ -147,19 +147,9 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
             time.map(|time| time.to_string())
                 .ok_or_else(|| wrong(&format!("a time from {} to {}, such as 35s", Period(least), Period(most))))
         }
-        Type::Interval => {
-            interval(text).map(|time| time.to_string()).ok_or_else(|| wrong("a time from 10s to 31d, such as 1h or daily"))
-        }
-        Type::Count => text
-            .parse::<u16>()
-            .ok()
-            .filter(|count| (1..=KEPT_MAX).contains(count))
-            .map(|count| count.to_string())
-            .ok_or_else(|| wrong(&format!("a number from 1 to {KEPT_MAX}"))),
-        Type::Capacity => {
-            let size = text.parse::<Capacity>().ok().filter(|size| size.0 >= 1024);
-            size.map(|size| size.to_string()).ok_or_else(|| wrong("a size with its unit, such as 500GiB or 2TB"))
-        }
+        Type::Interval => interval(text).ok_or_else(|| wrong("a time from 10s to 31d, such as 1h or daily")),
+        Type::Count => count(text).ok_or_else(|| wrong(&format!("a number from 1 to {KEPT_MAX}"))),
+        Type::Capacity => capacity(text).ok_or_else(|| wrong("a size with its unit, such as 500GiB or 2TB")),
         Type::Sid => text
             .to_ascii_uppercase()
             .parse::<Sid>()
@@ -173,12 +163,7 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
         Type::Networks => network(text)
             .map(|network| network.to_string())
             .ok_or_else(|| wrong("addresses or networks, such as 10.0.0.0/24; host names do not work")),
-        Type::Hosts => {
-            let is_name = is_text(253)
-                && text.contains(char::is_alphabetic)
-                && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
-            is_name.then(|| text.to_owned()).ok_or_else(|| wrong("DNS names, such as dc1.example.net"))
-        }
+        Type::Hosts => is_host_name(text).then(|| text.to_owned()).ok_or_else(|| wrong("DNS names, such as dc1.example.net")),
         Type::Hash => {
             from_hex::<16>(text).map(|hash| hex(&hash)).ok_or_else(|| "must be an NT hash of 32 hexadecimal digits".to_owned())
         }
@@ -189,7 +174,7 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
 }
 
 /// Reads the time between two snapshots, also in days and as a word. It has whole seconds.
-fn interval(text: &str) -> Option<Period> {
+fn interval(text: &str) -> Option<String> {
     let lower = text.to_ascii_lowercase();
     let word = [("hourly", 1), ("daily", 24), ("weekly", 168)].into_iter().find(|(word, _)| *word == lower).map(|(_, hours)| hours);
     let days = ["d", "day", "days"].iter().find_map(|unit| lower.strip_suffix(unit)?.trim().parse::<u8>().ok());
@@ -197,6 +182,19 @@ fn interval(text: &str) -> Option<Period> {
     hours
         .or_else(|| text.parse().ok())
         .filter(|Period(time)| time.subsec_nanos() == 0 && INTERVAL_SECONDS.contains(&time.as_secs()))
+        .map(|time| time.to_string())
+}
+
+fn count(text: &str) -> Option<String> {
+    text.parse::<u16>().ok().filter(|count| (1..=KEPT_MAX).contains(count)).map(|count| count.to_string())
+}
+
+fn capacity(text: &str) -> Option<String> {
+    text.parse::<Capacity>().ok().filter(|size| size.0 >= 1024).map(|size| size.to_string())
+}
+
+fn is_host_name(text: &str) -> bool {
+    text.len() <= 253 && text.contains(char::is_alphabetic) && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
 }
 
 /// Reads octal permission bits.

@@ -30,7 +30,7 @@ impl Share {
         wanted.path = self.in_volume(wanted.path);
         let (live, token, resolve) = (Arc::clone(self), Arc::clone(&caller.token), caller.service.shares.resolver());
         let (options, is_mac) = (wanted.options, caller.waiter.is_mac());
-        let find = move || find(&live, (&token, is_mac), wanted, (seconds, &resolve));
+        let find = move || find(&live, (&token, is_mac), &wanted, (seconds, &resolve));
         let ((share, handle, stat, rights), _descriptors) = caller.run_opening(self, Cost::Long, find).await?;
         let mut open = Open::new(caller.service.next_look(), &Arc::new(share), Arc::new(handle), rights.granted, options);
         open.key.file = open.share.view.version.as_ref().map_or(open.key.file, |version| version.id_of(&open.handle.path()));
@@ -46,7 +46,7 @@ impl Share {
 fn find(
     live: &Arc<Share>,
     (token, is_mac): (&Token, bool),
-    wanted: Wanted,
+    wanted: &Wanted,
     (seconds, resolve): (i64, Resolve<'_>),
 ) -> Result<(Share, Handle, Stat, Rights)> {
     live.check_passing(token, &wanted.path)?;
@@ -69,7 +69,7 @@ fn find(
     let stat = handle.stat()?;
     wanted.allowed_on(&stat)?;
     // Windows grants an open for writing, and refuses the write.
-    let mut rights = rights::of_existing(&share, token, &wanted, &handle, &stat)?;
+    let mut rights = rights::of_existing(&share, token, wanted, &handle, &stat)?;
     rights.granted &= READING | wanted.desired;
     handle.forget_above();
     Ok((share, handle, stat, rights))

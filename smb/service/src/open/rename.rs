@@ -84,11 +84,8 @@ impl Open {
         let name = path.file_name().cloned();
         let spelled = self.share.spelled(caller, path).await?;
         let is_own = caller.waiter.is_mac() && spelled.seen_from(self.handle.path().names()).is_some_and(|rest| rest.is_root());
-        Ok(spelled
-            .parent()
-            .zip(name)
-            .filter(|_| is_own && spelled.stream().is_none())
-            .map_or(spelled.clone(), |(folder, name)| folder.join(&name)))
+        let respelled = spelled.parent().zip(name).filter(|_| is_own && spelled.stream().is_none());
+        Ok(respelled.map_or(spelled, |(folder, name)| folder.join(&name)))
     }
 
     /// Gives the stream another name in its file. With `replace`, a stream of that name loses it, and its opens go on without one.
