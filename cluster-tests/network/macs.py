@@ -35,6 +35,7 @@ INFO = b"AFP\0\0\0\1\0\0\0\0\0\x80\0\0\0TEXTttxt\0\4".ljust(60, b"\0")
 FAILING = {
     "vfs.fruit.OS X AppleDouble file conversion",
     "vfs.fruit.OS X AppleDouble file conversion without embedded xattr",
+    "vfs.fruit.invalid AFP_AfpInfo",
     "vfs.fruit_file_id.zero file id if AAPL negotiated",
 }
 
@@ -130,9 +131,20 @@ def check_the_requests_of_a_mac() -> None:
         client, (server, _) = mount("modes")
         sid = bytes.fromhex("0103000000000005") + struct.pack("<3I", 88, 3, 0o750)
         with client.open("script", CREATE) as file:
-            file.set(0, struct.pack("<BxH12xIBxHH2xBBHI", 1, 0x8004, 20, 2, 16 + len(sid), 1, 1, 0, 8 + len(sid), 0) + sid, kind=3)
-            assert sid in file.query(0, kind=3)
-        equal((server, (top / "script").stat().st_mode & 0o777, listing(client, "")[0]["script"].mode), (0x1F, 0o750, 0o750))
+            # A Mac repeats a chmod that changes nothing, with the entries that it understands.
+            for allowed in ([], [], [bytes.fromhex("010100000000000100000000")]):
+                entries = [struct.pack("<BBHI", who == sid, 0, 8 + len(who), who != sid) + who for who in (sid, *allowed)]
+                file.set(0, struct.pack("<BxH12xIBxHH2x", 1, 0x8004, 20, 2, 8 + sum(map(len, entries)), len(entries)) + b"".join(entries), kind=3)
+                assert sid in file.query(0, kind=3)
+            with client.open("copy", CREATE) as target:
+                control(target, COPYCHUNK, control(file, RESUME_KEY)[:24] + bytes(8))
+        equal((server, (top / "copy").stat().st_mode & 0o777, listing(client, "")[0]["script"].mode), (0x1F, 0o750, 0o750))
+
+    def other_clients_keep_their_data() -> None:
+        cluster.do("share", "add", "plain", "--path", host, "mac_streams=false")
+        connect(logon(1), "plain").put("odd:AFP_AfpInfo", INFO + b"more")
+        windows = connect(logon(1), "files")
+        equal((windows.get("odd:AFP_AfpInfo"), status(mac.open, "odd:AFP_AfpInfo")), (INFO + b"more", NOT_FOUND))
 
     def time_machine() -> None:
         def granted(client: Client) -> int:
@@ -146,6 +158,7 @@ def check_the_requests_of_a_mac() -> None:
         cluster.add_share("Mum & Dad", "time_machine=true", "size=1GB")
         backup, (_, volume) = mount("Mum & Dad", 3)
         equal((capabilities, volume, granted(mac), granted(backup)), ((0x17, 0), FULL_SYNC, 300_000, 960_000))
+        (cluster.root / "Mum & Dad/odd.sparsebundle/Info.plist").mkdir(parents=True)
         equal(size_and_free(backup), (10**9 // 1024 * 1024,) * 2)
         announced = ElementTree.fromstring(cluster.do("share", "avahi", "--host", "nas.example.net"))
         equal([text.text for text in announced.iter("txt-record")], ["sys=adVF=0x100", "dk0=adVN=Mum & Dad,adVF=0x82"])
@@ -153,7 +166,7 @@ def check_the_requests_of_a_mac() -> None:
     with Administered() as cluster:
         host = cluster.add_share("files")
         mac, capabilities = mount("files")
-        each(a_listing_has_finders_data, names_of_the_host_open, a_copy_is_whole, chmod_sets_the_mode, time_machine)
+        each(a_listing_has_finders_data, names_of_the_host_open, a_copy_is_whole, chmod_sets_the_mode, other_clients_keep_their_data, time_machine)
 
 
 def check_all_nodes_begin_at_one_moment() -> None:
@@ -164,6 +177,7 @@ def check_all_nodes_begin_at_one_moment() -> None:
         cluster.edit(3, "members =", "rule_level = 10\nmembers =")
         cluster.settle()
         equal([answers(node) for node in NODES], [False] * 3)
+        connect(logon(1), "share").put("file:AFP_AfpInfo", b"as an older node stores it")
         has(cluster.tenure("share", "add", "backups", "--path", "/srv", "time_machine=true").stderr, "needs rule level 11")
         cluster.edit(3, "rule_level = 10", "")
         with cluster.fault("stop", 3):

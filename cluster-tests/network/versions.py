@@ -152,20 +152,27 @@ def check_previous_versions() -> None:
             (pool / path).parent.mkdir(parents=True)
             (pool / path).write_text(text)
         (pool / ".snapshots/7/info.xml").write_text("<snapshot>\n  <num>7</num>\n  <date>2014-01-02 03:04:05</date>\n</snapshot>\n")
+        (pool / ".snapshots/8/info.xml").mkdir(parents=True)
+        os.utime(pool / ".snapshots/8", (0, 10**9))
         os.utime(pool / "copies/data.0", (0, 1446320430))
         (pool / "data").mkdir()
         cluster.do("share", "add", "data", "--path", pool / "data", f"snapshots={pool}/.snapshots")
         data = connect(logon(3), "data")
-        equal((labels(data), old(data, "file", OLDER)), ([OLDER], b"snapper"))
+        equal((labels(data)[0], old(data, "file", OLDER)), (OLDER, b"snapper"))
         cluster.do("share", "set", "data", f"snapshots={pool}/copies/data.*")
         equal((labels(data), old(data, "file")), ([LABEL], b"copy"))
 
     def wrong_keys_are_refused() -> None:
+        (cluster.root / "link").symlink_to(host / ".snapshots")
+        (cluster.root / "staff/pay").mkdir(parents=True)
+        cluster.do("share", "add", "pay", "--path", cluster.root / "staff/pay")
         for why, *keys in (
             ("share_roots", "snapshots=/etc"),
             ("without ..", "snapshots=../other"),
             ("does not exist", "snapshots=missing"),
             ("reach them by name", f"snapshots={cluster.add_share('other')}/old"),
+            ("reach them by name", f"snapshots={cluster.root}/link"),
+            ("reach them by name", f"snapshots={cluster.root}/staff"),
             ("both keys", "snapshot_every=1h"),
             ("10s to 31d", "snapshot_every=1s", "snapshot_keep=1"),
             ("snapshots.create", "snapshot_every=daily", "snapshot_keep=7"),
@@ -226,6 +233,11 @@ def check_the_nodes_take_snapshots() -> None:
         for share, why in (("failing", "no pool"), ("hanging", "was killed")):
             dated(cluster, share)
             cluster.refused(why, "share", "snapshot", share)
+        cluster.do("share", "set", "failing", "snapshot_every=10s", "snapshot_keep=1")
+        ending, snapshots = cluster.json("share", "show", "failing")["id"], cluster.root / "failing/.snapshots"
+        for year in (2020, 2021):
+            (snapshots / f"scheduled-{year}0101T000000Z-{ending}").mkdir()
+        until("a schedule that fails removes what is too many", lambda: len(os.listdir(snapshots)) == 1)
         until("the command's child has ended too", lambda: "sleep 600" not in run("ps", "-eo", "args"))
 
     def a_schedule_outlives_its_leader() -> None:

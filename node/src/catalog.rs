@@ -24,7 +24,7 @@ pub(crate) use keys::{Kind, Type};
 pub(crate) use nesting::folder_of;
 pub(crate) use record::Record;
 pub(crate) use shares::{address_of, overlap, server_rules, share_record, share_spec};
-pub(crate) use snapshots::{Schedule, needs_macs_level, snapshot_folder};
+pub(crate) use snapshots::{Schedule, meets, needs_macs_level, snapshot_folder};
 pub(crate) use values::{dialect, from_hex, hex, network};
 
 /// Why a change was refused, as a sentence for operators. It never has a secret.

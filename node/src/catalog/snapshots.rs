@@ -1,5 +1,6 @@
 //! The keys of a share for snapshots, its size and Macs.
 
+use std::path::Path;
 use std::time::Duration;
 
 use smb::ShareSpec;
@@ -27,6 +28,11 @@ impl Schedule {
 /// The share's folder of snapshots, if it names one.
 pub(crate) fn snapshot_folder(share: &Record) -> Option<Result<SnapshotFolder, &'static str>> {
     Some(SnapshotFolder::parse(share.text("snapshots")?, &folder_of(share)?))
+}
+
+/// True if the snapshots, whose folder is at `path`, lie in a share or have it in them.
+pub(crate) fn meets(folder: &SnapshotFolder, path: &Path, share: &Path) -> bool {
+    path.starts_with(share) || share.strip_prefix(path).is_ok_and(|below| folder.has(below))
 }
 
 /// A key of the share that nodes below [`lease::MACS_SINCE`] would ignore.
@@ -66,10 +72,10 @@ impl Draft {
             let wrong = |example| Refusal::Invalid(format!("{share}: snapshots cannot be {}: write {example}", quoted(text)));
             let Some(folder) = snapshot_folder(share).transpose().map_err(wrong)? else { continue };
             if let Some((_, other)) =
-                volumes.iter().find(|(path, other)| other.name != share.name && folder.path().starts_with(path))
+                volumes.iter().find(|(path, other)| other.name != share.name && meets(&folder, folder.path(), path))
             {
                 return Err(Refusal::Conflict(format!(
-                    "the snapshots of {share} would lie in {other}, whose clients could reach them by name"
+                    "the snapshots of {share} would overlap {other}, whose clients could reach them by name"
                 )));
             }
         }

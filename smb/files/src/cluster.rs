@@ -17,6 +17,11 @@ pub trait Cluster: Debug + Send + Sync {
     /// True if every node reads stored ids and large access lists.
     fn is_upgraded(&self) -> bool;
 
+    /// True if every node gives the streams of Macs their special rules.
+    fn serves_macs(&self) -> bool {
+        true
+    }
+
     /// True if every node takes the cluster's locks, so that no `flock` is needed beside them.
     fn locks_suffice(&self) -> bool {
         false

@@ -67,6 +67,16 @@ pub(super) fn read(directory: impl AsFd, name: &str) -> Result<Option<Vec<u8>>> 
     Ok(Some(bytes))
 }
 
+/// The text of a small file that another program has written. It is empty unless the name is that of a regular file.
+pub(super) fn text_of(directory: impl AsFd, name: &str) -> Result<String> {
+    let is_file = match rustix::fs::statat(&directory, name, AtFlags::SYMLINK_NOFOLLOW) {
+        Err(Errno::NOENT) => false,
+        facts => rustix::fs::FileType::from_raw_mode(facts?.st_mode).is_file(),
+    };
+    let bytes = if is_file { read(directory, name)? } else { None };
+    Ok(String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned())
+}
+
 /// Puts a small file there as a whole, in place of one of that name: whoever reads sees the old or the new.
 pub(super) fn replace(directory: impl AsFd, name: &str, bytes: &[u8], synced: bool) -> Result<()> {
     let temporary = unused_name();

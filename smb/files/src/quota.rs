@@ -70,8 +70,7 @@ impl Handle {
 }
 
 fn bytes_of_bundle(bundle: impl AsFd) -> Result<u64> {
-    let list = hidden::read(&bundle, "Info.plist")?.unwrap_or_default();
-    let list = String::from_utf8_lossy(&list);
+    let list = hidden::text_of(&bundle, "Info.plist")?;
     let band = list.split_once("<key>band-size</key>").and_then(|(_, rest)| rest.split_once("<integer>")?.1.split_once('<'));
     let band_bytes: u64 = band.and_then(|(digits, _)| digits.trim().parse().ok()).unwrap_or_default();
     let mut bands = 0;

@@ -21,6 +21,7 @@ use super::error::{Error, Result};
 use super::mount_table::{FileSystem, mounts_of};
 use super::name::Name;
 use super::path::SmbPath;
+use super::record::Records;
 use super::volume::{Volume, open_root};
 
 /// How long a list of snapshots serves for opens. Explorer opens a file once in each of them.
@@ -126,6 +127,9 @@ impl Volume {
 
     /// The times of the snapshots that may have this path, newest first. CephFS also has snapshots of single folders.
     pub fn snapshot_times(&self, path: &SmbPath, resolve: Resolve<'_>) -> Result<Vec<i64>> {
+        if !self.snapshots_keep_rights() {
+            return Ok(Vec::new());
+        }
         let mut times: Vec<i64> = self.snapshots(resolve)?.iter().map(|snapshot| snapshot.seconds).collect();
         if let Some((_, folder)) = self.ceph_folders_toward(path)?.pop() {
             times.extend(list(&self.ceph_snapshots_of(&folder)?, None)?.iter().map(|snapshot| snapshot.seconds));
@@ -133,6 +137,11 @@ impl Volume {
         times.sort_unstable_by(|one, other| other.cmp(one));
         times.dedup();
         Ok(times)
+    }
+
+    /// False if the access lists are not stored with the files. Everybody could read an old file then.
+    fn snapshots_keep_rights(&self) -> bool {
+        self.is_unix() || matches!(self.records(), Records::Xattrs)
     }
 
     /// The folders below the root on the way to a path, each with its depth, if they can have snapshots of their own.
@@ -153,6 +162,9 @@ impl Volume {
 
     /// The snapshot of this second that may have the path, and the names from the root to the folder that it is a snapshot of.
     pub fn version(&self, seconds: i64, path: &SmbPath, resolve: Resolve<'_>) -> Result<(Volume, Vec<Name>)> {
+        if !self.snapshots_keep_rights() {
+            return Err(Error::NotFound);
+        }
         let find = |all: &[Snapshot]| all.iter().find(|snapshot| snapshot.seconds == seconds).cloned();
         let listed = self.snapshot_state().listed.lock().clone().filter(|(since, _)| since.elapsed() < LISTED_FOR);
         let known = listed.and_then(|(_, all)| find(&all));
@@ -198,6 +210,7 @@ fn list(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<Vec<Snapshot
         match named.map_or_else(|| of_ceph(folder, name), |named| named.snapshot(folder, name)) {
             // It was removed meanwhile.
             Err(Error::NotFound) => {}
+            Err(Error::AccessDenied) => tracing::warn!(?name, "the node's user may not read a snapshot, so clients do not see it"),
             snapshot => all.extend(snapshot?),
         }
     }

@@ -255,6 +255,11 @@ impl Volume {
         self.cluster().is_none_or(Cluster::is_upgraded)
     }
 
+    /// See [`Cluster::serves_macs`].
+    pub fn all_nodes_serve_macs(&self) -> bool {
+        self.cluster().is_none_or(Cluster::serves_macs)
+    }
+
     pub(super) fn path_bytes_max(&self) -> usize {
         self.cluster().map_or(PATH_BYTES_MAX, Cluster::path_bytes_max)
     }

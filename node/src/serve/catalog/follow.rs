@@ -64,7 +64,7 @@ impl ShareSource for Source {
     }
 
     fn snapshot_folder(&self, path: &Path) -> Result<PathBuf, String> {
-        self.0.allowed_folder(path)
+        self.0.allowed_snapshots(path)
     }
 }
 

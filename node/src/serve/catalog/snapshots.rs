@@ -2,7 +2,7 @@
 
 mod command;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use smb::{LateClient, Snapshotting};
 use tonic::Status;
 
 use super::CatalogNode;
-use crate::catalog::{Kind, Record, Schedule, folder_of, quoted, snapshot_folder};
+use crate::catalog::{Kind, Record, Schedule, folder_of, meets, quoted, snapshot_folder};
 
 /// How long a member may take to finish the writes under way, and to take a snapshot with the longest time limit of a command.
 const WRITES_WITHIN: Duration = Duration::from_secs(4);
@@ -33,9 +33,15 @@ impl CatalogNode {
         let folder = snapshot_folder(share).transpose()?;
         if let Some(folder) = &folder {
             // An imported share may lie outside the roots.
-            let real =
-                if folder.path().starts_with(path) { Ok(folder.path().to_owned()) } else { self.allowed_folder(folder.path()) };
-            if !real.map_err(|why| format!("for snapshots, {why}"))?.is_dir() {
+            let mut real = folder.path().to_owned();
+            if !real.starts_with(path) {
+                real = self.allowed_folder(&real).map_err(|why| format!("for snapshots, {why}"))?;
+                let own = path.canonicalize().is_ok_and(|own| meets(folder, &real, &own));
+                if own || self.has_share(|other| meets(folder, &real, other)) {
+                    return Err(behind_link(&real));
+                }
+            }
+            if !real.is_dir() {
                 return Err(format!("its folder of snapshots {} does not exist", folder.path().display()));
             }
         }
@@ -49,6 +55,18 @@ impl CatalogNode {
             }
             (Some(_) | None, _) => Ok(()),
         }
+    }
+
+    /// The path without symbolic links of a folder of snapshots outside its share, if clients may get versions from it. It blocks.
+    pub(super) fn allowed_snapshots(&self, path: &Path) -> Result<PathBuf, String> {
+        let real = self.allowed_folder(path)?;
+        if self.has_share(|share| real.starts_with(share)) { Err(behind_link(&real)) } else { Ok(real) }
+    }
+
+    /// True if this node serves a share whose folder, without symbolic links, passes the test.
+    fn has_share(&self, test: impl Fn(&Path) -> bool) -> bool {
+        let found: Vec<u64> = self.real_paths.lock().iter().filter(|(_, path)| test(path)).map(|(id, _)| *id).collect();
+        self.front.as_ref().is_some_and(|front| found.iter().any(|id| front.shares.with_id(*id).is_some()))
     }
 
     /// The shares of the catalog and of the node's file.
@@ -105,7 +123,8 @@ impl CatalogNode {
         let late = served.write_back().await?.into_iter().take(LATE_MAX).map(late_client).collect();
         let mut warnings = self.await_all_writes(request.share).await;
         // Clients tell snapshots apart by their second.
-        if served.list().await?.iter().any(|snapshot| snapshot.seconds == Utc::now().timestamp()) {
+        let before = served.list().await?;
+        if before.iter().any(|snapshot| snapshot.seconds == Utc::now().timestamp()) {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
         let is_scheduled = request.interval != 0;
@@ -118,31 +137,37 @@ impl CatalogNode {
             command::run(words, [name, &share.name, &path.to_string_lossy()], commands.map(|own| own.timeout.0).unwrap_or_default())
                 .await
         };
-        let made = match commands {
-            Some(commands) => run(&commands.create, &name).await,
-            None => served.take_of_ceph(name.clone()).await,
-        };
-        if let Err(why) = made {
-            return Err(if is_scheduled {
-                self.claim_interval(request, false).await.err().map_or(why.clone(), |more| format!("{why}; {more}"))
-            } else {
-                why
-            });
-        }
-        let all = served.list().await.inspect_err(|why| warnings.push(format!("the node cannot list the snapshots: {why}")));
-        let names: Vec<String> =
-            all.iter().flat_map(|all| all.iter()).map(|snapshot| snapshot.name.to_string_lossy().into_owned()).collect();
-        if !names.iter().any(|other| other.contains(&name)) {
-            warnings
-                .push("clients do not see the snapshot: the share's key snapshots has to name the folder that has it".to_owned());
-        } else if let Some(schedule) = Schedule::of(share).filter(|_| is_scheduled) {
-            for old in outdated(&names, request.share, schedule.keep) {
+        let schedule = Schedule::of(share).filter(|_| is_scheduled);
+        let prune = async |names: &[String]| {
+            let mut warnings = Vec::new();
+            for old in schedule.map(|schedule| outdated(names, request.share, schedule.keep)).unwrap_or_default() {
                 let removed = match commands {
                     Some(commands) => run(&commands.remove, old).await,
                     None => served.remove_of_ceph(old.to_owned()).await,
                 };
                 warnings.extend(removed.err().map(|why| format!("the old snapshot {old} stays: {why}")));
             }
+            warnings
+        };
+        let made = match commands {
+            Some(commands) => run(&commands.create, &name).await,
+            None => served.take_of_ceph(name.clone()).await,
+        };
+        if let Err(why) = made {
+            // A lower number to keep has to make room also on storage that takes no more snapshots.
+            let mut whys = [vec![why], prune(&names_of(&before)).await].concat();
+            if is_scheduled {
+                whys.extend(self.claim_interval(request, false).await.err());
+            }
+            return Err(whys.join("; "));
+        }
+        let all = served.list().await.inspect_err(|why| warnings.push(format!("the node cannot list the snapshots: {why}")));
+        let names = names_of(&all.unwrap_or_default());
+        if names.iter().any(|other| other.contains(&name)) {
+            warnings.extend(prune(&names).await);
+        } else {
+            warnings
+                .push("clients do not see the snapshot: the share's key snapshots has to name the folder that has it".to_owned());
         }
         Ok(pb::TakeSnapshotResponse { name, share: share.name.clone(), node: self.config.node.to_string(), late, warnings })
     }
@@ -169,6 +194,17 @@ impl CatalogNode {
         };
         join_all(members.into_iter().map(ask)).await.into_iter().flatten().collect()
     }
+}
+
+fn behind_link(real: &Path) -> String {
+    format!(
+        "its snapshots in {} overlap a share, whose clients could reach them by name: write paths without symbolic links",
+        real.display()
+    )
+}
+
+fn names_of(all: &[smb::files::Snapshot]) -> Vec<String> {
+    all.iter().map(|snapshot| snapshot.name.to_string_lossy().into_owned()).collect()
 }
 
 fn late_client(LateClient { first, files, .. }: LateClient) -> pb::LateClient {

@@ -52,12 +52,25 @@ impl SnapshotFolder {
         if in_share.as_ref().is_some_and(|path| path.starts_with(hidden::HIDDEN)) {
             return Err("a folder outside .tenure, such as .snapshots");
         }
+        // Clients would see any other name as a short one, which the node does not hide.
+        if in_share.iter().filter_map(|path| path.iter().next()).any(|first| Name::file(&first.to_string_lossy()).is_err()) {
+            return Err("a name that Windows allows, such as .snapshots");
+        }
         Ok(SnapshotFolder { path, in_share, pattern, inside })
     }
 
     /// The folder's own path.
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// True if this path, from the folder on, lies in one of the snapshots.
+    pub fn has(&self, below: &Path) -> bool {
+        below.iter().next().is_none_or(|first| self.counts(&first.to_string_lossy()))
+    }
+
+    fn counts(&self, entry: &str) -> bool {
+        !entry.starts_with('.') && self.pattern.as_ref().is_none_or(|pattern| pattern.matches(entry))
     }
 
     pub(super) fn hides(&self, name: &Name) -> bool {
@@ -74,7 +87,7 @@ impl SnapshotFolder {
     /// The snapshot that an entry of the folder is. Its time is in its name, in Snapper's file, or else that of its last change.
     pub(super) fn snapshot(&self, folder: &OwnedFd, name: &OsStr) -> Result<Option<Snapshot>> {
         let text = name.to_string_lossy();
-        if text.starts_with('.') || self.pattern.as_ref().is_some_and(|pattern| !pattern.matches(&text)) {
+        if !self.counts(&text) {
             return Ok(None);
         }
         let mut inside = self.inside.clone();
@@ -96,10 +109,9 @@ fn of_snapper(folder: &OwnedFd, name: &str) -> Result<Option<i64>> {
         return Ok(None);
     }
     let info = match open_below(folder, Path::new(name)) {
-        Err(Error::NotDirectory) => None,
-        numbered => hidden::read(numbered?, "info.xml")?,
+        Err(Error::NotDirectory) => return Ok(None),
+        numbered => hidden::text_of(numbered?, "info.xml")?,
     };
-    let info = String::from_utf8_lossy(info.as_deref().unwrap_or_default());
     Ok(info.split_once("<date>").and_then(|(_, date)| time::in_name(&format!("UTC {}", date.get(..19)?))))
 }
 
@@ -122,7 +134,7 @@ mod tests {
             let parsed = parse(text).expect(text);
             assert_eq!((parsed.path(), &*parsed.inside), (Path::new(folder), Path::new(inside)), "{text}");
         }
-        for text in [".", "/tank", "*", "/tank/*/projects", "../copies", "/pool/*/*", ".tenure/streams"] {
+        for text in [".", "/tank", "*", "/tank/*/projects", "../copies", "/pool/*/*", ".tenure/streams", "snap:s"] {
             assert!(parse(text).is_err(), "{text}");
         }
     }

@@ -25,11 +25,11 @@ pub(super) async fn open_stream(caller: &mut Caller<'_>, share: &Arc<Share>, mut
         let (volume, path) = (share.volume.clone(), wanted.path.clone());
         // The open that follows reports any error.
         let size = caller.run(share, Cost::Short, move || Ok(volume.open_existing(&path)?.stat()?.size)).await;
-        wanted.disposition = if size.is_ok_and(|size| kind.is_absent(size)) { CreateDisposition::OpenIf } else { asked };
+        wanted.disposition = if size.is_ok_and(|size| kind.is_absent(is_mac, size)) { CreateDisposition::OpenIf } else { asked };
     }
     // The size counts only after the open, which has made other clients write back their caches.
     let mut created = share.open_file(caller, wanted).await?;
-    if created.action == CreateAction::Opened && kind.is_absent(created.stat.size) {
+    if created.action == CreateAction::Opened && kind.is_absent(is_mac, created.stat.size) {
         if asked == CreateDisposition::Open {
             return created.open.release(caller).await.and(Err(FileError::NotFound.into()));
         }

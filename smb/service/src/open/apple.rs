@@ -31,12 +31,13 @@ impl AppleStream {
     pub(crate) fn of(share: &Share, is_mac: bool, name: &Name) -> Option<AppleStream> {
         let named =
             [(INFO_STREAM, AppleStream::Info), (FORK_STREAM, AppleStream::Fork)].into_iter().find(|(own, _)| name.same(own));
-        named.map(|(_, kind)| kind).or(is_mac.then_some(AppleStream::Other)).filter(|_| share.config().mac_streams)
+        let applies = || share.config().mac_streams && (is_mac || share.live().volume.all_nodes_serve_macs());
+        named.map(|(_, kind)| kind).or(is_mac.then_some(AppleStream::Other)).filter(|_| applies())
     }
 
-    /// True if a stream with this size on the disk does not exist for the client.
-    pub(crate) fn is_absent(self, size: u64) -> bool {
-        if self == AppleStream::Info { size != INFO_BYTES as u64 } else { size == 0 }
+    /// True if a stream with this size on the disk does not exist for the client. Only Macs cannot read Finder info of a wrong length.
+    pub(crate) fn is_absent(self, is_mac: bool, size: u64) -> bool {
+        size == 0 || is_mac && self == AppleStream::Info && size != INFO_BYTES as u64
     }
 }
 
@@ -59,19 +60,25 @@ impl Open {
 
     /// True if this is a stream that does not exist for the client at this size.
     pub(crate) fn counts_as_absent(&self, is_mac: bool, size: u64) -> bool {
-        self.apple_stream(is_mac).is_some_and(|kind| kind.is_absent(size))
+        self.apple_stream(is_mac).is_some_and(|kind| kind.is_absent(is_mac, size))
     }
 
-    /// The attributes as the client sees them. Finder info always has its full length.
+    /// The attributes as the client sees them. Empty Finder info has its full length.
     pub(crate) fn shown_stat(&self, stat: Stat) -> Stat {
-        if self.is_finder_info() { Stat { size: INFO_BYTES as u64, ..stat } } else { stat }
+        if stat.size == 0 && self.is_finder_info() { Stat { size: INFO_BYTES as u64, ..stat } } else { stat }
     }
 
     /// Reads Finder info. A Mac's server reads it from the start, for any offset up to its end.
     pub(super) async fn read_info(&self, caller: &mut Caller<'_>, offset: u64, length: usize) -> Result<Vec<u8>> {
         let (stored, _) = self.read_data(caller, 0, INFO_BYTES + 1, Vec::new).await?;
-        let mut info = if stored.len() == INFO_BYTES { stored } else { blank_info().into() };
-        info.truncate(if offset > INFO_BYTES as u64 { 0 } else { length });
+        let is_absent = AppleStream::Info.is_absent(caller.waiter.is_mac(), stored.len() as u64);
+        if !is_absent && stored.len() != INFO_BYTES {
+            return Ok(self.read_data(caller, offset, length, Vec::new).await?.0);
+        }
+        let mut info = if is_absent { blank_info().into() } else { stored };
+        // A program that reads until the end of the stream must not get it twice.
+        let is_past_end = offset > INFO_BYTES as u64 || offset == INFO_BYTES as u64 && length > 1;
+        info.truncate(if is_past_end { 0 } else { length });
         Ok(info)
     }
 

@@ -63,10 +63,16 @@ impl Open {
 
     /// Copies a whole file into this one, with its streams and times, as a Mac asks for. Returns the bytes of its data.
     pub async fn copy_whole(&self, caller: &mut Caller<'_>, source: &Open) -> Result<u64> {
-        let bytes = self.copy_data(caller, source).await?;
         if self.is_stream() || source.is_stream() {
-            return Ok(bytes);
+            return self.copy_data(caller, source).await;
         }
+        let has_modes = self.has_mac_modes(caller) && self.share.volume.is_unix() && source.share.volume.is_unix();
+        let mode = if has_modes { Some(source.mode(caller).await? & 0o777) } else { None };
+        // The copy of a private file is never open to others. Its owner still has to write its streams.
+        if let Some(mode) = mode {
+            self.set_mac_mode(caller, mode | 0o600).await?;
+        }
+        let bytes = self.copy_data(caller, source).await?;
         for name in source.details(caller, true, false).await?.streams.into_iter().filter_map(|stream| stream.name) {
             let from = source.open_stream(caller, &name, AccessMask::READ_DATA, CreateDisposition::Open).await?;
             let copied = match self.open_stream(caller, &name, AccessMask::WRITE_DATA, CreateDisposition::OverwriteIf).await {
@@ -79,6 +85,9 @@ impl Open {
             let Stat { created, written, .. } = source.stat(caller).await?;
             self.set_attributes(caller, None, Times { created: Some(created), written: Some(written), ..Times::default() }, None)
                 .await?;
+        }
+        if let Some(mode) = mode {
+            self.set_mac_mode(caller, mode).await?;
         }
         Ok(bytes)
     }

@@ -40,7 +40,7 @@ impl Open {
         });
         let (mut details, is_mac) = (details.await?, caller.waiter.is_mac());
         let kind = |stream: &StreamInfo| AppleStream::of(&self.share, is_mac, stream.name.as_ref()?);
-        details.streams.retain(|stream| !kind(stream).is_some_and(|kind| kind.is_absent(stream.size)));
+        details.streams.retain(|stream| !kind(stream).is_some_and(|kind| kind.is_absent(is_mac, stream.size)));
         Ok(Details { stat: self.shown_stat(details.stat), ..details })
     }
 }

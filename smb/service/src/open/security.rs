@@ -37,16 +37,18 @@ impl Open {
         Ok(self.run(caller, Cost::Long, read).await?.encode(parts))
     }
 
-    fn has_mac_modes(&self, caller: &Caller<'_>) -> bool {
+    pub(super) fn has_mac_modes(&self, caller: &Caller<'_>) -> bool {
         caller.waiter.is_mac() && self.share.config().mac_modes
     }
 
-    /// Carries out a Mac's chmod. False if the file has this mode already: the Mac then means the other entries, with which it always sends the mode.
-    async fn set_mac_mode(&self, caller: &mut Caller<'_>, mode: u32) -> Result<bool> {
-        let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
-        let of_share = Arc::clone(&share);
-        let (.., before) =
-            self.run(caller, Cost::Long, move |handle| of_share.owners_and_mode(handle, &handle.above_now()?)).await?;
+    pub(super) async fn mode(&self, caller: &mut Caller<'_>) -> Result<u32> {
+        let share = Arc::clone(&self.share);
+        Ok(self.run(caller, Cost::Long, move |handle| share.owners_and_mode(handle, &handle.above_now()?)).await?.2)
+    }
+
+    /// Carries out a Mac's chmod. False if the file has this mode already.
+    pub(super) async fn set_mac_mode(&self, caller: &mut Caller<'_>, mode: u32) -> Result<bool> {
+        let (share, token, before) = (Arc::clone(&self.share), Arc::clone(&caller.token), self.mode(caller).await?);
         if before & 0o777 == mode {
             return Ok(false);
         }
@@ -68,12 +70,18 @@ impl Open {
         needed.set(AccessMask::ACCESS_SYSTEM_SECURITY, parts.contains(SecurityInformation::SACL));
         self.require(needed)?;
         let mut new = Descriptor::asked(descriptor).ok_or(Error::InvalidDescriptor)?;
-        if self.has_mac_modes(caller)
-            && let Some(mode) = new.take_mode_entries().filter(|_| parts.contains(SecurityInformation::DACL))
-            && Box::pin(self.set_mac_mode(caller, mode)).await?
-        {
+        let mode = (caller.waiter.is_mac() && parts.contains(SecurityInformation::DACL)).then(|| new.take_mode_entries()).flatten();
+        let Some(mode) = mode else { return self.set_descriptor(caller, parts, new).await };
+        // A Mac sends the mode with every list. With a chmod it sends only the entries that it understands, which may be none.
+        let has_modes = self.has_mac_modes(caller);
+        if has_modes && Box::pin(self.set_mac_mode(caller, mode)).await? || !new.has_entries() {
             return Ok(());
         }
+        Box::pin(self.set_descriptor(caller, parts, new)).await?;
+        if has_modes { Box::pin(self.set_mac_mode(caller, mode)).await.map(drop) } else { Ok(()) }
+    }
+
+    async fn set_descriptor(&self, caller: &mut Caller<'_>, parts: SecurityInformation, new: Descriptor) -> Result<()> {
         if self.share.volume.is_unix() {
             return Box::pin(self.set_unix_rights(caller, parts, new)).await;
         }

@@ -21,6 +21,10 @@ impl Descriptor {
         self
     }
 
+    pub(crate) fn has_entries(&self) -> bool {
+        entries(&self.list).next().is_some()
+    }
+
     /// Removes all such entries, and returns the mode if one of them had it.
     pub(crate) fn take_mode_entries(&mut self) -> Option<u32> {
         let is_one = |entry: &Entry<'_>| entry.sid.starts_with(&PREFIX);

@@ -78,6 +78,10 @@ impl Cluster for NodeCluster {
         lease::limits::path_bytes_max(self.near.rule_level())
     }
 
+    fn serves_macs(&self) -> bool {
+        self.near.rule_level() >= lease::MACS_SINCE
+    }
+
     fn is_upgraded(&self) -> bool {
         // The leader of a new cluster raises the rules only after some seconds. A restored share has to keep its ids before that.
         let all_take_part = || {

@@ -149,7 +149,9 @@ fn check_errors(plan: &Plan, exchanges: &[Exchange], begun: usize) {
         // The storage reports such an error only if the client's last write has reached it.
         Fault::Late | Fault::LateAndFull if earlier.last().is_some_and(|write| write.answer == Answer::Done) => {
             // The program of an NFS client would never learn of an error that only a READ or GETATTR has reported.
-            let counts = |request: &Request| !plan.nfs[plan.victim] || !matches!(request, Request::Read | Request::Size);
+            // It need not if each write was synced before its answer, because then none can be lost.
+            let needs_commit = plan.nfs[plan.victim] && !plan.share.syncs_each_write;
+            let counts = |request: &Request| !needs_commit || !matches!(request, Request::Read | Request::Size);
             assert!(
                 through_file.iter().any(|exchange| has_failed(exchange) && counts(&exchange.request)),
                 "{WRONG}no answer has the error that the storage has reported at a {call:?}"
