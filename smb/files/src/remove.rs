@@ -88,19 +88,18 @@ impl Volume {
         self.forget_attributes(id);
         // The mount may not know yet that the file has lost a link.
         self.note_change(id, |facts| facts.refreshed = Cache::Coherent);
-        let is_gone = self.bury(file);
-        if is_gone == Ok(true) {
-            self.forget_place(id);
-        }
-        match is_gone {
+        let tidy = move |volume: &Volume| {
+            volume.forget_place(id);
+            volume.remove_belongings(id).unwrap_or_else(|error| warn_of_leftovers(id, error));
+        };
+        match self.bury(file) {
             Ok(false) => {}
-            // Looking for streams takes several round trips, for which the client need not wait.
+            // That takes several round trips, for which the client need not wait.
             Ok(true) if self.mount().is_remote() => {
                 let volume = self.clone();
-                self.threads()
-                    .run_beside(move || volume.remove_belongings(id).unwrap_or_else(|error| warn_of_leftovers(id, error)));
+                self.threads().run_beside(move || tidy(&volume));
             }
-            Ok(true) => self.remove_belongings(id).unwrap_or_else(|error| warn_of_leftovers(id, error)),
+            Ok(true) => tidy(self),
             Err(error) => warn_of_leftovers(id, error),
         }
     }
