@@ -4,11 +4,12 @@ import os
 import struct
 from functools import partial
 
-from administered import connect, logon
+from administered import WORKS, connect, logon, smbclient
 from exported import Mounted, booted, each
 from harness import mounts
 from harness.client import OK, READ, Client, status
 from harness.host import equal, until
+from machines import NODES
 from versions import cached_writes_are_in_it, labels, old, pass_smbtorture
 
 
@@ -22,6 +23,8 @@ def check_snapshots_and_quotas() -> None:
     def share(name: str, *keys: str) -> Client:
         (points[0] / name).mkdir()
         cluster.do("share", "add", name, "--path", cluster.root / name, *keys)
+        # The command only warns of a node that takes long to open the share.
+        until("all nodes serve the share", lambda: all(WORKS in smbclient(name, node=node) for node in NODES))
         return connect(logon(2), name)
 
     def they_need_no_setting() -> None:
