@@ -61,7 +61,7 @@ pub const DEMANDED: &[Mark] = &[
     "writes asked about when they were done",
 ];
 
-/// The same for a run with NFS clients.
+/// The marks that runs with NFS clients have to reach.
 pub const DEMANDED_OF_NFS: &[Mark] = &[
     "lasting opens taken over",
     "lasting opens expired",

@@ -34,7 +34,7 @@ impl Volume {
         self.walk(names, true, |_| Ok(()))
     }
 
-    /// The same with the security descriptors on the way.
+    /// Opens the directory at the end of these names, and reads the security descriptors on the way.
     pub(crate) fn described_directory(&self, names: &[Name], follow: bool) -> Result<(Directory, Vec<Name>)> {
         self.walk(names, follow, |here| {
             let descriptor = self.descriptor(&*here, here.id, Kind::Directory)?;

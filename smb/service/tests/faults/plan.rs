@@ -31,7 +31,7 @@ impl Fault {
         [Fault::Hang, Fault::Fail, Fault::Full, Fault::Kill, Fault::Pause, Fault::Late, Fault::LateAndFull];
 }
 
-/// What the rounds of `cargo test` have to see, each at least once.
+/// An event that the rounds of `cargo test` have to reach at least once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Sight {
     Fault(Fault),
