@@ -13,6 +13,7 @@ mod operate;
 mod query;
 mod read;
 mod rename;
+mod rename_stream;
 mod security;
 mod size;
 mod write;

@@ -1,11 +1,11 @@
-//! Gives a file or a stream another name, or one more (MS-FSA 2.1.5.15.12, 2.1.5.15.7).
+//! Gives a file another name, or one more (MS-FSA 2.1.5.15.12, 2.1.5.15.7).
 
 use std::sync::Arc;
 use std::time::Instant;
 
 use lease::{FileId, FileKey, Folder, Operation};
 use smb_files::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmpty};
-use smb_files::{self as files, Attributes, Handle, Kind, Name, SmbPath};
+use smb_files::{self as files, Attributes, Handle, Kind, SmbPath};
 use smb_logon::Token;
 
 use super::Open;
@@ -86,22 +86,6 @@ impl Open {
         let is_own = caller.waiter.is_mac() && spelled.seen_from(self.handle.path().names()).is_some_and(|rest| rest.is_root());
         let respelled = spelled.parent().zip(name).filter(|_| is_own && spelled.stream().is_none());
         Ok(respelled.map_or(spelled, |(folder, name)| folder.join(&name)))
-    }
-
-    /// Gives the stream another name in its file. With `replace`, a stream of that name loses it, and its opens go on without one.
-    pub async fn rename_stream(&self, caller: &mut Caller<'_>, name: Name, replace: bool) -> Result<()> {
-        caller.audit_open(self, "rename", None);
-        self.require(AccessMask::DELETE)?;
-        let rename = move |handle: &Handle| {
-            let old = handle.path();
-            handle.rename_stream(&name, replace)?;
-            handle.note_names_changed();
-            Ok((old, handle.path()))
-        };
-        // In the directory nothing has another name. The table goes by what the stream is, and need not know what it is called.
-        let (old, new) = self.change(caller, (&Operation::SetAttributes, Cost::Long), rename).await?;
-        self.share.changes.tell(&Event::stream_renamed(old, new));
-        Ok(())
     }
 
     /// Fails unless the file may get one more name.
