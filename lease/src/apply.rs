@@ -56,6 +56,7 @@ use crate::effect::Effect;
 use crate::id::{FileKey, RequestId, SessionId};
 use crate::mutation::Mutation;
 use crate::state::{Answer, State};
+use crate::vocabulary::Decoded;
 
 pub(crate) use breaks::{told_breaking, told_notice};
 #[cfg(test)]
@@ -99,7 +100,7 @@ impl State {
         step.state.meta_mut().now = now;
         step.expire();
         match (&entry.request, &entry.command) {
-            (Some(request), command) => step.request(request, command),
+            (Some(request), command) => step.request(request, Decoded::new(command, step.state.rule_level())),
             (None, Command::Configure(settings)) => step.state.configure_below_catalog(settings.clone()),
             (None, Command::RaiseRules { level }) => step.state.raise_rules(*level),
             (None, Command::BreakLease { client, key, into }) => step.break_lease(*client, *key, *into),
@@ -113,7 +114,16 @@ impl State {
 
 impl Step<'_> {
     /// Carries out a request that is carried out for the first time. Without an answer it is parked, or answered already.
-    fn carry_out(&mut self, id: RequestId, command: &Command) -> Option<Answer> {
+    fn carry_out(&mut self, id: RequestId, request: Decoded<'_>) -> Option<Answer> {
+        match request {
+            Decoded::Open(open) => self.open(id, open),
+            Decoded::RequestPromise(subject) => Some(self.promise(id, subject)),
+            Decoded::RecallFolders(volume) => self.recall_folders(id, volume),
+            Decoded::Plain(command) => self.carry_out_plain(id, command),
+        }
+    }
+
+    fn carry_out_plain(&mut self, id: RequestId, command: &Command) -> Option<Answer> {
         match command {
             Command::DeclineDeletion { .. } | Command::OfferAddresses(_) | Command::ServerDied { .. } | Command::Custody(_)
                 if self.state.rule_level() < command.rule_level() =>
@@ -138,7 +148,7 @@ impl Step<'_> {
             }
             Command::EndSession { session } => Some(self.end_session(id, *session)),
             Command::Disconnect { connection } => Some(Ok(self.disconnect(id, *connection))),
-            Command::Open(open) => self.open(id, open),
+            Command::Open(_) => unreachable!("an open is decoded with its features"),
             Command::Reconnect(asked) => self.reconnect(id, asked),
             Command::MakeResilient { session, open, timeout } => Some(self.make_resilient(id, *session, *open, *timeout)),
             Command::Deleted { file } => Some(Ok(self.deleted(file))),

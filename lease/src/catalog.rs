@@ -12,10 +12,6 @@ use xxhash_rust::xxh3::xxh3_128;
 
 pub use self::change::{CATALOG_CHANGE_BYTES_MAX, CatalogChange, CatalogPiece, CatalogShares};
 pub(crate) use self::change::{Edits, Head, PIECES_MAX};
-use crate::id::ShareId;
-
-/// From this rule level on the table has a catalog, and carries out an [`Order`](crate::Order).
-pub const CATALOG_SINCE: u32 = 9;
 
 /// A key has 8 bits for its kind. The next 10 spread the records of a kind over buckets.
 const KIND_SHIFT: u32 = 120;
@@ -53,18 +49,22 @@ impl CatalogKey {
         CatalogKey(u128::from(number + 1) << BUCKET_SHIFT)
     }
 
-    /// The bucket of the record. Snapshots store it in the group of the share with this id, because [`Group`](crate::Group) takes no new variants.
-    pub(crate) fn bucket(self) -> ShareId {
-        ShareId::new(1 << 63 | u64::try_from(self.0 >> BUCKET_SHIFT).unwrap_or_default())
+    /// The bucket of the record.
+    pub(crate) fn bucket(self) -> BucketId {
+        BucketId(u64::try_from(self.0 >> BUCKET_SHIFT).unwrap_or_default())
     }
 }
+
+/// A set of records of the catalog that a checkpoint writes together.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BucketId(pub(crate) u64);
 
 type Bucket = BTreeMap<CatalogKey, Arc<[u8]>>;
 
 /// The catalog at one moment. A clone costs nothing, and shares the buckets that neither has changed.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Catalog {
-    buckets: Arc<BTreeMap<ShareId, Arc<Bucket>>>,
+    buckets: Arc<BTreeMap<BucketId, Arc<Bucket>>>,
     version: u64,
 }
 
@@ -126,11 +126,11 @@ impl Catalog {
         self.get(CatalogKey::SHARES).and_then(CatalogShares::read).unwrap_or_default()
     }
 
-    pub(crate) fn bucket_ids(&self) -> impl Iterator<Item = ShareId> {
+    pub(crate) fn bucket_ids(&self) -> impl Iterator<Item = BucketId> {
         self.buckets.keys().copied()
     }
 
-    pub(crate) fn bucket(&self, id: ShareId) -> impl Iterator<Item = (CatalogKey, &[u8])> {
+    pub(crate) fn bucket(&self, id: BucketId) -> impl Iterator<Item = (CatalogKey, &[u8])> {
         self.buckets.get(&id).into_iter().flat_map(|bucket| bucket.iter()).map(|(key, value)| (*key, &**value))
     }
 

@@ -13,7 +13,6 @@ mod operation;
 pub use foreign::{ForeignAccess, NfsLock, NfsOwner, NfsUnlock};
 pub use handle::{AppInstance, AppInstanceVersion, DurableRequest, Reconnect};
 pub use open::{Access, Delegation, Disposition, LeaseRequest, LeaseRequestV2, Open, Share};
-pub(crate) use open::{LASTING, LONG_TIMEOUT, POSIX_RENAME};
 pub use operation::Operation;
 
 use crate::address::AddressOffer;
@@ -23,6 +22,7 @@ use crate::id::{
     ClientGuid, ConnectionId, FileKey, Generation, LeaseKey, NfsClient, NoticeNumber, OpenId, RequestId, Sequence, ServerId,
     SessionId, VolumeId,
 };
+use crate::levels::{CUSTODY_SINCE, FAILOVER_SINCE, FREE_USE_SINCE};
 use crate::range::{Lock, Unlock};
 use crate::settings::Settings;
 use crate::time::LogTime;
@@ -270,15 +270,15 @@ impl Command {
     /// The level of the rules that brought the command: nodes that do not know it can not read a log that has it.
     pub fn rule_level(&self) -> u32 {
         if matches!(self, Command::Custody(_)) {
-            return crate::CUSTODY_SINCE;
+            return CUSTODY_SINCE;
         }
         if matches!(
             self,
             Command::DeclineDeletion { .. } | Command::OfferAddresses(_) | Command::ServerDied { .. } | Command::MoveAddress { .. }
         ) {
-            return crate::FAILOVER_SINCE;
+            return FAILOVER_SINCE;
         }
-        if matches!(self, Command::AcceptFreeUse | Command::CloseWritten { .. }) { crate::state::FREE_USE_SINCE } else { 1 }
+        if matches!(self, Command::AcceptFreeUse | Command::CloseWritten { .. }) { FREE_USE_SINCE } else { 1 }
     }
 
     /// Whether it is one of the cluster's own, which no SMB server can ask for.

@@ -10,9 +10,6 @@ use crate::command::Open;
 use crate::id::{ClientGuid, ConnectionId, FileId, FileKey, OpenId, VolumeId};
 use crate::outcome::{Durable, Grant, Outcome};
 
-/// The rule level that brought custody.
-pub const CUSTODY_SINCE: u32 = 6;
-
 /// A directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Folder {

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::levels::LONG_PATHS_SINCE;
+
 /// SMB servers that the cluster knows.
 pub const SERVERS_MAX: usize = 1024;
 /// Addresses of the pool.
@@ -85,5 +87,5 @@ pub const BREAK_TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 
 /// Bytes of a path at a level of the rules, in UTF-8.
 pub const fn path_bytes_max(rule_level: u32) -> usize {
-    if rule_level >= crate::state::LONG_PATHS_SINCE { PATH_BYTES_MAX } else { NAME_BYTES_MAX }
+    if rule_level >= LONG_PATHS_SINCE { PATH_BYTES_MAX } else { NAME_BYTES_MAX }
 }

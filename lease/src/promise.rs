@@ -1,22 +1,12 @@
 //! Promises: free use of a file or folder without an open. The table recalls a promise before another server changes its subject (docs/caching.md).
-//!
-//! They travel in the messages of free use, under the name of a stream that no file can have.
 
 mod holder;
-
-use std::sync::Arc;
 
 pub use holder::Promises;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
-use crate::command::{Command, ForeignAccess, Operation};
 use crate::custody::Folder;
 use crate::id::{FileId, FileKey, VolumeId};
-
-/// The rule level that brought promises.
-pub const PROMISES_SINCE: u32 = 8;
-/// No stream has a colon in its name.
-const STREAM: &str = ":promise";
 
 /// The file, or the names or leases of a folder, that a promise covers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -48,27 +38,12 @@ impl Subject {
         Subject { volume, id: FileId::from_u128(xxh3_128_with_seed(&id.to_bytes(), seed)) }
     }
 
-    /// The subject that an effect or a request names. None for the key of a file or stream.
-    pub fn of_key(key: &FileKey) -> Option<Subject> {
-        (key.stream.as_deref() == Some(STREAM)).then(|| Subject::file(key))
-    }
-
     /// The volume that it is on.
     pub fn volume(self) -> VolumeId {
         self.volume
     }
 
-    /// The key under which effects and requests name it.
-    pub fn key(self) -> FileKey {
-        FileKey { stream: Some(Arc::from(STREAM)), ..self.file_key() }
-    }
-
     pub(crate) fn file_key(self) -> FileKey {
         FileKey { volume: self.volume, file: self.id, stream: None }
-    }
-
-    /// Asks for a promise, or renews it. The table grants it with [`Effect::FreeUse`](crate::Effect::FreeUse), or answers `FileNotAvailable`.
-    pub fn request(self) -> Command {
-        Command::ForeignAccess(ForeignAccess { file: self.key(), parent: None, operation: Operation::Use { position: None } })
     }
 }

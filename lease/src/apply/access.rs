@@ -9,7 +9,6 @@ use crate::command::{Access, ForeignAccess, Operation, Share};
 use crate::id::{FileKey, RequestId};
 use crate::limits::{NAME_BYTES_MAX, path_bytes_max};
 use crate::outcome::{Limit, Rejection};
-use crate::promise::{PROMISES_SINCE, Subject};
 use crate::state::{Answer, Needs, Own, State, Waiting};
 
 /// The stream of file 0 on which accesses to unknown files wait for a lent folder or a recalled promise.
@@ -53,11 +52,6 @@ fn check(asked: &ForeignAccess, rule_level: u32) -> Result<(), Rejection> {
 impl Step<'_> {
     /// Answers, or parks the access and says so.
     pub(super) fn access(&mut self, id: RequestId, asked: &ForeignAccess) -> Option<Answer> {
-        if let (Some(subject), Operation::Use { .. }) = (Subject::of_key(&asked.file), &asked.operation)
-            && self.state.rule_level() >= PROMISES_SINCE
-        {
-            return Some(self.promise(id, subject));
-        }
         if let Err(rejection) = check(asked, self.state.rule_level()) {
             return Some(Err(rejection));
         }

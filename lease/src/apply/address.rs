@@ -7,8 +7,8 @@ use std::net::IpAddr;
 
 use super::Step;
 use crate::address::{AddressOffer, Addresses, Loan};
-use crate::catalog::CATALOG_SINCE;
 use crate::id::{RequestId, ServerId};
+use crate::levels::CATALOG_SINCE;
 use crate::limits::ADDRESSES_MAX;
 use crate::outcome::{Outcome, Rejection};
 use crate::state::Answer;

@@ -3,15 +3,16 @@
 use super::Step;
 use super::grant::grant_alone;
 use super::policy::{lease_asked, oplock_asked, through_share, undisputed};
-use crate::command::{DurableRequest, Open};
+use crate::command::{DurableRequest, ForeignAccess, Open};
 use crate::custody::{CustodyChange, CustodyCommand, EarlyGrant, EarlyOpen, Folder};
 use crate::effect::Effect;
-use crate::id::{ClientGuid, FileKey, OpenId, RequestId, ServerId};
+use crate::id::{ClientGuid, FileKey, OpenId, RequestId, ServerId, VolumeId};
 use crate::limits::{CUSTODY, OPENS_PER_CUSTODY};
 use crate::mutation::Mutation;
 use crate::oplock::OplockLevel;
 use crate::outcome::{Outcome, Rejection};
 use crate::state::{Answer, Custody, Deleting, File, HoldId, Needs, State};
+use crate::vocabulary::Opening;
 
 /// A server opens a folder early only while it has fewer opens than this, because the check reads each of them.
 const LISTINGS_MAX: usize = 64;
@@ -49,7 +50,8 @@ impl State {
         let asked = lease_asked(self, &open, client).map(|asked| undisputed(self, &open, asked));
         open.lease = asked.or(open.lease);
         let lease = asked.map(|asked| grant_alone(&open, client, asked));
-        let durable = self.handle_for(&open, lease.as_ref(), oplock).and_then(|handle| handle.durable());
+        let durable =
+            self.handle_for(Opening::new(&open, self.rule_level()), lease.as_ref(), oplock).and_then(|handle| handle.durable());
         if let (Some(DurableRequest::V2 { timeout, .. }), Some(durable)) = (&mut open.durable, durable) {
             // The default may change before the open is recorded.
             *timeout = durable.timeout;
@@ -111,7 +113,8 @@ impl Step<'_> {
             return Err(Rejection::KeyOnOtherFile);
         }
         self.state.set_custody(folder, Some(custody));
-        let outcome = self.add_open(*id, open, client, (open.lease_context(), open.oplock, None));
+        let opening = Opening::new(open, self.state.rule_level());
+        let outcome = self.add_open(*id, opening, client, (open.lease_context(), open.oplock, None));
         let mut edit = self.state.edit_file(&open.file);
         if *edit.file().name() != open.name {
             edit.rename(&open.name);
@@ -124,6 +127,11 @@ impl Step<'_> {
             self.recall_folder(folder);
         }
         Ok(outcome)
+    }
+
+    /// Answers once no folder of the volume is lent. The request waits like an access that names no folder, since that may need any.
+    pub(super) fn recall_folders(&mut self, id: RequestId, volume: VolumeId) -> Option<Answer> {
+        self.access(id, &ForeignAccess::recalling_folders(volume))
     }
 
     /// Recalls the folders that a request needs. True if the request has to wait for one.

@@ -266,7 +266,7 @@ impl State {
     /// The client whose own opens below a directory do not block its rename.
     pub(super) fn posix_renamer(&self, directory: &FileKey, actor: &Actor) -> Option<ClientGuid> {
         let (file, id) = self.file(directory).zip(actor.open)?;
-        self.has_option(file.handle(id)?.options, crate::command::POSIX_RENAME).then_some(file.open(id)?.client)
+        file.handle(id)?.features().at_level(self.rule_level()).posix_rename.then_some(file.open(id)?.client)
     }
 
     /// True if an open of the replaced file, or one below the renamed directory, blocks a rename. Among NFS clients none does, as in POSIX.

@@ -4,7 +4,8 @@ use super::Step;
 use crate::caching::Caching;
 use crate::effect::Effect;
 use crate::id::{ClientGuid, FileKey, LeaseKey, NfsClient, OpenId, RequestId, SessionId};
-use crate::state::{Client, HoldId, Keyed, NFS_EVICTION_SINCE, Reason, Session, State};
+use crate::levels::NFS_EVICTION_SINCE;
+use crate::state::{Client, HoldId, Keyed, Reason, Session, State};
 
 impl Step<'_> {
     /// Takes from a lease what it has beyond a state, as a conflict would. Nobody waits for it.

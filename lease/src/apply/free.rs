@@ -10,10 +10,11 @@ use crate::caching::Caching;
 use crate::effect::{Effect, Route};
 use crate::free::FreeUse;
 use crate::id::{FileKey, Incarnation, NoticeNumber, OpenId, RequestId, ServerId, SessionId};
+use crate::levels::FREE_USE_SINCE;
 use crate::limits::FREE_USE;
 use crate::mutation::Mutation;
 use crate::outcome::{Outcome, Rejection};
-use crate::state::{Answer, FREE_USE_SINCE, File, OpenRecord, Own, Returning, Session, State};
+use crate::state::{Answer, File, OpenRecord, Own, Returning, Session, State};
 
 /// What somebody is about to be granted, as far as free use is in the way of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,6 +9,7 @@ use crate::oplock::OplockLevel;
 use crate::outcome::{Grant, GrantV2};
 use crate::state::{File, FileEdit, Hold, HoldId, HoldV2, Locks, Own, Standing, State};
 use crate::time::LogTime;
+use crate::vocabulary::Opening;
 
 /// Whether a lease can be in a state beside all other owners of its file.
 fn can_hold(file: &File, own: HoldId, state: Caching) -> bool {
@@ -111,7 +112,7 @@ fn best_oplock(file: &File, asked: OplockLevel) -> OplockLevel {
 }
 
 /// What an open asks to cache, and what it would get of that now.
-pub(super) fn will_cache(state: &State, open: &Open, client: ClientGuid, asked: Option<LeaseRequest>) -> (Caching, Caching) {
+pub(super) fn will_cache(state: &State, open: Opening<'_>, client: ClientGuid, asked: Option<LeaseRequest>) -> (Caching, Caching) {
     let record = state.file(&open.file);
     if let Some(lease) = asked {
         let id = HoldId::lease(client, lease.key);
@@ -124,7 +125,7 @@ pub(super) fn will_cache(state: &State, open: &Open, client: ClientGuid, asked: 
     if let Some(delegation) = delegation_asked(state, open, client) {
         return (delegation.caching(), delegation.caching());
     }
-    let oplock = if open.directory { OplockLevel::None } else { oplock_asked(state, open, client) };
+    let oplock = if open.directory { OplockLevel::None } else { oplock_asked(state, &open, client) };
     (oplock.caching(), record.map_or(oplock, |file| best_oplock(file, oplock)).caching())
 }
 

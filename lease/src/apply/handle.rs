@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Step;
-use crate::command::{DurableRequest, Open};
-use crate::command::{LONG_TIMEOUT, POSIX_RENAME};
+use crate::command::DurableRequest;
 use crate::id::{FileKey, OpenId, RequestId, SessionId};
 use crate::limits::{DURABLE_TIMEOUT_MAX, LONG_TIMEOUT_MAX};
 use crate::oplock::OplockLevel;
 use crate::outcome::{CreateAction, Grant, Outcome, Rejection};
 use crate::range::LockOwner;
 use crate::state::{Answer, File, Handle, HoldId, Locks, OpenRecord, State, Survival};
+use crate::vocabulary::Opening;
 
 /// How long a durable open of version 1 is kept, and a resilient one whose client does not say.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(120);
@@ -49,26 +49,21 @@ impl File {
 
 impl State {
     /// How long an open is kept whose client asks for this: zero means what is set for its share, or for all.
-    fn durable_timeout(&self, open: &Open, asked: Duration) -> Duration {
+    fn durable_timeout(&self, open: Opening<'_>, asked: Duration) -> Duration {
         let share = self.share(open.share_id).and_then(|share| share.durable_timeout);
         let wanted = if asked.is_zero() { share.unwrap_or(self.settings().durable_timeout) } else { asked };
-        kept(wanted.min(if self.has_option(open.options, LONG_TIMEOUT) { LONG_TIMEOUT_MAX } else { DURABLE_TIMEOUT_MAX }))
-    }
-
-    /// True if the options of an open have this reserved bit, and the rules know it.
-    pub(super) fn has_option(&self, options: u32, bit: u32) -> bool {
-        self.rule_level() >= crate::MACS_SINCE && options & bit != 0
+        kept(wanted.min(if open.features.long_timeout { LONG_TIMEOUT_MAX } else { DURABLE_TIMEOUT_MAX }))
     }
 
     /// What is to be kept beside an open that was granted this (LS-154 to LS-158): nothing for most.
-    pub(super) fn handle_for(&self, open: &Open, lease: Option<&Grant>, oplock: OplockLevel) -> Option<Handle> {
+    pub(super) fn handle_for(&self, open: Opening<'_>, lease: Option<&Grant>, oplock: OplockLevel) -> Option<Handle> {
         let caches_handle = oplock == OplockLevel::Batch || lease.is_some_and(|grant| grant.state.handles());
         let durable = !open.directory && caches_handle;
         let available = || self.share(open.share_id).is_some_and(|share| share.continuously_available);
         let (survival, timeout) = match open.durable {
             None => (None, Duration::ZERO),
             Some(DurableRequest::V1) => (durable.then_some(Survival::Durable), TIMEOUT_DEFAULT),
-            Some(DurableRequest::V2 { timeout, .. }) if self.asks_to_last(open) => {
+            Some(DurableRequest::V2 { timeout, .. }) if open.features.lasting => {
                 (Some(Survival::Resilient), self.durable_timeout(open, timeout))
             }
             Some(DurableRequest::V2 { timeout, persistent, .. }) => {
@@ -79,7 +74,7 @@ impl State {
             }
         };
         let create_guid = open.create_guid();
-        if survival.is_none() && create_guid.is_none() && open.app.is_none() && !self.has_option(open.options, POSIX_RENAME) {
+        if survival.is_none() && create_guid.is_none() && open.app.is_none() && !open.features.posix_rename {
             return None;
         }
         let repeatable = survival == Some(Survival::Persistent) || !open.directory && open.access.takes_part();
@@ -91,7 +86,7 @@ impl State {
             create_guid,
             options: open.options,
             action: open.action(),
-            replayable: create_guid.is_some() && repeatable && !self.asks_to_last(open),
+            replayable: create_guid.is_some() && repeatable && !open.features.lasting,
             app: open.app,
             position: 0,
         })

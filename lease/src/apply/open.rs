@@ -10,12 +10,12 @@ use super::sharing::demands_of_open;
 use crate::command::{Delegation, Disposition, LeaseRequest, Open};
 use crate::free::FreeUse;
 use crate::id::{ClientGuid, LeaseKey, OpenId, RequestId};
+use crate::levels::FREE_USE_BESIDE_NFS_SINCE;
 use crate::limits::OPENS_PER_FILE_MAX;
 use crate::oplock::OplockLevel;
 use crate::outcome::{Limit, Outcome, Rejection};
-use crate::state::{
-    Answer, Deleting, FREE_USE_BESIDE_NFS_SINCE, File, Handle, HoldId, Keyed, Needs, OpenRecord, Session, State, Under, Waiting,
-};
+use crate::state::{Answer, Deleting, File, Handle, HoldId, Keyed, Needs, OpenRecord, Session, State, Under, Waiting};
+use crate::vocabulary::Opening;
 
 /// The key of the directory lease that what is done through this open does not break: only a lease context has one (LS-130).
 pub(super) fn parent_key(open: &Open) -> Option<LeaseKey> {
@@ -34,12 +34,13 @@ impl State {
 
 impl Step<'_> {
     /// Answers, or parks the open and says so.
-    pub(super) fn open(&mut self, id: RequestId, open: &Open) -> Option<Answer> {
-        let client = match self.validate(id, open) {
+    pub(super) fn open(&mut self, id: RequestId, open: Opening<'_>) -> Option<Answer> {
+        let client = match self.validate(id, &open) {
             Ok(client) => client,
             Err(rejection) => return Some(Err(rejection)),
         };
-        let open = &*through_share(self.state, open);
+        let adjusted = through_share(self.state, open.open);
+        let (open, opening) = (&*adjusted, Opening { open: &adjusted, ..open });
         match self.replay(id, open, client) {
             Err(rejection) => return Some(Err(rejection)),
             Ok(true) => return None,
@@ -53,7 +54,7 @@ impl Step<'_> {
         if open.created {
             self.tell_parent(open);
         }
-        let attempted = self.attempt_open(id, open, client, false);
+        let attempted = self.attempt_open(id, opening, client, false);
         attempted.map_err(|behind| self.park_behind(id, &open.file, Some(client), Waiting::Open(open.clone()), behind)).ok()
     }
 
@@ -61,10 +62,11 @@ impl Step<'_> {
     pub(super) fn attempt_open(
         &mut self,
         id: RequestId,
-        open: &Open,
+        opening: Opening<'_>,
         client: ClientGuid,
         parked: bool,
     ) -> Result<Answer, Option<u64>> {
+        let open = opening.open;
         if let Some(behind) = self.recall_promises(id.server, |state| state.subjects_of_open(open)) {
             return self
                 .make_line((&open.file, &open.name, open.directory), Some(client), parked)
@@ -72,7 +74,7 @@ impl Step<'_> {
                 .map(Err)
                 .ok_or(Some(behind));
         }
-        let answer = self.attempt(id, open, client, parked).ok_or(None)?;
+        let answer = self.attempt(id, opening, client, parked).ok_or(None)?;
         if answer.is_ok() {
             self.promise_opened(id, open);
         }
@@ -86,7 +88,8 @@ impl Step<'_> {
 
     /// Tries an open: the whole check, from the beginning, each time (LS-046). No answer means that it has to wait for breaks, which now
     /// run.
-    fn attempt(&mut self, id: RequestId, open: &Open, client: ClientGuid, parked: bool) -> Option<Answer> {
+    fn attempt(&mut self, id: RequestId, opening: Opening<'_>, client: ClientGuid, parked: bool) -> Option<Answer> {
+        let open = opening.open;
         // A request that has waited counts as one that came within a grace period.
         if self.state.check_grace(open.file.volume, open.reclaim, parked).is_ok() && self.recall_for(id, Needs::of_open(open)) {
             return self.make_line((&open.file, &open.name, open.directory), Some(client), parked).err().map(Err);
@@ -119,18 +122,18 @@ impl Step<'_> {
         // One lease more than a client can have is none, and the open succeeds without (MS-SMB2 3.3.5.9.8 leaves it to the server).
         let known = own.is_some_and(|own| self.state.hold(own).is_some());
         let asked = asked.filter(|_| known || self.state.room_for_lease(client)).map(|asked| undisputed(self.state, open, asked));
-        match self.free_for(open, client, asked, waits, parked) {
+        match self.free_for(opening, client, asked, waits, parked) {
             Err(rejection) => Some(Err(rejection)),
             Ok(false) => None,
             Ok(true) if waits => None,
-            Ok(true) => Some(Ok(self.succeed(open, client, asked))),
+            Ok(true) => Some(Ok(self.succeed(opening, client, asked))),
         }
     }
 
     /// Ends the free use that is in the way of what an open will cache, at the same time as the breaks that it has to wait for. Whether there is none.
     fn free_for(
         &mut self,
-        open: &Open,
+        open: Opening<'_>,
         client: ClientGuid,
         asked: Option<LeaseRequest>,
         waits: bool,
@@ -159,10 +162,10 @@ impl Step<'_> {
         Ok(false)
     }
 
-    fn succeed(&mut self, open: &Open, client: ClientGuid, asked: Option<LeaseRequest>) -> Outcome {
+    fn succeed(&mut self, open: Opening<'_>, client: ClientGuid, asked: Option<LeaseRequest>) -> Outcome {
         let id = OpenId::new(self.state.meta().opens + 1);
         self.state.meta_mut().opens = id.get();
-        let oplock = oplock_asked(self.state, open, client);
+        let oplock = oplock_asked(self.state, &open, client);
         let delegation = delegation_asked(self.state, open, client);
         self.add_open(id, open, client, (asked, oplock, delegation))
     }
@@ -171,10 +174,11 @@ impl Step<'_> {
     pub(super) fn add_open(
         &mut self,
         id: OpenId,
-        open: &Open,
+        opening: Opening<'_>,
         client: ClientGuid,
         (asked, oplock, delegation): (Option<LeaseRequest>, OplockLevel, Option<Delegation>),
     ) -> Outcome {
+        let open = opening.open;
         let Open { session, file, name, directory, access, share, disposition, parent, delete_on_close, .. } = open;
         let now = self.state.granted_at();
         let frees = self.state.frees(Some(*session)).filter(|to| !self.state.awaits_return(file, Some(to.server)));
@@ -218,7 +222,7 @@ impl Step<'_> {
         if *disposition != Disposition::Keep {
             self.tell_parent(open);
         }
-        let handle = self.state.handle_for(open, lease.as_ref(), oplock);
+        let handle = self.state.handle_for(opening, lease.as_ref(), oplock);
         let durable = handle.as_ref().and_then(Handle::durable);
         if let Some(handle) = handle {
             self.state.edit_file(file).put_handle(id, handle);

@@ -1,9 +1,9 @@
 //! Carries out an [`Order`].
 
 use super::Step;
-use crate::catalog::CATALOG_SINCE;
 use crate::effect::Effect;
 use crate::id::{FileKey, OpenId};
+use crate::levels::CATALOG_SINCE;
 use crate::order::Order;
 use crate::state::{Keyed, State};
 

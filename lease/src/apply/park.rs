@@ -7,6 +7,7 @@ use crate::effect::Effect;
 use crate::id::{ClientGuid, FileKey, RequestId};
 use crate::outcome::Rejection;
 use crate::state::{Answer, Parked, Waiting};
+use crate::vocabulary::Opening;
 
 impl Step<'_> {
     /// Makes a file known, so that a request can be parked on it that is not `parked` yet.
@@ -49,7 +50,7 @@ impl Step<'_> {
         match &parked.waiting {
             Waiting::Open(open) => {
                 let client = parked.client.expect("an open that waits is a client's");
-                self.attempt_open(parked.request, open, client, true)
+                self.attempt_open(parked.request, Opening::new(open, self.state.rule_level()), client, true)
             }
             Waiting::Lock(asked) => self.attempt_lock(file, asked, true).ok_or(None),
             Waiting::Operation { session: _, open, operation } => {

@@ -8,6 +8,7 @@ use crate::id::{ClientGuid, FileKey};
 use crate::oplock::OplockLevel;
 use crate::settings::ShareSettings;
 use crate::state::{HoldId, State};
+use crate::vocabulary::Opening;
 
 /// An open as its share would have it: on some everybody lets others delete, and on some who only reads lets others read (LS-026).
 pub(super) fn through_share<'a>(state: &State, open: &'a Open) -> Cow<'a, Open> {
@@ -67,9 +68,8 @@ impl State {
 
 /// The delegation that an open asks for, as far as it can be given one: where nobody caches writes, none to write, and none of either kind if
 /// its client is barred.
-pub(super) fn delegation_asked(state: &State, open: &Open, client: ClientGuid) -> Option<Delegation> {
+pub(super) fn delegation_asked(state: &State, open: Opening<'_>, client: ClientGuid) -> Option<Delegation> {
     let shared = state.share(open.share_id).is_some_and(|share| share.force_level2_oplock || share.scale_out);
     let without_writes = shared || state.disputed_until(&open.file).is_some();
-    let asked = open.delegation.filter(|_| !state.asks_to_last(open));
-    asked.filter(|asked| !state.is_barred(client) && (!without_writes || *asked == Delegation::Read))
+    open.delegation.filter(|asked| !state.is_barred(client) && (!without_writes || *asked == Delegation::Read))
 }

@@ -3,9 +3,7 @@
 use super::Step;
 use crate::command::Open;
 use crate::custody::Folder;
-use crate::effect::{Effect, Route};
-use crate::free::FreeUse;
-use crate::id::{ConnectionId, OpenId, RequestId, ServerId, SessionId};
+use crate::id::{RequestId, ServerId};
 use crate::limits::{PROMISE, PROMISES_PER_SERVER_MAX};
 use crate::mutation::PromiseMutation;
 use crate::outcome::{Outcome, Rejection};
@@ -19,9 +17,7 @@ impl Step<'_> {
             return Err(Rejection::FileNotAvailable);
         }
         self.state.set_promise(server, subject, Some(Promise { until: self.state.now().after(PROMISE), recalled: false }));
-        let to = Route { server, incarnation, connection: ConnectionId::new(0) };
-        let (session, open) = (SessionId::new(0), OpenId::new(0));
-        self.effects.push(Effect::FreeUse { to, session, open, file: subject.key(), free: FreeUse::Read });
+        self.effects.push(subject.granted(server, incarnation));
         Ok(Outcome::Clear)
     }
 

@@ -7,6 +7,7 @@ use crate::id::{NoticeNumber, RequestId, Sequence, ServerId};
 use crate::limits::ANSWERS_PER_SERVER_MAX;
 use crate::outcome::Rejection;
 use crate::state::Answer;
+use crate::vocabulary::Decoded;
 
 /// What is known of a request that arrives.
 enum Admission {
@@ -20,9 +21,9 @@ enum Admission {
 
 impl Step<'_> {
     /// Carries out a request, or says again what it came to.
-    pub(super) fn request(&mut self, request: &Request, command: &Command) {
+    pub(super) fn request(&mut self, request: &Request, command: Decoded<'_>) {
         let id = request.id;
-        if let Command::StartServer { ttl } = command
+        if let Decoded::Plain(Command::StartServer { ttl }) = command
             && let Some(answer) = self.start_life(request, *ttl)
         {
             self.effects.push(Effect::Reply { to: id, outcome: answer });

@@ -57,36 +57,7 @@ pub struct Open {
     pub reclaim: bool,
 }
 
-/// The bit of [`Open::options`] that marks a lasting open. SMB reserves it, and it counts only for an open of NFS.
-pub(crate) const LASTING: u32 = 1 << 31;
-/// Two more reserved bits, which count from rule level [`MACS_SINCE`](crate::MACS_SINCE).
-pub(crate) const LONG_TIMEOUT: u32 = 1 << 30;
-pub(crate) const POSIX_RENAME: u32 = 1 << 29;
-
 impl Open {
-    /// Makes this the request for a lasting open of an NFSv4 client, from rule level [`LASTING_SINCE`](crate::LASTING_SINCE).
-    ///
-    /// Such an open caches nothing, and blocks no rename by a [`ForeignAccess`](crate::ForeignAccess). It outlives its session for the
-    /// `lease_time`, and a [`Reconnect`](crate::Reconnect) with its `name` takes it back. The client's NFS locks on a file end with its
-    /// last lasting open of that file.
-    #[must_use]
-    pub fn lasting(self, name: CreateGuid, lease_time: std::time::Duration) -> Open {
-        let durable = Some(DurableRequest::V2 { create_guid: name, timeout: lease_time, persistent: false });
-        Open { delegation: Some(Delegation::Read), options: self.options | LASTING, durable, ..self }
-    }
-
-    /// Lets a durable open have a timeout of up to [`LONG_TIMEOUT_MAX`](crate::limits::LONG_TIMEOUT_MAX), which Time Machine needs.
-    #[must_use]
-    pub fn with_long_timeout(self) -> Open {
-        Open { options: self.options | LONG_TIMEOUT, ..self }
-    }
-
-    /// Lets this open rename its directory while the same client has files below it open, as Macs expect.
-    #[must_use]
-    pub fn renaming_as_posix(self) -> Open {
-        Open { options: self.options | POSIX_RENAME, ..self }
-    }
-
     /// What it does, once it is granted.
     pub(crate) fn action(&self) -> CreateAction {
         match (self.created, self.disposition) {

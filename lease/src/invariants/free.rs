@@ -4,7 +4,8 @@ use super::{Violation, violated};
 use crate::caching::Caching;
 use crate::free::FreeUse;
 use crate::id::FileKey;
-use crate::state::{FREE_USE_BESIDE_NFS_SINCE, File, Hold, HoldId, OpenRecord, State};
+use crate::levels::FREE_USE_BESIDE_NFS_SINCE;
+use crate::state::{File, Hold, HoldId, OpenRecord, State};
 
 /// A server writes without asking only where nobody else caches anything, and has no free use of a locked file. The counts mostly settle this.
 pub(super) fn free_use_is_in_nobodys_way(key: &FileKey, file: &File) -> Result<(), Violation> {

@@ -61,7 +61,7 @@ impl<'a> RecordOf<'a> {
         match self {
             RecordOf::Meta(..) => super::Group::Meta.write_prefix(out),
             RecordOf::Share(share, _) => key::write_share(*share, out),
-            RecordOf::Catalog(key, ..) => key::write_share(key.bucket(), out),
+            RecordOf::Catalog(key, ..) => key.bucket().group().write_prefix(out),
             RecordOf::Custody(folder, _) => super::Group::Custody(*folder).write_prefix(out),
             RecordOf::Period(period, _) => key::write_period(*period, out),
             RecordOf::Server(server, _)

@@ -17,7 +17,8 @@ pub use piece::Piece;
 
 use super::{Record, Records};
 use crate::invariants::Violation;
-use crate::state::{RULE_LEVEL, State};
+use crate::levels::RULE_LEVEL;
+use crate::state::State;
 
 /// Records that are not those of a state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

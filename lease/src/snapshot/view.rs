@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Group, Record, RecordOf, StateHash};
-use crate::catalog::Catalog;
+use crate::catalog::{BucketId, Catalog};
 use crate::custody::Folder;
 use crate::id::ServerId;
 use crate::settings::Settings;
@@ -30,6 +30,7 @@ pub struct View {
 impl View {
     /// All groups that have records.
     pub fn groups(&self) -> impl Iterator<Item = Group> + '_ {
+        let has_settings = |group: &Group| matches!(group, Group::Share(id) if self.settings.shares.contains_key(id));
         std::iter::once(Group::Meta)
             .chain(self.periods.keys().map(|period| Group::Period(*period)))
             .chain(self.servers.keys().map(|server| Group::Server(*server)))
@@ -37,7 +38,7 @@ impl View {
             .chain(self.sessions.iter().map(|session| Group::Session(session.id)))
             .chain(self.files.iter().map(|file| Group::File(file.key().clone())))
             .chain(self.settings.shares.keys().map(|share| Group::Share(*share)))
-            .chain(self.catalog.bucket_ids().filter(|id| !self.settings.shares.contains_key(id)).map(Group::Share))
+            .chain(self.catalog.bucket_ids().map(BucketId::group).filter(move |group| !has_settings(group)))
             .chain(self.lent.keys().map(|folder| Group::Custody(*folder)))
     }
 
@@ -58,7 +59,8 @@ impl View {
             Group::Meta => visit(RecordOf::Meta(&self.meta, &self.settings)),
             Group::Share(id) => {
                 self.settings.shares.get(id).into_iter().for_each(|share| visit(RecordOf::Share(*id, share)));
-                self.catalog.bucket(*id).flat_map(|(key, value)| RecordOf::of_catalog(key, value)).for_each(visit);
+                let records = BucketId::of_group(group).into_iter().flat_map(|bucket| self.catalog.bucket(bucket));
+                records.flat_map(|(key, value)| RecordOf::of_catalog(key, value)).for_each(visit);
             }
             Group::Period(period) => {
                 self.periods.get(period).into_iter().for_each(|until| visit(RecordOf::Period(*period, *until)));

@@ -3,9 +3,10 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use crate::id::FileKey;
+use crate::levels::FREE_USE_BESIDE_NFS_SINCE;
 use crate::state::index::directory;
 use crate::state::table::{Keyed, Spread};
-use crate::state::{FREE_USE_BESIDE_NFS_SINCE, File, OpenRecord, Parked, State, Waiting};
+use crate::state::{File, OpenRecord, Parked, State, Waiting};
 
 impl State {
     /// The opens of what lies below a directory, at any depth, by directories and oldest first; nothing if there are more than

@@ -4,7 +4,7 @@ use prost::Message as _;
 
 use crate::catalog::{Catalog, CatalogKey, CatalogPiece, Edits, Head, PIECES_MAX};
 use crate::settings::Settings;
-use crate::snapshot::{Group, RecordOf};
+use crate::snapshot::RecordOf;
 use crate::state::State;
 
 /// Changes whose ids the catalog remembers. A node looks for its change within seconds.
@@ -21,7 +21,7 @@ impl State {
         let before = self.catalog.put(key, Some(value).filter(|value| !value.is_empty()));
         RecordOf::of_catalog(key, before.as_deref().unwrap_or_default()).for_each(|record| self.digest.subtract(&record));
         RecordOf::of_catalog(key, value).for_each(|record| self.digest.add(&record));
-        self.touched.note(Group::Share(key.bucket()));
+        self.touched.note(key.bucket().group());
     }
 
     /// Keeps a piece, and makes the change with the last one. A piece that is out of order or of another version does nothing.

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use crate::command::{Access, Disposition, ForeignAccess, Open, Operation, Share};
-use crate::custody::{CUSTODY_SINCE, Folder};
+use crate::custody::Folder;
 use crate::id::{FileId, FileKey, Incarnation, OpenId, RequestId, ServerId, VolumeId};
+use crate::levels::CUSTODY_SINCE;
 use crate::limits::{LENT_FOLDERS_MAX, OPENS_PER_CUSTODY};
 use crate::mutation::Mutation;
 use crate::snapshot::{Group, RecordOf};

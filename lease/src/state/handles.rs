@@ -11,6 +11,7 @@ use crate::outcome::{CreateAction, Durable, OpenedAs};
 use crate::state::hold::{Hold, HoldId};
 use crate::state::{File, Keyed as _, OpenRecord};
 use crate::time::LogTime;
+use crate::vocabulary::Features;
 
 /// What an open survives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +49,10 @@ pub(crate) struct Handle {
 }
 
 impl Handle {
+    pub(crate) fn features(&self) -> Features {
+        Features::of_options(self.options)
+    }
+
     /// What a CREATE response says of it.
     pub(crate) fn durable(&self) -> Option<Durable> {
         self.survival.map(|survival| Durable {

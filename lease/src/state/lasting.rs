@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use super::{File, Keyed, LASTING_SINCE, Locks, MACS_SINCE, OpenRecord, State};
-use crate::command::{Access, LASTING, NfsOwner, Open, Share};
+use super::{File, Keyed, Locks, OpenRecord, State};
+use crate::command::{Access, NfsOwner, Share};
 use crate::id::{ClientGuid, CreateGuid, FileKey, OpenId, ServerId, SessionId, ShareId};
+use crate::levels::{LASTING_SINCE, MACS_SINCE};
 use crate::outcome::Rejection;
 use crate::range::{ByteRange, LockOwner, RangeLock};
 
@@ -32,16 +33,11 @@ pub struct LastingOpen {
 
 impl File {
     pub(crate) fn is_lasting(&self, open: &OpenRecord) -> bool {
-        open.nfs && self.handle(open.id).is_some_and(|handle| handle.options & LASTING != 0 && handle.create_guid.is_some())
+        open.nfs && self.handle(open.id).is_some_and(|handle| handle.features().lasting && handle.create_guid.is_some())
     }
 }
 
 impl State {
-    /// True if the table would grant this request as a lasting open.
-    pub(crate) fn asks_to_last(&self, open: &Open) -> bool {
-        self.rule_level() >= LASTING_SINCE && open.is_nfs() && open.options & LASTING != 0 && open.create_guid().is_some()
-    }
-
     /// True if the rules for lasting opens apply to this open.
     pub(crate) fn lasts(&self, file: &File, open: &OpenRecord) -> bool {
         self.rule_level() >= LASTING_SINCE && file.is_lasting(open)

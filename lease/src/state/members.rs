@@ -1,10 +1,8 @@
 //! The SMB servers of nodes that have left the cluster.
 
 use crate::id::{NodeId, ServerId};
+use crate::levels::REMOVALS_SINCE;
 use crate::state::{ServerInfo, State};
-
-/// From this rule level on the table notes that a server's node was removed.
-const REMOVALS_SINCE: u32 = 7;
 
 impl State {
     /// Notes that a node has become a member, or has been removed. Every replica has to call this at the same position of the log.

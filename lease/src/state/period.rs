@@ -1,6 +1,7 @@
 //! What lasts until a moment in log time, and then ends by itself.
 
 use crate::id::{FileId, FileKey, VolumeId};
+use crate::levels::DISPUTES_SINCE;
 use crate::limits::{DISPUTE, DISPUTES_MAX};
 use crate::snapshot::{Group, RecordOf};
 use crate::state::{Deadline, State};
@@ -14,9 +15,6 @@ pub enum Period {
     /// Clients of SMB and of NFS have taken a file from each other: nobody caches writes on it (rule level 2).
     Dispute(VolumeId, FileId),
 }
-
-/// From this rule level on there are disputes.
-const DISPUTES_SINCE: u32 = 2;
 
 impl State {
     /// When the grace period of a volume ends, if it is in one.

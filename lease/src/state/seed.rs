@@ -3,7 +3,8 @@
 use std::num::NonZeroU64;
 
 use crate::id::RequestId;
-use crate::state::{SEED_SINCE, State};
+use crate::levels::SEED_SINCE;
+use crate::state::State;
 
 impl State {
     /// A number that differs between clusters. SMB servers derive the ServerGuid from it.

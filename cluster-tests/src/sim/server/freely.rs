@@ -15,8 +15,6 @@ use super::{Message, Server};
 use crate::sim::options::Fault;
 use crate::sim::world::Phase;
 
-/// The level of the rules that brought free use.
-const FREE_USE_SINCE: u32 = 3;
 /// How long the host takes to write, at most. What takes longer than the server may use files freely is asked about before.
 const WRITES_WITHIN: Duration = Duration::from_millis(400);
 /// The same where the SDK does not say how long that is: what it keeps of it for this.
@@ -53,7 +51,7 @@ impl Server {
     /// Says that it knows what free use is, once the rules do.
     pub(super) fn accept_use(&self, rule_level: u32) {
         let mut life = self.life.lock();
-        if rule_level < FREE_USE_SINCE || life.uses_freely || life.fence.is_none() {
+        if rule_level < lease::FREE_USE_SINCE || life.uses_freely || life.fence.is_none() {
             return;
         }
         life.uses_freely = true;

@@ -8,12 +8,13 @@ use super::RestoreError;
 use super::decode::{client, custody, meta, period, promise, returning, server, session, share};
 use crate::catalog::CatalogKey;
 use crate::id::{NoticeNumber, RequestId, Sequence, ServerId, ShareId};
+use crate::levels::RULE_LEVEL;
 use crate::promise::Subject;
 use crate::settings::{Settings, ShareSettings};
 use crate::snapshot::encode::answer;
 use crate::snapshot::key::{self, Group, Place};
 use crate::snapshot::{Digest, Record, StateHash, wire};
-use crate::state::{Answer, Meta, Promise, RULE_LEVEL, Returning, State};
+use crate::state::{Answer, Meta, Promise, Returning, State};
 
 /// A state being restored, and what waits for records that it belongs to.
 #[derive(Default)]

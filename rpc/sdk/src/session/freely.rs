@@ -2,15 +2,12 @@
 
 use std::time::Instant;
 
-use lease::{ConnectionId, FileKey, NoticeNumber, OpenId, Sequence, SessionId, Subject};
+use lease::{ConnectionId, FREE_USE_SINCE, FileKey, NoticeNumber, OpenId, Sequence, SessionId, Subject};
 
 use super::{Asker, RENEWALS_PENDING_MAX, Session};
 use crate::free::Uses;
 use crate::proto::v1 as pb;
 use crate::proto::v1::request::Command as Wire;
-
-/// From this level of the lease rules on there is free use.
-const FREE_USE_SINCE: u32 = 3;
 
 impl Session {
     /// Says that this server knows what free use is, as soon as the cluster does.

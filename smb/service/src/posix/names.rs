@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lease::{FileId, FileKey, ForeignAccess, Operation};
+use lease::{FileId, Folder, ForeignAccess, Operation};
 use smb_files::{self as files, Handle, Special};
 use smb_logon::Token;
 
@@ -92,13 +92,7 @@ impl Inode {
         let changed = caller.run(&self.share, Cost::Long, move || service.allows().then(change).transpose()).await;
         if changed.as_ref().is_ok_and(Option::is_some) || matches!(changed, Err(FileError::Io(_))) {
             for folder in folders {
-                // The access names a file that does not exist, because the table knows no special files.
-                let file = FileKey { file: FileId::from_u128(1), ..self.key() };
-                caller
-                    .service
-                    .table
-                    .foreign_access(&ForeignAccess { file, parent: Some(*folder), operation: Operation::SetAttributes })
-                    .await?;
+                caller.service.table.foreign_access(&ForeignAccess::changing_folder(Folder::beside(&self.key(), *folder))).await?;
             }
         }
         changed?.ok_or(Error::Unavailable)

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use lease::{
-    CUSTODY_SINCE, Command, CustodyCommand, FileId, FileKey, Folder, FolderStatus, ForeignAccess, OpenId, Operation, Outcome,
-    SessionId, VolumeId,
+    CUSTODY_SINCE, Command, CustodyCommand, FileId, FileKey, Folder, FolderStatus, ForeignAccess, OpenId, Outcome, SessionId,
+    VolumeId,
 };
 use tenure_sdk::{CallError, Opened};
 
@@ -78,8 +78,6 @@ impl Service {
 
     /// Waits until all early answers on a volume are in the log, or their clients are dropped.
     pub(crate) async fn recall_folders(&self, volume: VolumeId) -> Result<(), CallError> {
-        // The table recalls every folder for a read that names none. No file has the id 0.
-        let file = FileKey { volume, ..FileKey::default() };
-        self.table.foreign_access(&ForeignAccess { file, parent: None, operation: Operation::Read { range: None } }).await
+        self.table.foreign_access(&ForeignAccess::recalling_folders(volume)).await
     }
 }

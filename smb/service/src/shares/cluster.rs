@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lease::{FileKey, PROMISES_SINCE, Subject};
+use lease::{FileKey, PROMISES_SINCE, STORED_IDS_SINCE, Subject};
 use rpc::NearTable;
 use smb_files::{self as files, Cluster, ClusterLock, Term};
 use tokio::runtime::Handle;
@@ -10,9 +10,6 @@ use tokio::sync::watch;
 
 use super::members::Members;
 use crate::service::{Lock, Service};
-
-/// Nodes that take part in this level of the rules read stored ids and large access lists.
-const STORED_IDS_SINCE: u32 = 4;
 
 /// The lease table and the other members, for the volumes of one node.
 #[derive(Debug, Clone)]

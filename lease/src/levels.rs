@@ -1,0 +1,50 @@
+//! The levels of the rules, and the level that brought each feature.
+
+/// The newest level of the rules that this program knows. A table begins at level 1, and comes to the next by
+/// [`Command::RaiseRules`](crate::Command::RaiseRules) once every member knows it: until then what is new is inert, so that nodes of two
+/// versions carry out the same entries alike.
+///
+/// | level | what is new |
+/// | --- | --- |
+/// | 1 | |
+/// | 2 | nobody caches writes for a while on a file that clients of SMB and of NFS have taken from each other ([`State::disputed_until`](crate::State::disputed_until)); leases say since when they are held |
+/// | 3 | servers use opens without asking ([`FreeUse`](crate::FreeUse)) |
+/// | 4 | paths have up to [`PATH_BYTES_MAX`](crate::limits::PATH_BYTES_MAX) |
+/// | 5 | addresses are lent to servers ([`Loan`](crate::Loan)); a dead server is not waited for; a server can decline a deletion |
+/// | 6 | folders are lent to servers ([`Custodian`](crate::Custodian)) |
+/// | 7 | a new table gets a [seed](crate::State::seed); `Evict` frees NFS locks; two faults of free use beside NFS are mended; the server of a removed node is [not listed](crate::State::listed_servers) |
+/// | 8 | servers cache files and folders under [promises](crate::Promises) |
+/// | 9 | the table keeps a [catalog](crate::Catalog), and carries out [orders](crate::Order) |
+/// | 10 | [lasting opens](crate::Open::lasting) of NFS clients outlive their server, and carry the client's locks |
+/// | 11 | for Macs, an open can have a [long timeout](crate::Open::with_long_timeout) and [rename a directory](crate::Open::renaming_as_posix) with open files; a server that an NFS client has left cannot change its locks |
+pub const RULE_LEVEL: u32 = 11;
+
+/// From this rule level on there are disputes.
+pub(crate) const DISPUTES_SINCE: u32 = 2;
+/// From this rule level on there is free use.
+pub const FREE_USE_SINCE: u32 = 3;
+/// From this rule level on paths can be longer than stream names.
+pub(crate) const LONG_PATHS_SINCE: u32 = 4;
+/// Nodes that take part in this rule level read stored file ids and large ACLs.
+#[doc(hidden)]
+pub const STORED_IDS_SINCE: u32 = 4;
+/// From this rule level on servers hand work over to each other.
+pub const FAILOVER_SINCE: u32 = 5;
+/// The rule level that brought custody.
+pub const CUSTODY_SINCE: u32 = 6;
+/// From this rule level on a table gets a [seed](crate::State::seed) when its first server starts.
+pub const SEED_SINCE: u32 = 7;
+/// From this rule level on [`Command::Evict`](crate::Command::Evict) also frees the client's NFS locks.
+pub const NFS_EVICTION_SINCE: u32 = 7;
+/// From this rule level on free use beside NFS locks and delegations raises no false violation.
+pub(crate) const FREE_USE_BESIDE_NFS_SINCE: u32 = 7;
+/// From this rule level on the table notes that a server's node was removed.
+pub(crate) const REMOVALS_SINCE: u32 = 7;
+/// The rule level that brought promises.
+pub const PROMISES_SINCE: u32 = 8;
+/// From this rule level on the table has a catalog, and carries out an [`Order`](crate::Order).
+pub const CATALOG_SINCE: u32 = 9;
+/// From this rule level on the table knows [lasting opens](crate::Open::lasting).
+pub const LASTING_SINCE: u32 = 10;
+/// From this rule level on every SMB server of the cluster answers Apple's extensions, and knows snapshots.
+pub const MACS_SINCE: u32 = 11;

@@ -1,0 +1,190 @@
+//! Decodes and encodes the features that came after [`Command`], [`Effect`] and [`Group`] were frozen.
+//!
+//! Rule levels 6 to 11 put these features into existing variants, and logs and snapshots keep them so. Only this module knows how. The rules see
+//! [`Decoded`]. Newer commands have types of their own.
+//!
+//! | feature | travels as |
+//! | --- | --- |
+//! | the request for a promise | a `ForeignAccess` to the stream `:promise` |
+//! | its grant and its recall | `FreeUse` and `FreeUseEnds` of that stream, with session 0 |
+//! | the recall of all lent folders | a flush of file 0 that names no folder |
+//! | a change of a special file in a folder | `SetAttributes` on file 1 |
+//! | a lasting open | a request for a read delegation, with bit 31 of CreateOptions |
+//! | a long timeout; a POSIX rename | bits 30 and 29 of CreateOptions |
+//! | a bucket of the catalog | the group of a share with an id from 2^63 |
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use crate::catalog::BucketId;
+use crate::command::{Command, Delegation, DurableRequest, ForeignAccess, Open, Operation};
+use crate::custody::Folder;
+use crate::effect::{Effect, Route};
+use crate::free::FreeUse;
+use crate::id::{ConnectionId, CreateGuid, FileId, FileKey, Incarnation, OpenId, ServerId, SessionId, ShareId, VolumeId};
+use crate::levels::{LASTING_SINCE, MACS_SINCE, PROMISES_SINCE};
+use crate::promise::Subject;
+use crate::snapshot::Group;
+
+/// No stream has a colon in its name.
+const PROMISE_STREAM: &str = ":promise";
+/// SMB reserves these bits of CreateOptions.
+const LASTING: u32 = 1 << 31;
+const LONG_TIMEOUT: u32 = 1 << 30;
+const POSIX_RENAME: u32 = 1 << 29;
+const FIRST_BUCKET: u64 = 1 << 63;
+
+/// A server's request under its real name.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Decoded<'a> {
+    Open(Opening<'a>),
+    /// The server asks for a promise, or renews it.
+    RequestPromise(Subject),
+    /// The server waits until no folder of a volume is lent.
+    RecallFolders(VolumeId),
+    /// A command that means what its variant says.
+    Plain(&'a Command),
+}
+
+impl<'a> Decoded<'a> {
+    /// Decodes a command as the rules of this level understand it.
+    pub(crate) fn new(command: &'a Command, rule_level: u32) -> Decoded<'a> {
+        if let Command::Open(open) = command {
+            return Decoded::Open(Opening::new(open, rule_level));
+        }
+        let Command::ForeignAccess(access) = command else { return Decoded::Plain(command) };
+        match (Subject::of_key(&access.file), &access.operation) {
+            (Some(subject), Operation::Use { .. }) if rule_level >= PROMISES_SINCE => Decoded::RequestPromise(subject),
+            _ if *access == ForeignAccess::recalling_folders(access.file.volume) => Decoded::RecallFolders(access.file.volume),
+            _ => Decoded::Plain(command),
+        }
+    }
+}
+
+/// The features that an open has asked for through reserved bits.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Features {
+    /// See [`Open::lasting`].
+    pub(crate) lasting: bool,
+    /// See [`Open::with_long_timeout`].
+    pub(crate) long_timeout: bool,
+    /// See [`Open::renaming_as_posix`].
+    pub(crate) posix_rename: bool,
+}
+
+impl Features {
+    pub(crate) fn of_options(options: u32) -> Features {
+        let has = |bit| options & bit != 0;
+        Features { lasting: has(LASTING), long_timeout: has(LONG_TIMEOUT), posix_rename: has(POSIX_RENAME) }
+    }
+
+    /// Leaves out the features that the rules of this level do not know.
+    pub(crate) fn at_level(self, rule_level: u32) -> Features {
+        Features {
+            lasting: self.lasting && rule_level >= LASTING_SINCE,
+            long_timeout: self.long_timeout && rule_level >= MACS_SINCE,
+            posix_rename: self.posix_rename && rule_level >= MACS_SINCE,
+        }
+    }
+}
+
+/// An [`Open`] with its features decoded.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Opening<'a> {
+    pub(crate) open: &'a Open,
+    pub(crate) features: Features,
+    /// The delegation that the client really asks for.
+    pub(crate) delegation: Option<Delegation>,
+}
+
+impl Opening<'_> {
+    pub(crate) fn new(open: &Open, rule_level: u32) -> Opening<'_> {
+        let mut features = Features::of_options(open.options).at_level(rule_level);
+        features.lasting &= open.is_nfs() && open.create_guid().is_some();
+        Opening { open, features, delegation: open.delegation.filter(|_| !features.lasting) }
+    }
+}
+
+impl Deref for Opening<'_> {
+    type Target = Open;
+
+    fn deref(&self) -> &Open {
+        self.open
+    }
+}
+
+impl Open {
+    /// Makes this the request for a lasting open of an NFSv4 client, from rule level [`LASTING_SINCE`](crate::LASTING_SINCE).
+    ///
+    /// Such an open caches nothing, and blocks no rename by a [`ForeignAccess`](crate::ForeignAccess). It outlives its session for the
+    /// `lease_time`, and a [`Reconnect`](crate::Reconnect) with its `name` takes it back. The client's NFS locks on a file end with its
+    /// last lasting open of that file.
+    #[must_use]
+    pub fn lasting(self, name: CreateGuid, lease_time: std::time::Duration) -> Open {
+        let durable = Some(DurableRequest::V2 { create_guid: name, timeout: lease_time, persistent: false });
+        Open { delegation: Some(Delegation::Read), options: self.options | LASTING, durable, ..self }
+    }
+
+    /// Lets a durable open have a timeout of up to [`LONG_TIMEOUT_MAX`](crate::limits::LONG_TIMEOUT_MAX), which Time Machine needs.
+    #[must_use]
+    pub fn with_long_timeout(self) -> Open {
+        Open { options: self.options | LONG_TIMEOUT, ..self }
+    }
+
+    /// Lets this open rename its directory while the same client has files below it open, as Macs expect.
+    #[must_use]
+    pub fn renaming_as_posix(self) -> Open {
+        Open { options: self.options | POSIX_RENAME, ..self }
+    }
+}
+
+impl ForeignAccess {
+    /// The request that waits until all early answers on a volume are in the log, or their clients are dropped.
+    #[doc(hidden)]
+    pub fn recalling_folders(volume: VolumeId) -> ForeignAccess {
+        ForeignAccess { file: FileKey { volume, ..FileKey::default() }, parent: None, operation: Operation::Read { range: None } }
+    }
+
+    /// The report that an entry of a folder has changed which the table does not know, such as a symbolic link. It breaks the folder's leases.
+    #[doc(hidden)]
+    pub fn changing_folder(folder: Folder) -> ForeignAccess {
+        let file = FileKey { file: FileId::from_u128(1), ..folder.key() };
+        ForeignAccess { file, parent: Some(folder.id), operation: Operation::SetAttributes }
+    }
+}
+
+impl Subject {
+    /// The subject that an effect or a request names. None for the key of a file or stream.
+    pub fn of_key(key: &FileKey) -> Option<Subject> {
+        (key.stream.as_deref() == Some(PROMISE_STREAM)).then(|| Subject::file(key))
+    }
+
+    /// The key under which effects and requests name it.
+    pub fn key(self) -> FileKey {
+        FileKey { stream: Some(Arc::from(PROMISE_STREAM)), ..self.file_key() }
+    }
+
+    /// Asks for a promise, or renews it. The table grants it with [`Effect::FreeUse`], or answers `FileNotAvailable`.
+    pub fn request(self) -> Command {
+        Command::ForeignAccess(ForeignAccess { file: self.key(), parent: None, operation: Operation::Use { position: None } })
+    }
+
+    /// The effect that grants the promise to a server.
+    pub(crate) fn granted(self, server: ServerId, incarnation: Incarnation) -> Effect {
+        let to = Route { server, incarnation, connection: ConnectionId::new(0) };
+        Effect::FreeUse { to, session: SessionId::new(0), open: OpenId::new(0), file: self.key(), free: FreeUse::Read }
+    }
+}
+
+impl BucketId {
+    /// The group that stores the bucket's records.
+    pub(crate) fn group(self) -> Group {
+        Group::Share(ShareId::new(FIRST_BUCKET | self.0))
+    }
+
+    /// The bucket that a group stores, if any.
+    pub(crate) fn of_group(group: &Group) -> Option<BucketId> {
+        let Group::Share(id) = group else { return None };
+        id.get().checked_sub(FIRST_BUCKET).map(BucketId)
+    }
+}
