@@ -23,7 +23,7 @@ impl State {
         let pending = |file: &&crate::state::File| matches!(file.deleting(), Some(Deleting::Pending { .. }));
         let pending: Vec<FileKey> = self.files().iter().filter(pending).map(|file| file.key().clone()).collect();
         for file in &pending {
-            self.edit_file(file).set_deleting(None);
+            self.settle_deletion(file);
         }
         let Some(over) = self.servers().filter_map(|server| server.until).max() else { return Duration::ZERO };
         let left = over.since(self.now());

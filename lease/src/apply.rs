@@ -23,6 +23,7 @@ mod free;
 mod grace;
 mod grant;
 mod handle;
+mod intend;
 mod kept;
 mod lapse;
 mod limits;
@@ -44,18 +45,22 @@ mod request;
 mod resume;
 mod server;
 mod session;
+mod settle;
 mod sharing;
+mod streams;
 mod timeout;
 mod undeliverable;
 mod unreachable;
 
 use std::collections::{BTreeSet, VecDeque};
 
-use crate::command::{Command, Entry};
+use crate::command::{Command, Entry, Request};
 use crate::effect::Effect;
 use crate::id::{FileKey, RequestId, SessionId};
+use crate::intent::{Action, ActionEntry};
 use crate::mutation::Mutation;
 use crate::state::{Answer, State};
+use crate::time::LogTime;
 use crate::vocabulary::Decoded;
 
 pub(crate) use breaks::{told_breaking, told_notice};
@@ -85,7 +90,7 @@ impl Step<'_> {
 impl State {
     /// Carries out one entry: log time goes on to the entry's, everything due by then expires, then the command is carried out.
     ///
-    /// A command of a server that is not named by a [`Request`](crate::Request) does nothing, and neither does one of the cluster's
+    /// A command of a server that is not named by a [`Request`] does nothing, and neither does one of the cluster's
     /// that is: it is answered with `InvalidParameter`.
     #[must_use]
     pub fn apply(&mut self, entry: &Entry) -> Vec<Effect> {
@@ -93,32 +98,56 @@ impl State {
         self.contain_violations(effects)
     }
 
-    /// The same without a look at the invariants.
-    pub(crate) fn apply_unchecked(&mut self, entry: &Entry) -> Vec<Effect> {
-        let mut step = Step::new(self);
-        let now = step.state.now().max(entry.at);
-        step.state.meta_mut().now = now;
-        step.expire();
-        match (&entry.request, &entry.command) {
-            (Some(request), command) => step.request(request, Decoded::new(command, step.state.rule_level())),
-            (None, Command::Configure(settings)) => step.state.configure_below_catalog(settings.clone()),
-            (None, Command::RaiseRules { level }) => step.state.raise_rules(*level),
-            (None, Command::BreakLease { client, key, into }) => step.break_lease(*client, *key, *into),
-            (None, Command::Evict { client }) => step.evict(*client),
-            (None, Command::MoveAddress { address, to }) => step.move_address(*address, *to),
-            (None, _) => (),
+    /// Carries out an entry with any [`Action`], as [`apply`](State::apply) does one with a [`Command`].
+    #[must_use]
+    pub fn apply_action(&mut self, ActionEntry { at, request, action }: &ActionEntry) -> Vec<Effect> {
+        let mut step = Step::at(self, *at);
+        match (request, action) {
+            (_, Action::Command(command)) => step.command(request.as_ref(), command),
+            (Some(request), Action::Intent(command)) => step.request(request, Decoded::Intent(command)),
+            (None, Action::Intent(_)) => (),
         }
+        let effects = step.effects;
+        self.contain_violations(effects)
+    }
+
+    /// The same as [`apply`](State::apply) without a look at the invariants.
+    pub(crate) fn apply_unchecked(&mut self, entry: &Entry) -> Vec<Effect> {
+        let mut step = Step::at(self, entry.at);
+        step.command(entry.request.as_ref(), &entry.command);
         step.effects
     }
 }
 
 impl Step<'_> {
+    /// Begins an entry: log time goes on to the entry's, and everything expires that is due by then.
+    fn at(state: &mut State, at: LogTime) -> Step<'_> {
+        let mut step = Step::new(state);
+        let now = step.state.now().max(at);
+        step.state.meta_mut().now = now;
+        step.expire();
+        step
+    }
+
+    fn command(&mut self, request: Option<&Request>, command: &Command) {
+        match (request, command) {
+            (Some(request), command) => self.request(request, Decoded::new(command, self.state.rule_level())),
+            (None, Command::Configure(settings)) => self.state.configure_below_catalog(settings.clone()),
+            (None, Command::RaiseRules { level }) => self.state.raise_rules(*level),
+            (None, Command::BreakLease { client, key, into }) => self.break_lease(*client, *key, *into),
+            (None, Command::Evict { client }) => self.evict(*client),
+            (None, Command::MoveAddress { address, to }) => self.move_address(*address, *to),
+            (None, _) => (),
+        }
+    }
+
     /// Carries out a request that is carried out for the first time. Without an answer it is parked, or answered already.
     fn carry_out(&mut self, id: RequestId, request: Decoded<'_>) -> Option<Answer> {
         match request {
             Decoded::Open(open) => self.open(id, open),
             Decoded::RequestPromise(subject) => Some(self.promise(id, subject)),
             Decoded::RecallFolders(volume) => self.recall_folders(id, volume),
+            Decoded::Intent(command) => self.carry_out_intent(id, command),
             Decoded::Plain(command) => self.carry_out_plain(id, command),
         }
     }

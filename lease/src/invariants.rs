@@ -2,6 +2,7 @@
 
 mod derived;
 mod free;
+mod intents;
 
 use std::fmt;
 
@@ -9,6 +10,7 @@ use derived::{digest_matches_records, indexes_match_records};
 pub(crate) use free::older_rules_find_a_violation;
 use free::{free_use_is_in_nobodys_way, free_use_is_nobody_elses};
 
+use self::intents::intents_end;
 use crate::id::{FileKey, ServerId, SessionId};
 use crate::range::{Lock, LockOwner};
 use crate::snapshot::each;
@@ -44,7 +46,7 @@ fn check_known_file(state: &State, key: &FileKey, file: &File) -> Result<(), Vio
     one_writer_per_file(key, file)?;
     free_use_is_in_nobodys_way(key, file)?;
     no_write_caching_on_directories(key, file)?;
-    owed_deletion_is_of_nobodys_file(key, file)?;
+    owed_deletion_is_of_nobodys_file(state, key, file)?;
     parked_waits_for_something(state, key, file)
 }
 
@@ -75,6 +77,7 @@ impl State {
         deletions_are_owed_by_the_living(self)?;
         addresses_are_lent_once(self)?;
         custody_ends(self)?;
+        intents_end(self)?;
         counters_are_ahead(self)
     }
 }
@@ -133,10 +136,10 @@ fn no_write_caching_on_directories(key: &FileKey, file: &File) -> Result<(), Vio
 }
 
 /// A file that is to be deleted is deleted when its last open ends, and nobody opens it from then on (MS-FSA 2.1.5.5).
-fn owed_deletion_is_of_nobodys_file(key: &FileKey, file: &File) -> Result<(), Violation> {
+fn owed_deletion_is_of_nobodys_file(state: &State, key: &FileKey, file: &File) -> Result<(), Violation> {
     let Some(deleting) = file.deleting() else { return Ok(()) };
     let in_order = match deleting {
-        Deleting::Pending { .. } => !file.opens().is_empty(),
+        Deleting::Pending { .. } => !file.opens().is_empty() || state.has_open_streams(key),
         Deleting::Owed { .. } => file.opens().is_empty() && file.holds().is_empty(),
     };
     if in_order { Ok(()) } else { violated("owed_deletion_is_of_nobodys_file", key) }
@@ -263,6 +266,7 @@ fn opens_have_sessions(state: &State, key: &FileKey, file: &File) -> Result<(), 
             }
             Waiting::Access(access) => access.file == *key || parked.behind.is_some(),
             Waiting::NfsLock(lock) => lock.file == *key,
+            Waiting::Intent(intent) => intent.through.is_none_or(|(_, open)| file.open(open).is_some()),
         };
         if !session || !current || !here {
             return violated("opens_have_sessions", format_args!("{key}, {id}"));

@@ -17,7 +17,8 @@
 /// | 9 | the table keeps a [catalog](crate::Catalog), and carries out [orders](crate::Order) |
 /// | 10 | [lasting opens](crate::Open::lasting) of NFS clients outlive their server, and carry the client's locks |
 /// | 11 | for Macs, an open can have a [long timeout](crate::Open::with_long_timeout) and [rename a directory](crate::Open::renaming_as_posix) with open files; a server that an NFS client has left cannot change its locks |
-pub const RULE_LEVEL: u32 = 11;
+/// | 12 | a change of names is a transaction under an [intent](crate::Intent); the streams of a file share its deletion |
+pub const RULE_LEVEL: u32 = 12;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -48,3 +49,7 @@ pub const CATALOG_SINCE: u32 = 9;
 pub const LASTING_SINCE: u32 = 10;
 /// From this rule level on every SMB server of the cluster answers Apple's extensions, and knows snapshots.
 pub const MACS_SINCE: u32 = 11;
+/// From this rule level on the table knows [intents](crate::Intent).
+pub const INTENTS_SINCE: u32 = 12;
+/// From this rule level on the opens of named streams can forbid or delay the deletion of their file.
+pub(crate) const STREAMS_SHARE_DELETION_SINCE: u32 = 12;

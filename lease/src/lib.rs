@@ -10,6 +10,7 @@ mod effect;
 pub mod fields;
 mod free;
 mod id;
+mod intent;
 mod levels;
 pub mod limits;
 pub mod mutation;
@@ -38,11 +39,12 @@ pub use id::{
     AppInstanceId, ClientGuid, ConnectionId, CreateGuid, Epoch, FileId, FileKey, Generation, Incarnation, LeaseKey, NfsClient,
     NfsOwnerId, NodeId, NoticeNumber, OpenId, RequestId, Sequence, ServerId, SessionId, ShareId, VolumeId,
 };
+pub use intent::{Action, ActionEntry, Intent, IntentCommand, NameChange, NewName, Settlement};
 #[doc(hidden)]
 pub use levels::STORED_IDS_SINCE;
 pub use levels::{
-    CATALOG_SINCE, CUSTODY_SINCE, FAILOVER_SINCE, FREE_USE_SINCE, LASTING_SINCE, MACS_SINCE, NFS_EVICTION_SINCE, PROMISES_SINCE,
-    RULE_LEVEL, SEED_SINCE,
+    CATALOG_SINCE, CUSTODY_SINCE, FAILOVER_SINCE, FREE_USE_SINCE, INTENTS_SINCE, LASTING_SINCE, MACS_SINCE, NFS_EVICTION_SINCE,
+    PROMISES_SINCE, RULE_LEVEL, SEED_SINCE,
 };
 pub use oplock::{OPLOCK_LEVEL_LEASE, OplockLevel};
 pub use order::Order;
@@ -65,6 +67,6 @@ mod tests;
 pub use invariants::Violation;
 pub use snapshot::{Group, Piece, Record, Records, RestoreError, StateHash, VALUE_BYTES_MAX, View};
 pub use state::{
-    BreakInfo, CachedWrites, ClientInfo, Counts, DelegationInfo, FileInfo, LastingOpen, LeaseInfo, LockInfo, NoSuchBreak, OpenInfo,
-    OplockInfo, ParkedInfo, Period, ServerInfo, State,
+    BreakInfo, CachedWrites, ClientInfo, Counts, DelegationInfo, FileInfo, IntentCounts, LastingOpen, LeaseInfo, LockInfo,
+    NoSuchBreak, OpenInfo, OplockInfo, ParkedInfo, Period, ServerInfo, State,
 };

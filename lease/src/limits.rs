@@ -71,6 +71,11 @@ pub const PROMISE: Duration = Duration::from_secs(2);
 /// Promises of one server. The table refuses further ones, and the server does without.
 pub const PROMISES_PER_SERVER_MAX: usize = 16_384;
 
+/// Intents of one server, those in doubt included. The table refuses a further one with `FileNotAvailable`.
+pub const INTENTS_PER_SERVER_MAX: usize = 65_536;
+/// How long an open waits for an intent in order to get a lease on its folder. After that it gets none.
+pub const INTENT_AWAITED: Duration = Duration::from_millis(500);
+
 /// How long requests wait for a server that does not return a recalled folder. It is longer than an election.
 pub const CUSTODY: Duration = Duration::from_millis(1500);
 /// A server answers nothing early while one of its early answers is this old and not in the log.

@@ -14,6 +14,7 @@ mod free;
 mod handles;
 mod hold;
 mod index;
+mod intents;
 mod lasting;
 mod list;
 mod locks;
@@ -58,6 +59,8 @@ pub(crate) use handles::{Handle, Survival, Untold};
 pub use hold::NoSuchBreak;
 pub(crate) use hold::{Breaking, Hold, HoldId, HoldV2, LeaseId, News, Notice, Own, Reason, Standing};
 pub(crate) use index::{Deadline, GROUPS as LEASE_GROUPS, Index, Leases, directory};
+pub use intents::IntentCounts;
+pub(crate) use intents::{Granted, Phase, Role};
 pub use lasting::LastingOpen;
 #[cfg(test)]
 pub(crate) use list::List;
@@ -93,6 +96,8 @@ pub(crate) struct Meta {
     pub(crate) breaks: u64,
     /// Invariants found violated so far.
     pub(crate) violations: u64,
+    /// See [`IntentCounts::name_changes`].
+    pub(crate) name_changes: u64,
     /// See [`State::seed`].
     pub(crate) seed: Option<NonZeroU64>,
 }
@@ -110,6 +115,7 @@ pub struct State {
     /// What ends by itself, and when.
     periods: BTreeMap<Period, LogTime>,
     lent: Arc<BTreeMap<Folder, Custody>>,
+    intents: Arc<BTreeMap<u64, Granted>>,
     servers: BTreeMap<ServerId, Arc<Server>>,
     clients: Table<Client>,
     sessions: Table<Session>,
@@ -121,6 +127,7 @@ pub struct State {
     /// What the entry at hand has changed: what invariants are checked on after it.
     changed: Changed,
     address_changes: u64,
+    reported: intents::Reported,
 }
 
 impl Default for State {
@@ -140,6 +147,7 @@ impl State {
             tickets: 0,
             breaks: 0,
             violations: 0,
+            name_changes: 0,
             seed: None,
         };
         State {
@@ -148,6 +156,7 @@ impl State {
             catalog: Catalog::default(),
             periods: BTreeMap::new(),
             lent: Arc::default(),
+            intents: Arc::default(),
             servers: BTreeMap::new(),
             clients: Table::new(CLIENT_GROUPS),
             sessions: Table::new(CLIENT_GROUPS),
@@ -157,6 +166,7 @@ impl State {
             touched: Touched::default(),
             changed: Changed::default(),
             address_changes: 0,
+            reported: intents::Reported::default(),
         }
     }
 
@@ -219,6 +229,7 @@ impl State {
             catalog: self.catalog.clone(),
             periods: self.periods.clone(),
             lent: Arc::clone(&self.lent),
+            intents: Arc::clone(&self.intents),
             servers: self.servers.clone(),
             clients: self.clients.clone(),
             sessions: self.sessions.clone(),

@@ -22,6 +22,7 @@ use crate::custody::Folder;
 use crate::effect::{Effect, Route};
 use crate::free::FreeUse;
 use crate::id::{ConnectionId, CreateGuid, FileId, FileKey, Incarnation, OpenId, ServerId, SessionId, ShareId, VolumeId};
+use crate::intent::IntentCommand;
 use crate::levels::{LASTING_SINCE, MACS_SINCE, PROMISES_SINCE};
 use crate::promise::Subject;
 use crate::snapshot::Group;
@@ -42,6 +43,7 @@ pub(crate) enum Decoded<'a> {
     RequestPromise(Subject),
     /// The server waits until no folder of a volume is lent.
     RecallFolders(VolumeId),
+    Intent(&'a IntentCommand),
     /// A command that means what its variant says.
     Plain(&'a Command),
 }

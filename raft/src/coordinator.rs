@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use lease::{Caching, ClientGuid, Command, Incarnation, LeaseKey, Outcome, Rejection, Request, ServerId};
+use lease::{Action, Caching, ClientGuid, Command, Incarnation, IntentCounts, LeaseKey, Outcome, Rejection, Request, ServerId};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -150,7 +150,22 @@ impl Coordinator {
     ///
     /// [`Unavailable::Busy`] and [`Unavailable::Stopping`]: none of the requests was taken.
     pub fn propose(&self, from: &Reporter, requests: Vec<(Request, Command)>) -> Result<(), Unavailable> {
+        self.propose_actions(from, requests.into_iter().map(|(request, command)| (request, command.into())).collect())
+    }
+
+    /// The same for any actions.
+    ///
+    /// # Errors
+    ///
+    /// As [`propose`](Coordinator::propose).
+    pub fn propose_actions(&self, from: &Reporter, requests: Vec<(Request, Action)>) -> Result<(), Unavailable> {
         self.inner.router.propose(from, requests)
+    }
+
+    /// The counts of intents as this node has applied them. The receiver always has the newest, and wakes only for doubts and for a new rule level.
+    #[doc(hidden)]
+    pub fn intent_counts(&self) -> BoxFuture<'_, Result<watch::Receiver<IntentCounts>, Unavailable>> {
+        self.inner.machine.with(|machine| machine.intents.subscribe()).boxed()
     }
 
     /// What this node knows of the cluster.

@@ -65,6 +65,7 @@ pub struct Machine {
     threads: bool,
     /// The catalog after its latest change.
     pub(crate) catalog: watch::Sender<lease::Catalog>,
+    pub(crate) intents: watch::Sender<lease::IntentCounts>,
     /// The last field, since who waits for its end waits for all that the state machine holds to be let go.
     progress: watch::Sender<Progress>,
 }

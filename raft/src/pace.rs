@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt};
-use lease::{Command, Effect, Entry, Operation, ServerId};
+use lease::{Action, ActionEntry, Command, Effect, Operation, ServerId};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::AppendEntriesRequest;
 use parking_lot::Mutex;
@@ -53,7 +53,7 @@ impl Pace {
     }
 
     /// Notes the node through which these requests have come.
-    pub(crate) fn forwarded(&self, from: NodeId, entries: &[Entry]) {
+    pub(crate) fn forwarded(&self, from: NodeId, entries: &[ActionEntry]) {
         let mut known = self.0.lock();
         let is_learner = known.learners.contains_key(&from);
         for server in entries.iter().filter_map(|entry| Some(entry.request?.id.server)) {
@@ -66,9 +66,9 @@ impl Pace {
     }
 
     /// Ends the pause of each learner that has to know of an entry which this node has applied.
-    pub(crate) fn applied(&self, entry: &Entry, effects: &[Effect]) {
+    pub(crate) fn applied(&self, entry: &ActionEntry, effects: &[Effect]) {
         // Every node answers opens for attributes from its own table, and these have to see a pending deletion.
-        if matches!(entry.command, Command::Operate { operation: Operation::Dispose { .. }, .. }) {
+        if matches!(entry.action, Action::Command(Command::Operate { operation: Operation::Dispose { .. }, .. })) {
             return self.hurry_all();
         }
         let known = self.0.lock();
@@ -132,7 +132,7 @@ mod tests {
 
         let id = RequestId { server: ServerId::new(7), incarnation: Incarnation::new(1), sequence: Sequence::new(1) };
         let request = Some(Request { id, floor: Sequence::new(1), notices_seen: NoticeNumber::new(0) });
-        let entry = Entry { at: LogTime::ZERO, request, command: Command::RenewServer };
+        let entry = ActionEntry::new(LogTime::ZERO, request, Command::RenewServer.into());
         for (through, expected) in [(learner, Duration::ZERO), (voter, BATCH_EVERY)] {
             pace.forwarded(through, std::slice::from_ref(&entry));
             pace.applied(&entry, &[Effect::Parked { to: id }]);

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
 use crate::codec::CodecError;
-use crate::codec::entry::decode_batch;
+use crate::codec::entry::decode_actions;
 use crate::codec::peer::{DescriptionRecord, PeerMessage, ReadIndexRecord};
 use crate::error::PeerError;
 use crate::leadership::{Heard, Leadership};
@@ -164,17 +164,17 @@ impl PeerEndpoint {
     }
 
     async fn take_forward(&self, from: NodeId, batch: Bytes) -> Result<(), PeerError> {
-        let decoded = decode_batch(&Batch(batch)).map_err(|error| malformed(&error))?;
-        if decoded.entries.iter().any(|entry| entry.request.is_none()) {
+        let entries = decode_actions(&Batch(batch)).map_err(|error| malformed(&error))?;
+        if entries.iter().any(|entry| entry.request.is_none()) {
             return Err(PeerError::Malformed("a forwarded command has no request id".to_owned()));
         }
         let leadership = self.leadership.borrow().clone();
         if leadership.mine.is_none() {
             return Err(PeerError::NotLeader { leader: leadership.leader });
         }
-        tracing::trace!(%from, requests = decoded.entries.len(), "forwarded");
-        self.pace.forwarded(from, &decoded.entries);
-        let proposals = decoded.entries.into_iter().map(|entry| Proposal::new(entry.request, entry.command)).collect();
+        tracing::trace!(%from, requests = entries.len(), "forwarded");
+        self.pace.forwarded(from, &entries);
+        let proposals = entries.into_iter().map(|entry| Proposal::new(entry.request, entry.action)).collect();
         self.proposer.offer_patiently(proposals).await.map_err(|_| stopping("shutdown"))
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use lease::{Command, Entry, Request, Settings};
+use lease::{Action, ActionEntry, Command, Request, Settings};
 use openraft::errors::{ClientWriteError, ForwardReason};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
@@ -44,21 +44,21 @@ const AGAIN_FOR: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct Proposal {
     request: Option<Request>,
-    command: Command,
+    action: Action,
     /// Who wants to know its place in the log when it is carried out on this node. Dropped if that is not known in the end.
     done: Option<oneshot::Sender<u64>>,
 }
 
 impl Proposal {
     /// What somebody asks for, and is answered by the lease table; or what the leader itself asks for.
-    pub(crate) fn new(request: Option<Request>, command: Command) -> Proposal {
-        Proposal { request, command, done: None }
+    pub(crate) fn new(request: Option<Request>, action: impl Into<Action>) -> Proposal {
+        Proposal { request, action: action.into(), done: None }
     }
 
     /// What an operator asks for: the lease table answers nobody, so that the leader tells him when it is carried out.
     pub(crate) fn of_operator(command: Command) -> (Proposal, oneshot::Receiver<u64>) {
         let (done, told) = oneshot::channel();
-        (Proposal { request: None, command, done: Some(done) }, told)
+        (Proposal { request: None, action: command.into(), done: Some(done) }, told)
     }
 }
 
@@ -287,16 +287,16 @@ impl Desk {
         let mut operators = Vec::new();
         let timer = Timer::start();
         let mut traced = Vec::new();
-        while let Some(Proposal { request, command, done }) = self.backlog.pop_front() {
-            let entry = Entry { at, request, command };
-            match batch.push(&entry) {
+        while let Some(Proposal { request, action, done }) = self.backlog.pop_front() {
+            let entry = ActionEntry::new(at, request, action);
+            match batch.push_action(&entry) {
                 Ok(true) => {
                     operators.extend(done);
                     traced.extend(entry.request.filter(|_| timer.runs()).map(|request| request.id));
                 }
                 Ok(false) => {
-                    let Entry { request, command, .. } = entry;
-                    self.backlog.push_front(Proposal { request, command, done });
+                    let ActionEntry { request, action, .. } = entry;
+                    self.backlog.push_front(Proposal { request, action, done });
                     break;
                 }
                 Err(error) => tracing::warn!(%error, request = ?entry.request, "dropped a request too large for a Raft log entry"),

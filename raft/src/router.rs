@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use lease::{Command, Entry, LogTime, Request, RequestId};
+use lease::{Action, ActionEntry, Command, LogTime, Request, RequestId};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -76,7 +76,7 @@ impl Router {
     /// # Errors
     ///
     /// [`Unavailable::Busy`] and [`Unavailable::Stopping`]: none of the requests was taken.
-    pub(crate) fn propose(&self, from: &Reporter, requests: Vec<(Request, Command)>) -> Result<(), Unavailable> {
+    pub(crate) fn propose(&self, from: &Reporter, requests: Vec<(Request, Action)>) -> Result<(), Unavailable> {
         self.hand_over(Some(from), requests)
     }
 
@@ -84,11 +84,11 @@ impl Router {
     pub(crate) fn submit(&self, request: Request, command: Command) -> Result<Waiter, Unavailable> {
         // First of all: the local apply may be faster than this function.
         let waiter = self.waiters.register(request.id)?;
-        self.hand_over(None, vec![(request, command)])?;
+        self.hand_over(None, vec![(request, command.into())])?;
         Ok(waiter)
     }
 
-    fn hand_over(&self, from: Option<&Reporter>, requests: Vec<(Request, Command)>) -> Result<(), Unavailable> {
+    fn hand_over(&self, from: Option<&Reporter>, requests: Vec<(Request, Action)>) -> Result<(), Unavailable> {
         if self.stop.is_cancelled() {
             return Err(Unavailable::Stopping);
         }
@@ -97,8 +97,7 @@ impl Router {
         let way = self.way.borrow().clone();
         let ready = self.ready(&way.to, &requests);
         let taken = ready.is_some().then_some(way.number);
-        let tracked =
-            requests.into_iter().map(|(request, command)| Tracked { request, command, reporter: from.cloned() }).collect();
+        let tracked = requests.into_iter().map(|(request, action)| Tracked { request, action, reporter: from.cloned() }).collect();
         // Handed to the router first, so that it knows of each request before it can hear of its outcome.
         if let Err(why) = self.inbox.push(Handed { tracked, taken }) {
             for id in ids {
@@ -115,7 +114,7 @@ impl Router {
     }
 
     /// What can be sent without the router's help, if there is room for it.
-    fn ready<'a>(&'a self, to: &'a To, requests: &[(Request, Command)]) -> Option<Ready<'a>> {
+    fn ready<'a>(&'a self, to: &'a To, requests: &[(Request, Action)]) -> Option<Ready<'a>> {
         match to {
             To::Nobody => None,
             To::Proposer => {
@@ -125,10 +124,10 @@ impl Router {
             To::Leader(batches) => {
                 let room = batches.try_reserve().ok()?;
                 let mut batch = BatchWriter::new(None);
-                for (request, command) in requests {
-                    let entry = Entry { at: LogTime::ZERO, request: Some(*request), command: command.clone() };
+                for (request, action) in requests {
+                    let entry = ActionEntry::new(LogTime::ZERO, Some(*request), action.clone());
                     // What does not fit in one batch is left to the router.
-                    if !batch.push(&entry).ok()? {
+                    if !batch.push_action(&entry).ok()? {
                         return None;
                     }
                 }
@@ -144,8 +143,8 @@ enum Ready<'a> {
     Forward(mpsc::Permit<'a, Bytes>, Bytes),
 }
 
-fn proposal((request, command): &(Request, Command)) -> Proposal {
-    Proposal::new(Some(*request), command.clone())
+fn proposal((request, action): &(Request, Action)) -> Proposal {
+    Proposal::new(Some(*request), action.clone())
 }
 
 #[cfg(test)]

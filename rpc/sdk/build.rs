@@ -2,10 +2,11 @@
 
 use std::error::Error;
 
-const FILES: [&str; 5] = [
+const FILES: [&str; 6] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
+    "proto/tenure/v1/intent.proto",
     "proto/tenure/v1/admin.proto",
     "proto/tenure/v1/catalog.proto",
 ];

@@ -216,6 +216,12 @@ impl NearTable {
         Some((index, self.0.read(Consistency::Stale, read).await.ok()?))
     }
 
+    /// See [`Coordinator::intent_counts`]. None once the node stops.
+    #[doc(hidden)]
+    pub async fn intent_counts(&self) -> Option<tokio::sync::watch::Receiver<lease::IntentCounts>> {
+        self.ask(async |node| node.intent_counts().await.ok()).await
+    }
+
     /// Reads the table with every change that any node has answered. None without a quorum.
     pub async fn read_newest<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Option<T> {
         self.ask(async move |node| node.read(Consistency::Linearizable, read).await.ok()).await

@@ -31,6 +31,7 @@ use crate::near::{NearNames, NearPool, NearShares};
 use crate::proto::peer::peer_service_server::PeerServiceServer;
 use crate::proto::v1::admin_service_server::AdminServiceServer;
 use crate::proto::v1::file_service_server::FileServiceServer;
+use crate::proto::v1::intent_service_server::IntentServiceServer;
 use crate::proto::v1::lease_service_server::LeaseServiceServer;
 use crate::proto::v1::share_service_server::ShareServiceServer;
 use crate::readiness::Readiness;
@@ -223,7 +224,11 @@ fn router<'a>(
             .register_encoded_file_descriptor_set(crate::proto::DESCRIPTORS)
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
             .build_v1()?;
-        let leases = LeaseServiceServer::new(Leases::new(coordinator.clone(), options, shutdown.clone()))
+        let leases = Arc::new(Leases::new(coordinator.clone(), options, shutdown.clone()));
+        let intents = IntentServiceServer::from_arc(Arc::clone(&leases))
+            .max_decoding_message_size(MESSAGE_BYTES_MAX)
+            .max_encoding_message_size(MESSAGE_BYTES_MAX);
+        let leases = LeaseServiceServer::from_arc(leases)
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX);
         let admin = AdminServiceServer::new(Admin::new(coordinator.clone(), options, shutdown.clone()))
@@ -249,6 +254,7 @@ fn router<'a>(
             .add_service(reflection)
             .add_service(ShareServiceServer::new(Shares(options.shares.clone())).max_decoding_message_size(MESSAGE_BYTES_MAX))
             .add_service(leases)
+            .add_service(intents)
             .add_service(admin)
             .add_service(FileServiceServer::new(Files(options.shares.clone())).max_decoding_message_size(MESSAGE_BYTES_MAX))
             .add_service(peers))

@@ -1,22 +1,14 @@
 //! What is done to a file by who has no open of it: clients of NFSv3, programs on a server's host.
 
-use std::sync::Arc;
-
 use super::Step;
 use super::demand::{Actor, Demands, Taken, Taker};
+use super::park::spare_line;
 use super::sharing::demands_of_sharing;
 use crate::command::{Access, ForeignAccess, Operation, Share};
 use crate::id::{FileKey, RequestId};
 use crate::limits::{NAME_BYTES_MAX, path_bytes_max};
 use crate::outcome::{Limit, Rejection};
 use crate::state::{Answer, Needs, Own, State, Waiting};
-
-/// The stream of file 0 on which accesses to unknown files wait for a lent folder or a recalled promise.
-const WAITING_FOR_FOLDERS: &str = "waiting for folders";
-
-fn spare_line(file: &FileKey) -> FileKey {
-    FileKey { volume: file.volume, stream: Some(Arc::from(WAITING_FOR_FOLDERS)), ..FileKey::default() }
-}
 
 /// What an open of SMB would have to be allowed for this. A server whose NFS clients heed the share modes of SMB asks that of each access, for
 /// these clients have no open that would have asked before.
@@ -55,12 +47,14 @@ impl Step<'_> {
         if let Err(rejection) = check(asked, self.state.rule_level()) {
             return Some(Err(rejection));
         }
+        if asked.operation == Operation::SetAttributes {
+            self.state.note_reported(&asked.file, asked.parent);
+        }
         match self.attempt_access(id, asked, false) {
             Ok(answer) => Some(answer),
             Err(behind) => {
-                // The recall of a promise is no file that a request could be parked on.
-                let line = self.state.line_of(&asked.file, behind).cloned().unwrap_or_else(|| spare_line(&asked.file));
-                self.park_behind(id, &line, None, Waiting::Access(asked.clone()), behind);
+                let line = self.line_for(&asked.file, behind);
+                self.park_for(id, &line, None, Waiting::Access(asked.clone()), behind.into());
                 None
             }
         }
@@ -72,9 +66,10 @@ impl Step<'_> {
         let behind = self.recall_promises(id.server, |state| state.subjects_of_operation(file, *parent, operation));
         if self.recall_for(id, Needs::of_access(asked)) || behind.is_some() {
             // An access names neither the path nor the kind of its file, so it cannot make that file known.
-            let (name, spare) = (Arc::from(WAITING_FOR_FOLDERS), spare_line(file));
+            let spare = spare_line(file);
             let line = if self.state.file(file).is_some() { file } else { &spare };
-            return self.make_line((line, &name, false), None, parked).err().map(Err).ok_or(behind.or(Some(spare.behind())));
+            let refusal = if parked { None } else { self.make_spare_line(line, None).err() };
+            return refusal.map(Err).ok_or(behind.or(Some(spare.behind())));
         }
         let allowed = || self.state.check_kept_from_all(file).and_then(|()| self.state.check_grace(file.volume, false, parked));
         if operation.takes_anything()
@@ -93,7 +88,7 @@ impl Step<'_> {
 
 impl State {
     /// What an access demands, or that it can not be done whatever the others do: first what an open for it would, then the access itself.
-    fn demands_of_access(&self, file: &FileKey, actor: &Actor, operation: &Operation) -> Result<Demands, Rejection> {
+    pub(super) fn demands_of_access(&self, file: &FileKey, actor: &Actor, operation: &Operation) -> Result<Demands, Rejection> {
         if let Some(record) = self.file(file) {
             let share = Share(Share::READ | Share::WRITE | Share::DELETE);
             let mut conflicting = demands_of_sharing(record, Own::default(), needs(operation), share)?;

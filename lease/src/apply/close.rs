@@ -23,6 +23,14 @@ impl Step<'_> {
         Ok(Outcome::Closed { delete: self.close_open(&file, open, Some(id.server)) })
     }
 
+    /// Takes FILE_DELETE_ON_CLOSE back from an open.
+    pub(super) fn keep_at_close(&mut self, id: RequestId, session: SessionId, open: OpenId) -> Answer {
+        let file = self.file_of(id, session, open)?;
+        // The flag has brought free use for writing, which the server gives up with this request.
+        self.state.edit_file(&file).edit_open(open, |open| (open.delete_on_close, open.free, open.unseen) = (false, None, false));
+        Ok(Outcome::Noted)
+    }
+
     /// Ends an open. With the last one of a lease the lease ends, and its break with it: that is an acknowledgement in all
     /// but name (MS-SMB2 3.3.4.17, LS-106, LS-139). What it has locked is free.
     ///
@@ -43,7 +51,7 @@ impl Step<'_> {
         self.unlock_with_last_open(file, &closed);
         let deleted = self.deleted_by_closing(file, &closed);
         if deleted.is_some() {
-            self.owe_deletion(file, asking, closed.session);
+            self.owe_deletion(file, asking, &closed);
         }
         if self.state.remove_open(file, open).is_some_and(|ended| ended.breaking().is_some()) || unlocks {
             self.wake.insert(file.clone());
@@ -61,6 +69,7 @@ impl Step<'_> {
         } else if closed.modified || closed.unseen {
             self.child_changed(file, closed.parent, closed.parent_key);
         }
+        self.delete_after_stream(file, &closed);
         deleted.is_some()
     }
 
@@ -74,6 +83,11 @@ impl Step<'_> {
             self.claim(file.clone(), own, Reason::Handle);
         }
         let record = self.state.file(file).filter(|record| record.opens().len() == 1)?;
-        record.deleting().copied()
+        let deleting = record.deleting().copied()?;
+        if self.state.has_open_streams(file) {
+            self.claim_streams(file);
+            return None;
+        }
+        Some(deleting)
     }
 }

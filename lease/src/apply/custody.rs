@@ -40,6 +40,7 @@ impl State {
             open.only_lists() && file.opens().len() < LISTINGS_MAX && file.parked().is_empty() && file.is_only_listed()
         };
         let unused = self.is_unused(&open.file) || self.file(&open.file).is_some_and(listed);
+        let unused = unused && self.intent_before_open(open, true).is_none();
         let simple = open.can_be_early() && unused && self.has_new_names(open, client);
         let oplock = if open.directory { OplockLevel::None } else { oplock_asked(self, open, client) };
         // A client's own write breaks its level II oplock.

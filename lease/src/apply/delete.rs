@@ -9,7 +9,7 @@ use super::Step;
 use crate::effect::Effect;
 use crate::id::{FileKey, Incarnation, ServerId, SessionId};
 use crate::outcome::Outcome;
-use crate::state::{Deleter, Deleting, File, Keyed, Server, Session, State};
+use crate::state::{Deleter, Deleting, File, Keyed, OpenRecord, Server, Session, State};
 
 /// What a server that has to delete a file is told.
 pub(crate) fn told_deletion(file: &File, to: ServerId, incarnation: Incarnation) -> Effect {
@@ -29,9 +29,12 @@ impl State {
 
 impl Step<'_> {
     /// The last open of a file that is to be deleted ends. `asking` is the server that closes it and is told so by its answer; without one
-    /// the server of this session is, or another.
-    pub(super) fn owe_deletion(&mut self, file: &FileKey, asking: Option<ServerId>, session: Option<SessionId>) {
-        let by = asking.map_or_else(|| self.state.deleter(session), Deleter::Server);
+    /// the server of that open is, or another.
+    pub(super) fn owe_deletion(&mut self, file: &FileKey, asking: Option<ServerId>, last: &OpenRecord) {
+        let by = asking.map_or_else(|| self.state.deleter(last.session), Deleter::Server);
+        if let Deleter::Server(server) = by {
+            self.hold_for_deletion(file, last.parent, server);
+        }
         self.state.edit_file(file).set_deleting(Some(Deleting::Owed { by }));
         if asking.is_none() {
             self.tell_deletion(file, by);
@@ -78,6 +81,7 @@ impl Step<'_> {
     pub(super) fn deleted(&mut self, file: &FileKey) -> Outcome {
         if self.state.file(file).is_some_and(|record| record.deletion_owed().is_some()) {
             self.forget_nfs_locks(file);
+            self.end_hold_for_deletion(file);
             self.state.settle_deletion(file);
         }
         Outcome::Deleted

@@ -118,6 +118,16 @@ impl Demands {
         self.behind.get_or_insert(file.behind());
     }
 
+    /// The opens of another stream conflict with a share mode. A client that caches its handle may close it, and any other will not (LS-054, LS-055).
+    pub(super) fn close_all(&mut self, stream: &File, conflicts: impl Fn(&OpenRecord) -> bool) -> Result<(), Rejection> {
+        for open in stream.opens().iter().filter(|open| conflicts(open)) {
+            let hold = open.hold().and_then(|hold| stream.hold(hold)).filter(|hold| hold.delays(Reason::Handle));
+            self.ask(stream, hold.ok_or(Rejection::SharingViolation)?, Reason::Handle);
+            self.wait_behind(stream.key());
+        }
+        Ok(())
+    }
+
     /// Every one of these opens has to go. Who caches its handle may close it when asked; anybody else will not, and nobody is asked in vain
     /// (LS-066, LS-067).
     fn all_have_to_go<'a>(&mut self, opens: impl Iterator<Item = (&'a File, &'a OpenRecord)>) -> Result<(), Rejection> {
@@ -202,13 +212,7 @@ impl State {
                 self.demand_target(&mut demands, file, actor, *replaces)?;
                 if record.is_none_or(File::directory) {
                     let below = self.opens_below(file, OPENS_BELOW_MAX).ok_or(Rejection::AccessDenied)?;
-                    let spared = self.posix_renamer(file, actor);
-                    demands.all_have_to_go(
-                        below
-                            .into_iter()
-                            .filter(|(_, below)| Some(below.client) != spared)
-                            .filter(|(of, below)| Some(below.id) != actor.open && self.blocks_rename(of, below, actor)),
-                    )?;
+                    self.demand_below(&mut demands, file, actor, below)?;
                 }
             }
             Operation::Link { parent } => self.demand_entry(&mut demands, file, actor, *parent)?,
@@ -222,6 +226,19 @@ impl State {
         }
         demands.sort();
         Ok(demands)
+    }
+
+    /// These opens lie below a directory that is renamed, and have to go.
+    pub(super) fn demand_below(
+        &self,
+        demands: &mut Demands,
+        directory: &FileKey,
+        actor: &Actor,
+        below: Vec<(&File, &OpenRecord)>,
+    ) -> Result<(), Rejection> {
+        let spared = self.posix_renamer(directory, actor);
+        let others = below.into_iter().filter(|(_, below)| Some(below.client) != spared && Some(below.id) != actor.open);
+        demands.all_have_to_go(others.filter(|(of, below)| self.blocks_rename(of, below, actor)))
     }
 
     /// To put a name into a directory is to open it for that, sharing it to read and write: in the way are those who may delete it and those
@@ -249,7 +266,7 @@ impl State {
     }
 
     /// A file that goes because another takes its name must not be open, nor any stream of it (LS-066, LS-073).
-    fn demand_target(
+    pub(super) fn demand_target(
         &self,
         demands: &mut Demands,
         file: &FileKey,

@@ -17,6 +17,7 @@ impl Step<'_> {
                 Deadline::Return(server, number) => self.forget_return(server, number),
                 Deadline::Custody(folder) => self.end_custody(folder),
                 Deadline::Promise(server, subject) => self.state.set_promise(server, subject, None),
+                Deadline::Intent(number) => self.age_intent(number),
                 Deadline::Break(hold) => self.revoke(hold),
                 Deadline::Open(open) => self.scavenge(open),
                 Deadline::Client(client) => self.state.set_lapses(client, None),

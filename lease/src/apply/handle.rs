@@ -89,6 +89,7 @@ impl State {
             replayable: create_guid.is_some() && repeatable && !open.features.lasting,
             app: open.app,
             position: 0,
+            former_path: None,
         })
     }
 
@@ -152,6 +153,7 @@ impl Step<'_> {
             replayable: false,
             app: None,
             position: 0,
+            former_path: None,
         });
         let survival = if handle.is_persistent() { Survival::Persistent } else { Survival::Resilient };
         self.state.edit_file(&file).put_handle(open, Handle { survival: Some(survival), timeout, replayable: false, ..handle });

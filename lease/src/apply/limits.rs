@@ -1,9 +1,9 @@
 //! What a client can have of each thing.
 
-use crate::id::{ClientGuid, FileKey};
+use crate::id::{ClientGuid, FileKey, ServerId};
 use crate::limits::{
-    LEASES_PER_CLIENT_MAX, LOCKS_PER_CLIENT_MAX, NAME_BYTES_MAX, OPENS_PER_CLIENT_MAX, PARKED_OPENS_PER_FILE_MAX,
-    PARKED_PER_CLIENT_MAX, path_bytes_max,
+    INTENTS_PER_SERVER_MAX, LEASES_PER_CLIENT_MAX, LOCKS_PER_CLIENT_MAX, NAME_BYTES_MAX, OPENS_PER_CLIENT_MAX,
+    PARKED_OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX, path_bytes_max,
 };
 use crate::outcome::{Limit, Rejection};
 use crate::state::{File, State};
@@ -31,6 +31,12 @@ impl State {
 
     pub(super) fn room_for_lock(&self, client: ClientGuid) -> Result<(), Rejection> {
         below(self.index().owners.of(client).locks, LOCKS_PER_CLIENT_MAX, Limit::LocksPerClient)
+    }
+
+    /// Refuses one more intent of a server. Those of its earlier incarnations count while they are in doubt.
+    pub(super) fn room_for_intent(&self, server: ServerId) -> Result<(), Rejection> {
+        let count = self.index().intents_per_server.get(&server).copied().unwrap_or_default();
+        if count < INTENTS_PER_SERVER_MAX { Ok(()) } else { Err(Rejection::FileNotAvailable) }
     }
 
     /// Whether one more request can be put in line on a file: of this client, if it is one's.

@@ -5,6 +5,7 @@ use super::delegation::grant_delegation;
 use super::demand::{Demands, Taken, Taker};
 use super::free::Wanted;
 use super::grant::{grant, grant_oplock, will_cache};
+use super::park::Wait;
 use super::policy::{delegation_asked, lease_asked, oplock_asked, through_share, undisputed};
 use super::sharing::demands_of_open;
 use crate::command::{Delegation, Disposition, LeaseRequest, Open};
@@ -14,7 +15,7 @@ use crate::levels::FREE_USE_BESIDE_NFS_SINCE;
 use crate::limits::OPENS_PER_FILE_MAX;
 use crate::oplock::OplockLevel;
 use crate::outcome::{Limit, Outcome, Rejection};
-use crate::state::{Answer, Deleting, File, Handle, HoldId, Keyed, Needs, OpenRecord, Session, State, Under, Waiting};
+use crate::state::{Answer, File, Handle, HoldId, Keyed, Needs, OpenRecord, Session, State, Under, Waiting};
 use crate::vocabulary::Opening;
 
 /// The key of the directory lease that what is done through this open does not break: only a lease context has one (LS-130).
@@ -53,32 +54,37 @@ impl Step<'_> {
         // The file is there already, whatever comes of the open.
         if open.created {
             self.tell_parent(open);
+            self.state.note_reported(&open.file, open.parent);
         }
         let attempted = self.attempt_open(id, opening, client, false);
-        attempted.map_err(|behind| self.park_behind(id, &open.file, Some(client), Waiting::Open(open.clone()), behind)).ok()
+        attempted.map_err(|wait| self.park_for(id, &open.file, Some(client), Waiting::Open(open.clone()), wait)).ok()
     }
 
-    /// Tries an open once other servers have given up the promises that are in its way. The error is what it waits behind.
+    /// Tries an open once the intents and the promises of other servers have ended that are in its way. The error is what it waits for.
     pub(super) fn attempt_open(
         &mut self,
         id: RequestId,
         opening: Opening<'_>,
         client: ClientGuid,
         parked: bool,
-    ) -> Result<Answer, Option<u64>> {
+    ) -> Result<Answer, Wait> {
         let open = opening.open;
-        if let Some(behind) = self.recall_promises(id.server, |state| state.subjects_of_open(open)) {
-            return self
-                .make_line((&open.file, &open.name, open.directory), Some(client), parked)
-                .err()
-                .map(Err)
-                .ok_or(Some(behind));
+        if let Some(number) = self.state.intent_before_open(open, parked) {
+            return self.wait_in_line(open, (client, parked), Wait::for_intent(number));
         }
-        let answer = self.attempt(id, opening, client, parked).ok_or(None)?;
+        if let Some(behind) = self.recall_promises(id.server, |state| state.subjects_of_open(open)) {
+            return self.wait_in_line(open, (client, parked), Some(behind).into());
+        }
+        let answer = self.attempt(id, opening, client, parked)?;
         if answer.is_ok() {
             self.promise_opened(id, open);
         }
         Ok(answer)
+    }
+
+    /// Makes room for an open that has to wait, or refuses it.
+    fn wait_in_line(&mut self, open: &Open, (client, parked): (ClientGuid, bool), wait: Wait) -> Result<Answer, Wait> {
+        self.make_line((&open.file, &open.name, open.directory), Some(client), parked).err().map(Err).ok_or(wait)
     }
 
     fn validate(&self, id: RequestId, open: &Open) -> Result<ClientGuid, Rejection> {
@@ -86,17 +92,17 @@ impl Step<'_> {
         self.state.check_open(open).map(|()| client)
     }
 
-    /// Tries an open: the whole check, from the beginning, each time (LS-046). No answer means that it has to wait for breaks, which now
+    /// Tries an open: the whole check, from the beginning, each time (LS-046). An error means that it has to wait for breaks, which now
     /// run.
-    fn attempt(&mut self, id: RequestId, opening: Opening<'_>, client: ClientGuid, parked: bool) -> Option<Answer> {
+    fn attempt(&mut self, id: RequestId, opening: Opening<'_>, client: ClientGuid, parked: bool) -> Result<Answer, Wait> {
         let open = opening.open;
         // A request that has waited counts as one that came within a grace period.
         if self.state.check_grace(open.file.volume, open.reclaim, parked).is_ok() && self.recall_for(id, Needs::of_open(open)) {
-            return self.make_line((&open.file, &open.name, open.directory), Some(client), parked).err().map(Err);
+            return self.wait_in_line(open, (client, parked), Wait::default());
         }
         let kept = self.state.check_kept_from(open, client);
         if let Err(rejection) = kept.and_then(|()| self.state.check_grace(open.file.volume, open.reclaim, parked)) {
-            return Some(Err(rejection));
+            return Ok(Err(rejection));
         }
         let asked = lease_asked(self.state, open, client);
         let own = asked.map(|lease| HoldId::lease(client, lease.key));
@@ -104,9 +110,14 @@ impl Step<'_> {
         // key first.
         let named = open.lease.and_then(|lease| self.state.file_of_hold(HoldId::lease(client, lease.key)));
         if named.is_some_and(|file| *file.key() != open.file) {
-            return Some(Err(Rejection::KeyOnOtherFile));
+            return Ok(Err(Rejection::KeyOnOtherFile));
         }
         let by = Taker { client: Some(client), nfs: open.is_nfs(), parked };
+        match self.take(&open.file, by, |state| state.demands_across_streams(open)) {
+            Err(rejection) => return Ok(Err(rejection)),
+            Ok(Taken::Waits(behind)) => return self.wait_in_line(open, (client, parked), behind.into()),
+            Ok(Taken::All) => (),
+        }
         let taken = self.take(&open.file, by, |state| {
             state.room_for_open(client)?;
             let file = state.file(&open.file);
@@ -116,17 +127,17 @@ impl Step<'_> {
             demands_of_open(file, open, file.own(Some(client), own))
         });
         let waits = match taken {
-            Err(rejection) => return Some(Err(rejection)),
+            Err(rejection) => return Ok(Err(rejection)),
             Ok(taken) => taken != Taken::All,
         };
         // One lease more than a client can have is none, and the open succeeds without (MS-SMB2 3.3.5.9.8 leaves it to the server).
         let known = own.is_some_and(|own| self.state.hold(own).is_some());
         let asked = asked.filter(|_| known || self.state.room_for_lease(client)).map(|asked| undisputed(self.state, open, asked));
         match self.free_for(opening, client, asked, waits, parked) {
-            Err(rejection) => Some(Err(rejection)),
-            Ok(false) => None,
-            Ok(true) if waits => None,
-            Ok(true) => Some(Ok(self.succeed(opening, client, asked))),
+            Err(rejection) => Ok(Err(rejection)),
+            Ok(false) => Err(Wait::default()),
+            Ok(true) if waits => Err(Wait::default()),
+            Ok(true) => Ok(Ok(self.succeed(opening, client, asked))),
         }
     }
 
@@ -241,11 +252,7 @@ fn within_limits(file: &File, open: &Open) -> Result<(), Rejection> {
         return Err(Rejection::InvalidParameter);
     }
     // Before anything else is looked at, and before anybody is broken in vain (LS-142).
-    match file.deleting() {
-        None => (),
-        Some(Deleting::Pending { .. }) => return Err(Rejection::DeletePending),
-        Some(Deleting::Owed { .. }) => return Err(Rejection::BeingDeleted),
-    }
+    file.deleting().map_or(Ok(()), |deleting| Err(deleting.refusal()))?;
     if file.opens().len() >= OPENS_PER_FILE_MAX {
         return Err(Rejection::LimitReached(Limit::OpensPerFile));
     }

@@ -31,7 +31,7 @@ impl Step<'_> {
             Err(behind) => {
                 let client = self.state.session(session).expect("the session was just looked at").client;
                 let waiting = Waiting::Operation { session, open, operation: operation.clone() };
-                self.park_behind(id, &file, Some(client), waiting, behind);
+                self.park_for(id, &file, Some(client), waiting, behind.into());
                 None
             }
         }
@@ -171,7 +171,7 @@ impl Step<'_> {
     }
 
     /// Changes where all opens of a file lie that were opened in this directory: their path is the same.
-    fn move_opens(&mut self, file: &FileKey, from: Option<FileId>, into: Option<FileId>) {
+    pub(super) fn move_opens(&mut self, file: &FileKey, from: Option<FileId>, into: Option<FileId>) {
         let opens = self.state.file(file).into_iter().flat_map(File::opens).filter(|open| open.parent == from);
         let opens: Vec<OpenId> = opens.map(|open| open.id).collect();
         for open in opens {
@@ -202,7 +202,7 @@ fn reach(operation: &Operation, known: u64) -> Option<u64> {
 
 impl State {
     /// Who does what is done through an open.
-    fn actor(&self, file: &FileKey, open: OpenId) -> Result<Actor, Rejection> {
+    pub(super) fn actor(&self, file: &FileKey, open: OpenId) -> Result<Actor, Rejection> {
         let record = self.file(file).ok_or(Rejection::NoSuchOpen)?;
         Ok(Actor::through(record, record.open(open).ok_or(Rejection::NoSuchOpen)?))
     }

@@ -60,7 +60,7 @@ impl Step<'_> {
         while let Some(Claim { file, spared, reason }) = self.claims.pop_front() {
             let Some(record) = self.state.file(&file) else { continue };
             // The file that was to be deleted may have gone meanwhile, and another have come in its place.
-            if reason == Reason::Handle && record.deleting().is_none() {
+            if reason == Reason::Handle && record.deleting().or_else(|| self.state.file_of_stream(&file)?.deleting()).is_none() {
                 continue;
             }
             let holds = record.holds().iter().filter(|hold| !spared.has(hold.id) && hold.can_lose(reason));

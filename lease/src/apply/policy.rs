@@ -7,7 +7,7 @@ use crate::command::{Delegation, LeaseRequest, Open, Share};
 use crate::id::{ClientGuid, FileKey};
 use crate::oplock::OplockLevel;
 use crate::settings::ShareSettings;
-use crate::state::{HoldId, State};
+use crate::state::{HoldId, Role, State};
 use crate::vocabulary::Opening;
 
 /// An open as its share would have it: on some everybody lets others delete, and on some who only reads lets others read (LS-026).
@@ -41,7 +41,9 @@ pub(super) fn lease_asked(state: &State, open: &Open, client: ClientGuid) -> Opt
     let wanted = if open.directory { asked.state.without_writes() } else { asked.state };
     let wanted = state.share(open.share_id).map_or(wanted, |share| leased(share, wanted, open.directory));
     let wanted = if state.is_barred(client) { wanted.without_writes().without_handles() } else { wanted };
-    Some(LeaseRequest { state: wanted, ..asked })
+    // The client would cache a listing from before the change.
+    let is_changing = open.directory && state.has_role(&open.file, Role::Changing);
+    Some(LeaseRequest { state: if is_changing { Caching::None } else { wanted }, ..asked })
 }
 
 /// The same on a file that may be disputed, be it by this very open: then nobody caches writes on it.

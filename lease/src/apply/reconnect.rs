@@ -66,6 +66,15 @@ impl State {
         Some((file, file.open(open)?))
     }
 
+    /// The file of the open that a reconnect names, and the paths by which its client may know it.
+    #[doc(hidden)]
+    pub fn paths_for_reconnect(&self, asked: &Reconnect) -> Option<(FileKey, Vec<Arc<str>>)> {
+        let (file, open) = self.adrift(asked)?;
+        let mut paths = self.paths_of(file.key());
+        paths.extend(file.handle(open.id)?.former_path.clone());
+        Some((file.key().clone(), paths))
+    }
+
     fn reconnectable(&self, client: ClientGuid, asked: &Reconnect) -> Result<(FileKey, OpenId), Rejection> {
         let (file, open) = self.adrift(asked).ok_or(Rejection::NoSuchDurableOpen)?;
         let handle = file.handle(open.id).ok_or(Rejection::NoSuchDurableOpen)?;

@@ -42,10 +42,10 @@ impl Step<'_> {
                 self.settle_claims();
                 self.reply(request, answer);
             }
-            Err(behind) => {
+            Err(wait) => {
                 // It keeps its place.
                 let after = self.state.meta().breaks;
-                self.state.put_parked(file, Parked { after, behind, ..parked });
+                self.state.put_parked(file, wait.set(parked, after));
             }
         }
     }

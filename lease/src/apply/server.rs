@@ -52,6 +52,7 @@ impl Step<'_> {
                 floor,
                 notices,
                 uses_freely: false,
+                uses_intents: false,
                 node_removed,
                 addresses,
                 returning: BTreeMap::new(),
@@ -98,6 +99,7 @@ impl Step<'_> {
 
     /// The life ends in order, with nothing left undone. That it did is all that is remembered of it.
     pub(super) fn stop_server(&mut self, id: RequestId) -> Outcome {
+        self.end_creating(id.server);
         self.end_life(id.server, true);
         Outcome::Stopped
     }
@@ -125,6 +127,7 @@ impl Step<'_> {
         let sessions: Vec<SessionId> = self.state.index().sessions_of(server, None).collect();
         self.end_custodies(server, over);
         self.end_promises(server, over);
+        self.doubt_intents(server);
         if over {
             self.given_up.extend(&sessions);
             self.forget_returns(server);

@@ -9,6 +9,7 @@ mod order;
 mod record;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 pub use folders::FolderStatus;
@@ -17,7 +18,7 @@ use self::folders::{Borrowed, Recalls};
 use self::order::{Requests, Subject};
 use super::{EarlyGrant, Folder};
 use crate::command::Command;
-use crate::id::{ClientGuid, ConnectionId, OpenId, Sequence, SessionId};
+use crate::id::{ClientGuid, ConnectionId, FileId, OpenId, Sequence, SessionId};
 use crate::limits::{CUSTODY, UNRECORDED_MAX};
 use crate::mutation::Mutation;
 
@@ -95,6 +96,8 @@ struct Early {
     closed: bool,
     /// A request waits for it to be in the log, so nothing more is answered early through it.
     awaited: bool,
+    /// The server changes its name right now. The path and the folder are those from before.
+    changing: Option<(Arc<str>, Option<FileId>)>,
 }
 
 /// How much the table knows of an early open.

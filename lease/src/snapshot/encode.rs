@@ -5,6 +5,7 @@ pub(crate) mod answer;
 mod foreign;
 pub(super) mod free;
 pub(super) mod handle;
+pub(super) mod intent;
 pub(super) mod lock;
 pub(super) mod parked;
 pub(super) mod settings;
@@ -21,8 +22,9 @@ use crate::mutation::Mutation;
 use crate::promise::Subject;
 use crate::settings::{Settings, ShareSettings};
 use crate::state::{
-    Answer, Breaking, Client, Connection, Custody, Deleter, Deleting, File, Handle, Hold, HoldV2, Keyed, Lapses, LockRecord, Locks,
-    Meta, News, Notice, OpenRecord, Parked, Period, Promise, Replays, Returning, Server, Session, Standing, Under,
+    Answer, Breaking, Client, Connection, Custody, Deleter, Deleting, File, Granted, Handle, Hold, HoldV2, Keyed, Lapses,
+    LockRecord, Locks, Meta, News, Notice, OpenRecord, Parked, Period, Promise, Replays, Returning, Server, Session, Standing,
+    Under,
 };
 use crate::time::LogTime;
 
@@ -33,6 +35,7 @@ pub(crate) enum RecordOf<'a> {
     Share(ShareId, &'a ShareSettings),
     /// One part of a record of the catalog, with its number.
     Catalog(CatalogKey, u64, &'a [u8]),
+    Intent(u64, &'a Granted),
     Period(Period, LogTime),
     Custody(Folder, &'a Custody),
     Server(ServerId, &'a Server),
@@ -59,7 +62,7 @@ impl<'a> RecordOf<'a> {
     /// Appends the key.
     pub(crate) fn write_key(&self, out: &mut Vec<u8>) {
         match self {
-            RecordOf::Meta(..) => super::Group::Meta.write_prefix(out),
+            RecordOf::Meta(..) | RecordOf::Intent(..) => super::Group::Meta.write_prefix(out),
             RecordOf::Share(share, _) => key::write_share(*share, out),
             RecordOf::Catalog(key, ..) => key.bucket().group().write_prefix(out),
             RecordOf::Custody(folder, _) => super::Group::Custody(*folder).write_prefix(out),
@@ -90,6 +93,7 @@ impl<'a> RecordOf<'a> {
             | RecordOf::Session(_)
             | RecordOf::File(_) => Place::Head,
             RecordOf::Catalog(key, number, _) => Place::Catalog(*key, *number),
+            RecordOf::Intent(number, _) => Place::Intent(*number),
             RecordOf::Answer(_, sequence, _) => Place::Answer(*sequence),
             RecordOf::Returning(_, number, _) => Place::Returning(*number),
             RecordOf::Promise(_, subject, _) => Place::Promise(*subject),
@@ -109,6 +113,7 @@ impl<'a> RecordOf<'a> {
             RecordOf::Meta(part, settings) => write(&settings::meta(part, settings), out),
             RecordOf::Share(_, part) => write(&settings::share(part), out),
             RecordOf::Catalog(_, _, part) => out.extend_from_slice(part),
+            RecordOf::Intent(_, part) => write(&intent::encode(part), out),
             RecordOf::Custody(_, part) => write(&custody(part), out),
             RecordOf::Period(_, until) => write(&foreign::period(*until), out),
             RecordOf::Server(_, part) => write(&server(part), out),
@@ -166,6 +171,7 @@ fn server(part: &Server) -> wire::Server {
         floor,
         notices,
         uses_freely,
+        uses_intents,
         node_removed,
         addresses,
         returning: _,
@@ -180,6 +186,7 @@ fn server(part: &Server) -> wire::Server {
         floor: floor.get(),
         notices: notices.get(),
         uses_freely: *uses_freely,
+        uses_intents: *uses_intents,
         node_removed: *node_removed,
         addresses: addresses::to_wire(addresses),
     }

@@ -11,7 +11,7 @@ use crate::state::{HoldId, Period};
 /// Records that are written and read together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Group {
-    /// Log time, counters, and the settings that hold for all shares.
+    /// Log time, counters, the settings that hold for all shares, and the intents.
     Meta,
     /// A server and the answers it was given.
     Server(ServerId),
@@ -130,6 +130,8 @@ pub(super) enum Place {
     Head,
     /// A part of a record of the catalog (rule level 9).
     Catalog(CatalogKey, u64),
+    /// An intent, among the records of [`Group::Meta`] (rule level 12).
+    Intent(u64),
     /// An answer of a server.
     Answer(Sequence),
     /// Free use that a server has yet to give up.
@@ -169,6 +171,7 @@ impl Place {
                 out.extend_from_slice(&key.0.to_be_bytes());
                 out.extend_from_slice(&number.to_be_bytes());
             }
+            Place::Intent(number) => write_number(FIRST, *number, out),
             Place::Answer(sequence) => write_number(FIRST, sequence.get(), out),
             Place::Returning(number) => write_number(SECOND, number.get(), out),
             Place::Promise(Subject { volume, id }) => {
@@ -261,6 +264,7 @@ impl Reader<'_> {
         match (self.byte()?, group) {
             (HEAD, _) => Some(Place::Head),
             (FIRST, Group::Share(_)) => Some(Place::Catalog(CatalogKey(u128::from_be_bytes(self.array()?)), self.number()?)),
+            (FIRST, Group::Meta) => Some(Place::Intent(self.number()?)),
             (FIRST, Group::Server(_)) => Some(Place::Answer(Sequence::new(self.number()?))),
             (SECOND, Group::Server(_)) => Some(Place::Returning(NoticeNumber::new(self.number()?))),
             (THIRD, Group::Server(_)) => {

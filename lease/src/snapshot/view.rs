@@ -8,7 +8,7 @@ use crate::catalog::{BucketId, Catalog};
 use crate::custody::Folder;
 use crate::id::ServerId;
 use crate::settings::Settings;
-use crate::state::{Client, Custody, File, Keyed, Meta, Period, Server, Session, Table};
+use crate::state::{Client, Custody, File, Granted, Keyed, Meta, Period, Server, Session, Table};
 use crate::time::LogTime;
 
 /// The primary records of a state as they were when the view was taken. Taking one takes microseconds, whatever the size of the
@@ -20,6 +20,7 @@ pub struct View {
     pub(crate) catalog: Catalog,
     pub(crate) periods: BTreeMap<Period, LogTime>,
     pub(crate) lent: Arc<BTreeMap<Folder, Custody>>,
+    pub(crate) intents: Arc<BTreeMap<u64, Granted>>,
     pub(crate) servers: BTreeMap<ServerId, Arc<Server>>,
     pub(crate) clients: Table<Client>,
     pub(crate) sessions: Table<Session>,
@@ -56,7 +57,10 @@ impl View {
 
     fn each(&self, group: &Group, visit: &mut impl FnMut(RecordOf<'_>)) {
         match group {
-            Group::Meta => visit(RecordOf::Meta(&self.meta, &self.settings)),
+            Group::Meta => {
+                visit(RecordOf::Meta(&self.meta, &self.settings));
+                self.intents.iter().for_each(|(number, granted)| visit(RecordOf::Intent(*number, granted)));
+            }
             Group::Share(id) => {
                 self.settings.shares.get(id).into_iter().for_each(|share| visit(RecordOf::Share(*id, share)));
                 let records = BucketId::of_group(group).into_iter().flat_map(|bucket| self.catalog.bucket(bucket));

@@ -56,6 +56,8 @@ pub(super) struct Meta {
     /// Zero for none.
     #[prost(fixed64, tag = "16")]
     pub(super) seed: u64,
+    #[prost(uint64, tag = "17")]
+    pub(super) name_changes: u64,
 }
 
 /// What is set for a share. A time that is not set is as for all shares.
@@ -115,6 +117,8 @@ pub(super) struct Server {
     pub(super) addresses: Option<Addresses>,
     #[prost(bool, tag = "9")]
     pub(super) node_removed: bool,
+    #[prost(bool, tag = "10")]
+    pub(super) uses_intents: bool,
 }
 
 /// A promise to a server.
@@ -303,6 +307,8 @@ pub(super) struct Handle {
     pub(super) action: u32,
     #[prost(uint64, tag = "11")]
     pub(super) position: u64,
+    #[prost(string, optional, tag = "12")]
+    pub(super) former_path: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Message)]

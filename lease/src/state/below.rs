@@ -1,10 +1,13 @@
 //! Across files: what lies below a directory as far as it is open, and requests on one file that wait for breaks of another.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::Bound;
 
-use crate::id::FileKey;
+use crate::id::{FileKey, OpenId};
+use crate::intent::{Intent, NameChange};
 use crate::levels::FREE_USE_BESIDE_NFS_SINCE;
 use crate::state::index::directory;
+use crate::state::intents::lies_below;
 use crate::state::table::{Keyed, Spread};
 use crate::state::{File, OpenRecord, Parked, State, Waiting};
 
@@ -34,6 +37,28 @@ impl State {
         Some(opens)
     }
 
+    /// The opens whose paths a rename changes, at any depth below a folder. The time grows with the number of folders in which files are open.
+    pub(crate) fn opens_moved_by(&self, intent: &Intent) -> Vec<(&File, &OpenRecord)> {
+        let mut moved = Vec::new();
+        if !matches!(intent.change, NameChange::Rename(_)) || !intent.is_folder {
+            return moved;
+        }
+        let is_below = |file: &&File| file.key().volume == intent.file.volume && lies_below(file.name(), &intent.path);
+        let mut from = Bound::Unbounded;
+        while let Some((&(folder, _), _)) = self.index.below.range((from, Bound::Unbounded)).next() {
+            let last = (folder, OpenId::new(u64::MAX));
+            let opens = self.index.below.range((folder, OpenId::new(0))..=last);
+            let opens = opens.filter_map(|(&(_, id), hash)| Some((self.file_of_open(id, *hash)?, id)));
+            // The files of one folder all lie below the renamed one, or none does.
+            let mut opens = opens.peekable();
+            if opens.peek().is_some_and(|(file, _)| is_below(file)) {
+                moved.extend(opens.filter(|(file, _)| is_below(file)).filter_map(|(file, id)| Some((file, file.open(id)?))));
+            }
+            from = Bound::Excluded(last);
+        }
+        moved
+    }
+
     /// The file on which a request about `file` is parked: that one if anybody has it, else the one behind which it waits.
     pub(crate) fn line_of<'a>(&'a self, file: &'a FileKey, behind: Option<u64>) -> Option<&'a FileKey> {
         let known = || self.file(file).map(Keyed::key);
@@ -42,12 +67,15 @@ impl State {
 
     /// Whether a request parked on this file still waits.
     pub(crate) fn blocks(&self, file: &File, parked: &Parked) -> bool {
+        if let Some(number) = parked.intent {
+            return self.awaits_intent(number, parked);
+        }
         let behind = |hash: u64| self.files.with_hash(hash).any(|other| other.breaks_up_to(parked.after));
         let returned = || match parked.waiting {
             Waiting::Open(_) | Waiting::Lock(_) | Waiting::NfsLock(_) => {
                 !self.awaits_return_since(file.key(), Some(parked.request.server), parked.after)
             }
-            Waiting::Operation { .. } | Waiting::Access(_) => true,
+            Waiting::Operation { .. } | Waiting::Access(_) | Waiting::Intent(_) => true,
         };
         file.blocks(parked)
             || parked.behind.is_some_and(behind)

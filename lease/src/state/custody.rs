@@ -5,11 +5,12 @@ use std::sync::Arc;
 use crate::command::{Access, Disposition, ForeignAccess, Open, Operation, Share};
 use crate::custody::Folder;
 use crate::id::{FileId, FileKey, Incarnation, OpenId, RequestId, ServerId, VolumeId};
+use crate::intent::Intent;
 use crate::levels::CUSTODY_SINCE;
 use crate::limits::{LENT_FOLDERS_MAX, OPENS_PER_CUSTODY};
 use crate::mutation::Mutation;
 use crate::snapshot::{Group, RecordOf};
-use crate::state::{Deadline, File, Keyed, OpenRecord, Parked, State, Waiting};
+use crate::state::{Deadline, File, Keyed, OpenRecord, Parked, Role, State, Waiting};
 use crate::time::LogTime;
 
 /// The access and share mode with which a rename enters a folder (MS-FSA 2.1.5.15.12).
@@ -120,12 +121,21 @@ impl Needs {
         Needs { all: parent.is_none(), parents: [needs.parents[0], *parent], ..needs }
     }
 
+    pub(crate) fn of_intent(intent: &Intent) -> Needs {
+        if intent.through.is_some() {
+            Needs::of_operation(&intent.file, &intent.operation())
+        } else {
+            Needs::of_access(&intent.access())
+        }
+    }
+
     fn of_parked(line: &FileKey, parked: &Parked) -> Needs {
         match &parked.waiting {
             Waiting::Open(open) => Needs::of_open(open),
             Waiting::Operation { operation, .. } => Needs::of_operation(line, operation),
             Waiting::Access(access) => Needs::of_access(access),
             Waiting::NfsLock(lock) => Needs::of_file(&lock.file, None),
+            Waiting::Intent(intent) => Needs::of_intent(intent),
             Waiting::Lock(_) => Needs::default(),
         }
     }
@@ -152,6 +162,8 @@ impl State {
             && !self.lent.contains_key(&folder)
             && self.server(server).is_some_and(|known| known.uses_freely)
             && !self.file(&key).is_some_and(guarded)
+            && !self.has_role(&key, Role::Changing)
+            && !self.has_role(&key, Role::Held)
             && !self.others_have_promises(folder.volume, server)
             && self.index.below_of(&key).rev().take(OPENS_LOOKED_AT).all(|(hash, open)| server_of(hash, open) == Some(server))
             && self.lines_needing(folder).next().is_none()
@@ -159,7 +171,9 @@ impl State {
 
     /// True if the table has no record of a file or of any of its streams.
     pub fn is_unused(&self, file: &FileKey) -> bool {
-        self.index.streams_of(file.clone()).all(|stream| self.file(&stream).is_none()) && !self.awaits_return(file, None)
+        self.index.streams_of(file.clone()).all(|stream| self.file(&stream).is_none())
+            && !self.awaits_return(file, None)
+            && !self.has_role(file, Role::Held)
     }
 
     pub(crate) fn custody(&self, folder: Folder) -> Option<&Custody> {

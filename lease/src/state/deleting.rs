@@ -1,6 +1,7 @@
 //! Files that go with their last open.
 
 use crate::id::{LeaseKey, ServerId};
+use crate::outcome::Rejection;
 
 /// That a file goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -15,6 +16,16 @@ pub(crate) enum Deleting {
         /// Which one.
         by: Deleter,
     },
+}
+
+impl Deleting {
+    /// The answer to an open of the file.
+    pub(crate) fn refusal(&self) -> Rejection {
+        match self {
+            Deleting::Pending { .. } => Rejection::DeletePending,
+            Deleting::Owed { .. } => Rejection::BeingDeleted,
+        }
+    }
 }
 
 /// Who has yet to delete a file.

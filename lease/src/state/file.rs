@@ -225,7 +225,7 @@ impl File {
     pub(crate) fn is_empty(&self) -> bool {
         let locked = self.locks().is_some_and(|locks| !locks.is_empty());
         let held = !self.opens().is_empty() || !self.holds().is_empty() || !self.parked().is_empty();
-        !held && !locked && self.deletion_owed().is_none()
+        !held && !locked && self.deleting().is_none()
     }
 
     fn find_open(&self, id: OpenId) -> Result<usize, usize> {

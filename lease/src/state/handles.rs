@@ -46,6 +46,8 @@ pub(crate) struct Handle {
     pub(crate) app: Option<AppInstance>,
     /// Where its client has set its position, in bytes (Open.CurrentByteOffset).
     pub(crate) position: u64,
+    /// The path from before a rename, by which its client may still reconnect it (rule level 12).
+    pub(crate) former_path: Option<Arc<str>>,
 }
 
 impl Handle {

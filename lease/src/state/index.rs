@@ -41,6 +41,8 @@ pub(crate) enum Deadline {
     /// A server has not returned a recalled folder in time.
     Custody(crate::Folder),
     Promise(ServerId, crate::Subject),
+    /// The intent with this number comes to its next phase.
+    Intent(u64),
 }
 
 /// The hash of the one file that a lease is bound to (MS-SMB2 3.3.5.9.8), by the hash of the lease. Two hashes tell where to look, in
@@ -158,6 +160,14 @@ pub(crate) struct Index {
     pub(crate) parked_of_nfs: BTreeMap<NfsClient, BTreeSet<RequestId>>,
     /// Requests that wait for the breaks of another file than the one they are parked on, by that file.
     pub(crate) parked_behind: BTreeSet<(u64, RequestId)>,
+    /// Requests that wait for an intent, by its number.
+    pub(crate) parked_for_intent: BTreeSet<(u64, RequestId)>,
+    /// The numbers of intents, by the files and folders that have a part in them.
+    pub(crate) intents: BTreeSet<(u64, super::Role, u64)>,
+    pub(crate) intents_asked: BTreeMap<RequestId, u64>,
+    pub(crate) intents_per_server: BTreeMap<ServerId, usize>,
+    /// The numbers of the intents that are in doubt.
+    pub(crate) doubts: BTreeSet<u64>,
 }
 
 /// Takes an item out of the set of an owner, and the set if it was the last.

@@ -2,7 +2,7 @@
 
 use crate::caching::Caching;
 use crate::id::ClientGuid;
-use crate::range::{Lock, LockOwner, RangeLock};
+use crate::range::{LockOwner, RangeLock};
 use crate::state::hold::{Hold, HoldId, Own};
 use crate::state::{File, OpenRecord, Parked, Waiting};
 
@@ -48,16 +48,14 @@ impl File {
     /// Whether a parked request still waits: a break of another owner runs that began before it was parked, or a lock is in the way of
     /// one that waits for locks. Its own lease's break is not what it waits for (LS-107).
     pub(crate) fn blocks(&self, parked: &Parked) -> bool {
-        let own = match &parked.waiting {
-            Waiting::Operation { open, .. } | Waiting::Lock(Lock { open, .. }) => {
-                self.open(*open).map(|open| self.own_of(open)).unwrap_or_default()
-            }
-            Waiting::Open(_) | Waiting::Access(_) | Waiting::NfsLock(_) => self.own(parked.client, parked.lease()),
+        let own = match parked.through() {
+            Some(open) => self.open(open).map(|open| self.own_of(open)).unwrap_or_default(),
+            None => self.own(parked.client, parked.lease()),
         };
         let locked = match &parked.waiting {
             Waiting::Lock(asked) => asked.wait && self.refuses(LockOwner::Open(asked.open), &asked.locks),
             Waiting::NfsLock(asked) => asked.wait && self.refuses(LockOwner::Nfs(asked.owner), &[asked.lock]),
-            Waiting::Open(_) | Waiting::Operation { .. } | Waiting::Access(_) => false,
+            Waiting::Open(_) | Waiting::Operation { .. } | Waiting::Access(_) | Waiting::Intent(_) => false,
         };
         locked || self.tally().oldest_break(own).is_some_and(|ordinal| ordinal <= parked.after)
     }

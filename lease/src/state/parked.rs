@@ -1,7 +1,10 @@
 //! Requests that wait.
 
+use std::sync::Arc;
+
 use crate::command::{ForeignAccess, NfsLock, Open, Operation};
 use crate::id::{ClientGuid, CreateGuid, NfsClient, OpenId, RequestId, SessionId};
+use crate::intent::Intent;
 use crate::range::Lock;
 use crate::state::hold::HoldId;
 
@@ -18,6 +21,8 @@ pub(crate) enum Waiting {
     Access(ForeignAccess),
     /// A lock of NFS on the same file.
     NfsLock(NfsLock),
+    /// A change of names. Without an open it is parked as an access is.
+    Intent(Arc<Intent>),
 }
 
 /// A request that waits.
@@ -34,6 +39,8 @@ pub(crate) struct Parked {
     pub(crate) after: u64,
     /// The hash of a file whose breaks it waits for beside those of the file on which it is parked.
     pub(crate) behind: Option<u64>,
+    /// The number of the intent that it waits for. It then waits for nothing else.
+    pub(crate) intent: Option<u64>,
 }
 
 impl Parked {
@@ -42,6 +49,7 @@ impl Parked {
         match &self.waiting {
             Waiting::Open(open) => Some(open.session),
             Waiting::Operation { session, .. } | Waiting::Lock(Lock { session, .. }) => Some(*session),
+            Waiting::Intent(intent) => intent.through.map(|(session, _)| session),
             Waiting::Access(_) | Waiting::NfsLock(_) => None,
         }
     }
@@ -55,7 +63,7 @@ impl Parked {
     pub(crate) fn create_guid(&self) -> Option<CreateGuid> {
         match &self.waiting {
             Waiting::Open(open) => open.create_guid(),
-            Waiting::Operation { .. } | Waiting::Lock(_) | Waiting::Access(_) | Waiting::NfsLock(_) => None,
+            Waiting::Operation { .. } | Waiting::Lock(_) | Waiting::Access(_) | Waiting::NfsLock(_) | Waiting::Intent(_) => None,
         }
     }
 
@@ -64,6 +72,7 @@ impl Parked {
         match &self.waiting {
             Waiting::Open(_) | Waiting::Access(_) | Waiting::NfsLock(_) => None,
             Waiting::Operation { open, .. } | Waiting::Lock(Lock { open, .. }) => Some(*open),
+            Waiting::Intent(intent) => intent.through.map(|(_, open)| open),
         }
     }
 

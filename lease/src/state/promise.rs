@@ -93,6 +93,7 @@ impl State {
         let mut lent = self.lent.range(Folder { volume: subject.volume, id: FileId::default() }..);
         self.rule_level() >= PROMISES_SINCE
             && has_room
+            && !self.is_intended_by_other(subject, asking)
             && !self.awaits_return(&subject.key(), None)
             // A server whose open has ended without its word may still write.
             && !self.awaits_other_life(&subject.file_key(), asking)
@@ -113,6 +114,8 @@ impl State {
         let meets_opens = self.file(&open.file).is_some_and(|file| {
             caches && !file.opens().is_empty() || !file.holds().is_empty() || file.tally().conflicts(open.access, open.share)
         });
+        // An open of the file itself can refuse one of its streams.
+        let meets_opens = meets_opens || self.file_of_stream(&open.file).is_some();
         if changes && !PromiseMutation::WriterRecallsNothing.is_on()
             || meets_opens && !PromiseMutation::RefusesForClosedOpen.is_on()
         {

@@ -27,6 +27,8 @@ pub(crate) struct Server {
     pub(crate) notices: NoticeNumber,
     /// It knows what free use is.
     pub(crate) uses_freely: bool,
+    /// It has sent [`IntentCommand::Accept`](crate::IntentCommand::Accept).
+    pub(crate) uses_intents: bool,
     /// The node with its number was removed from the cluster.
     pub(crate) node_removed: bool,
     /// Free use that has ended, by the numbers under which this is confirmed. An earlier life of the server may have had it.

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::id::{ClientGuid, FileKey, RequestId};
+use crate::caching::Caching;
+use crate::id::{ClientGuid, FileKey, LeaseKey, OpenId, RequestId};
 use crate::oplock::OplockLevel;
 use crate::snapshot::View;
 use crate::state::delegation::delegated;
@@ -66,6 +67,22 @@ impl State {
         self.file(key).is_some_and(|file| file.deleting().is_some())
     }
 
+    /// True if a file has lost its last open, and a server has yet to delete it.
+    #[doc(hidden)]
+    pub fn owes_deletion(&self, key: &FileKey) -> bool {
+        self.file(key).is_some_and(|file| file.deletion_owed().is_some())
+    }
+
+    /// True if a file has a lease, an oplock or a delegation besides that of this open, or besides this lease.
+    #[doc(hidden)]
+    pub fn is_cached_by_others(&self, key: &FileKey, open: OpenId, lease: Option<LeaseKey>) -> bool {
+        let Some(file) = self.file(key) else { return false };
+        let own = file.open(open).and_then(OpenRecord::hold);
+        // Without the open the table does not know the client, and goes by the key alone.
+        let is_own = |id: HoldId| own.map_or(matches!(id, HoldId::Lease(of) if Some(of.key) == lease), |own| own == id);
+        file.holds().iter().any(|hold| !is_own(hold.id) && hold.current() != Caching::None)
+    }
+
     /// What a file is called that somebody has open.
     pub fn name_of(&self, key: &FileKey) -> Option<&Arc<str>> {
         self.file(key).map(File::name)
@@ -118,6 +135,7 @@ fn parked_info(parked: &Parked) -> ParkedInfo {
         Waiting::Lock(lock) => lock.to_string(),
         Waiting::Access(access) => format!("{} without an open", access.operation),
         Waiting::NfsLock(lock) => lock.to_string(),
+        Waiting::Intent(intent) => intent.to_string(),
     };
     ParkedInfo { request: parked.request, client: parked.client, what }
 }

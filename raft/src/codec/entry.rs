@@ -3,6 +3,7 @@
 //! The messages are separate from the domain types and carry a version. A committed batch that a node cannot read in full stops
 //! that node: skipping a part of it would make its table differ from the others.
 
+mod action;
 mod address;
 mod command;
 mod custody;
@@ -17,7 +18,7 @@ mod settings;
 mod tests;
 
 use bytes::{Buf, Bytes, BytesMut};
-use lease::{Entry, Order};
+use lease::{ActionEntry, Entry, Order};
 use prost::Message;
 
 pub use command::CommandRecord;
@@ -26,6 +27,7 @@ pub use open::OpenRecord;
 pub use operation::OperateRecord;
 pub use record::{EntryRecord, RequestRecord};
 
+use self::action::ActionRecord;
 use super::{CodecError, has_at_most};
 use crate::types::Batch;
 
@@ -77,7 +79,7 @@ struct BatchRecord {
     #[prost(message, optional, tag = "2")]
     check: Option<CheckRecord>,
     #[prost(message, repeated, tag = "3")]
-    entries: Vec<EntryRecord>,
+    entries: Vec<ActionRecord>,
     #[prost(bytes = "bytes", optional, tag = "4")]
     order: Option<Bytes>,
 }
@@ -117,7 +119,18 @@ impl BatchWriter {
     /// # Errors
     /// [`CodecError::TooLarge`] if the entry alone is larger than [`ENTRY_BYTES_MAX`]: it fits in no batch.
     pub fn push(&mut self, entry: &Entry) -> Result<bool, CodecError> {
-        let record = EntryRecord::from(entry);
+        self.push_record(&EntryRecord::from(entry))
+    }
+
+    /// The same for an entry with any action.
+    ///
+    /// # Errors
+    /// As [`push`](BatchWriter::push).
+    pub fn push_action(&mut self, entry: &ActionEntry) -> Result<bool, CodecError> {
+        self.push_record(&ActionRecord::try_from(entry)?)
+    }
+
+    fn push_record(&mut self, record: &impl Message) -> Result<bool, CodecError> {
         let len = record.encoded_len();
         if len > ENTRY_BYTES_MAX {
             return Err(CodecError::TooLarge { what: "entry", bytes: len, limit: ENTRY_BYTES_MAX });
@@ -126,7 +139,7 @@ impl BatchWriter {
         if self.entries == BATCH_ENTRIES_MAX || self.bytes.len() + len + 8 > BATCH_BYTES_MAX {
             return Ok(false);
         }
-        prost::encoding::message::encode(ENTRIES_TAG, &record, &mut self.bytes);
+        prost::encoding::message::encode(ENTRIES_TAG, record, &mut self.bytes);
         self.entries += 1;
         Ok(true)
     }
@@ -148,16 +161,31 @@ pub(crate) fn order_batch(order: Order) -> Batch {
     Batch(record.encode_to_vec().into())
 }
 
-/// Reads the entries of a batch back. A batch with an [`Order`] has none.
+/// Reads the entries of a batch back that have a [`lease::Command`]. [`decode_actions`] also gives the others. A batch with an [`Order`] has none.
 ///
 /// # Errors
 /// What is wrong with it. If it is committed, the node has to stop.
 pub fn decode_batch(batch: &Batch) -> Result<Decoded, CodecError> {
-    decode_with_order(batch).map(|(decoded, _)| decoded)
+    let Contents { check, entries, .. } = decode_all(batch)?;
+    Ok(Decoded { check, entries: entries.into_iter().filter_map(|entry| entry.into_entry().ok()).collect() })
 }
 
-/// Reads all of a batch back.
-pub(crate) fn decode_with_order(batch: &Batch) -> Result<(Decoded, Option<Order>), CodecError> {
+/// Reads all entries of a batch back.
+///
+/// # Errors
+/// As [`decode_batch`].
+pub fn decode_actions(batch: &Batch) -> Result<Vec<ActionEntry>, CodecError> {
+    decode_all(batch).map(|contents| contents.entries)
+}
+
+/// All that a batch can carry.
+pub(crate) struct Contents {
+    pub(crate) check: Option<Check>,
+    pub(crate) entries: Vec<ActionEntry>,
+    pub(crate) order: Option<Order>,
+}
+
+pub(crate) fn decode_all(batch: &Batch) -> Result<Contents, CodecError> {
     let bytes = batch.0.clone();
     if bytes.remaining() > BATCH_BYTES_MAX {
         return Err(CodecError::TooLarge { what: "batch", bytes: bytes.remaining(), limit: BATCH_BYTES_MAX });
@@ -171,9 +199,9 @@ pub(crate) fn decode_with_order(batch: &Batch) -> Result<(Decoded, Option<Order>
         return Err(CodecError::Version { found: version, supported: BATCH_VERSION });
     }
     let check = check.map(Check::try_from).transpose()?;
-    let entries = entries.into_iter().map(Entry::try_from).collect::<Result<_, _>>()?;
+    let entries = entries.into_iter().map(ActionEntry::try_from).collect::<Result<_, _>>()?;
     let order = order.map(|bytes| Order::from_bytes(&bytes).ok_or(CodecError::Missing("order"))).transpose()?;
-    Ok((Decoded { check, entries }, order))
+    Ok(Contents { check, entries, order })
 }
 
 impl TryFrom<CheckRecord> for Check {

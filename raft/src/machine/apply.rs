@@ -3,11 +3,12 @@
 use std::io;
 
 use futures::{Stream, StreamExt};
+use lease::{ActionEntry, Effect};
 use openraft::EntryPayload;
 use openraft::storage::EntryResponder;
 
 use super::Machine;
-use crate::codec::entry::{Decoded, decode_with_order};
+use crate::codec::entry::{Contents, decode_all};
 use crate::host::Applied;
 use crate::progress::Progress;
 use crate::trace::Timer;
@@ -65,7 +66,7 @@ impl Machine {
     }
 
     fn apply_batch(&mut self, id: &LogId, batch: &Batch) -> Result<(), io::Error> {
-        let (Decoded { check, entries }, order) = decode_with_order(batch).map_err(|error| {
+        let Contents { check, entries, order } = decode_all(batch).map_err(|error| {
             let what = format!("this version cannot read the committed entry {id}, and must not skip it: {error}");
             io::Error::new(io::ErrorKind::InvalidData, what)
         })?;
@@ -73,16 +74,12 @@ impl Machine {
             self.markers.compare(id.index, check).map_err(|diverged| io::Error::new(io::ErrorKind::InvalidData, diverged))?;
         }
         let before = self.state.now();
-        for entry in &entries {
-            let timer = Timer::start();
-            let effects = self.state.apply(entry);
-            if let Some(request) = &entry.request {
+        for entry in entries {
+            let (timer, request) = (Timer::start(), entry.request);
+            let effects = self.apply_action(entry);
+            if let Some(request) = request {
                 timer.stop("apply", &request.id, Some(id.index));
             }
-            if let Some(observer) = &self.observer {
-                observer.carried_out(entry, &effects, &self.state);
-            }
-            self.pace.applied(entry, &effects);
             self.outbox.post(id.index, effects);
         }
         if let Some(order) = order {
@@ -96,6 +93,18 @@ impl Machine {
         Ok(())
     }
 
+    fn apply_action(&mut self, entry: ActionEntry) -> Vec<Effect> {
+        let effects = self.state.apply_action(&entry);
+        self.pace.applied(&entry, &effects);
+        if let Some(observer) = &self.observer {
+            match entry.into_entry() {
+                Ok(entry) => observer.carried_out(&entry, &effects, &self.state),
+                Err(entry) => observer.carried_out_action(&entry, &effects, &self.state),
+            }
+        }
+        effects
+    }
+
     /// The hash of the state.
     pub(crate) fn hash(&self) -> u128 {
         self.state.hash().0
@@ -107,6 +116,12 @@ impl Machine {
         if self.catalog.borrow().version() != self.state.catalog().version() {
             self.catalog.send_replace(self.state.catalog().clone());
         }
+        let counts = self.state.intent_counts();
+        // Each rename counts. Only a doubt or a new rule level is worth waking a task.
+        self.intents.send_if_modified(|known| {
+            let before = std::mem::replace(known, counts);
+            before.rule_level != counts.rule_level || counts.in_doubt > 0 && before != counts
+        });
         self.progress.send_replace(Progress {
             applied: self.applied,
             now: self.state.now(),

@@ -106,6 +106,7 @@ impl Machine {
             observer: None,
             pace: crate::pace::Pace::default(),
             catalog: watch::Sender::default(),
+            intents: watch::Sender::default(),
             progress,
             kept,
             archive: archive.clone(),

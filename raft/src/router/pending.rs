@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lease::{Command, Request, RequestId};
+use lease::{Action, Request, RequestId};
 use tokio::time::Instant;
 
 use crate::outbox::Reporter;
@@ -15,7 +15,7 @@ const PAUSE_DOUBLINGS_MAX: u32 = 3;
 #[derive(Debug)]
 pub(super) struct Tracked {
     pub(super) request: Request,
-    pub(super) command: Command,
+    pub(super) action: Action,
     /// Whom to tell when there is no answer, besides those who wait for it.
     pub(super) reporter: Option<Reporter>,
 }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{Entry, LogTime, RequestId};
+use lease::{ActionEntry, LogTime, RequestId};
 use rand::RngExt;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -212,7 +212,7 @@ impl Task {
         for id in ids {
             let Some(pending) = self.table.get_mut(id) else { continue };
             pending.sent(self.routing.repeat_after);
-            proposals.push(Proposal::new(Some(pending.tracked.request), pending.tracked.command.clone()));
+            proposals.push(Proposal::new(Some(pending.tracked.request), pending.tracked.action.clone()));
         }
         if self.proposer.offer(proposals).is_err() {
             self.pause(ids);
@@ -237,9 +237,8 @@ impl Task {
         while let Some(id) = self.outgoing.pop_front() {
             let Some(pending) = self.table.get_mut(&id) else { continue };
             // The leader stamps it.
-            let entry =
-                Entry { at: LogTime::ZERO, request: Some(pending.tracked.request), command: pending.tracked.command.clone() };
-            match batch.push(&entry) {
+            let entry = ActionEntry::new(LogTime::ZERO, Some(pending.tracked.request), pending.tracked.action.clone());
+            match batch.push_action(&entry) {
                 Ok(true) => {
                     pending.sent(self.routing.repeat_after);
                     pending.queued = false;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use futures::{StreamExt as _, TryStreamExt as _};
 use lease::NodeId;
 use lease::{Incarnation, ServerId};
 use rand::RngExt as _;
@@ -17,6 +17,7 @@ use crate::dialer::{self, Dialer};
 use crate::limits::MESSAGE_BYTES_MAX;
 use crate::near::{Requests, Responses};
 use crate::proto::v1 as pb;
+use crate::proto::v1::intent_service_client::IntentServiceClient;
 use crate::proto::v1::lease_service_client::LeaseServiceClient;
 use crate::status::reason;
 
@@ -40,7 +41,9 @@ const MESSAGES_QUEUED_MAX: usize = 2;
 /// A stream to a node, attached.
 pub(super) struct Up {
     /// Requests to the node.
-    pub(super) outbound: mpsc::Sender<pb::AttachRequest>,
+    pub(super) outbound: mpsc::Sender<pb::AttachWithIntentsRequest>,
+    /// The stream can carry intents.
+    pub(super) has_intents: bool,
     /// What the node tells.
     pub(super) inbound: Responses,
     /// The node.
@@ -55,6 +58,8 @@ pub(super) struct Who {
     pub(super) seen_index: u64,
     /// How it connects, if not over TCP.
     pub(super) dialer: Option<Dialer>,
+    /// The server has asked for an intent. Until then it attaches in the way that older nodes know too.
+    pub(super) uses_intents: bool,
 }
 
 /// The settings of a connection to a node. Whether it is one with TLS the dialer says, and not the scheme that people copy along.
@@ -119,35 +124,50 @@ async fn attach_within(limit: Duration, who: &Who, address: &str, trouble: &Trou
 /// Attaches to one node.
 async fn attach(who: &Who, address: &str) -> Result<Up, String> {
     let (outbound, requests) = mpsc::channel(MESSAGES_QUEUED_MAX);
-    let Who { server, incarnation, seen_index, dialer } = who;
+    let Who { server, incarnation, seen_index, dialer, uses_intents } = who;
     let attach = pb::Attach { server: server.get(), incarnation: incarnation.get(), seen_index: *seen_index };
     let first = pb::AttachRequest { attach: Some(attach), ..pb::AttachRequest::default() };
-    outbound.try_send(first).expect("the queue is new and empty");
+    outbound
+        .try_send(pb::AttachWithIntentsRequest { message: Some(first), intents: Vec::new() })
+        .expect("the queue is new and empty");
     let requests = ReceiverStream::new(requests);
-    let mut inbound = match dialer.as_ref().and_then(|dialer| dialer.near(address)) {
+    let near = dialer.as_ref().and_then(|dialer| dialer.near(address));
+    let has_intents = *uses_intents || near.is_some();
+    let mut inbound = match near {
         Some(node) => {
             let requests: Requests = requests.map(Ok).boxed();
             node.attach(requests).await.map_err(|status| reason(&status))?
         }
-        None => attach_over_network(dialer.as_ref(), address, requests).await?,
+        None => attach_over_network(dialer.as_ref(), address, requests, has_intents).await?,
     };
     let greeting = inbound.next().await.transpose().map_err(|status| reason(&status))?;
     let Some(pb::AttachResponse { attached: Some(attached), .. }) = greeting else {
         return Err("the node did not confirm the attach request".to_owned());
     };
     let attached = Attached { node: NodeId::new(attached.node), address: address.to_owned() };
-    Ok(Up { outbound, inbound, attached })
+    Ok(Up { outbound, has_intents, inbound, attached })
 }
 
 async fn attach_over_network(
     dialer: Option<&Dialer>,
     address: &str,
-    requests: ReceiverStream<pb::AttachRequest>,
+    requests: ReceiverStream<pb::AttachWithIntentsRequest>,
+    with_intents: bool,
 ) -> Result<Responses, String> {
     let endpoint = endpoint(address).map_err(|error| error.to_string())?;
     let channel: Channel =
         dialer::connect(&endpoint, dialer).await.map_err(|error| reason(&tonic::Status::from_error(error.into())))?;
-    let mut client =
-        LeaseServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).max_encoding_message_size(MESSAGE_BYTES_MAX);
-    Ok(client.attach(requests).await.map_err(|status| reason(&status))?.into_inner().boxed())
+    let attached = if with_intents {
+        let client = IntentServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        client
+            .max_encoding_message_size(MESSAGE_BYTES_MAX)
+            .attach_with_intents(requests)
+            .await
+            .map(|responses| responses.into_inner().map_ok(|response| response.message.unwrap_or_default()).boxed())
+    } else {
+        let client = LeaseServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        let requests = requests.map(|request| request.message.unwrap_or_default());
+        client.max_encoding_message_size(MESSAGE_BYTES_MAX).attach(requests).await.map(|responses| responses.into_inner().boxed())
+    };
+    attached.map_err(|status| reason(&status))
 }

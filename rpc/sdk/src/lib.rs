@@ -24,6 +24,7 @@ mod link;
 pub mod near;
 mod notices;
 mod options;
+mod outgoing;
 mod parkable;
 mod pending;
 pub mod proto;
@@ -56,7 +57,7 @@ pub use notices::{Notice, Notices};
 pub use options::ServerOptions;
 
 pub use parkable::{PendingAccess, PendingCall, PendingLock, PendingNfsLock, PendingOpen, PendingOperation, PendingRequest};
-pub use server::Server;
+pub use server::{Server, StandingIntent};
 pub use tls::Tls;
 
 /// A file that was opened.

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use crate::outgoing::Outgoing;
 use crate::trace::{REQUEST, Timer};
 use lease::limits::ANSWERS_PER_SERVER_MAX;
 use lease::{Outcome, Rejection, RequestId, Sequence};
-use prost::Message as _;
 use rand::RngExt as _;
 use tokio::sync::{mpsc, oneshot};
 
@@ -48,7 +48,7 @@ pub(super) enum Asker {
 /// One request.
 #[derive(Debug)]
 pub(super) struct Pending {
-    pub(super) command: Wire,
+    pub(super) command: Outgoing,
     pub(super) asker: Asker,
     /// When it was sent for the first time.
     pub(super) first_sent: Option<Instant>,
@@ -91,7 +91,8 @@ const LINGER: Duration = Duration::from_millis(5);
 
 impl Table {
     /// Adds a request, to be sent.
-    pub(super) fn add(&mut self, sequence: u64, command: Wire, asker: Asker) {
+    pub(super) fn add(&mut self, sequence: u64, command: impl Into<Outgoing>, asker: Asker) {
+        let command = command.into();
         let pending = Pending { command, asker, first_sent: None, last_heard: None, parked: false, cancelled: None, failures: 0 };
         self.requests.insert(sequence, pending);
         self.owed.insert(sequence);
@@ -116,12 +117,12 @@ impl Table {
         self.unsent.extend(lingering.filter(|sequence| self.owed.contains(sequence)));
     }
 
-    pub(super) fn command(&self, sequence: u64) -> Option<Wire> {
+    pub(super) fn command(&self, sequence: u64) -> Option<Outgoing> {
         self.requests.get(&sequence).map(|pending| pending.command.clone())
     }
 
     /// Lets a request that was held back be sent, in this form.
-    pub(super) fn release(&mut self, sequence: u64, command: Wire) {
+    pub(super) fn release(&mut self, sequence: u64, command: Outgoing) {
         self.requests.entry(sequence).and_modify(|pending| pending.command = command);
         self.owed.insert(sequence);
         self.unsent.insert(sequence);
@@ -148,12 +149,12 @@ impl Table {
     }
 
     /// Takes what has to be sent now, for one message: at most so many, and none after the message has [`FULL`] bytes.
-    pub(super) fn take_unsent(&mut self, max: usize, now: Instant) -> Vec<pb::Request> {
+    pub(super) fn take_unsent(&mut self, max: usize, now: Instant) -> pb::AttachWithIntentsRequest {
         self.end_lingering();
-        let mut requests = Vec::with_capacity(self.unsent.len().min(max));
+        let (mut message, mut count) = (pb::AttachWithIntentsRequest::default(), 0);
         let end = self.window_end();
         let mut bytes = 0;
-        while requests.len() < max
+        while count < max
             && bytes < FULL
             && let Some(sequence) = self.unsent.first().copied().filter(|sequence| *sequence < end)
         {
@@ -161,12 +162,11 @@ impl Table {
             if let Some(pending) = self.requests.get_mut(&sequence) {
                 pending.first_sent.get_or_insert(now);
                 pending.last_heard = Some(now);
-                let request = pb::Request { sequence, command: Some(pending.command.clone()) };
-                bytes += request.encoded_len();
-                requests.push(request);
+                pending.command.append_to(sequence, &mut message);
+                (count, bytes) = (count + 1, bytes + pending.command.encoded_len());
             }
         }
-        requests
+        message
     }
 
     /// A new attachment: everything is sent again, except what is parked. The node tells of that by itself; what it does not tell of
@@ -268,7 +268,7 @@ impl Table {
         for (sequence, pending) in &mut self.requests {
             let Asker::Caller { answer, .. } = &pending.asker else { continue };
             let is_due = pending.cancelled.map_or(answer.is_closed(), |at| now.saturating_duration_since(at) > again);
-            if may_wait(&pending.command) && is_due {
+            if pending.command.may_wait() && is_due {
                 pending.cancelled = Some(now);
                 uncancelled.push(*sequence);
             }

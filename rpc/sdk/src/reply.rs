@@ -5,7 +5,9 @@ use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
 
 use super::pending::Answer;
+use crate::outgoing::Outgoing;
 use crate::proto::v1 as pb;
+use crate::proto::v1::intent_request::Command as IntentWire;
 use crate::proto::v1::request::Command as Wire;
 
 /// What a request came to. If nobody takes it, what the cluster has granted is given back.
@@ -19,15 +21,21 @@ pub(super) struct Reply {
 #[derive(Debug)]
 struct Grant {
     /// The command that gives it back.
-    back: Option<Wire>,
+    back: Option<Outgoing>,
     /// Where that is sent.
-    returns: mpsc::Sender<Wire>,
+    returns: mpsc::Sender<Outgoing>,
 }
 
 impl Reply {
     /// The answer to a command. What is given back is told to `returns`.
-    pub(super) fn new(answer: Answer, command: &Wire, returns: &mpsc::Sender<Wire>) -> Reply {
-        let back = answer.as_ref().ok().and_then(|(_, outcome)| back(command, outcome));
+    pub(super) fn new(answer: Answer, (sequence, command): (u64, &Outgoing), returns: &mpsc::Sender<Outgoing>) -> Reply {
+        let back = answer.as_ref().ok().and_then(|(_, outcome)| match command {
+            Outgoing::Command(command) => back(command, outcome).map(Outgoing::from),
+            Outgoing::Intent(IntentWire::Intend(_)) => {
+                Some(IntentWire::Settle(pb::Settle { intent: sequence, done: Some(false) }).into())
+            }
+            Outgoing::Intent(_) => None,
+        });
         Reply { grant: back.map(|back| Grant { back: Some(back), returns: returns.clone() }), answer }
     }
 

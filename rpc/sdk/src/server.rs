@@ -5,12 +5,14 @@ mod call;
 mod custody;
 mod freely;
 mod handles;
+mod intents;
 mod nfs;
 mod promises;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
+use crate::outgoing::Outgoing;
 use crate::trace::Timer;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -20,6 +22,7 @@ use lease::{
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
+pub use self::intents::StandingIntent;
 use super::custody::SharedCustodian;
 use super::fence::Fence;
 use super::free::SharedUses;
@@ -266,14 +269,14 @@ impl Server {
         self.call(&Command::Unlock(unlock)).await.map(drop)
     }
 
-    fn begin<T>(&self, command: Wire, expected: fn(u64, &Outcome) -> Result<T, CallError>) -> PendingRequest<T> {
+    fn begin<T>(&self, command: impl Into<Outgoing>, expected: fn(u64, &Outcome) -> Result<T, CallError>) -> PendingRequest<T> {
         let timer = Timer::start();
         let (answer, answered) = oneshot::channel();
         let (parked, parked_seen) = oneshot::channel();
         let asker = Asker::Caller { answer, parked: Some(parked) };
         let (sequence, refused) = match self.inner.orders.try_reserve() {
             Ok(permit) => self.inner.sequences.with_next(|sequence| {
-                permit.send(Order::Ask { sequence, command, asker });
+                permit.send(Order::Ask { sequence, command: command.into(), asker });
                 (sequence, None)
             }),
             Err(mpsc::error::TrySendError::Full(())) => (0, Some(CallError::Unavailable("too many requests wait".to_owned()))),

@@ -3,6 +3,7 @@
 mod custody;
 mod deliveries;
 mod freely;
+mod requests;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -18,9 +19,10 @@ use super::free::{SharedUses, Uses};
 use super::link::{Event, Link, Trouble};
 use super::notices::{Notice, Outlet};
 use super::options::ServerOptions;
-use super::pending::{Asker, REQUEST_MAX, Table};
+use super::pending::{Asker, Table};
 use super::reply::Reply;
 use super::{Attached, CallError, ClientError};
+use crate::outgoing::Outgoing;
 use crate::proto::v1 as pb;
 use crate::proto::v1::request::Command as Wire;
 
@@ -47,9 +49,9 @@ const LOST_AFTER: Duration = Duration::from_secs(3);
 #[derive(Debug)]
 pub(super) enum Order {
     /// A request.
-    Ask { sequence: u64, command: Wire, asker: Asker },
+    Ask { sequence: u64, command: Outgoing, asker: Asker },
     /// A request for which no client waits. It shares a log entry with the next one.
-    AskLater { sequence: u64, command: Wire, asker: Asker },
+    AskLater { sequence: u64, command: Outgoing, asker: Asker },
     /// Everything that is owed, again.
     FetchOwed,
     /// Another node.
@@ -87,8 +89,8 @@ pub(super) struct Session {
     orders: mpsc::Receiver<Order>,
     inbox: Vec<Order>,
     /// Where commands come from that give back what nobody took.
-    returned: mpsc::Receiver<Wire>,
-    returns: mpsc::Sender<Wire>,
+    returned: mpsc::Receiver<Outgoing>,
+    returns: mpsc::Sender<Outgoing>,
     table: Table,
     /// The highest sequence that arrived here.
     highest: u64,
@@ -102,9 +104,10 @@ pub(super) struct Session {
     custody_at: Option<Instant>,
     /// The table knows that this server knows what free use is.
     uses_freely: bool,
+    intents: requests::Intents,
     link: Link,
     trouble: Trouble,
-    outbound: Option<mpsc::Sender<pb::AttachRequest>>,
+    outbound: Option<mpsc::Sender<pb::AttachWithIntentsRequest>>,
     last_message: Instant,
     silence: Duration,
     /// Set once the life has begun; the fence holds from then on.
@@ -132,7 +135,7 @@ impl Session {
         let Ends { orders, notices, fence, attached, sequences, free, custodian, trouble } = ends;
         let now = Instant::now();
         let (returns, returned) = mpsc::channel(OPENS_PENDING_MAX);
-        let who = Who { server: options.server, incarnation, seen_index: 0, dialer: options.dialer.clone() };
+        let who = Who { server: options.server, incarnation, seen_index: 0, dialer: options.dialer.clone(), uses_intents: false };
         Session {
             link: Link::search(who, options.endpoints.clone(), &trouble),
             trouble,
@@ -152,6 +155,7 @@ impl Session {
             custodian,
             custody_at: None,
             uses_freely: false,
+            intents: requests::Intents::default(),
             outbound: None,
             last_message: now,
             silence: SILENCE_MIN,
@@ -224,32 +228,9 @@ impl Session {
 
     fn take(&mut self, order: Order) {
         match order {
-            Order::Ask { sequence, command, asker } => {
-                self.highest = self.highest.max(sequence);
-                let command = self.give_up_use(command);
-                let refused = matches!(command, Wire::Open(_)) && self.table.owed() >= OPENS_PENDING_MAX;
-                let bytes = command.encoded_len();
-                if refused && let Asker::Caller { answer, .. } = asker {
-                    let problem = format!("too many pending requests: the limit is {OPENS_PENDING_MAX}");
-                    // The caller may have gone.
-                    answer.send(Reply::from(Err(CallError::Unavailable(problem)))).ok();
-                } else if bytes > REQUEST_MAX {
-                    deliveries::refuse(sequence, asker, format!("command: it has {bytes} bytes, and the limit is {REQUEST_MAX}"));
-                } else {
-                    if let Wire::Cancel(pb::Cancel { sequence: cancelled }) = &command {
-                        self.table.note_cancel(*cancelled, Instant::now());
-                    }
-                    if let Wire::DeclineDeletion(pb::DeclineDeletion { file }) = &command
-                        && let Ok(file) = crate::convert::file_key(file.as_ref())
-                    {
-                        // The deletion may come back before the answer does, and is no repeat then.
-                        self.outlet.deleted(&file);
-                    }
-                    self.add(sequence, command, asker);
-                }
-            }
+            Order::Ask { sequence, command, asker } => self.take_request(sequence, command, asker),
             Order::AskLater { sequence, command, asker } => {
-                self.take(Order::Ask { sequence, command, asker });
+                self.take_request(sequence, command, asker);
                 self.table.linger(sequence, Instant::now());
             }
             Order::FetchOwed => self.search("reattaching to fetch missed notices", true),
@@ -268,13 +249,13 @@ impl Session {
     }
 
     /// A request of the session's own. Orders that were given a sequence before are taken first, or the floor would pass them.
-    fn ask(&mut self, command: Wire, asker: Asker) {
+    fn ask(&mut self, command: impl Into<Outgoing>, asker: Asker) {
         let sequences = Arc::clone(&self.sequences);
         sequences.with_next(|sequence| {
             while let Ok(order) = self.orders.try_recv() {
                 self.take(order);
             }
-            self.take(Order::Ask { sequence, command, asker });
+            self.take_request(sequence, command.into(), asker);
         });
     }
 
@@ -282,10 +263,12 @@ impl Session {
     fn flush(&mut self) {
         let Some(outbound) = &self.outbound else { return };
         let floor = self.table.floor(self.highest + 1);
-        let requests = self.table.take_unsent(REQUESTS_AT_ONCE, Instant::now());
+        let mut message = self.table.take_unsent(REQUESTS_AT_ONCE, Instant::now());
         let notices_seen = self.free.lock().promises.confirmable(self.outlet.seen()).get();
+        let head = message.message.get_or_insert_default();
+        (head.floor, head.notices_seen) = (floor, notices_seen);
         // A closed stream is noticed by its receiving half, and everything is sent again on the next.
-        outbound.try_send(pb::AttachRequest { attach: None, floor, notices_seen, requests }).ok();
+        outbound.try_send(message).ok();
     }
 
     fn next_timer(&self) -> Instant {
@@ -331,6 +314,7 @@ impl Session {
     /// Looks for a node: the one it is attached to last, or first if it is not to blame.
     fn search(&mut self, why: &str, same_first: bool) {
         let current = self.attached.borrow().as_ref().map(|attached| attached.address.clone());
+        self.intents.are_carried = false;
         if self.outbound.take().is_some() {
             tracing::info!(server = %self.options.server, reason = why, "detached");
             self.attached.send_replace(None);
@@ -344,13 +328,20 @@ impl Session {
             addresses.sort_by_key(|address| address != target);
         }
         let ServerOptions { server, dialer, .. } = &self.options;
-        let who = Who { server: *server, incarnation: self.incarnation, seen_index: self.seen_index, dialer: dialer.clone() };
+        let who = Who {
+            server: *server,
+            incarnation: self.incarnation,
+            seen_index: self.seen_index,
+            dialer: dialer.clone(),
+            uses_intents: self.intents.are_used,
+        };
         self.link = Link::search(who, addresses, &self.trouble);
     }
 
     /// A node attached the server.
     fn on_up(&mut self, up: Up) {
-        let Up { outbound, inbound, attached } = up;
+        let Up { outbound, has_intents, inbound, attached } = up;
+        self.intents.are_carried = has_intents;
         tracing::info!(server = %self.options.server, node = %attached.node, address = attached.address, "attached");
         let now = Instant::now();
         let problem = self.trouble.last();
@@ -373,7 +364,7 @@ impl Session {
 }
 
 /// Waits until there is something to send, and room for it.
-async fn has_room(outbound: Option<&mpsc::Sender<pb::AttachRequest>>, wanted: bool) {
+async fn has_room(outbound: Option<&mpsc::Sender<pb::AttachWithIntentsRequest>>, wanted: bool) {
     match outbound {
         Some(outbound) if wanted && outbound.reserve().await.is_ok() => {}
         // Nothing to send, or nowhere: another branch changes that.

@@ -29,7 +29,10 @@ fn is_served(listener: Listener, service: &str, call: &str) -> bool {
     match (listener, service) {
         (Listener::Members, "tenure.v1.AdminService") => looks(call) || is_of_nodes(call),
         (Listener::Members, "tenure.v1.CatalogService" | "tenure.v1.FileServerService") => looks(call),
-        (Listener::Operators, "tenure.v1.LeaseService" | "tenure.v1.MemberService" | "tenure.peer.v1.PeerService") => false,
+        (
+            Listener::Operators,
+            "tenure.v1.LeaseService" | "tenure.v1.IntentService" | "tenure.v1.MemberService" | "tenure.peer.v1.PeerService",
+        ) => false,
         (Listener::Only | Listener::Members | Listener::Operators, _) => true,
     }
 }
@@ -73,7 +76,7 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.v1.FileServerService" if looks(call) => matches!(role, Role::Admin | Role::Viewer | Role::Node(_)),
         "tenure.v1.FileServerService" => matches!(call, "CloseOpen" | "TakeSnapshot") && role == Role::Admin,
         // A node enters in the log whatever it wants; that of its SMB front end needs no certificate of its own.
-        "tenure.v1.LeaseService" => matches!(role, Role::Server(_) | Role::Node(_)),
+        "tenure.v1.LeaseService" | "tenure.v1.IntentService" => matches!(role, Role::Server(_) | Role::Node(_)),
         "tenure.v1.FileService" => call == "FindFile" && matches!(role, Role::Admin | Role::Viewer),
         // Nodes ask each other who they are before there is a cluster.
         "tenure.v1.AdminService" if call == "Status" => true,

@@ -2,8 +2,9 @@
 
 use std::collections::VecDeque;
 
-use futures::StreamExt as _;
-use lease::{Command, Request, RequestId, Sequence};
+use futures::stream::BoxStream;
+use futures::{StreamExt as _, TryStreamExt as _};
+use lease::{Action, Command, Request, RequestId, Sequence};
 use prost::Message as _;
 use raft::trace::Timer;
 use raft::{Attachment, Coordinator, Delivery, Progress, Reporter, Unavailable};
@@ -42,11 +43,15 @@ impl Leases {
         let Ok(place) = std::sync::Arc::clone(&self.attached).try_acquire_owned() else {
             return Err(Status::resource_exhausted("too many servers are attached to this node"));
         };
-        let first = tokio::time::timeout(ATTACH_TIMEOUT, inbound.next())
+        let mut first = tokio::time::timeout(ATTACH_TIMEOUT, inbound.next())
             .await
             .map_err(|_| Status::deadline_exceeded("no attach message came"))?
             .ok_or_else(|| Status::invalid_argument("attach: is missing"))??;
-        let attach = first.attach.as_ref().ok_or_else(|| Status::invalid_argument("attach: is missing"))?;
+        let attach = first
+            .message
+            .as_mut()
+            .and_then(|message| message.attach.take())
+            .ok_or_else(|| Status::invalid_argument("attach: is missing"))?;
         let server = convert::server_id(attach.server)?;
         access::speaks_for_server(server)?;
         let incarnation = convert::incarnation(attach.incarnation)?;
@@ -67,6 +72,19 @@ impl Leases {
             drop(held);
         });
         Ok(ReceiverStream::new(responses))
+    }
+}
+
+#[tonic::async_trait]
+impl pb::intent_service_server::IntentService for Leases {
+    type AttachWithIntentsStream = BoxStream<'static, Result<pb::AttachWithIntentsResponse, Status>>;
+
+    async fn attach_with_intents(
+        &self,
+        request: tonic::Request<tonic::Streaming<pb::AttachWithIntentsRequest>>,
+    ) -> Result<tonic::Response<Self::AttachWithIntentsStream>, Status> {
+        let responses = self.attach_server(request.into_inner().boxed()).await?;
+        Ok(tonic::Response::new(responses.map_ok(|message| pb::AttachWithIntentsResponse { message: Some(message) }).boxed()))
     }
 }
 
@@ -92,7 +110,7 @@ impl Stream {
     async fn serve(
         self,
         greeting: pb::Attached,
-        first: pb::AttachRequest,
+        first: pb::AttachWithIntentsRequest,
         inbound: Requests,
         shutdown: CancellationToken,
         mut drain: watch::Receiver<bool>,
@@ -114,12 +132,12 @@ impl Stream {
     }
 
     /// Moves messages both ways.
-    async fn pump(&self, greeting: pb::Attached, first: pb::AttachRequest, mut inbound: Requests) -> Ended {
+    async fn pump(&self, greeting: pb::Attached, first: pb::AttachWithIntentsRequest, mut inbound: Requests) -> Ended {
         let greeting = self.response(Some(greeting), Vec::new());
         if let Err(ended) = self.send(greeting).await {
             return ended;
         }
-        if let Err(ended) = self.receive(pb::AttachRequest { attach: None, ..first }).await {
+        if let Err(ended) = self.receive(first).await {
             return ended;
         }
         loop {
@@ -142,24 +160,30 @@ impl Stream {
     }
 
     /// Takes one message of requests.
-    async fn receive(&self, message: pb::AttachRequest) -> Result<(), Ended> {
-        let pb::AttachRequest { attach, floor, notices_seen, requests } = message;
+    async fn receive(&self, pb::AttachWithIntentsRequest { message, intents }: pb::AttachWithIntentsRequest) -> Result<(), Ended> {
+        let pb::AttachRequest { attach, floor, notices_seen, requests } = message.unwrap_or_default();
         if attach.is_some() {
             return Err(Some(Status::invalid_argument("attach: is allowed in the first message only")));
         }
-        if requests.len() > REQUESTS_PER_MESSAGE_MAX {
-            let problem = format!("requests: at most {REQUESTS_PER_MESSAGE_MAX} in a message, got {}", requests.len());
+        let count = requests.len() + intents.len();
+        if count > REQUESTS_PER_MESSAGE_MAX {
+            let problem = format!("requests: at most {REQUESTS_PER_MESSAGE_MAX} in a message, got {count}");
             return Err(Some(Status::invalid_argument(problem)));
         }
-        let mut accepted = Vec::with_capacity(requests.len());
+        let mut accepted = Vec::with_capacity(count);
         let mut failures = Vec::new();
-        for request in &requests {
-            match self.checked(request, floor, notices_seen) {
+        let commands =
+            requests.iter().map(|asked| (asked.sequence, convert::command_from(asked.command.as_ref()).map(Action::from)));
+        let of_names =
+            intents.iter().map(|asked| (asked.sequence, convert::intent_command_from(asked.command.as_ref()).map(Action::from)));
+        for (sequence, action) in commands.chain(of_names) {
+            match self.checked(sequence, action, (floor, notices_seen)) {
                 Ok(pair) => accepted.push(pair),
-                Err(bad) => {
-                    failures.push(convert::failure(request.sequence, pb::FailureReason::Invalid, bad.to_string()));
-                }
+                Err(bad) => failures.push(convert::failure(sequence, pb::FailureReason::Invalid, bad.to_string())),
             }
+        }
+        if !intents.is_empty() {
+            accepted.sort_by_key(|(request, _)| request.id.sequence);
         }
         self.stopwatch.start(&accepted);
         let timer = Timer::start();
@@ -173,26 +197,31 @@ impl Stream {
     }
 
     /// A request of this server, checked.
-    fn checked(&self, request: &pb::Request, floor: u64, notices_seen: u64) -> Result<(Request, Command), convert::BadField> {
-        let sequence = convert::sequence(request.sequence)?;
+    fn checked(
+        &self,
+        sequence: u64,
+        action: Result<Action, convert::BadField>,
+        (floor, notices_seen): (u64, u64),
+    ) -> Result<(Request, Action), convert::BadField> {
+        let sequence = convert::sequence(sequence)?;
         let id = RequestId { server: self.attachment.server(), incarnation: self.attachment.incarnation(), sequence };
-        let command = convert::command_from(request.command.as_ref())?;
-        let (level, known) = (self.progress.borrow().rule_level, command.rule_level());
+        let action = action?;
+        let (level, known) = (self.progress.borrow().rule_level, action.rule_level());
         if known > level {
             // A node that does not know it could not read the log any more.
             let problem = format!("needs rule level {known}, and the cluster follows level {level}");
             return Err(convert::BadField::new("command", problem));
         }
-        Ok((convert::request(id, floor, notices_seen)?, command))
+        Ok((convert::request(id, floor, notices_seen)?, action))
     }
 
     /// Hands requests to the coordinator; each that it does not take gets its failure.
     ///
     /// A busy coordinator takes all of them or none. So that a large message is not refused again and again while smaller ones pass
     /// it, as much of it is handed over as there is room for: first what keeps the server alive, then the rest in halves.
-    fn propose(&self, mut requests: Vec<(Request, Command)>, failures: &mut Vec<pb::Delivery>) {
+    fn propose(&self, mut requests: Vec<(Request, Action)>, failures: &mut Vec<pb::Delivery>) {
         let Some(why) = self.refused(&requests) else { return };
-        requests.sort_by_key(|(_, command)| !matches!(command, Command::RenewServer));
+        requests.sort_by_key(|(_, action)| !matches!(action, Action::Command(Command::RenewServer)));
         let mut parts = VecDeque::from([requests]);
         while let Some(mut part) = parts.pop_front() {
             if part.len() > 1 {
@@ -217,8 +246,8 @@ impl Stream {
     }
 
     /// Why the coordinator does not take these, if it does not.
-    fn refused(&self, requests: &[(Request, Command)]) -> Option<Unavailable> {
-        self.coordinator.propose(&self.reporter, requests.to_vec()).err()
+    fn refused(&self, requests: &[(Request, Action)]) -> Option<Unavailable> {
+        self.coordinator.propose_actions(&self.reporter, requests.to_vec()).err()
     }
 
     /// Passes on what the server is told, in messages of a bounded size.

@@ -115,7 +115,8 @@ impl pb::lease_service_server::LeaseService for Leases {
     type AttachStream = ReceiverStream<Result<pb::AttachResponse, Status>>;
 
     async fn attach(&self, request: Request<Streaming<pb::AttachRequest>>) -> Result<Response<Self::AttachStream>, Status> {
-        self.attach_server(request.into_inner().boxed()).await.map(Response::new)
+        let wrapped = |message| pb::AttachWithIntentsRequest { message: Some(message), intents: Vec::new() };
+        self.attach_server(request.into_inner().map(move |message| message.map(wrapped)).boxed()).await.map(Response::new)
     }
 
     async fn start_server(&self, request: Request<pb::StartServerRequest>) -> Result<Response<pb::StartServerResponse>, Status> {

@@ -1,6 +1,6 @@
 //! How long a server waits for the answer to an open.
 
-use lease::{Command, Effect, Request, Sequence};
+use lease::{Action, Command, Effect, Request, Sequence};
 use parking_lot::Mutex;
 use raft::Delivery;
 use tokio::time::Instant;
@@ -23,10 +23,10 @@ impl Stopwatch {
     }
 
     /// These were asked for now.
-    pub(super) fn start(&self, requests: &[(Request, Command)]) {
+    pub(super) fn start(&self, requests: &[(Request, Action)]) {
         let mut running = self.running.lock();
         let room = TIMED_MAX.saturating_sub(running.len());
-        let opens = requests.iter().filter(|(_, command)| matches!(command, Command::Open(_)));
+        let opens = requests.iter().filter(|(_, action)| matches!(action, Action::Command(Command::Open(_))));
         running.extend(opens.take(room).map(|(request, _)| (request.id.sequence, Instant::now())));
     }
 

@@ -7,7 +7,9 @@ use super::attributes::Attributes;
 use super::directory::{self, Directory, OpenEntry};
 use super::error::{Error, Result};
 use super::handle::{Handle, Location};
+use super::known::Changing;
 use super::name::Name;
+use super::named::Announce;
 use super::path::{SmbPath, StreamPart};
 use super::stat::{Kind, time_of};
 use super::unix::UnixChange;
@@ -65,6 +67,21 @@ impl Volume {
         attributes: Attributes,
         permissions: impl FnOnce(&[Vec<u8>]) -> Result<NewFile>,
     ) -> Result<Handle> {
+        self.create_announced(path, (kind, attributes), &|_| true, permissions)
+    }
+
+    /// Creates it only if the lease table knows the folder. If the node is lost before it has reported the file, the table then breaks the folder's leases.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] if the table does not know the folder yet, and as [`create_with`](Volume::create_with).
+    #[doc(hidden)]
+    pub fn create_announced(
+        &self,
+        path: &SmbPath,
+        (kind, attributes): (Kind, Attributes),
+        announce: Announce<'_>,
+        permissions: impl FnOnce(&[Vec<u8>]) -> Result<NewFile>,
+    ) -> Result<Handle> {
         self.check_length(path)?;
         match (path.stream(), kind) {
             (Some(_), Kind::Directory) => return Err(Error::NotDirectory),
@@ -79,7 +96,7 @@ impl Volume {
         names.push(name.clone());
         // Short names and symbolic links make a path longer than the client has said it.
         self.check_length(&SmbPath::of_names(names.clone(), None))?;
-        let lock = parent.changing()?;
+        let lock = self.lock_announced(&parent, announce)?;
         if parent.find(name)?.is_some() {
             return Err(Error::Exists);
         }
@@ -112,6 +129,19 @@ impl Volume {
             lock.finish();
         }
         made
+    }
+
+    /// Locks a folder for a new entry. Where the lock comes from the table, it shares a log entry with the announcement.
+    pub(super) fn lock_announced<'a>(&self, folder: &'a Directory, announce: Announce<'_>) -> Result<Changing<'a>> {
+        if !announce(folder.id) && !self.mount().locks_in_table() {
+            return Err(Error::Unavailable);
+        }
+        let lock = folder.changing()?;
+        if announce(folder.id) {
+            return Ok(lock);
+        }
+        lock.finish();
+        Err(Error::Unavailable)
     }
 }
 

@@ -81,6 +81,21 @@ impl Handle {
         Ok(())
     }
 
+    /// Returns once a new file and its name are on the disk. Unlike [`flush_with_names`](Handle::flush_with_names) it leaves the folders above alone.
+    #[doc(hidden)]
+    pub fn flush_new(&self) -> Result<()> {
+        if self.stream.is_some() {
+            return self.flush_with_names();
+        }
+        self.sync(|| self.file.sync_all())?;
+        match self.locate() {
+            Ok((folder, _)) => sync_folder(folder),
+            // Another client has already renamed or deleted it, and has synced that if it had to.
+            Err(Error::NotFound) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
     /// True if the file was made or renamed through this handle, and its name has not been synced since.
     pub fn has_new_name(&self) -> bool {
         self.new_name.load(Ordering::Relaxed)

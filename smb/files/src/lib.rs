@@ -62,6 +62,7 @@ mod mount_table;
 #[doc(hidden)]
 pub mod mutation;
 mod name;
+mod named;
 mod object;
 mod open;
 mod pace;
@@ -113,12 +114,16 @@ pub use late_errors::SyncMark;
 pub use listing::{Entry, LISTING_NAMES_MAX, Listing};
 pub use mount::{Cache, Caches, Mount};
 pub use name::{NAME_BYTES_MAX, Name, fold};
+#[doc(hidden)]
+pub use named::{Announce, ChangedFolders, Link, Named, Permit};
 pub use object::{Object, Special, SpecialKind};
 pub use path::{PATH_BYTES_MAX, SmbPath, StreamPart};
 pub use pattern::{PATTERN_CHARS_MAX, Pattern};
 pub use probe::{Changed, Defect, Probe};
 pub use probe_turns::{ProbeTurns, TURNS};
 pub use quota::Quota;
+#[doc(hidden)]
+pub use rename::Relocation;
 pub use short::short_name;
 pub use snapshots::{Resolve, Snapshot, SnapshotFolder, is_on_ceph};
 pub use stat::{Found, Kind, Lookup, Stat};

@@ -149,6 +149,17 @@ pub(super) fn until_not_moved<T>(mut attempt: impl FnMut() -> Result<Option<T>>)
     Err(Error::NotFound)
 }
 
+/// Finds an entry and opens it. Looks again if another node has replaced it in between, since the name has never been free then.
+pub(super) fn unless_replaced<E, T>(folder: &Directory, find: impl Fn() -> Result<E>, open: impl Fn(E) -> Result<T>) -> Result<T> {
+    until_not_moved(|| match open(find()?) {
+        Err(Error::NotFound) => {
+            folder.forget_names();
+            Ok(None)
+        }
+        opened => opened.map(Some),
+    })
+}
+
 impl Volume {
     /// The id of an entry; none if it is neither file nor directory, or has gone.
     pub(super) fn id_at(&self, parent: &Directory, name: &Name, facts: &Statx) -> Result<Option<FileId>> {

@@ -2,8 +2,8 @@
 
 use lease::FileId;
 use rustix::fs::{
-    AtFlags, FileType, Gid, Mode, OFlags, Timestamps, Uid, chmod, chownat, linkat, makedev, mknodat, openat, readlinkat, renameat,
-    symlinkat, unlinkat, utimensat,
+    AtFlags, FileType, Gid, Mode, OFlags, Statx, Timestamps, Uid, chmod, chownat, makedev, mknodat, openat, readlinkat, symlinkat,
+    unlinkat, utimensat,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -12,14 +12,14 @@ use super::directory::{self, Directory};
 use super::error::{Error, Result};
 use super::handle::{Handle, Location, Times, timespec};
 use super::identity;
+use super::location::unless_replaced;
 use super::name::Name;
+use super::named::{Announce, ChangedFolders, Link, Named};
 use super::path::SmbPath;
-use super::rename::lock_both;
+use super::rename::Relocation;
 use super::stat::{Kind, Stat};
 use super::unix::UnixChange;
 use super::volume::Volume;
-
-type End<'a> = (Directory, &'a Name);
 
 /// An entry of a folder.
 #[derive(Debug)]
@@ -83,16 +83,21 @@ impl Volume {
     /// The object at a path whose last name is exact. It follows no symbolic link.
     pub fn open_exact(&self, path: &SmbPath) -> Result<Object> {
         match self.parent_of(path, false)? {
-            Some((parent, names, name)) => self.open_in_folder(&parent, names, name),
+            Some((parent, names, name)) => self.open_in_folder(&parent, &names, name),
             None => Ok(Object::File(Box::new(self.open_file(path, false)?))),
         }
     }
 
-    fn open_in_folder(&self, parent: &Directory, mut names: Vec<Name>, name: &Name) -> Result<Object> {
+    fn open_in_folder(&self, parent: &Directory, names: &[Name], name: &Name) -> Result<Object> {
         if parent.hides(name) {
             return Err(Error::NotFound);
         }
-        let (facts, above) = (parent.entry(name)?, parent.descriptors.clone());
+        unless_replaced(parent, || parent.entry(name), |facts| self.open_entry_as(parent, names.to_vec(), name, facts))
+    }
+
+    /// Opens an entry that has just had these attributes.
+    fn open_entry_as(&self, parent: &Directory, mut names: Vec<Name>, name: &Name, facts: Statx) -> Result<Object> {
+        let above = parent.descriptors.clone();
         names.push(name.clone());
         let kind = match identity::file_type(&facts) {
             kind @ (FileType::RegularFile | FileType::Directory) => {
@@ -125,12 +130,24 @@ impl Volume {
 
     /// Makes a special file, with these owners if they are given. Only a symbolic link has a `target`. The others get the mode 0600.
     pub fn create_special(&self, path: &SmbPath, kind: SpecialKind, target: &[u8], owners: Option<(u32, u32)>) -> Result<Object> {
+        self.create_special_announced(path, (kind, target), owners, &|_| true).map(|(made, _)| made)
+    }
+
+    /// The same, once the lease table knows the folder. See [`create_announced`](Volume::create_announced).
+    #[doc(hidden)]
+    pub fn create_special_announced(
+        &self,
+        path: &SmbPath,
+        (kind, target): (SpecialKind, &[u8]),
+        owners: Option<(u32, u32)>,
+        announce: Announce<'_>,
+    ) -> Result<(Object, ChangedFolders)> {
         self.check_length(path)?;
         let (parent, names, name) = self.parent_of(path, false)?.ok_or(Error::Exists)?;
         if parent.hides(name) {
             return Err(Error::AccessDenied);
         }
-        let lock = parent.changing()?;
+        let lock = self.lock_announced(&parent, announce)?;
         if parent.find(name)?.is_some() {
             return Err(Error::Exists);
         }
@@ -155,20 +172,13 @@ impl Volume {
         }
         parent.added(name, identity::facts_at(&parent, name)?.stx_ino);
         lock.finish();
-        self.open_in_folder(&parent, names, name)
+        Ok((self.open_in_folder(&parent, &names, name)?, ChangedFolders::of(&[&parent])))
     }
 
     /// Deletes a special file, unless its name has gone to something else.
     pub fn remove_special(&self, link: &Special) -> Result<()> {
-        self.with_special(link, |parent, name| {
-            unlinkat(parent, name.on_host(), AtFlags::empty())?;
-            parent.removed(name);
-            self.mount().note_folder_changed(parent);
-            if link.stat.links <= 1 {
-                self.forget_place(link.id);
-            }
-            Ok(())
-        })
+        let entry = Named::Special(link);
+        self.remove_exactly(entry, &entry.link(), &|| true).map(drop)
     }
 
     /// Sets the owners, the mode and the times of a special file. A symbolic link has no mode.
@@ -190,48 +200,27 @@ impl Volume {
 
     /// Renames a special file. The new name has to be free, or to be that of `replaces`.
     pub fn rename_special(&self, link: &Special, to: &SmbPath, replaces: Option<&Special>) -> Result<()> {
-        let ((source, old), (target, new)) = self.both_ends(link, to)?;
-        let lock = lock_both(&source, &target)?;
-        link.check_at(&source, old)?;
-        target.forget_names();
-        match (target.find(new)?, replaces) {
-            (None, _) => target.clear(new)?,
-            (Some((found, _)), Some(other)) if found == *new => other.check_at(&target, new)?,
-            // Only the case of its own name changes.
-            (Some((found, _)), _) if source.id == target.id && found == *old => {}
-            (Some(_), _) => return Err(Error::Exists),
-        }
-        lock.confirm()?;
-        renameat(&source, old.on_host(), &target, new.on_host())?;
-        source.removed(old);
-        target.added(new, link.inode);
-        self.mount().note_folder_changed(&source);
-        replaces.filter(|replaced| replaced.stat.links <= 1).inspect(|replaced| self.forget_place(replaced.id));
-        self.note_move(link.id, link.inode, &Location { parent: target.id, names: to.names().to_vec() });
-        Ok(())
+        let planned = Relocation { replaces: replaces.map(|other| other.id), ..self.relocation_of(link, to)? };
+        self.rename_exactly(Named::Special(link), &planned, &|| true).map(drop)
     }
 
     /// Gives a special file one more name.
     pub fn link_special(&self, link: &Special, to: &SmbPath) -> Result<()> {
-        let ((source, old), (target, new)) = self.both_ends(link, to)?;
-        let lock = lock_both(&source, &target)?;
-        link.check_at(&source, old)?;
-        if target.find(new)?.is_some() {
-            return Err(Error::Exists);
-        }
-        target.clear(new)?;
-        lock.confirm()?;
-        linkat(&source, old.on_host(), &target, new.on_host(), AtFlags::empty()).map_err(no_parent)?;
-        target.added(new, link.inode);
-        Ok(())
+        self.link_exactly(Named::Special(link), &self.relocation_of(link, to)?, &|| true).map(drop)
     }
 
-    /// The folder and the name that a special file has, and those that it is to get.
-    fn both_ends<'a>(&self, link: &'a Special, to: &'a SmbPath) -> Result<(End<'a>, End<'a>)> {
+    fn relocation_of(&self, link: &Special, to: &SmbPath) -> Result<Relocation> {
         self.check_length(to)?;
-        let (source, _, old) = self.parent_of(&link.path, false)?.ok_or(Error::NotFound)?;
-        let (target, _, new) = self.parent_of(to, false)?.ok_or(Error::Exists)?;
-        if target.hides(new) { Err(Error::AccessDenied) } else { Ok(((source, old), (target, new))) }
+        let to = Link { folder: self.parent_of(to, false)?.ok_or(Error::Exists)?.0.id, path: to.clone() };
+        Ok(Relocation { from: Named::Special(link).link(), to, replaces: None, posix: true })
+    }
+
+    /// The special file that has this name. None for a file or a folder.
+    pub(super) fn special_at(&self, parent: &Directory, name: &Name, facts: &Statx) -> Result<Option<Special>> {
+        if [FileType::RegularFile, FileType::Directory].contains(&identity::file_type(facts)) {
+            return Ok(None);
+        }
+        Ok(if let Object::Special(special) = self.open_entry_as(parent, Vec::new(), name, *facts)? { Some(*special) } else { None })
     }
 
     /// Changes a special file under the lock of its folder.
@@ -248,11 +237,11 @@ impl Volume {
 
 impl Special {
     /// Fails unless this entry is the special file. The answer comes past all caches.
-    fn check_at(&self, parent: &Directory, name: &Name) -> Result<()> {
+    pub(super) fn check_at(&self, parent: &Directory, name: &Name) -> Result<()> {
         self.check(&parent.entry_now(name)?)
     }
 
-    fn check(&self, facts: &rustix::fs::Statx) -> Result<()> {
+    fn check(&self, facts: &Statx) -> Result<()> {
         let kind = identity::file_type(facts);
         let is_special = ![FileType::RegularFile, FileType::Directory].contains(&kind);
         let is_same =
@@ -266,7 +255,7 @@ impl Handle {
     pub fn entry(&self, name: &Name) -> Result<Object> {
         let mut folder = self.as_directory()?;
         folder.descriptors = self.with_above()?;
-        self.volume.open_in_folder(&folder, self.location().names, name)
+        self.volume.open_in_folder(&folder, &self.location().names, name)
     }
 
     /// The security descriptors of the folders above this one, and its own.

@@ -9,6 +9,7 @@ use super::directory::OpenEntry;
 use super::error::{Error, Result};
 use super::handle::{Handle, Location};
 use super::late_errors::LateErrors;
+use super::location::unless_replaced;
 use super::mount::Cache;
 use super::name::Name;
 use super::path::{SmbPath, StreamPart};
@@ -108,7 +109,7 @@ impl Volume {
 
     /// Opens the file or folder of a path, whatever stream that names. With `follow` it heeds the share's setting for symbolic links.
     pub(super) fn open_file(&self, path: &SmbPath, follow: bool) -> Result<Handle> {
-        let Some((parent, mut names, name)) = self.parent_of(path, follow)? else {
+        let Some((parent, names, name)) = self.parent_of(path, follow)? else {
             let root = self.root()?;
             let place = Location { parent: root.id, names: Vec::new() };
             let opened = OpenEntry::new(directory::open_directory(&root, ".")?, true)?;
@@ -117,14 +118,15 @@ impl Volume {
                 ..Handle::with_id(self.clone(), opened, (root.id, Kind::Directory), place)
             });
         };
-        let (name, facts) = parent.find(name)?.ok_or(Error::NotFound)?;
-        if follow && let Some(target) = self.follow(&parent, &name, &facts)? {
-            return Ok(target);
-        }
-        let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), !self.is_read_only())?;
-        names.push(name);
-        let handle = Handle::new(self.clone(), opened, Location { parent: parent.id, names })?;
-        Ok(Handle { above: parent.descriptors, ..handle })
+        let open = |(name, facts): (Name, Statx)| {
+            if follow && let Some(target) = self.follow(&parent, &name, &facts)? {
+                return Ok(target);
+            }
+            let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), !self.is_read_only())?;
+            let handle = Handle::new(self.clone(), opened, Location { parent: parent.id, names: [&names[..], &[name]].concat() })?;
+            Ok(Handle { above: parent.descriptors.clone(), ..handle })
+        };
+        unless_replaced(&parent, || parent.find(name)?.ok_or(Error::NotFound), open)
     }
 }
 

@@ -6,11 +6,15 @@ use std::time::Instant;
 use lease::FileId;
 use rustix::fs::{AtFlags, FileType, Statx, unlinkat};
 
+use super::directory::Directory;
 use super::error::{Error, Result};
 use super::handle::Handle;
 use super::identity;
 use super::location::until_not_moved;
 use super::mount::Cache;
+use super::name::Name;
+use super::named::{ChangedFolders, Link, Named, Permit, permitted};
+use super::object::Special;
 use super::stat::{Kind, Stat};
 use super::volume::Volume;
 
@@ -31,27 +35,24 @@ impl Handle {
     /// # Errors
     /// [`Unavailable`](Error::Unavailable) then, and as [`unlink`](Handle::unlink).
     pub fn unlink_until(&self, deadline: Option<Instant>) -> Result<()> {
+        self.unlink_if(&|| deadline.is_none_or(|deadline| Instant::now() < deadline)).map(drop)
+    }
+
+    /// Deletes it if the permit still holds when the node has the folder's lock.
+    #[doc(hidden)]
+    pub fn unlink_if(&self, permit: Permit<'_>) -> Result<ChangedFolders> {
         if self.stream.is_some() {
-            return self.unlink_stream();
+            permitted(permit)?;
+            self.unlink_stream()?;
+            let folder = self.volume.stream_directory(self.id)?.map_or_else(|| self.volume.streams().try_clone(), Ok)?;
+            return Ok(ChangedFolders(vec![folder.into()]));
         }
         until_not_moved(|| {
             let (parent, name) = self.locate()?;
-            let lock = parent.changing()?;
-            if self.inode_at(&parent, &name)?.is_none() {
-                return Ok(None);
+            match self.volume.remove_in(&parent, &name, Named::File(self), permit) {
+                Err(Error::NotFound) => Ok(None),
+                removed => removed.map(Some),
             }
-            let flags = if self.kind == Kind::Directory { AtFlags::REMOVEDIR } else { AtFlags::empty() };
-            self.volume.before_unlink(&self.file, || self.refresh(&self.file))?;
-            lock.confirm()?;
-            if deadline.is_some_and(|deadline| deadline <= Instant::now()) {
-                return Err(Error::Unavailable);
-            }
-            unlinkat(&parent, name.on_host(), flags)?;
-            parent.removed(&name);
-            self.volume.mount().note_folder_changed(&parent);
-            self.volume.after_unlink(&self.file, self.id);
-            lock.finish();
-            Ok(Some(()))
         })
     }
 
@@ -75,6 +76,40 @@ impl Handle {
 }
 
 impl Volume {
+    /// Removes a name, if it still leads to the entry that the caller has found.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] or [`Error::PathNotFound`] if it does not; [`Error::NotEmpty`].
+    #[doc(hidden)]
+    pub fn remove_exactly(&self, entry: Named<'_>, link: &Link, permit: Permit<'_>) -> Result<ChangedFolders> {
+        let (parent, _, name) = self.folder_of(link)?;
+        self.remove_in(&parent, name, entry, permit)
+    }
+
+    fn remove_in(&self, parent: &Directory, name: &Name, entry: Named<'_>, permit: Permit<'_>) -> Result<ChangedFolders> {
+        let lock = parent.changing()?;
+        entry.inode_at(parent, name)?;
+        if let Named::File(handle) = entry {
+            self.before_unlink(&handle.file, || handle.refresh(&handle.file))?;
+        }
+        lock.confirm().and_then(|()| permitted(permit))?;
+        unlinkat(parent, name.on_host(), if entry.kind() == Kind::Directory { AtFlags::REMOVEDIR } else { AtFlags::empty() })?;
+        parent.removed(name);
+        self.mount().note_folder_changed(parent);
+        match entry {
+            Named::File(handle) => self.after_unlink(&handle.file, handle.id),
+            Named::Special(special) => self.after_unlink_special(special),
+        }
+        lock.finish();
+        Ok(ChangedFolders::of(&[parent]))
+    }
+
+    pub(super) fn after_unlink_special(&self, special: &Special) {
+        if special.stat.links <= 1 {
+            self.forget_place(special.id);
+        }
+    }
+
     /// A name of an open file is about to be deleted. If the file has others, a mount that has cached this one would go on finding it there.
     pub(super) fn before_unlink(&self, file: &File, refresh: impl FnOnce() -> Result<Statx>) -> Result<()> {
         if self.mount().is_remote() && refresh()?.stx_nlink > 1 {

@@ -16,9 +16,26 @@ use super::known::Changing;
 use super::location::until_not_moved;
 use super::mutation::Mutation;
 use super::name::Name;
+use super::named::{ChangedFolders, Link, Named, Permit, permitted};
+use super::object::Special;
 use super::path::SmbPath;
 use super::stat::Kind;
+use super::volume::Volume;
 use super::{hidden, identity};
+
+/// A rename or a link, with the entries that the node has found for it.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Relocation {
+    /// The name that the entry has.
+    pub from: Link,
+    /// The name that it gets.
+    pub to: Link,
+    /// The entry that has that name, and may lose it.
+    pub replaces: Option<FileId>,
+    /// A folder may replace an empty one, and a file a special file, as in POSIX.
+    pub posix: bool,
+}
 
 /// Where a file is to be, and what is there.
 struct Target<'a> {
@@ -35,8 +52,14 @@ enum Occupant {
     OtherCase,
     /// The file itself, under another of its names.
     Itself(Name),
-    /// A file that may be replaced. It is open, so that it is known when its last name has gone.
-    Other(Name, File, FileId),
+    /// An entry that may be replaced.
+    Other(Name, Replaced),
+}
+
+enum Replaced {
+    /// It is open, so that it is known when its last name has gone.
+    File(File, FileId),
+    Special(Box<Special>),
 }
 
 impl Handle {
@@ -50,34 +73,80 @@ impl Handle {
     /// would replace a file or come to lie in itself, and for the root; [`Error::PathNotFound`]; [`Error::NotFound`] if the file has
     /// no name any more.
     pub fn rename(&self, path: &SmbPath, replace: Option<FileId>) -> Result<()> {
+        self.following(path, replace, |planned| self.volume.rename_exactly(Named::File(self), planned, &|| true))
+    }
+
+    /// Gives the file one more name (MS-FSA 2.1.5.15.7). `replace` is as for [`rename`](Handle::rename).
+    ///
+    /// # Errors
+    /// [`Error::IsDirectory`], and as for [`rename`](Handle::rename).
+    pub fn hard_link(&self, path: &SmbPath, replace: Option<FileId>) -> Result<()> {
+        if self.kind == Kind::Directory {
+            return Err(Error::IsDirectory);
+        }
+        self.following(path, replace, |planned| self.volume.link_exactly(Named::File(self), planned, &|| true))
+    }
+
+    /// Makes a change from the name that the file has now, wherever others move it meanwhile.
+    fn following(
+        &self,
+        path: &SmbPath,
+        replaces: Option<FileId>,
+        change: impl Fn(&Relocation) -> Result<ChangedFolders>,
+    ) -> Result<()> {
         until_not_moved(|| {
-            let target = self.target(path)?;
-            let (source, old) = self.locate()?;
-            let lock = lock_both(&source, &target.parent)?;
-            let Some(inode) = self.inode_at(&source, &old)? else { return Ok(None) };
-            let occupant = self.occupant(&target, Some((&source, &old)), replace)?;
-            let (mount, is_free) = (self.volume.mount(), matches!(occupant, Occupant::None));
-            mount.note_name(&self.file, Some((target.parent.id, target.name)))?;
-            let renamed = lock.confirm().and_then(|()| self.rename_locked(&source, &old, &target, occupant));
-            if let Err(error) = renamed {
-                // The client gets the first error. A wrong note only makes other nodes list the folder.
-                mount.note_name(&self.file, None).ok();
-                return Err(error);
+            let (_, above) = path.names().split_last().ok_or(Error::AccessDenied)?;
+            let to = Link { folder: self.volume.directory(above)?.0.id, path: path.clone() };
+            match change(&Relocation { from: self.present_link()?, to, replaces, posix: false }) {
+                Err(Error::NotFound) => Ok(None),
+                changed => changed.map(|_| Some(())),
             }
-            self.new_name.store(true, Ordering::Relaxed);
-            source.removed(&old);
-            target.parent.added(target.name, inode);
-            if source.id != target.parent.id {
-                mount.note_folder_changed(&source);
-            }
-            self.moved_to(target.location());
-            self.volume.note_move(self.id, inode, &target.location());
-            // Any other rename may have changed a third name.
-            if is_free {
-                lock.finish();
-            }
-            Ok(Some(()))
         })
+    }
+
+    /// The name that the file has now.
+    #[doc(hidden)]
+    pub fn present_link(&self) -> Result<Link> {
+        self.locate().map(|_| Named::File(self).link())
+    }
+}
+
+impl Volume {
+    /// Renames an entry with one system call, if both names still lead to the entries that the caller has found.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`], [`Error::PathNotFound`] or [`Error::Exists`] if they do not; and as [`Handle::rename`].
+    #[doc(hidden)]
+    pub fn rename_exactly(&self, entry: Named<'_>, planned: &Relocation, permit: Permit<'_>) -> Result<ChangedFolders> {
+        let ((source, old), target) = self.both_ends(planned)?;
+        let lock = lock_both(&source, &target.parent)?;
+        let inode = entry.inode_at(&source, old)?;
+        let occupant = self.occupant(entry, &target, Some((&source, old)), planned)?;
+        let (mount, is_free) = (self.mount(), matches!(occupant, Occupant::None));
+        let note = |place| if let Named::File(handle) = entry { mount.note_name(&handle.file, place) } else { Ok(()) };
+        note(Some((target.parent.id, target.name)))?;
+        let renamed =
+            lock.confirm().and_then(|()| permitted(permit)).and_then(|()| self.rename_locked(&source, old, &target, occupant));
+        if let Err(error) = renamed {
+            // The client gets the first error. A wrong note only makes other nodes list the folder.
+            note(None).ok();
+            return Err(error);
+        }
+        source.removed(old);
+        target.parent.added(target.name, inode);
+        if source.id != target.parent.id {
+            mount.note_folder_changed(&source);
+        }
+        if let Named::File(handle) = entry {
+            handle.new_name.store(true, Ordering::Relaxed);
+            handle.moved_to(target.location());
+        }
+        self.note_move(entry.id(), inode, &target.location());
+        // Any other rename may have changed a third name.
+        if is_free {
+            lock.finish();
+        }
+        Ok(ChangedFolders::of(&[&target.parent, &source]))
     }
 
     fn rename_locked(&self, source: &Directory, old: &Name, target: &Target<'_>, occupant: Occupant) -> Result<()> {
@@ -90,101 +159,101 @@ impl Handle {
                 unlinkat(source, old.on_host(), AtFlags::empty())?;
                 change_case(target, &other)
             }
-            Occupant::Other(..) if self.kind == Kind::Directory => Err(Error::AccessDenied),
-            Occupant::Other(other, file, id) => {
+            Occupant::Other(other, replaced) => {
                 renameat(source, old.on_host(), &target.parent, other.on_host())?;
-                self.volume.after_unlink(&file, id);
+                self.after_replacing(&replaced);
                 change_case(target, &other)
             }
         }
     }
 
-    /// Gives the file one more name (MS-FSA 2.1.5.15.7). `replace` is as for [`rename`](Handle::rename).
-    ///
-    /// # Errors
-    /// [`Error::IsDirectory`], and as for [`rename`](Handle::rename).
-    pub fn hard_link(&self, path: &SmbPath, replace: Option<FileId>) -> Result<()> {
-        if self.kind == Kind::Directory {
-            return Err(Error::IsDirectory);
-        }
-        until_not_moved(|| {
-            let target = self.target(path)?;
-            let (source, old) = self.locate()?;
-            let lock = lock_both(&source, &target.parent)?;
-            let Some(inode) = self.inode_at(&source, &old)? else { return Ok(None) };
-            let occupant = self.occupant(&target, None, replace)?;
-            lock.confirm()?;
-            self.link_locked(&source, &old, &target, occupant, replace)?;
-            target.parent.added(target.name, inode);
-            Ok(Some(()))
-        })
-    }
-
-    fn link_locked(
-        &self,
-        source: &Directory,
-        old: &Name,
-        target: &Target<'_>,
-        occupant: Occupant,
-        replace: Option<FileId>,
-    ) -> Result<()> {
+    /// Gives an entry one more name, as [`rename_exactly`](Volume::rename_exactly) renames it.
+    #[doc(hidden)]
+    pub fn link_exactly(&self, entry: Named<'_>, planned: &Relocation, permit: Permit<'_>) -> Result<ChangedFolders> {
+        let ((source, old), target) = self.both_ends(planned)?;
+        let lock = lock_both(&source, &target.parent)?;
+        let inode = entry.inode_at(&source, old)?;
+        let occupant = self.occupant(entry, &target, None, planned)?;
+        lock.confirm().and_then(|()| permitted(permit))?;
         let none = AtFlags::empty();
         match occupant {
-            Occupant::None => linkat(source, old.on_host(), &target.parent, target.name.on_host(), none).map_err(no_parent),
-            Occupant::Itself(_) if replace == Some(self.id) => Ok(()),
-            Occupant::Itself(_) | Occupant::OtherCase => Err(Error::Exists),
-            Occupant::Other(other, file, id) => {
+            Occupant::None => linkat(&source, old.on_host(), &target.parent, target.name.on_host(), none).map_err(no_parent)?,
+            Occupant::Itself(_) | Occupant::OtherCase => {}
+            Occupant::Other(other, replaced) => {
                 // A link is made only where nothing is; the rename is what replaces, and at once.
-                let (hidden, temporary) = (self.volume.hidden(), hidden::unused_name());
-                linkat(source, old.on_host(), hidden, &temporary, none)?;
+                let (hidden, temporary) = (self.hidden(), hidden::unused_name());
+                linkat(&source, old.on_host(), hidden, &temporary, none)?;
                 if let Err(errno) = renameat(hidden, &temporary, &target.parent, other.on_host()) {
                     unlinkat(hidden, &temporary, none)?;
                     return Err(errno.into());
                 }
-                self.volume.after_unlink(&file, id);
-                change_case(target, &other)
+                self.after_replacing(&replaced);
+                change_case(&target, &other)?;
             }
+        }
+        target.parent.added(target.name, inode);
+        Ok(ChangedFolders::of(&[&target.parent]))
+    }
+
+    fn after_replacing(&self, replaced: &Replaced) {
+        match replaced {
+            Replaced::File(file, id) => self.after_unlink(file, *id),
+            Replaced::Special(special) => self.after_unlink_special(special),
         }
     }
 
-    fn target<'a>(&self, path: &'a SmbPath) -> Result<Target<'a>> {
-        if path.stream().is_some() {
+    /// The folder and the name that an entry has, and those that it is to get.
+    fn both_ends<'a>(&self, Relocation { from, to, .. }: &'a Relocation) -> Result<((Directory, &'a Name), Target<'a>)> {
+        if to.path.stream().is_some() {
             return Err(Error::InvalidName);
         }
-        let Some((name, above)) = path.names().split_last() else { return Err(Error::AccessDenied) };
-        let (parent, above) = self.volume.directory(above)?;
+        let (parent, above, name) = self.folder_of(to)?;
         if parent.hides(name) {
             return Err(Error::AccessDenied);
         }
-        Ok(Target { parent, above, name })
+        let (source, _, old) =
+            self.folder_of(from).map_err(|error| if error == Error::PathNotFound { Error::NotFound } else { error })?;
+        Ok(((source, old), Target { parent, above, name }))
     }
 
-    /// What has the new name. `source` is the name that is given up for it, if one is.
-    fn occupant(&self, target: &Target<'_>, source: Option<(&Directory, &Name)>, replace: Option<FileId>) -> Result<Occupant> {
-        if replace.is_some() {
+    /// The entry that has the new name. `source` is the name that is given up for it, if one is.
+    fn occupant(
+        &self,
+        entry: Named<'_>,
+        target: &Target<'_>,
+        source: Option<(&Directory, &Name)>,
+        planned: &Relocation,
+    ) -> Result<Occupant> {
+        if planned.replaces.is_some() {
             // A program on the host may have put another file there, which the rename would destroy.
             target.parent.forget_names();
         }
         let Some((name, facts)) = target.parent.find(target.name)? else {
             return target.parent.clear(target.name).map(|()| Occupant::None);
         };
-        let id = self.volume.id_at(&target.parent, &name, &facts)?;
-        if id == Some(self.id) {
+        let special = if planned.posix { self.special_at(&target.parent, &name, &facts)? } else { None };
+        let id = special.as_ref().map_or_else(|| self.id_at(&target.parent, &name, &facts), |special| Ok(Some(special.id)))?;
+        if id == Some(entry.id()) {
             let same = source.is_some_and(|(parent, old)| parent.id == target.parent.id && *old == name);
             if same && name.as_str() != target.name.as_str() {
                 return Ok(Occupant::OtherCase);
             }
-            return if same || replace == Some(self.id) { Ok(Occupant::Itself(name)) } else { Err(Error::Exists) };
+            // A rename onto another name of the same file needs no leave to replace (MS-FSA 2.1.5.15.12).
+            let is_allowed = same || !planned.posix && (source.is_some() || planned.replaces == id);
+            return if is_allowed { Ok(Occupant::Itself(name)) } else { Err(Error::Exists) };
         }
-        let Some(id) = id.filter(|id| replace == Some(*id)) else { return Err(Error::Exists) };
+        let Some(id) = id.filter(|id| planned.replaces == Some(*id)) else { return Err(Error::Exists) };
+        if let Some(special) = special {
+            return Ok(Occupant::Other(name, Replaced::Special(Box::new(special))));
+        }
         let OpenEntry { fd, facts, .. } =
-            directory::open_entry(&target.parent, &name, identity::file_type(&facts), self.volume.mount().refreshes_by_writing())?;
-        if super::open::kind_of(&facts)? == Kind::Directory {
+            directory::open_entry(&target.parent, &name, identity::file_type(&facts), self.mount().refreshes_by_writing())?;
+        if !planned.posix && [super::open::kind_of(&facts)?, entry.kind()].contains(&Kind::Directory) {
             return Err(Error::AccessDenied);
         }
         let file = File::from(fd);
-        self.volume.before_unlink(&file, || self.volume.mount().refresh(&file))?;
-        Ok(Occupant::Other(name, file, id))
+        self.before_unlink(&file, || self.mount().refresh(&file))?;
+        Ok(Occupant::Other(name, Replaced::File(file, id)))
     }
 }
 
@@ -197,7 +266,7 @@ impl Target<'_> {
 }
 
 /// The locks of the two folders of a rename or a link. The second is none if they are one folder.
-pub(super) struct BothLocks<'a>(Changing<'a>, Option<Changing<'a>>);
+struct BothLocks<'a>(Changing<'a>, Option<Changing<'a>>);
 
 impl BothLocks<'_> {
     fn finish(self) {
@@ -206,14 +275,14 @@ impl BothLocks<'_> {
     }
 
     /// Fails if the node may have lost either lock.
-    pub(super) fn confirm(&self) -> Result<()> {
+    fn confirm(&self) -> Result<()> {
         self.0.confirm()?;
         self.1.as_ref().filter(|_| !Mutation::ConfirmsFirstLockOnly.is_on()).map_or(Ok(()), Changing::confirm)
     }
 }
 
 /// Locks both directories, or the one, in an order that all keep to.
-pub(super) fn lock_both<'a>(one: &'a Directory, other: &'a Directory) -> Result<BothLocks<'a>> {
+fn lock_both<'a>(one: &'a Directory, other: &'a Directory) -> Result<BothLocks<'a>> {
     Ok(match one.id.cmp(&other.id) {
         std::cmp::Ordering::Less => BothLocks(one.changing()?, Some(other.changing()?)),
         // The two are one directory, open twice: the second lock would wait for the first.

@@ -11,11 +11,12 @@ mod target;
 mod version;
 mod wanted;
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lease::{Durable, Grant, Operation, OplockLevel, Rejection};
-use smb_files::{self as files, Attributes, Extra, Handle, Kind, Stat};
+use lease::{Durable, Folder, Grant, Operation, OplockLevel, Rejection};
+use smb_files::{self as files, Attributes, Extra, Handle, Kind, SmbPath, Stat};
 use tenure_sdk::Opened;
 use tokio_util::sync::CancellationToken;
 
@@ -28,11 +29,12 @@ use crate::error::{Error, Result};
 use crate::extended;
 use crate::notify::Event;
 use crate::open::Open;
+use crate::service::{Maker, NamesMark};
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions, ShareAccess};
 
 /// How often an open is tried whose file comes or goes meanwhile.
-const TRIES_MAX: usize = 16;
+const TRIES_MAX: usize = 64;
 /// How long it waits first for a file to be deleted, and how long at most at a time: it doubles.
 const DELETION_POLL: Duration = Duration::from_millis(4);
 const DELETION_POLL_MAX: Duration = Duration::from_millis(1024);
@@ -93,35 +95,72 @@ impl Share {
         if let Some(opened) = ask::ask_replay(caller, self, &wanted).await? {
             return again::replayed(caller, self, &wanted, opened).await;
         }
-        let mut patience = Patience::default();
+        let (mut patience, maker) = (Patience::default(), Maker::new(&caller.service, self));
         for _ in 0..TRIES_MAX {
-            let (Some(target), _descriptors) = find::find(caller, self, &wanted).await? else { continue };
-            if let Some(created) = look::open(caller, self, &wanted, &target).await? {
-                return Ok(created);
+            let mark = caller.service.names_mark();
+            let (Some(target), _descriptors) = find::find(caller, self, &wanted, &maker).await? else { continue };
+            match self.open_target(caller, &wanted, target, mark).await {
+                Ok(Some(created)) => return self.make_durable(caller, &wanted, created).await,
+                Ok(None) => {}
+                Err(Error::Rejected(Rejection::BeingDeleted)) if patience.wait(&caller.waiter.cancellation()).await => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Err(Error::Unavailable)
+    }
+
+    /// Opens the file that was found or made. None if it has lost the name meanwhile.
+    async fn open_target(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        wanted: &Arc<Wanted>,
+        target: Target,
+        mark: NamesMark,
+    ) -> Result<Option<Created>> {
+        let (path, begun) = (target.handle.path(), Instant::now());
+        let asked = async {
+            let folder = Folder::beside(&target.handle.key(), target.handle.parent()).key();
+            if target.made && target.handle.stream_name().is_none() && caller.service.deletes(&folder).await == Some(true) {
+                // MS-FSA 2.1.5.1: a folder that is marked for deletion gets no new entry.
+                return Err(Error::Rejected(Rejection::DeletePending));
+            }
+            if let Some(created) = look::open(caller, self, wanted, &target).await? {
+                return Ok(ControlFlow::Break(created));
             }
             if wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) {
                 caller.service.tell_looks_at(&target.handle.key()).await;
             }
-            let begun = Instant::now();
-            let opened = match ask::ask(caller, self, &wanted, &target).await {
-                Ok(opened) => opened,
-                Err(error) => {
-                    target.take_back(caller, self).await;
-                    if error == Error::Rejected(Rejection::BeingDeleted) && patience.wait(&caller.waiter.cancellation()).await {
-                        continue;
-                    }
-                    return Err(error);
-                }
-            };
-            if opened.before.is_some() {
+            if target.may_be_new && !self.config().early_answers {
+                caller.service.await_maker(&target.handle.key(), target.handle.parent()).await;
+            }
+            ask::ask(caller, self, wanted, &target).await.map(ControlFlow::Continue)
+        };
+        let (opened, has_moved) = match asked.await {
+            Ok(ControlFlow::Break(created)) => return Ok(Some(created)),
+            Ok(ControlFlow::Continue(asked)) => asked,
+            Err(error) => {
                 target.take_back(caller, self).await;
-                return again::replayed(caller, self, &wanted, opened).await;
+                return Err(error);
             }
-            if let Some(created) = settle(caller, self, &wanted, target, (opened, begun)).await? {
-                return Ok(created);
-            }
+        };
+        if opened.before.is_some() {
+            target.take_back(caller, self).await;
+            return again::replayed(caller, self, wanted, opened).await.map(Some);
         }
-        Err(Error::Unavailable)
+        // The table holds an open back while a name of its file changes, and then grants it for the file that had the name.
+        let doubted = (!target.made && (has_moved || caller.service.may_have_changed_names(mark))).then_some(path);
+        settle(caller, self, wanted, (target, doubted), (opened, begun)).await
+    }
+
+    /// NFS clients, and those of a continuously available share, expect a new file on the disk before the answer.
+    async fn make_durable(&self, caller: &mut Caller<'_>, wanted: &Wanted, created: Created) -> Result<Created> {
+        if created.action == CreateAction::Created
+            && (wanted.posix.is_some() || self.config().continuously_available)
+            && let Err(error) = created.open.run(caller, Cost::Long, Handle::flush_new).await
+        {
+            return Box::pin(created.open.release(caller)).await.and(Err(error.into()));
+        }
+        Ok(created)
     }
 }
 
@@ -145,12 +184,13 @@ impl Patience {
     }
 }
 
-/// Does what the open asks of the file, now that the table has granted it. None if the file is gone meanwhile: then it is tried again.
+/// Does what the open asks of the file, now that the table has granted it. None if the file is gone meanwhile, or is no longer at the
+/// `doubted` path: then it is tried again.
 async fn settle(
     caller: &mut Caller<'_>,
     share: &Arc<Share>,
     wanted: &Arc<Wanted>,
-    target: Target,
+    (target, doubted): (Target, Option<SmbPath>),
     (opened, begun): (Opened, Instant),
 ) -> Result<Option<Created>> {
     let (made, rights) = (target.made, target.rights);
@@ -162,16 +202,24 @@ async fn settle(
     if opened.durable.is_some() {
         open.keep();
     }
-    let open = Arc::new(open);
-    let stat = match prepare(caller, wanted, &open, made, (&opened, begun)).await {
+    let prepared = async {
+        if let Some(path) = doubted
+            && !open.run(caller, Cost::Short, move |handle| handle.is_at(&path)).await?
+        {
+            return Ok(None);
+        }
+        prepare(caller, wanted, &open, made, (&opened, begun)).await
+    };
+    let stat = match prepared.await {
         Ok(Some(stat)) => stat,
-        Ok(None) => return open.release(caller).await.map(|()| None),
+        Ok(None) => return Box::pin(withdraw(caller, open)).await.map(|()| None),
         Err(error) => {
-            open.release(caller).await.ok();
+            Box::pin(withdraw(caller, open)).await.ok();
             target.take_back(caller, share).await;
             return Err(error);
         }
     };
+    let open = Arc::new(open);
     if made {
         share.changes.tell(&[Event::added(&open.handle)]);
     } else if wanted.overwrites() {
@@ -185,6 +233,16 @@ async fn settle(
     };
     let Opened { lease, oplock, durable, .. } = opened;
     Ok(Some(Created { open, action, lease, oplock, durable, stat, maximal: rights.maximal }))
+}
+
+/// Closes an open that its client will not get. That must not delete the file, which may have another name by now.
+async fn withdraw(caller: &mut Caller<'_>, mut open: Open) -> Result<()> {
+    if open.options.contains(CreateOptions::DELETE_ON_CLOSE)
+        && (open.linked || caller.service.keep_at_close(caller.session, open.id).await?)
+    {
+        open.options.remove(CreateOptions::DELETE_ON_CLOSE);
+    }
+    Arc::new(open).release(caller).await
 }
 
 /// Brings the file into the state that is asked for. None if it is gone.
@@ -238,7 +296,8 @@ fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool) -> files::Result<O
     }
     // What was kept with the data that went goes with it (MS-FSA 2.1.5.1.2), unless that was one stream of several.
     if overwrite && handle.stream_name().is_none() {
-        handle.set_attributes(wanted.attributes | Attributes::ARCHIVE)?;
+        let asked = Attributes::new(wanted.attributes.bits() & !Attributes::NOT_CONTENT_INDEXED.bits());
+        handle.set_attributes(asked | Attributes::ARCHIVE)?;
         handle.remove_streams()?;
         if handle.stat()?.ea_bytes > 0 {
             handle.set_extra(Extra::ExtendedAttributes, &[])?;

@@ -20,6 +20,7 @@ mod config;
 mod create;
 mod error;
 mod extended;
+mod names;
 mod notify;
 mod open;
 pub mod posix;

@@ -63,6 +63,11 @@ impl Changes {
         self.tell_all(Message::Deletion(directory));
     }
 
+    /// Tells that changes may have been missed, so that clients list their folders again.
+    pub(crate) fn tell_lost(&self) {
+        self.tell_all(Message::Lost);
+    }
+
     /// A directory, and with it everything below, has another name.
     pub(crate) fn moved(&self, old: SmbPath, new: SmbPath) {
         self.tell_all(Message::Moved(old, new));

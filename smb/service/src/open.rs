@@ -250,12 +250,13 @@ impl Open {
 
     /// Finds the file again after a rename through another node. This node's mount may not know the new name, but the table does.
     async fn follow_rename(&self, caller: &mut Caller<'_>) {
-        let Some(near) = caller.service.near.clone().filter(|_| self.share.volume.mount().is_remote()) else { return };
-        if self.run(caller, Cost::Long, |handle| Ok(handle.is_lost())).await == Ok(true)
-            && let Some(path) = near.path_of(&self.key).await
+        if self.share.volume.mount().is_remote()
+            && self.run(caller, Cost::Long, |handle| Ok(handle.is_lost())).await == Ok(true)
+            && let Some(paths) = caller.service.paths_of(&self.key).await
         {
+            let is_at = |handle: &Handle, path: &str| SmbPath::parse(path).and_then(|path| handle.is_at(&path)) == Ok(true);
             // If the file is not there either, the request that needs its name says so.
-            self.run(caller, Cost::Long, move |handle| handle.is_at(&SmbPath::parse(&path)?)).await.ok();
+            self.run(caller, Cost::Long, move |handle| Ok(paths.iter().any(|path| is_at(handle, path)))).await.ok();
         }
     }
 }

@@ -4,23 +4,25 @@
 //! | --- | --- |
 //! | find a file | [`Share::top_inode`], [`Share::inode`], [`Inode::lookup`], [`Inode::list`] |
 //! | read and set attributes | [`Inode::attributes`], [`Inode::set`] |
-//! | make, delete and rename | [`Inode::make_folder`], [`Inode::remove`], [`Inode::rename`] |
+//! | make, delete and rename | [`Inode::make_folder`], [`Inode::remove_name`], [`Inode::rename_name`] |
 //! | open and lock, in a way that outlives the node | [`Inode::open`], [`Service::take_over`](crate::Service::take_over), [`Inode::lock`] |
 
 mod attributes;
 mod lasting;
 mod names;
+mod new;
 
 use std::sync::Arc;
 
 use lease::{FileId, FileKey, OpenId};
-use smb_files::{self as files, Handle, Object, Special};
+use smb_files::{self as files, Handle, Object};
 use smb_logon::Token;
 
 pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
 pub use self::lasting::{Holdings, OpenRequest};
 use crate::caller::Caller;
 use crate::error::Result;
+use crate::names::Entry;
 use crate::open::Open;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateOptions, FileError, Kind, Name, SmbPath};
@@ -34,12 +36,6 @@ pub struct Inode {
     entry: Entry,
     /// The client's open, if it has written the file through that.
     writer: Option<OpenId>,
-}
-
-#[derive(Debug, Clone)]
-enum Entry {
-    File(Arc<Handle>),
-    Special(Arc<Special>),
 }
 
 impl Share {
@@ -206,7 +202,12 @@ impl Inode {
 
     /// The entry of this folder with exactly this name.
     pub async fn lookup(&self, caller: &mut Caller<'_>, name: Name) -> Result<Inode> {
-        self.run(caller, Cost::Short, move |folder, token| Ok(folder.child(token, &name)?.recorded()?)).await
+        let look_up = move |folder: &Inode, token: &Token| match folder.child(token, &name)?.recorded() {
+            // Another client has replaced the entry just now, and the storage has forgotten it.
+            Err(FileError::NotFound) => Ok(folder.child(token, &name)?.recorded()?),
+            found => Ok(found?),
+        };
+        self.run(caller, Cost::Short, look_up).await
     }
 
     /// The folder above this one. None for the top of the share.

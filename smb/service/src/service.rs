@@ -2,8 +2,10 @@
 //!
 //! When the incarnation ends, all of its sessions and opens end. The next one begins with nothing.
 
+mod creating;
 mod custody;
 mod deletion;
+mod intents;
 mod locks;
 mod looks;
 mod notices;
@@ -16,13 +18,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use lease::{AddressOffer, Command, Custodian, Incarnation, MACS_SINCE, ServerId};
+use lease::{AddressOffer, Command, Custodian, Incarnation, IntentCounts, MACS_SINCE, ServerId};
 use rpc::NearTable;
 use tenure_sdk::{Attached, ClientError, Fence, Server, ServerOptions};
 use tokio::sync::{Semaphore, watch};
 use tokio_util::task::TaskTracker;
 
+pub(crate) use self::creating::Maker;
 pub use self::custody::CONTENDED_PAUSE;
+pub(crate) use self::custody::EARLY_ANSWER_HOLDS;
+pub(crate) use self::intents::NamesMark;
 pub(crate) use self::locks::Lock;
 pub use self::notices::{Notice, Notices};
 pub use self::own_node::OwnNode;
@@ -43,6 +48,10 @@ pub struct Service {
     /// Changes of files that are under way, each until the table has heard that it is made.
     pub(crate) changes: TaskTracker,
     seed: Option<NonZeroU64>,
+    /// The counts of that copy's intents.
+    intent_counts: Option<watch::Receiver<IntentCounts>>,
+    creating: creating::Creating,
+    runtime: tokio::runtime::Handle,
     looks: looks::Looks,
     locks: locks::Locks,
     /// Which node the service is attached to.
@@ -70,14 +79,21 @@ impl Service {
             Some(near) => near.seed().await.map_err(|why| ClientError::Unavailable(why.to_string()))?,
             None => None,
         };
+        let intent_counts = match &near {
+            Some(near) => near.intent_counts().await,
+            None => None,
+        };
         let (attachment, reports) = (table.attachment(), Arc::new(Semaphore::new(REPORTS_MAX)));
-        let (changes, looks, unlocked, connection_last, stops) = Default::default();
+        let (changes, creating, looks, unlocked, connection_last, stops) = Default::default();
         let service = Arc::new(Service {
             shares,
             table,
             near,
             changes,
             seed,
+            intent_counts,
+            creating,
+            runtime: tokio::runtime::Handle::current(),
             looks,
             locks: unlocked,
             attachment,
@@ -85,6 +101,9 @@ impl Service {
             connection_last,
             stops,
         });
+        if let Some(counts) = service.intent_counts.clone() {
+            tokio::spawn(Service::follow_intents(Arc::downgrade(&service), counts));
+        }
         Ok((Arc::clone(&service), Notices::new(service, notices)))
     }
 

@@ -8,6 +8,7 @@ use super::{Borrowed, Custodian, DROP_AFTER, Early, Stage, Subject};
 use crate::command::{Command, ForeignAccess, Operation};
 use crate::custody::{EarlyGrant, Folder};
 use crate::id::{FileId, FileKey, OpenId, SessionId};
+use crate::intent::{Intent, NameChange};
 use crate::limits::PATH_BYTES_MAX;
 use crate::outcome::Outcome;
 
@@ -43,6 +44,7 @@ impl Custodian {
             deleting: false,
             closed: false,
             awaited: false,
+            changing: None,
         };
         self.opens.insert(id, early);
         Some(outcome)
@@ -111,6 +113,35 @@ impl Custodian {
         }
     }
 
+    /// Answers a rename or a link, as an intent does. Until [`end_change`](Custodian::end_change) the server does not record the open,
+    /// so it keeps the folders, and no other request gets at the files. False if the log has to decide.
+    #[doc(hidden)]
+    pub fn begin_change(&mut self, intent: &Intent, now: Duration) -> bool {
+        let Some((_, id)) = intent.through.filter(|(_, id)| self.is_unsent(*id) && intent.new_name().is_some()) else {
+            return false;
+        };
+        let Early { grant, changing, .. } = &self.opens[&id];
+        let before = (Arc::clone(&grant.open.name), grant.open.parent);
+        let links_over_file = matches!(&intent.change, NameChange::Link(name) if name.replaces.is_some());
+        let is_granted = changing.is_none() && !links_over_file && self.answer(&intent.without_hold(), now).is_some();
+        if is_granted {
+            self.opens.entry(id).and_modify(|early| early.changing = Some(before));
+        }
+        is_granted
+    }
+
+    /// Ends a change that was answered early. Unless it is `done`, the open has its former path again.
+    #[doc(hidden)]
+    pub fn end_change(&mut self, id: OpenId, done: bool) {
+        let Some(early) = self.opens.get_mut(&id) else { return };
+        if let Some(before) = early.changing.take().filter(|_| !done) {
+            (early.grant.open.name, early.grant.open.parent) = before;
+        }
+        if early.awaited {
+            self.advance(id);
+        }
+    }
+
     /// True if an early open of a folder forbids new names in it.
     fn is_guarded(&self, folder: FileId) -> bool {
         self.opens_about(Subject::File(folder)).any(|id| self.opens[&id].grant.open.guards_folder())
@@ -161,7 +192,9 @@ impl Custodian {
     }
 
     fn close(&mut self, session: SessionId, id: OpenId, now: Duration) -> Option<Outcome> {
-        let early = self.usable(session, id, now).filter(|early| early.stage == Stage::Unsent || !early.deletes())?;
+        let early = self
+            .usable(session, id, now)
+            .filter(|early| early.changing.is_none() && (early.stage == Stage::Unsent || !early.deletes()))?;
         let delete = early.deletes();
         early.closed = true;
         match early.stage {

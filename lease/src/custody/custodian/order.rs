@@ -7,6 +7,7 @@ use super::{Custodian, CustodyAction, Stage};
 use crate::command::{Command, Open, Operation};
 use crate::custody::{CustodyCommand, Folder};
 use crate::id::{ConnectionId, CreateGuid, FileId, LeaseKey, OpenId, Sequence, SessionId};
+use crate::intent::IntentCommand;
 use crate::mutation::Mutation;
 use crate::outcome::{Outcome, Rejection};
 use crate::range::{Lock, Unlock};
@@ -127,7 +128,27 @@ impl Custodian {
             self.requests.pending.insert(sequence, own);
             return true;
         }
-        let subjects = subjects_of(command);
+        self.admit_about(sequence, subjects_of(command))
+    }
+
+    /// The same for a request about a change of names.
+    #[doc(hidden)]
+    pub fn admit_intent(&mut self, sequence: Sequence, command: &IntentCommand) -> bool {
+        let subjects = match command {
+            IntentCommand::Intend(intent) => {
+                let files = [intent.file.file].into_iter().chain(intent.replaced().map(|file| file.file));
+                let entered = intent.new_name().map(|name| name.folder);
+                // Any early open may lie below a folder that gets another name.
+                let all = (intent.is_folder && entered.is_some()).then_some(Subject::Server);
+                files.chain(entered).map(Subject::File).chain(all).collect()
+            }
+            IntentCommand::KeepAtClose { open, .. } => vec![Subject::Open(*open)],
+            IntentCommand::Accept | IntentCommand::Settle { .. } | IntentCommand::Resolve { .. } => Vec::new(),
+        };
+        self.admit_about(sequence, subjects)
+    }
+
+    fn admit_about(&mut self, sequence: Sequence, subjects: Vec<Subject>) -> bool {
         for subject in &subjects {
             self.requests.about.insert((*subject, sequence));
             self.await_opens(*subject);

@@ -13,7 +13,8 @@ use crate::outcome::{Outcome, Rejection};
 impl Custodian {
     /// The opens with an answer that is not on its way to the log, oldest first.
     pub(super) fn unsent(&self) -> impl Iterator<Item = (Duration, OpenId)> {
-        self.unrecorded.iter().copied().filter(|(_, id)| matches!(self.opens[id].stage, Stage::Unsent | Stage::Recorded))
+        let is_unsent = |early: &Early| matches!(early.stage, Stage::Unsent | Stage::Recorded) && early.changing.is_none();
+        self.unrecorded.iter().copied().filter(move |(_, id)| is_unsent(&self.opens[id]))
     }
 
     pub(super) fn record_due(&mut self, now: Duration) {
@@ -37,8 +38,8 @@ impl Custodian {
     }
 
     /// Sends the next request about an open. There is one at a time, because a repeated close could overtake its open.
-    fn advance(&mut self, id: OpenId) {
-        let Some(early) = self.opens.get_mut(&id) else { return };
+    pub(super) fn advance(&mut self, id: OpenId) {
+        let Some(early) = self.opens.get_mut(&id).filter(|early| early.changing.is_none()) else { return };
         let Early { written, deleting, .. } = *early;
         match early.stage {
             Stage::Unsent => {

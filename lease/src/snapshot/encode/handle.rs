@@ -104,7 +104,7 @@ pub(super) fn app_from(wire::App { id, version }: wire::App) -> Option<AppInstan
 }
 
 pub(super) fn handle(part: &Handle) -> wire::Handle {
-    let Handle { survival, timeout, until, owner, create_guid, options, action, replayable, app: of, position } = part;
+    let Handle { survival, timeout, until, owner, create_guid, options, action, replayable, app: of, position, former_path } = part;
     wire::Handle {
         version: wire::VERSION,
         survival: match survival {
@@ -122,12 +122,25 @@ pub(super) fn handle(part: &Handle) -> wire::Handle {
         app: of.map(app),
         action: action_number(*action),
         position: *position,
+        former_path: former_path.as_deref().map(str::to_owned),
     }
 }
 
 pub(in crate::snapshot) fn handle_from(message: wire::Handle) -> Option<Handle> {
-    let wire::Handle { version: _, survival, timeout, until, owner, create_guid, options, replayable, app, action, position } =
-        message;
+    let wire::Handle {
+        version: _,
+        survival,
+        timeout,
+        until,
+        owner,
+        create_guid,
+        options,
+        replayable,
+        app,
+        action,
+        position,
+        former_path,
+    } = message;
     Some(Handle {
         survival: match survival {
             0 => None,
@@ -148,5 +161,6 @@ pub(in crate::snapshot) fn handle_from(message: wire::Handle) -> Option<Handle> 
             Some(app) => Some(app_from(app)?),
         },
         position,
+        former_path: former_path.map(Arc::from),
     })
 }

@@ -6,13 +6,14 @@ use super::{foreign, guid, handle, lock, v2};
 use crate::caching::Caching;
 use crate::command::{Access, Disposition, LeaseRequest, LeaseRequestV2, Open, Operation, Share};
 use crate::id::{ClientGuid, FileId, FileKey, Incarnation, OpenId, RequestId, Sequence, ServerId, SessionId, ShareId};
+use crate::intent::IntentRecord;
 use crate::oplock::OplockLevel;
 use crate::snapshot::restore::{file_id_of, guid_of, v2_of};
 use crate::snapshot::wire;
 use crate::state::{Parked, Waiting};
 
 pub(super) fn encode(part: &Parked) -> wire::Parked {
-    let Parked { ticket: _, request, client, waiting, after, behind } = part;
+    let Parked { ticket: _, request, client, waiting, after, behind, intent } = part;
     let message = wire::Parked {
         version: wire::VERSION,
         server: request.server.get(),
@@ -22,6 +23,7 @@ pub(super) fn encode(part: &Parked) -> wire::Parked {
         session: part.session().map_or(0, SessionId::get),
         after: *after,
         behind: *behind,
+        behind_intent: *intent,
         ..wire::Parked::default()
     };
     match waiting {
@@ -29,6 +31,7 @@ pub(super) fn encode(part: &Parked) -> wire::Parked {
         Waiting::Operation { session: _, open, operation } => {
             wire::Parked { operation: Some(operation_of(*open, operation)), ..message }
         }
+        Waiting::Intent(intent) => wire::Parked { intent: Some(IntentRecord::new(intent)), ..message },
         Waiting::Lock(asked) => wire::Parked { lock: Some(lock::parked(asked)), ..message },
         Waiting::Access(asked) => wire::Parked { access: Some(foreign::access_of(asked)), ..message },
         Waiting::NfsLock(asked) => wire::Parked { nfs_lock: Some(foreign::nfs_lock_of(asked)), ..message },
@@ -51,6 +54,8 @@ pub(in crate::snapshot) fn decode(ticket: u64, file: &FileKey, message: wire::Pa
         lock,
         access,
         nfs_lock,
+        intent,
+        behind_intent,
     } = message;
     let request =
         RequestId { server: ServerId::new(server), incarnation: Incarnation::new(incarnation), sequence: Sequence::new(sequence) };
@@ -65,9 +70,10 @@ pub(in crate::snapshot) fn decode(ticket: u64, file: &FileKey, message: wire::Pa
         }
         (None, None, None, Some(asked), None) => Waiting::Access(foreign::access_from(asked)?),
         (None, None, None, None, Some(asked)) => Waiting::NfsLock(foreign::nfs_lock_from(file, asked)?),
+        (None, None, None, None, None) => Waiting::Intent(Arc::new(intent?.into_intent()?)),
         _ => return None,
     };
-    let parked = Parked { ticket, request, client, waiting, after, behind };
+    let parked = Parked { ticket, request, client, waiting, after, behind, intent: behind_intent };
     // Who has a session is a client.
     (parked.session().is_none() || parked.client.is_some()).then_some(parked)
 }

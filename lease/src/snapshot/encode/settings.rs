@@ -11,7 +11,7 @@ use crate::time::LogTime;
 
 /// The shares have records of their own.
 pub(super) fn meta(part: &Meta, settings: &Settings) -> wire::Meta {
-    let Meta { now, rule_level, sessions, opens, tickets, breaks, violations, seed } = *part;
+    let Meta { now, rule_level, sessions, opens, tickets, breaks, violations, name_changes, seed } = *part;
     let Settings {
         break_timeout,
         persistent_lease_break_timeout,
@@ -38,6 +38,7 @@ pub(super) fn meta(part: &Meta, settings: &Settings) -> wire::Meta {
         durable_timeout: millis(*durable_timeout),
         timeouts_until_barred: *timeouts_until_barred,
         barred_for: millis(*barred_for),
+        name_changes,
         seed: seed.map_or(0, NonZeroU64::get),
     }
 }
@@ -61,6 +62,7 @@ pub(in crate::snapshot) fn meta_from(message: &wire::Meta) -> (Meta, Settings) {
         timeouts_until_barred,
         barred_for,
         seed,
+        name_changes,
     } = *message;
     let settings = Settings {
         break_timeout: Duration::from_millis(break_timeout),
@@ -73,7 +75,10 @@ pub(in crate::snapshot) fn meta_from(message: &wire::Meta) -> (Meta, Settings) {
         shares: std::collections::BTreeMap::new(),
     };
     let seed = NonZeroU64::new(seed);
-    (Meta { now: LogTime::from_millis(now), rule_level, sessions, opens, tickets, breaks, violations, seed }, settings)
+    (
+        Meta { now: LogTime::from_millis(now), rule_level, sessions, opens, tickets, breaks, violations, name_changes, seed },
+        settings,
+    )
 }
 
 pub(super) fn share(part: &ShareSettings) -> wire::Share {

@@ -60,7 +60,7 @@ pub(super) fn promise(value: &[u8]) -> Option<Promise> {
 }
 
 pub(super) fn server(value: &[u8]) -> Option<Server> {
-    let wire::Server { version: _, incarnation, ttl, until, floor, notices, uses_freely, node_removed, addresses } =
+    let wire::Server { version: _, incarnation, ttl, until, floor, notices, uses_freely, uses_intents, node_removed, addresses } =
         versioned(value, |server: &wire::Server| server.version)?;
     Some(Server {
         incarnation: Incarnation::new(incarnation),
@@ -69,6 +69,7 @@ pub(super) fn server(value: &[u8]) -> Option<Server> {
         floor: Sequence::new(floor),
         notices: NoticeNumber::new(notices),
         uses_freely,
+        uses_intents,
         node_removed,
         addresses: addresses::from_wire(addresses.unwrap_or_default())?,
         returning: BTreeMap::new(),

@@ -11,7 +11,7 @@ use crate::id::{NoticeNumber, RequestId, Sequence, ServerId, ShareId};
 use crate::levels::RULE_LEVEL;
 use crate::promise::Subject;
 use crate::settings::{Settings, ShareSettings};
-use crate::snapshot::encode::answer;
+use crate::snapshot::encode::{answer, intent};
 use crate::snapshot::key::{self, Group, Place};
 use crate::snapshot::{Digest, Record, StateHash, wire};
 use crate::state::{Answer, Meta, Promise, Returning, State};
@@ -47,6 +47,11 @@ impl Rest {
         let state = &mut self.state;
         Some(match (group, place) {
             (Group::Meta, Place::Head) => self.meta.replace(meta(value)?).is_none(),
+            (Group::Meta, Place::Intent(number)) => {
+                let granted = intent::decode(value)?;
+                let is_known = granted.request.is_some_and(|request| state.index().intents_asked.contains_key(&request));
+                !is_known && state.set_intent(number, Some(granted)).is_none()
+            }
             (Group::Share(id), Place::Head) => self.shares.insert(*id, share(value)?).is_none(),
             (Group::Share(_), Place::Catalog(key, part)) => {
                 self.catalog.entry(key).or_default().insert(part, value.to_vec()).is_none()

@@ -32,6 +32,11 @@ pub(in crate::snapshot) struct Parked {
     pub(in crate::snapshot) nfs_lock: Option<ParkedNfsLock>,
     #[prost(fixed64, optional, tag = "11")]
     pub(in crate::snapshot) behind: Option<u64>,
+    #[prost(message, optional, tag = "14")]
+    pub(in crate::snapshot) intent: Option<crate::intent::IntentRecord>,
+    /// The number of the intent that it waits for.
+    #[prost(uint64, optional, tag = "15")]
+    pub(in crate::snapshot) behind_intent: Option<u64>,
 }
 
 /// An open that waits.

@@ -1,5 +1,7 @@
 //! Requests that wait, by who asked and by what they wait for.
 
+use std::collections::BTreeSet;
+
 use super::{Index, remove_from};
 use crate::id::{CreateGuid, FileKey, Incarnation, RequestId, Sequence, ServerId, SessionId};
 use crate::state::parked::Parked;
@@ -20,6 +22,7 @@ impl Index {
         if let Some(behind) = parked.behind {
             self.parked_behind.insert((behind, parked.request));
         }
+        self.parked_for_intent.extend(parked.intent.map(|number| (number, parked.request)));
     }
 
     pub(crate) fn remove_parked(&mut self, parked: &Parked) {
@@ -36,6 +39,9 @@ impl Index {
         if let Some(behind) = parked.behind {
             self.parked_behind.remove(&(behind, parked.request));
         }
+        if let Some(number) = parked.intent {
+            self.parked_for_intent.remove(&(number, parked.request));
+        }
     }
 
     /// The parked opens of a session.
@@ -47,10 +53,18 @@ impl Index {
 
     /// The files with requests that wait for the breaks of this one.
     pub(crate) fn waiting_behind(&self, file: &FileKey) -> impl Iterator<Item = &FileKey> {
-        let hash = file.spread();
+        self.lines_of(&self.parked_behind, file.spread())
+    }
+
+    /// The files with requests that wait for the intent with this number.
+    pub(crate) fn waiting_for_intent(&self, number: u64) -> impl Iterator<Item = &FileKey> {
+        self.lines_of(&self.parked_for_intent, number)
+    }
+
+    fn lines_of<'a>(&'a self, waiting: &'a BTreeSet<(u64, RequestId)>, awaited: u64) -> impl Iterator<Item = &'a FileKey> {
         let lowest = RequestId { server: ServerId::default(), incarnation: Incarnation::default(), sequence: Sequence::default() };
-        let behind = self.parked_behind.range((hash, lowest)..).take_while(move |(of, _)| *of == hash);
-        behind.filter_map(|(_, request)| self.parked.get(request))
+        let requests = waiting.range((awaited, lowest)..).take_while(move |(of, _)| *of == awaited);
+        requests.filter_map(|(_, request)| self.parked.get(request))
     }
 
     /// The parked opens of one life of a server.

@@ -49,7 +49,7 @@ fn locks_of(file: &File, first: (u64, usize)) -> impl Iterator<Item = LockInfo> 
     let waiting = file.parked().iter().filter_map(|parked| match &parked.waiting {
         Waiting::Lock(asked) => Some((parked.ticket, LockOwner::Open(asked.open), &asked.locks[..])),
         Waiting::NfsLock(asked) => Some((parked.ticket, LockOwner::Nfs(asked.owner), std::slice::from_ref(&asked.lock))),
-        Waiting::Open(_) | Waiting::Operation { .. } | Waiting::Access(_) => None,
+        Waiting::Open(_) | Waiting::Operation { .. } | Waiting::Access(_) | Waiting::Intent(_) => None,
     });
     let waiting = waiting.flat_map(move |(ticket, owner, locks)| {
         let asked_for = locks.iter().enumerate().filter(move |(part, _)| (ticket, *part) >= first);

@@ -13,7 +13,7 @@ fn open() -> Wire {
 
 /// The sequences that have to be sent now.
 fn sent(table: &mut Table, now: Instant) -> Vec<u64> {
-    table.take_unsent(10_000, now).into_iter().map(|request| request.sequence).collect()
+    table.take_unsent(10_000, now).message.unwrap_or_default().requests.into_iter().map(|request| request.sequence).collect()
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn requests_do_not_run_ahead_of_a_lost_one_by_more_than_the_cluster_remembers() 
         table.add(sequence, open(), Asker::Nobody);
     }
     let all = usize::MAX;
-    assert_eq!(table.take_unsent(all, now).len() as u64, WINDOW);
+    assert_eq!(table.take_unsent(all, now).message.unwrap_or_default().requests.len() as u64, WINDOW);
     assert!(!table.has_unsent());
     // One that is parked holds nothing up; one that is lost does.
     table.mark_parked(1);
@@ -153,7 +153,7 @@ fn a_message_is_full_before_it_is_too_large_for_a_node() {
     }
     let (mut messages, mut sent) = (0, 0);
     while table.has_unsent() {
-        let requests = table.take_unsent(usize::MAX, now);
+        let requests = table.take_unsent(usize::MAX, now).message.unwrap_or_default().requests;
         (messages, sent) = (messages + 1, sent + requests.len());
         assert!(pb::AttachRequest { requests, ..pb::AttachRequest::default() }.encoded_len() < 4 << 20);
     }

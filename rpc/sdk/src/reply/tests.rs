@@ -3,14 +3,16 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::Reply;
 use crate::CallError;
+use crate::outgoing::Outgoing;
 use crate::proto::v1 as pb;
+use crate::proto::v1::intent_request::Command as IntentWire;
 use crate::proto::v1::request::Command as Wire;
 
 const STARTED: Outcome = Outcome::SessionStarted { session: SessionId::new(7) };
-const ENDED: Wire = Wire::EndSession(pb::EndSession { session: 7 });
+const ENDED: Outgoing = Outgoing::Command(Wire::EndSession(pb::EndSession { session: 7 }));
 
-fn started(returns: &mpsc::Sender<Wire>) -> Reply {
-    Reply::new(Ok((5, STARTED)), &Wire::StartSession(pb::StartSession::default()), returns)
+fn started(returns: &mpsc::Sender<Outgoing>) -> Reply {
+    Reply::new(Ok((5, STARTED)), (1, &Wire::StartSession(pb::StartSession::default()).into()), returns)
 }
 
 #[test]
@@ -34,4 +36,11 @@ fn what_is_taken_stays_granted() {
     assert_eq!(started(&returns).take(), Ok((5, STARTED)));
     drop(Reply::from(Err(CallError::Fenced)));
     assert!(returned.try_recv().is_err());
+}
+
+#[test]
+fn an_intent_that_nobody_takes_is_settled_as_not_done() {
+    let (returns, mut returned) = mpsc::channel(1);
+    drop(Reply::new(Ok((5, Outcome::Clear)), (9, &IntentWire::Intend(pb::Intend::default()).into()), &returns));
+    assert_eq!(returned.try_recv(), Ok(IntentWire::Settle(pb::Settle { intent: 9, done: Some(false) }).into()));
 }

@@ -49,7 +49,7 @@ impl Server {
             mpsc::error::TrySendError::Closed(()) => CallError::Fenced,
         })?;
         Ok(self.inner.sequences.with_next(|sequence| {
-            order.send(Order::Ask { sequence, command, asker });
+            order.send(Order::Ask { sequence, command: command.into(), asker });
             Sequence::new(sequence)
         }))
     }

@@ -48,7 +48,7 @@ impl Server {
             let (answer, answered) = oneshot::channel();
             let asker = Asker::Caller { answer, parked: None };
             let sequence = self.inner.sequences.with_next(|sequence| {
-                permit.send(Order::Ask { sequence, command, asker });
+                permit.send(Order::Ask { sequence, command: command.into(), asker });
                 sequence
             });
             let answer = answered.await.map_or(Err(CallError::Fenced), Reply::take);

@@ -60,7 +60,7 @@ impl Server {
 
     /// Returns the request's sequence. None if `admit` refuses it, or if too many requests wait.
     fn ask_later(&self, command: &Command, asker: Asker, admit: impl FnOnce(Sequence) -> bool) -> Option<u64> {
-        let (command, permit) = (command_to(command)?, self.inner.orders.try_reserve().ok()?);
+        let (command, permit) = (command_to(command)?.into(), self.inner.orders.try_reserve().ok()?);
         self.inner.sequences.with_next(|sequence| {
             admit(Sequence::new(sequence)).then(|| permit.send(Order::AskLater { sequence, command, asker })).map(|()| sequence)
         })

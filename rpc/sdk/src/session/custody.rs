@@ -5,15 +5,20 @@ use std::time::{Duration, Instant};
 use lease::{CustodyAction, Outcome, Rejection, Sequence};
 
 use super::{Asker, Ended, Session};
-use crate::convert::{command_from, command_to};
-use crate::proto::v1::request::Command as Wire;
+use crate::convert::{command_from, command_to, intent_command_from};
+use crate::outgoing::Outgoing;
 use crate::{Evicted, Notice};
 
 impl Session {
     /// Adds a request. It is held back while early answers about the same thing are not in the log.
-    pub(super) fn add(&mut self, sequence: u64, command: Wire, asker: Asker) {
-        let held = self.custodian.with(|custodian, _| {
-            command_from(Some(&command)).is_ok_and(|command| !custodian.admit(Sequence::new(sequence), &command))
+    pub(super) fn add(&mut self, sequence: u64, command: Outgoing, asker: Asker) {
+        let held = self.custodian.with(|custodian, _| match &command {
+            Outgoing::Command(wire) => {
+                command_from(Some(wire)).is_ok_and(|command| !custodian.admit(Sequence::new(sequence), &command))
+            }
+            Outgoing::Intent(wire) => {
+                intent_command_from(Some(wire)).is_ok_and(|command| !custodian.admit_intent(Sequence::new(sequence), &command))
+            }
         });
         self.table.add(sequence, command, asker);
         if held == Some(true) {

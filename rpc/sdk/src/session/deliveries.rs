@@ -109,7 +109,7 @@ impl Session {
                     as_answer(index, outcome)
                 };
                 // If the caller has gone, what was granted comes back.
-                answer.send(Reply::new(result, &command, &self.returns)).ok();
+                answer.send(Reply::new(result, (sequence, &command), &self.returns)).ok();
             }
             Asker::Listener { answer, .. } => {
                 let reply = convert::reply_to(Sequence::new(sequence), &outcome);
@@ -131,7 +131,7 @@ impl Session {
 
     /// It is known that the server has deleted a file: if it has to delete one with this key again, that is another.
     fn on_deleted(&mut self, pending: &Pending) {
-        if let Wire::ReportDeleted(pb::ReportDeleted { file }) = &pending.command
+        if let Some(Wire::ReportDeleted(pb::ReportDeleted { file })) = pending.command.command()
             && let Ok(file) = file_key(file.as_ref())
         {
             self.outlet.deleted(&file);

@@ -6,7 +6,9 @@ use lease::{ConnectionId, FREE_USE_SINCE, FileKey, NoticeNumber, OpenId, Sequenc
 
 use super::{Asker, RENEWALS_PENDING_MAX, Session};
 use crate::free::Uses;
+use crate::outgoing::Outgoing;
 use crate::proto::v1 as pb;
+use crate::proto::v1::intent_request::Command as IntentWire;
 use crate::proto::v1::request::Command as Wire;
 
 impl Session {
@@ -67,7 +69,18 @@ impl Session {
     }
 
     /// What a request ends is not used any more when it is sent. One that closes what was written without asking says so.
-    pub(super) fn give_up_use(&self, command: Wire) -> Wire {
+    pub(super) fn give_up_use(&self, command: Outgoing) -> Outgoing {
+        match command {
+            Outgoing::Command(command) => self.give_up_use_for(command).into(),
+            Outgoing::Intent(IntentWire::KeepAtClose(pb::KeepAtClose { open, .. })) => {
+                self.free.lock().opens.close(OpenId::new(open));
+                command
+            }
+            Outgoing::Intent(_) => command,
+        }
+    }
+
+    fn give_up_use_for(&self, command: Wire) -> Wire {
         let mut uses = self.free.lock();
         #[expect(clippy::wildcard_enum_match_arm, reason = "all other requests leave every open as it is")]
         match &command {

@@ -52,6 +52,7 @@ const TABLE: &str = "
     tenure.v1.FileServerService/ListSessions               node admin viewer
     tenure.v1.FileServerService/TakeSnapshot               admin
     tenure.v1.FileService/FindFile                         admin viewer
+    tenure.v1.IntentService/*                              node server
     tenure.v1.LeaseService/*                               node server
     tenure.v1.MemberService/*                              node
     tenure.v1.ShareService/CompareUsers                    node
@@ -132,7 +133,7 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             "tenure.v1.AdminService" | "tenure.v1.CatalogService" | "tenure.v1.FileServerService" => {
                 assert!(operators && members == looks, "{call}");
             }
-            "tenure.v1.LeaseService" | "tenure.v1.MemberService" | "tenure.peer.v1.PeerService" => {
+            "tenure.v1.LeaseService" | "tenure.v1.IntentService" | "tenure.v1.MemberService" | "tenure.peer.v1.PeerService" => {
                 assert!(members && !operators, "{call}");
             }
             _ => assert!(members && operators, "{call}"),

@@ -56,7 +56,7 @@ impl Compound {
     pub(super) async fn remove(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         let folder = self.folder(caller).await.map_err(not_folder)?;
         let before = change_of(caller, &folder).await?;
-        folder.look_for(caller, &name_of(name)?).await?.ok_or(Status::NOENT)?.remove(caller).await?;
+        folder.remove_name(caller, &name_of(name)?).await?;
         self.tell_change(before);
         Ok(())
     }
@@ -88,8 +88,7 @@ impl Compound {
         let (from, to) = self.saved_and_folder(caller).await?;
         Status::NOTDIR.when(from.file_type() != to.file_type())?;
         let (old, new, before) = (name_of(old)?, name_of(new)?, [change_of(caller, &from).await?, change_of(caller, &to).await?]);
-        let moved = from.look_for(caller, &old).await?.ok_or(Status::NOENT)?;
-        let has_changed = moved.rename(caller, &to, new).await?;
+        let has_changed = from.rename_name(caller, &old, (&to, &new)).await?;
         for before in before {
             self.out.flag(false).u64(before).u64(if has_changed { fresh_change() } else { before });
         }

@@ -19,6 +19,8 @@ use crate::xdr::Writer;
 
 /// The bits of share_access that say which delegation the client wants.
 const WANTS: u32 = 0x3_ff00;
+/// How often an OPEN looks its name up while other clients keep replacing the file.
+const OPEN_TRIES_MAX: usize = 8;
 /// OPEN4_RESULT_LOCKTYPE_POSIX.
 const POSIX_LOCKS: u32 = 4;
 
@@ -55,6 +57,17 @@ impl Compound {
     }
 
     pub(super) async fn open(&mut self, caller: &mut Caller<'_>, asked: decode::Open) -> Result<()> {
+        for _ in 0..OPEN_TRIES_MAX {
+            if self.try_open(caller, &asked).await? {
+                return Ok(());
+            }
+            Status::STALE.when(asked.name.is_none())?;
+        }
+        Err(Status::DELAY)
+    }
+
+    /// False if the file is gone since it was found. Its name may have another file by now, so NOENT would be wrong, and Linux would cache that.
+    async fn try_open(&mut self, caller: &mut Caller<'_>, asked: &decode::Open) -> Result<bool> {
         let (client, wanted) = (self.client()?, modes(asked.access, asked.deny)?);
         let (size, new) = asked.create.as_ref().map(|how| how.attributes.to_set()).transpose()?.unwrap_or_default();
         // RFC 8881, 18.51.3. It delays only this client, and only until that has said that it reclaims nothing.
@@ -65,7 +78,10 @@ impl Compound {
         let inode = if let Some(name) = &asked.name {
             let (folder, name) = (self.folder(caller).await?, name_of(name)?);
             match (folder.look_for(caller, &name).await?, &asked.create) {
-                (Some(found), None | Some(Creation { guarded: false, .. })) => regular(found)?.record(caller).await?,
+                (Some(found), None | Some(Creation { guarded: false, .. })) => match regular(found)?.record(caller).await {
+                    Err(Error::File(FileError::NotFound)) => return Ok(false),
+                    recorded => recorded?,
+                },
                 (None, None) => return Err(Status::NOENT),
                 (Some(found), Some(how)) if how.verifier.is_none() || found.file_type() != FileType::File => {
                     return Err(Status::EXIST);
@@ -91,7 +107,10 @@ impl Compound {
         let is_new = created.as_ref().is_some_and(|(_, is_new)| *is_new);
         let part = match created {
             Some((part, _)) => Some(part),
-            None => self.further_part(caller, &inode, &asked.owner, wanted).await?,
+            None => match self.further_part(caller, &inode, &asked.owner, wanted).await {
+                Err(Status::NOENT) => return Ok(false),
+                part => part?,
+            },
         };
         // An OPEN changes a file that was there only by emptying it.
         let (size, new) = if is_new {
@@ -108,18 +127,9 @@ impl Compound {
         };
         self.enter(inode)?;
         self.tell_state(id)?;
-        self.tell_opened(
-            &asked,
-            before,
-            if is_new {
-                u128::MAX
-            } else if size.is_some() {
-                SIZE
-            } else {
-                0
-            },
-        );
-        Ok(())
+        let set = if is_new { u128::MAX } else { size.map_or(0, |_| SIZE) };
+        self.tell_opened(asked, before, set);
+        Ok(true)
     }
 
     /// Appends the results behind the stateid. `set` limits the attributes that count as set.

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use lease::{CreateGuid, Durable, Grant, LeaseRequest, OpenId, OpenedAs, OplockLevel, Reconnect};
-use smb_files::Error::{AccessDenied, Exhausted, InvalidName, NotDirectory, NotFound, PathNotFound};
-use smb_files::{Handle, SmbPath};
-use tenure_sdk::{Opened, Reconnected};
+use lease::{CreateGuid, Durable, FileKey, Grant, LeaseRequest, OpenId, OpenedAs, OplockLevel, Reconnect, Rejection};
+use smb_files::Error::{AccessDenied, Busy, Exhausted, InvalidName, Io, NotDirectory, NotFound, PathNotFound, Unavailable};
+use smb_files::{Handle, SmbPath, fold};
+use tenure_sdk::{CallError, Opened, Reconnected};
 
 use super::rights::maximal;
 use super::{Created, Wanted};
 use crate::budget::{self, Descriptors};
 use crate::caller::Caller;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateAction, CreateOptions};
@@ -50,19 +50,42 @@ impl Share {
         }
         // Checked first, since a refusal after the table's answer would close the open.
         Descriptors::take(budget::OF_CREATE, &caller.waiter.client().unwrap_or("unknown")).ok_or(Exhausted)?;
+        let path = match path {
+            Some(path) if lease.is_some() => Some(self.spelled(caller, path).await?),
+            Some(_) | None => None,
+        };
         let mut file = None;
-        if let Some(path) = path.filter(|_| lease.is_some()) {
-            let (volume, path) = (self.volume.clone(), self.spelled(caller, path).await?);
+        if let Some(path) = path.clone() {
+            let volume = self.volume.clone();
             file = match caller.run(self, Cost::Long, move || Ok(volume.open_existing(&path)?.key())).await {
                 Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied) => None,
                 key => Some(key?),
             };
         }
         let request = Reconnect { session: caller.session, open, file, create_guid, persistent, lease };
-        let Reconnected { open: id, lease, oplock, durable, before, index, .. } = caller.service.table.reconnect(request).await?;
+        let mut reconnected = caller.service.table.reconnect(request.clone()).await;
+        if let (Err(CallError::Rejected(Rejection::InvalidParameter)), Some(path)) = (&reconnected, &path)
+            && let Some(file) = file_known_as(caller, &request, path).await?
+        {
+            reconnected = caller.service.table.reconnect(Reconnect { file: Some(file), ..request }).await;
+        }
+        let Reconnected { open: id, lease, oplock, durable, before, index, .. } = reconnected?;
         caller.waiter.note_granted(Some((id, index)));
-        serve_again(caller, self, Regranted { id, create_guid, before, lease, oplock, durable: Some(durable) }).await
+        serve_again(caller, self, Regranted { id, create_guid, before, lease, oplock, durable: Some(durable) }, path).await
     }
+}
+
+/// The file of the open that a reconnect names, if its client may know it by this path. A rename may have been made without the client's knowledge,
+/// or may not have been made at all.
+async fn file_known_as(caller: &Caller<'_>, request: &Reconnect, path: &SmbPath) -> Result<Option<FileKey>> {
+    let (Some(near), request) = (&caller.service.near, request.clone()) else { return Ok(None) };
+    let known = near.read_newest(move |state| state.paths_for_reconnect(&request)).await.ok_or(Error::Unavailable)?;
+    let is_meant = |known: &Arc<str>| {
+        let Ok(known) = SmbPath::parse(known) else { return false };
+        let same_stream = known.stream_name().map(|name| fold(name.as_str())) == path.stream_name().map(|name| fold(name.as_str()));
+        same_stream && known.base().seen_from(path.names()).is_some_and(|rest| rest.is_root())
+    };
+    Ok(known.filter(|(_, paths)| paths.iter().any(is_meant)).map(|(file, _)| file))
 }
 
 /// Answers a replay. Nothing is done to the file again, and the client is told what the first request has done to it.
@@ -76,11 +99,11 @@ pub(super) async fn replayed(caller: &mut Caller<'_>, share: &Arc<Share>, wanted
         lease::CreateAction::Superseded => CreateAction::Superseded,
     };
     let regranted = Regranted { id, create_guid: wanted.create_guid(), before, lease, oplock, durable };
-    Ok(Created { action, ..serve_again(caller, share, regranted).await? })
+    Ok(Created { action, ..serve_again(caller, share, regranted, None).await? })
 }
 
 /// Opens the file, unless the session has it open. The open keeps the rights that it was granted, as far as its share still allows them.
-async fn serve_again(caller: &mut Caller<'_>, share: &Arc<Share>, regranted: Regranted) -> Result<Created> {
+async fn serve_again(caller: &mut Caller<'_>, share: &Arc<Share>, regranted: Regranted, path: Option<SmbPath>) -> Result<Created> {
     let Regranted { id, create_guid, before, lease, oplock, durable } = regranted;
     let created = |open, (stat, maximal)| Created { open, action: CreateAction::Opened, lease, oplock, durable, stat, maximal };
     let (of_share, token) = (Arc::clone(share), Arc::clone(&caller.token));
@@ -93,15 +116,25 @@ async fn serve_again(caller: &mut Caller<'_>, share: &Arc<Share>, regranted: Reg
         let known = open.run(caller, Cost::Long, look).await?;
         return Ok(created(open, known));
     }
-    let (volume, name, file) = (share.volume.clone(), Arc::clone(&before.name), before.file.clone());
-    let opened = caller.run(share, Cost::Long, move || {
-        let mut handle = volume.open_known(&SmbPath::parse(&name)?, &file)?;
-        let known = look(&handle)?;
-        handle.forget_above();
-        Ok((Arc::new(handle), known))
-    });
-    let (handle, known) = match opened.await {
+    // A file with several names is opened by the one that its client uses.
+    let paths = path.map(|path| path.to_string().into()).into_iter().chain([Arc::clone(&before.name)]).collect();
+    let service = Arc::clone(&caller.service);
+    let opened = async {
+        let mut handle = service.open_known(share, &before.file, paths).await?;
+        let describe = move || {
+            let known = look(&handle)?;
+            handle.forget_above();
+            Ok((Arc::new(handle), known))
+        };
+        share.run(Cost::Long, describe).await
+    };
+    let (handle, known) = match caller.wait_for_storage(opened).await {
         Ok(opened) => opened,
+        Err(error @ (Io(_) | Busy | Exhausted | Unavailable)) if durable.is_some() => {
+            // The file may well be there. With the end of the session, the table keeps the open for the client's next try.
+            caller.waiter.disconnect();
+            return Err(error.into());
+        }
         Err(error) => {
             // Nobody could ever close it: its client does not have it.
             if caller.service.table.close(caller.session, id).await == Ok(true) {

@@ -13,8 +13,8 @@ use crate::error::{Error, Result};
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
 
-/// Asks the table, and waits for the clients that are in the way.
-pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Result<Opened> {
+/// Asks the table, and waits for the clients that are in the way. Also returns true if an early answer may have taken the name from the file.
+pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Result<(Opened, bool)> {
     let Target { handle, made, linked, rights, .. } = target;
     let asked = asked(caller, share, wanted, handle.kind() == Kind::Directory);
     let open = Open {
@@ -52,17 +52,20 @@ pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted,
         None => caller.answer_to(service.table.begin_open(open)).await?,
     };
     caller.waiter.note_granted(Some((opened.open, opened.index)));
+    let mut has_moved = false;
     if share.config().early_answers {
         // Custody protects a file by its folder. If the file has moved since it was looked up, the open has named the wrong one.
-        let handle = Arc::clone(handle);
-        if caller.run(share, Cost::Short, move || Ok(handle.stays_in(parent, is_early))).await != Ok(true) {
+        let (asked, of_handle) = (handle.path(), Arc::clone(handle));
+        let stays = caller.run(share, Cost::Short, move || Ok(of_handle.stays_in(parent, is_early))).await == Ok(true);
+        has_moved = !stays || *linked || handle.path() != asked;
+        if !stays {
             let recalled = service.recall_folders(share.config().volume).await;
             let confirmed = if is_early { service.confirm(caller.session, opened.open).await } else { Ok(()) };
             // Nobody could close the open if its client does not get it.
             recalled.map_err(Error::from).and(confirmed).inspect_err(|_| caller.waiter.disconnect())?;
         }
     }
-    Ok(opened)
+    Ok((opened, has_moved))
 }
 
 /// Asks the table whether a request was carried out already, before the file is looked at. None if it was not, or is no replay.

@@ -1,6 +1,7 @@
 //! The file that a request means: the one that is there, or a new one.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use smb_files::{self as files, Attributes, Error, Extra, Handle, Kind, SmbPath};
 use smb_logon::Token;
@@ -11,29 +12,43 @@ use crate::budget::Descriptors;
 use crate::caller::Caller;
 use crate::error::{Error as ServiceError, Result};
 use crate::notify::Event;
+use crate::service::Maker;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
+
+/// An empty file of this age may have a maker that has not opened it yet. The clocks of the node and the storage can differ by a part of it.
+const NEW_FOR: Duration = Duration::from_secs(3);
 
 /// Opens the file that is there, or makes it: before the table is asked, since that knows files by their ids. None if it came or went in between.
 pub(super) async fn find(
     caller: &mut Caller<'_>,
     share: &Arc<Share>,
     wanted: &Arc<Wanted>,
+    maker: &Arc<Maker>,
 ) -> Result<(Option<Target>, Descriptors)> {
-    let (of_share, token, wanted) = (Arc::clone(share), Arc::clone(&caller.token), Arc::clone(wanted));
-    caller
-        .run_opening(share, Cost::Short, move || {
-            find_now(&of_share, &token, &wanted).or_else(|error| {
+    let mut step: Step = find_now;
+    loop {
+        let (of_share, token, wanted, of_request) =
+            (Arc::clone(share), Arc::clone(&caller.token), Arc::clone(wanted), Arc::clone(maker));
+        let found = caller.run_opening(share, Cost::Short, move || {
+            step(&of_share, &token, &wanted, &of_request).or_else(|error| {
                 if error != Error::AccessDenied.into() {
                     of_share.check_passing(&token, &wanted.path)?;
                 }
                 Err(error)
             })
-        })
-        .await
+        });
+        match found.await {
+            // The name is free, and the table has yet to hear of the folder.
+            Err(ServiceError::File(Error::Unavailable)) if maker.wait().await? => step = make,
+            found => return found,
+        }
+    }
 }
 
-fn find_now(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>> {
+type Step = fn(&Share, &Token, &Wanted, &Maker) -> Result<Option<Target>>;
+
+fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<Option<Target>> {
     let volume = &share.volume;
     let existing = match volume.open_existing(&wanted.path) {
         Ok(handle) => Some(handle).filter(|handle| share.reaches(&handle.path()) && share.reaches(&wanted.path)),
@@ -68,12 +83,14 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Targ
         let linked = handle.stream_name().is_none() && stat.links > 1;
         let mut target = Target::new(handle, rights, false, None);
         (target.linked, target.stat) = (linked, is_final.then_some(stat));
+        let age = stat.created.elapsed().unwrap_or_else(|ahead| ahead.duration());
+        target.may_be_new = stat.size == 0 && age < NEW_FOR && target.handle.stream_name().is_none();
         return Ok(Some(target));
     }
     if matches!(wanted.disposition, CreateDisposition::Open | CreateDisposition::Overwrite) {
         return Err(Error::NotFound.into());
     }
-    make(share, token, wanted)
+    make(share, token, wanted, maker)
 }
 
 /// Whether this very request has made the file, and was not granted.
@@ -88,7 +105,7 @@ fn has_verifier(handle: &Handle, wanted: &Wanted) -> files::Result<bool> {
     Ok(handle.extra(Extra::Maker)? == verifier)
 }
 
-fn make(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>> {
+fn make(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<Option<Target>> {
     let directory = wanted.options.contains(CreateOptions::DIRECTORY_FILE);
     if share.is_read_only_for(token) {
         return Err(Error::AccessDenied.into());
@@ -105,6 +122,7 @@ fn make(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>>
     if !share.view.top.is_empty() && path.stream_name().is_none() && share.is_top(path) {
         return Err(Error::PathNotFound.into());
     }
+    let announce = |folder| maker.announce(folder, path);
     let (mut base, mut of_stream) = (None, None);
     let descriptor = |kind| move |folders: &[Vec<u8>]| rights::permissions_of_new(share, token, wanted, (folders, kind));
     let (kind, attributes) = match (directory, path.stream_name()) {
@@ -112,7 +130,7 @@ fn make(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>>
         (false, None) => (Kind::File, wanted.attributes),
         (false, Some(_)) => {
             // A stream makes its file with it (MS-FSA 2.1.5.1.1).
-            match share.volume.create_as(&path.base(), Kind::File, wanted.attributes, descriptor(Kind::File)) {
+            match share.volume.create_announced(&path.base(), (Kind::File, wanted.attributes), &announce, descriptor(Kind::File)) {
                 Ok(file) => {
                     share.changes.tell(&[Event::added(&file)]);
                     base = Some(Arc::new(file));
@@ -126,7 +144,7 @@ fn make(share: &Share, token: &Token, wanted: &Wanted) -> Result<Option<Target>>
             (Kind::File, wanted.attributes)
         }
     };
-    match share.volume.create_as(path, kind, attributes, descriptor(kind)) {
+    match share.volume.create_announced(path, (kind, attributes), &announce, descriptor(kind)) {
         Ok(handle) => {
             let maker = wanted.persistent().map(lease::CreateGuid::to_bytes).or(wanted.posix.and_then(|posix| posix.verifier));
             if let Some(maker) = maker.filter(|_| path.stream_name().is_none())

@@ -6,8 +6,9 @@ use lease::{Access, Operation, Share as ShareMode};
 use smb_files::{Handle, Kind, Stat};
 
 use super::rights::Rights;
-use crate::caller::Caller;
+use crate::caller::{Caller, SilentWaiter};
 use crate::error::Result;
+use crate::notify::Event;
 use crate::open::Open;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateOptions};
@@ -21,6 +22,8 @@ pub(super) struct Target {
     pub(super) made: bool,
     /// Whether the file has other names too.
     pub(super) linked: bool,
+    /// Another client may have made it a moment ago.
+    pub(super) may_be_new: bool,
     /// What the host says of it, if it was there.
     pub(super) stat: Option<Stat>,
     /// The file that was made with it, if it is a stream of a new one.
@@ -30,20 +33,28 @@ pub(super) struct Target {
 impl Target {
     pub(super) fn new(mut handle: Handle, rights: Rights, made: bool, base: Option<Arc<Handle>>) -> Target {
         handle.forget_above();
-        Target { handle: Arc::new(handle), rights, made, linked: false, stat: None, base }
+        Target { handle: Arc::new(handle), rights, made, linked: false, may_be_new: false, stat: None, base }
     }
 
-    /// Takes back what was made for an open that came to nothing.
-    pub(super) async fn take_back(self, caller: &mut Caller<'_>, share: &Arc<Share>) {
+    /// Takes back what was made for an open that came to nothing. The client's session may have ended, so the service uses its own.
+    pub(super) async fn take_back(self, caller: &Caller<'_>, share: &Arc<Share>) {
         let made = self.made.then_some(self.handle);
         for handle in made.into_iter().chain(self.base) {
             let path = handle.path();
             // Boxed, so that requests that succeed do not carry its size.
-            if let Err(error) = Box::pin(take_back(caller, share, handle)).await {
+            if let Err(error) = Box::pin(report_and_take_back(caller, share, handle)).await {
                 tracing::debug!(%path, %error, "cannot remove the file that a failed open made; the file remains");
             }
         }
     }
+}
+
+/// The file may stay, so the leases on its folder break and watchers hear of it in any case.
+async fn report_and_take_back(caller: &Caller<'_>, share: &Arc<Share>, handle: Arc<Handle>) -> Result<()> {
+    share.changes.tell(&[Event::added(&handle)]);
+    let (service, token) = (Arc::clone(&caller.service), Arc::clone(&caller.token));
+    let session = service.own_session().await?;
+    take_back(&mut Caller { service, session, token, waiter: &mut SilentWaiter }, share, handle).await
 }
 
 /// Deletes a file or a stream if nobody else has it open: it could be found as soon as it was there.
@@ -57,6 +68,7 @@ async fn take_back(caller: &mut Caller<'_>, share: &Arc<Share>, handle: Arc<Hand
         share: ShareMode(0),
         share_id: share.config().share,
         parent: Some(handle.parent()),
+        created: true,
         ..lease::Open::default()
     };
     let mut pending = caller.service.table.begin_open(alone);

@@ -87,7 +87,7 @@ impl Event {
         [event(ChangeAction::RemovedStream, old), event(ChangeAction::AddedStream, new)]
     }
 
-    /// A symbolic link to such a file is gone.
+    /// The name of such a file is gone, or that of a symbolic link to one.
     pub(crate) fn unlinked(path: SmbPath, kind: Kind) -> Event {
         Event::new(ChangeAction::Removed, path, name_of(kind))
     }

@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use lease::Operation;
-use smb_files::{self as files, Handle};
+use lease::{FileKey, Operation};
+use smb_files::{self as files, ChangedFolders, Handle, Permit};
 
 use super::Open;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
+use crate::names::{Entry, Retry};
 use crate::notify::Event;
 use crate::share::Cost;
 use crate::terms::CreateOptions;
@@ -84,10 +85,10 @@ impl Open {
         }
         let mut unlinked = Ok(false);
         if self.deletes_one_name() && !self.share.is_read_only_for(&caller.token) {
-            unlinked = self.delete_one_name(caller).await;
+            unlinked = Box::pin(self.delete_one_name(caller)).await;
             let told: &[Operation] = match (unlinked == Ok(true), self.linked) {
-                // The file stays, and its directory has changed.
-                (true, _) => &[Operation::Dispose { delete: false }, Operation::SetAttributes],
+                // The file stays.
+                (true, _) => &[Operation::Dispose { delete: false }],
                 // It has no other name any more: who deleted that took back what was said here.
                 (false, true) => &[Operation::Dispose { delete: true }],
                 (false, false) => &[],
@@ -98,6 +99,9 @@ impl Open {
             }
         }
         let (delete, early_until) = caller.service.close(caller.session, id).await?;
+        if self.is_stream() && !delete {
+            caller.service.await_deletion(&FileKey { stream: None, ..self.key.clone() }).await;
+        }
         if !delete {
             if self.options.contains(CreateOptions::DELETE_ON_CLOSE) {
                 // It goes with the opens that others have.
@@ -115,34 +119,37 @@ impl Open {
 
     /// Deletes the file whose last open is closed. An early answer allows that only until a time: a node that was paused may have lost the folder.
     async fn delete_file(&self, caller: &mut Caller<'_>, early_until: Option<Instant>) -> Result<()> {
-        let (service, meant) = (Arc::clone(&caller.service), self.deletes());
-        let fence = Arc::clone(&service);
+        let (service, meant, syncs) = (Arc::clone(&caller.service), self.deletes(), self.share.config().continuously_available);
         // The file is open here, so the host does not free its blocks yet.
-        let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
-        let unlink = move |handle: &Handle| match fence.allows().then(|| unlink_last(handle, meant, early_until)).transpose() {
-            Err(files::Error::NotEmpty) if meant && super::hidden::clear_vetoed(&share, &token, handle, true)? => {
-                unlink_last(handle, meant, early_until).map(Some)
-            }
-            unlinked => unlinked,
+        let (fence, share, token) = (Arc::clone(&service), Arc::clone(&self.share), Arc::clone(&caller.token));
+        let unlink = move |handle: &Handle| {
+            let permit = || fence.allows() && early_until.is_none_or(|until| Instant::now() < until);
+            let folders = match unlink_last(handle, meant, &permit) {
+                Err(files::Error::NotEmpty) if meant && super::hidden::clear_vetoed(&share, &token, handle, true)? => {
+                    unlink_last(handle, meant, &permit)
+                }
+                unlinked => unlinked,
+            };
+            Ok(folders?.map(|folders| if syncs { folders.sync() } else { Ok(()) }))
         };
-        match self.run(caller, Cost::Short, unlink).await {
+        match self.run(caller, Cost::short_if(!syncs), unlink).await {
             // An incarnation that has ended owes nothing any more. The table tells another node to delete the file.
-            Ok(None) => return Err(Error::Unavailable),
-            Ok(Some(false)) if early_until.is_some() => {
+            Err(files::Error::Unavailable) if !service.allows() => return Err(Error::Unavailable),
+            Ok(None) | Err(files::Error::Unavailable) if early_until.is_some() => {
                 // The table orders the deletion only if it has recorded the close. The service does not know that, so the close fails.
                 service.confirm(caller.session, self.id).await.ok();
                 service.table.fetch_owed();
                 return Err(Error::Unavailable);
             }
-            Ok(Some(false)) => {
-                // Another machine has renamed it. The table knows how it is called, and says so to whom it still has to delete it.
-                service.table.fetch_owed();
+            Ok(None) => {
+                // Another machine has renamed it, and the table knows its path.
+                caller.wait_for_storage(service.delete(&self.share, self.key.clone(), &self.handle.table_path())).await;
                 return Ok(());
             }
-            Ok(Some(true)) => {
+            Ok(Some(synced)) => {
                 self.share.changes.tell(&[Event::removed(&self.handle)]);
                 service.report_gone(self.key.clone()).await;
-                return Ok(());
+                return Ok(synced?);
             }
             // A directory in which something was made meanwhile stays, and who wanted it gone is not told (MS-FSA 2.1.5.5).
             Err(files::Error::NotEmpty) => caller.audit_open(self, "undelete", None),
@@ -159,36 +166,39 @@ impl Open {
 
     /// Deletes the name by which the file was opened, if it has others. Returns whether it did.
     async fn delete_one_name(&self, caller: &mut Caller<'_>) -> Result<bool> {
-        let fence = Arc::clone(&caller.service);
-        let deleted = self.run(caller, Cost::Long, move |handle| {
-            let one = handle.has_other_names()? && fence.allows();
-            if one { handle.unlink().inspect(|()| handle.note_names_changed()).map(|()| true) } else { Ok(false) }
-        });
-        match deleted.await {
-            Ok(deleted) => {
-                if deleted {
-                    self.share.changes.tell(&[Event::removed(&self.handle)]);
-                }
-                Ok(deleted)
+        let mut retry = Retry::new();
+        let deleted = loop {
+            let link = self.run(caller, Cost::Long, |handle| handle.has_other_names()?.then(|| handle.present_link()).transpose());
+            let link = match link.await {
+                Ok(Some(link)) => link,
+                Ok(None) => return Ok(false),
+                Err(error) => break Err(error.into()),
+            };
+            let by = self.by(caller).await?;
+            let removed = self.share.remove_entry(caller, by, Entry::File(Arc::clone(&self.handle)), link.clone()).await;
+            if let Some(removed) = retry.finish(link, removed).await {
+                break removed;
             }
-            Err(files::Error::NotFound) => Ok(false),
+        };
+        match deleted {
+            Ok(()) => Ok(true),
+            Err(Error::File(files::Error::NotFound)) => Ok(false),
             Err(error) => {
                 tracing::warn!(file = %self.key, %error, "cannot delete a hard link on close; the link remains");
-                Err(error.into())
+                Err(error)
             }
         }
     }
 }
 
-/// Removes the name of a file. False if the early answer has run out, or if the file has another name by now.
-fn unlink_last(handle: &Handle, meant: bool, early_until: Option<Instant>) -> files::Result<bool> {
+/// Removes the name of a file. None if the file has another name by now, which this node cannot find.
+fn unlink_last(handle: &Handle, meant: bool, permit: Permit<'_>) -> files::Result<Option<ChangedFolders>> {
     if !meant && handle.has_other_names()? {
         // Who wanted one name of several gone is not here any more to say which.
         return Err(files::Error::NotFound);
     }
-    match handle.unlink_until(early_until) {
-        Err(files::Error::Unavailable) if early_until.is_some() => Ok(false),
-        Err(files::Error::NotFound) if handle.stream_name().is_none() && handle.stat()?.links > 0 => Ok(false),
-        unlinked => unlinked.map(|()| true),
+    match handle.unlink_if(permit) {
+        Err(files::Error::NotFound) if handle.stream_name().is_none() && handle.stat()?.links > 0 => Ok(None),
+        unlinked => unlinked.map(Some),
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use lease::{Folder, ForeignAccess, Operation, Rejection, Subject};
+use lease::{Folder, ForeignAccess, Operation, Rejection};
 use smb_files::{self as files, Handle, Kind};
 
 use super::Open;
@@ -150,28 +150,31 @@ impl Open {
         if caller.service.table.uses_freely(self.id, operation).is_some() {
             return self.recall_promises(caller).await;
         }
-        if let Operation::Rename { parent: Some(parent), replaces: None, .. } = operation
-            && self.kind() == Kind::File
-        {
-            // With these promises no other node has granted a lease on the file or its folder since the first question.
-            let under = [Subject::file(&self.key), Subject::leases(Folder::beside(&self.key, *parent))];
-            if self.look.is_none() && caller.service.defer_question(caller.session, self.id, operation, &under) {
-                return Ok(());
-            }
-        }
         if self.look.as_ref().is_some_and(|look| !look.initialized()) {
             return self.report_foreign(caller, operation).await;
         }
         let id = caller.service.known(caller.session, self).await?;
         match caller.answer_after_change(caller.service.table.begin_operation(caller.session, id, operation)).await {
-            // Whoever has locked it since has locked it as it is now, and whoever has opened what a rename leads to knows the new name.
-            Err(Error::Rejected(Rejection::FileLockConflict | Rejection::SharingViolation | Rejection::AccessDenied)) => Ok(()),
+            // A client that has locked it since has locked it as it is now.
+            Err(Error::Rejected(Rejection::FileLockConflict)) => Ok(()),
             Err(Error::Rejected(Rejection::NoSuchOpen | Rejection::NoSuchSession | Rejection::Cancelled)) => {
-                // The open has ended meanwhile, but not what others may believe of its file.
-                self.report_foreign(caller, operation).await
+                Box::pin(self.settle_without_session(caller, operation)).await
             }
             answer => answer,
         }
+    }
+
+    /// The open has lost its session during the change, but other clients may still cache its file.
+    ///
+    /// An access without an open spares no lease, not even the one that the writer is about to reconnect. So the service first reads whether
+    /// any other client caches the file. A lease that the table grants after that read sees the change.
+    async fn settle_without_session(&self, caller: &Caller<'_>, operation: &Operation) -> Result<()> {
+        let (file, open, lease) = (self.key.clone(), self.id, self.lease);
+        let is_cached = match &caller.service.near {
+            Some(near) => near.read_newest(move |state| state.is_cached_by_others(&file, open, lease)).await,
+            None => None,
+        };
+        self.report_foreign(caller, if is_cached == Some(false) { &Operation::SetAttributes } else { operation }).await
     }
 
     /// Has other nodes drop what they cache of the file, after a change that the table was not asked about.
@@ -205,8 +208,6 @@ enum Archive {
     Written,
     /// MS-FSA 2.1.5.15.1, 2.1.5.15.5, 2.1.5.17.
     Changed,
-    /// MS-FSA 2.1.5.15.7, 2.1.5.15.12.
-    Named,
 }
 
 impl Archive {
@@ -214,7 +215,6 @@ impl Archive {
         match (operation, kind) {
             (Operation::Write { .. }, _) => Archive::Written,
             (Operation::Resize { .. }, _) | (Operation::SetSecurity, Kind::File) => Archive::Changed,
-            (Operation::Rename { .. } | Operation::Link { .. }, Kind::File) => Archive::Named,
             _ => Archive::Unchanged,
         }
     }
@@ -223,10 +223,6 @@ impl Archive {
     fn set<T>(self, handle: &Handle, changed: files::Result<T>) -> files::Result<T> {
         let set = match (self, &changed) {
             (Archive::Written, _) | (Archive::Changed, Ok(_)) => handle.set_archive(),
-            (Archive::Named, Ok(_)) => {
-                handle.note_names_changed();
-                Ok(())
-            }
             (Archive::Unchanged, _) | (_, Err(_)) => Ok(()),
         };
         changed.and_then(|changed| set.map(|()| changed))

@@ -1,28 +1,17 @@
 //! Gives a file another name, or one more (MS-FSA 2.1.5.15.12, 2.1.5.15.7).
 
 use std::sync::Arc;
-use std::time::Instant;
 
-use lease::{FileId, FileKey, Folder, Operation};
 use smb_files::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmpty};
-use smb_files::{self as files, Attributes, Handle, Kind, SmbPath};
+use smb_files::{self as files, Attributes, Handle, Kind, Link, Relocation, SmbPath};
 use smb_logon::Token;
 
 use super::Open;
 use crate::caller::Caller;
 use crate::error::Result;
-use crate::notify::Event;
-use crate::security;
+use crate::names::{By, Entry, Retry};
 use crate::share::{Cost, Share};
 use crate::terms::AccessMask;
-
-/// Where a new name will be.
-struct Destination {
-    /// The folder that it will lie in.
-    parent: FileId,
-    /// The file that has the name now, and gives way.
-    replaces: Option<FileId>,
-}
 
 impl Open {
     /// True if this is an open of a named stream.
@@ -39,44 +28,38 @@ impl Open {
             return Err(InvalidParameter.into());
         }
         let path = self.new_path(caller, path).await?;
-        let Destination { parent, replaces } = self.destination(caller, &path, (replace, false)).await?;
-        let operation = Operation::Rename { name: Arc::from(path.to_string()), parent: Some(parent), replaces };
-        let (new, left, kind) = (path.clone(), self.handle.parent(), self.kind());
-        if let Some(file) = replaces {
-            caller.service.tell_looks_at(&FileKey { file, stream: None, ..self.key.clone() }).await;
+        self.relocate(caller, &path, (replace, false)).await
+    }
+
+    /// Renames or links the file, and starts again while other clients change the two names.
+    async fn relocate(&self, caller: &mut Caller<'_>, path: &SmbPath, (replace, is_link): (bool, bool)) -> Result<()> {
+        if path.stream().is_some() || self.share.is_top(path) || self.is_stream() {
+            return Err(InvalidParameter.into());
         }
-        if kind == Kind::Directory {
-            caller.service.tell_looks_in(self.key.volume).await;
-        }
-        caller.service.prepare_rename(self.id, Folder::beside(&self.key, parent), replaces).await;
-        let asked = Instant::now();
-        self.ask(caller, &operation).await?;
-        let rename = move |handle: &Handle| {
-            let old = handle.path();
-            if handle.parent() != parent {
-                security::take_along(handle)?;
+        let mut retry = Retry::new();
+        loop {
+            let planned = self.plan(caller, path, (replace, is_link)).await?;
+            let result = match (planned.clone(), Entry::File(Arc::clone(&self.handle))) {
+                (Some(planned), entry) if is_link => {
+                    let by = self.by(caller).await?;
+                    self.share.link_entry(caller, by, entry, planned).await
+                }
+                (Some(planned), entry) => {
+                    let by = self.by(caller).await?;
+                    self.share.rename_entry(caller, by, entry, planned).await
+                }
+                (None, _) => Err(files::Error::NotFound.into()),
+            };
+            if let Some(result) = retry.finish(planned, result).await {
+                return result;
             }
-            handle.rename(&path, replaces)?;
-            Ok(old)
-        };
-        let old = match self.make(caller, (&operation, Cost::Long), asked, rename).await {
-            Ok(old) => old,
-            Err(error) => {
-                // The table has it under the new name already: it hears what it is called now.
-                let back = Operation::Rename { name: self.handle.table_path(), parent: Some(self.handle.parent()), replaces: None };
-                self.ask(caller, &back).await.ok();
-                return Err(error);
-            }
-        };
-        if left != parent {
-            // For the table it lies in the new directory since the first question. Who was shown it in the old one since then hears of it so.
-            self.settle(caller, &Operation::Link { parent: Some(left) }).await?;
         }
-        if kind == Kind::Directory {
-            self.share.changes.moved(old.clone(), new.clone());
-        }
-        self.share.changes.tell(&Event::renamed(kind, old, new));
-        Ok(())
+    }
+
+    /// This open, as the client of a change of names.
+    pub(super) async fn by(&self, caller: &Caller<'_>) -> Result<By> {
+        self.note_use();
+        Ok(if self.is_foreign { By::Nfs } else { By::Open(caller.service.known(caller.session, self).await?) })
     }
 
     /// The path in the volume for a rename. A Mac that changes only the case of a name must not get the old spelling back.
@@ -99,61 +82,50 @@ impl Open {
         if self.share.is_read_only_for(token) { Err(AccessDenied.into()) } else { Ok(()) }
     }
 
-    /// Makes a hard link. It replaces no file, and `replace` only decides which error says so.
+    /// Makes a hard link. With `replace`, a file that has the name is deleted.
     pub async fn link(&self, caller: &mut Caller<'_>, path: SmbPath, replace: bool) -> Result<()> {
         caller.audit_open(self, "link", Some(&path));
         self.check_linking(&caller.token)?;
         let path = self.share.spelled(caller, path).await?;
-        // Only a rename can ask the clients that have the other file open.
-        let Destination { parent, replaces: None } = self.destination(caller, &path, (replace, true)).await? else {
-            return Err(AccessDenied.into());
-        };
-        let new = path.clone();
-        let link = move |handle: &Handle| {
-            if handle.parent() != parent {
-                security::take_along(handle)?;
-            }
-            handle.hard_link(&path, None)
-        };
-        self.change(caller, (&Operation::Link { parent: Some(parent) }, Cost::Long), link).await?;
-        self.share.changes.tell(&[Event::linked(new)]);
-        Ok(())
+        self.relocate(caller, &path, (replace, true)).await
     }
 
-    /// Looks at the new name. The client has to be allowed to make such a file there, and to delete the file that has the name.
-    async fn destination(&self, caller: &mut Caller<'_>, path: &SmbPath, (replace, is_link): (bool, bool)) -> Result<Destination> {
-        if path.stream().is_some() || self.share.is_top(path) {
-            return Err(InvalidParameter.into());
-        }
+    /// Looks at both names. The client has to be allowed to make such a file there, and to delete the file that has the name.
+    /// None if one of the two files has just lost its name.
+    async fn plan(&self, caller: &mut Caller<'_>, path: &SmbPath, (replace, is_link): (bool, bool)) -> Result<Option<Relocation>> {
         self.follow_rename(caller).await;
-        let (share, token, path) = (Arc::clone(&self.share), Arc::clone(&caller.token), path.clone());
+        let (share, token, to) = (Arc::clone(&self.share), Arc::clone(&caller.token), path.clone());
         // A directory is searched for paths that would become too long.
         let looked = self.run(caller, Cost::short_if(self.kind() == Kind::File), move |handle| {
-            share.check_new_name(&path)?;
-            let looked = share.volume.lookup(&path)?;
+            share.check_new_name(&to)?;
+            let (looked, from) = (share.volume.lookup(&to)?, handle.present_link()?);
             if !is_link {
                 share.check_unlink(&token, handle)?;
             }
-            if is_link || looked.parent != handle.parent() {
+            if is_link || looked.parent != from.folder {
                 share.check_new_place(&token, handle, is_link)?;
             }
-            may_put(&share, &token, handle, (&path, &looked), replace)?;
-            handle.check_move(&path)?;
-            Ok(looked)
+            may_put(&share, &token, handle, (&to, &looked), replace)?;
+            handle.check_move(&to)?;
+            Ok((from, looked))
         });
-        let looked = looked.await?;
+        let (from, looked) = match looked.await {
+            Err(files::Error::NotFound) => return Ok(None),
+            looked => looked?,
+        };
         let replaces = match looked.found {
             None => None,
             // Another name, or another case of its own: nothing of anybody's goes.
-            Some(found) if found.id == self.key.file => None,
+            Some(found) if found.id == self.key.file && !is_link => None,
             Some(_) if !replace => return Err(Exists.into()),
+            Some(found) if found.id == self.key.file => Some(found.id),
             // A directory gives way to nobody, and neither does a read-only file.
             Some(found) if found.stat.kind == Kind::Directory || found.stat.attributes.contains(Attributes::READONLY) => {
                 return Err(AccessDenied.into());
             }
             Some(found) => Some(found.id),
         };
-        Ok(Destination { parent: looked.parent, replaces })
+        Ok(Some(Relocation { from, to: Link { folder: looked.parent, path: path.clone() }, replaces, posix: false }))
     }
 }
 

@@ -1,42 +1,21 @@
-//! Makes, deletes and renames entries at once, as POSIX does. The table hears of each change before and after it, as a `ForeignAccess`.
+//! Removes, links and renames entries, as POSIX does. An NFS client names a folder and a name, so a change never follows its file to another name.
 
 use std::sync::Arc;
 
-use lease::{FileId, Folder, ForeignAccess, Operation};
-use smb_files::{self as files, Handle, Special};
+use smb_files::{self as files, Attributes, Link, Relocation};
 use smb_logon::Token;
 
-use super::{Entry, FileType, Inode};
+use super::{FileType, Inode};
 use crate::caller::Caller;
-use crate::create::{PosixOpen, Wanted};
 use crate::error::{Error, Result};
-use crate::notify::Event;
+use crate::names::{By, Entry, Retry};
 use crate::share::Cost;
-use crate::terms::{AccessMask, CreateDisposition, CreateOptions, FileError, Kind, Name};
+use crate::terms::{AccessMask, FileError, Kind, Name};
 
 impl Inode {
     /// Fails if this user may change nothing on the share.
     pub fn check_writable(&self, token: &Token) -> Result<()> {
         if self.share.is_read_only_for(token) { Err(FileError::WriteProtected.into()) } else { Ok(()) }
-    }
-
-    /// Makes a folder in this one.
-    pub async fn make_folder(&self, caller: &mut Caller<'_>, name: Name, mode: Option<u32>) -> Result<Inode> {
-        self.check_writable(&caller.token)?;
-        let mut wanted = Wanted::new(self.path_in_share().join(&name), AccessMask::READ_ATTRIBUTES, CreateDisposition::Create);
-        (wanted.options, wanted.posix) = (CreateOptions::DIRECTORY_FILE, Some(PosixOpen { mode, ..PosixOpen::default() }));
-        self.check_no_special(caller, &name).await?;
-        self.share.open(caller, wanted).await?.open.release(caller).await?;
-        self.run(caller, Cost::Short, move |folder, _| Ok(Inode::of(&folder.share, folder.handle()?.entry(&name)?)?.recorded()?))
-            .await
-    }
-
-    /// Fails if a special file has this name. An open would be refused for it, or would follow it.
-    async fn check_no_special(&self, caller: &mut Caller<'_>, name: &Name) -> Result<()> {
-        match self.look_for(caller, name).await? {
-            Some(Inode { entry: Entry::Special(_), .. }) => Err(FileError::Exists.into()),
-            Some(_) | None => Ok(()),
-        }
     }
 
     /// The entry of this folder with exactly this name, if it has one.
@@ -46,56 +25,6 @@ impl Inode {
             Err(Error::File(FileError::NotFound)) => Ok(None),
             found => found.map(Some),
         }
-    }
-
-    /// Makes a special file in this folder. Only a symbolic link has a `target`.
-    pub async fn make_special(
-        &self,
-        caller: &mut Caller<'_>,
-        name: Name,
-        kind: files::SpecialKind,
-        target: Vec<u8>,
-    ) -> Result<Inode> {
-        caller.audit(&self.share, "create", || self.path_in_share().join(&name), None);
-        self.check_writable(&caller.token)?;
-        // A device would give its owner the hardware of every machine that mounts the file system.
-        let is_device = matches!(kind, files::SpecialKind::Character(..) | files::SpecialKind::Block(..));
-        if is_device && self.share.acts_as_owner(&caller.token, 0)? != Some(true) {
-            return Err(Error::NotPrivileged);
-        }
-        let (folder, token, path) = (self.clone(), Arc::clone(&caller.token), self.path().join(&name));
-        let create = move || {
-            let owners = folder.share.new_special_owners(&token, &folder.check_adding(&token, &name)?)?;
-            Inode::of(&folder.share, folder.share.volume.create_special(&folder.path().join(&name), kind, &target, owners)?)?
-                .recorded()
-        };
-        let made = self.change_folders(caller, &[self.id()], create).await?;
-        self.share.changes.tell(&[Event::linked(path)]);
-        Ok(made)
-    }
-
-    /// Fails unless a user may give this name to a special file. Returns the descriptors of this folder and of those above. It blocks.
-    fn check_adding(&self, token: &Token, name: &Name) -> files::Result<Vec<Vec<u8>>> {
-        self.share.check_new_name(&self.path().join(name))?;
-        let folders = self.handle()?.with_above()?;
-        if self.share.may_add(token, &folders, Kind::File)? { Ok(folders) } else { Err(FileError::AccessDenied) }
-    }
-
-    /// Changes special files, which no client can cache. Afterwards the table breaks the leases on their folders.
-    pub(super) async fn change_folders<T: Send + 'static>(
-        &self,
-        caller: &mut Caller<'_>,
-        folders: &[FileId],
-        change: impl FnOnce() -> files::Result<T> + Send + 'static,
-    ) -> Result<T> {
-        let (service, _underway) = (Arc::clone(&caller.service), caller.service.changes.token());
-        let changed = caller.run(&self.share, Cost::Long, move || service.allows().then(change).transpose()).await;
-        if changed.as_ref().is_ok_and(Option::is_some) || matches!(changed, Err(FileError::Io(_))) {
-            for folder in folders {
-                caller.service.table.foreign_access(&ForeignAccess::changing_folder(Folder::beside(&self.key(), *folder))).await?;
-            }
-        }
-        changed?.ok_or(Error::Unavailable)
     }
 
     /// Fails unless a user may take this entry's name. It blocks.
@@ -112,58 +41,64 @@ impl Inode {
         if is_allowed { Ok(()) } else { Err(FileError::AccessDenied.into()) }
     }
 
-    /// Deletes this entry's name. Clients that have the file open keep it.
+    /// Fails unless a user may take this entry's name, and a folder is empty. No lease should break for a request that fails anyway. It blocks.
+    fn check_giving_way(&self, token: &Token) -> Result<()> {
+        self.check_removable(token)?;
+        let is_full = self.file_type() == FileType::Folder && !self.handle()?.entry_names()?.is_empty();
+        if is_full { Err(FileError::NotEmpty.into()) } else { Ok(()) }
+    }
+
+    /// The same entry at the path that it has now.
+    async fn again(&self, caller: &mut Caller<'_>) -> Result<Inode> {
+        self.share.inode(caller, self.id()).await
+    }
+
+    /// Deletes a name in this folder, whichever entry has it. Of several clients that take one name, one succeeds.
+    pub async fn remove_name(&self, caller: &mut Caller<'_>, name: &Name) -> Result<()> {
+        let (mut folder, mut retry) = (self.clone(), Retry::new());
+        loop {
+            let entry = folder.look_for(caller, name).await?.ok_or(FileError::NotFound)?;
+            let removed = entry.remove(caller).await;
+            if let Some(result) = retry.finish((entry.id(), entry.path()), removed).await {
+                return result;
+            }
+            folder = folder.again(caller).await?;
+        }
+    }
+
+    /// Deletes the name by which this entry was found. Clients that have the file open keep it. Fails with [`FileError::NotFound`] if the entry has
+    /// lost that name.
     pub async fn remove(&self, caller: &mut Caller<'_>) -> Result<()> {
         caller.audit(&self.share, "delete", || self.path_in_share(), None);
         self.check_writable(&caller.token)?;
-        let cost = Cost::short_if(self.file_type() != FileType::Folder);
-        self.run(caller, cost, |inode, token| {
-            inode.check_removable(token)?;
-            // No lease should break for a request that fails anyway.
-            if inode.file_type() == FileType::Folder && !inode.handle()?.entry_names()?.is_empty() {
-                Err(FileError::NotEmpty.into())
-            } else {
-                Ok(())
-            }
-        })
-        .await?;
-        if let Entry::Special(link) = &self.entry {
-            let (volume, removed) = (self.share.volume.clone(), Arc::clone(link));
-            self.change_folders(caller, &[link.parent], move || volume.remove_special(&removed)).await?;
-            self.share.changes.tell(&[Event::unlinked(link.path.clone(), Kind::File)]);
-            return Ok(());
-        }
-        let open = self.foreign(caller, AccessMask::DELETE)?;
-        open.change(caller, (&Operation::Dispose { delete: true }, cost), Handle::unlink).await?;
-        self.share.changes.tell(&[Event::removed(&open.handle)]);
-        if self.file_type() == FileType::Folder {
-            self.share.changes.tell_deletion(self.id());
-        }
-        Ok(())
+        // A check of rights may follow the file to another name.
+        let link = self.entry.named().link();
+        self.run(caller, Cost::short_if(self.file_type() != FileType::Folder), Inode::check_giving_way).await?;
+        self.share.remove_entry(caller, By::Nfs, self.entry.clone(), link).await
     }
 
     /// Gives this file one more name, in a folder.
     pub async fn link(&self, caller: &mut Caller<'_>, folder: &Inode, name: Name) -> Result<()> {
+        caller.audit(&self.share, "link", || self.path_in_share(), Some(&folder.path_in_share().join(&name)));
         self.check_writable(&caller.token)?;
-        if folder.look_for(caller, &name).await?.is_some() {
-            return Err(FileError::Exists.into());
-        }
-        let to = folder.path_in_share().join(&name);
-        if let Entry::Special(special) = &self.entry {
-            caller.audit(&self.share, "link", || self.path_in_share(), Some(&to));
-            let (into, linked, token, new) = (folder.clone(), Arc::clone(special), Arc::clone(&caller.token), name.clone());
-            let link = move || {
-                into.check_adding(&token, &new)?;
-                // With fs.protected_hardlinks, only its owner may link to a special file.
-                if into.share.acts_as_owner(&token, linked.owners.0)? == Some(false) {
-                    return Err(FileError::AccessDenied);
-                }
-                into.share.volume.link_special(&linked, &into.path().join(&new))
+        let (mut file, mut folder, mut retry) = (self.clone(), folder.clone(), Retry::new());
+        loop {
+            if folder.look_for(caller, &name).await?.is_some() {
+                return Err(FileError::Exists.into());
+            }
+            if self.file_type() == FileType::Folder {
+                return Err(FileError::IsDirectory.into());
+            }
+            let (planned, into, new) = (file.relocation(&folder, &name, None), folder.clone(), name.clone());
+            let linked = async {
+                file.run(caller, Cost::Short, move |file, token| file.check_entering(token, (&into, &new), true)).await?;
+                self.share.link_entry(caller, By::Nfs, file.entry.clone(), planned.clone()).await
             };
-            self.change_folders(caller, &[folder.id()], link).await?;
-            self.share.changes.tell(&[Event::linked(folder.path().join(&name))]);
-        } else {
-            self.foreign(caller, AccessMask::empty())?.link(caller, to, false).await?;
+            let linked = linked.await;
+            if let Some(result) = retry.finish(planned, linked).await {
+                break result?;
+            }
+            (file, folder) = (file.again(caller).await?, folder.again(caller).await?);
         }
         // Programs mostly delete the older name next, so the record gets the new one. If that is gone already, the record stays.
         match folder.lookup(caller, name).await {
@@ -172,62 +107,76 @@ impl Inode {
         }
     }
 
-    /// Moves this entry to a name in a folder, in place of the entry that has it. False if that is this very file, so that nothing changes.
-    ///
-    /// Only a file replaces a file, and a special file another, in one step. Otherwise the service deletes the old entry first.
-    pub async fn rename(&self, caller: &mut Caller<'_>, folder: &Inode, name: Name) -> Result<bool> {
-        let (to, is_folder) = (folder.path_in_share().join(&name), self.file_type() == FileType::Folder);
-        self.check_writable(&caller.token)?;
-        let mut replaced = folder.look_for(caller, &name).await?;
-        if replaced.as_ref().is_some_and(|replaced| replaced.id() == self.id()) {
-            return Ok(false);
-        }
-        if is_folder && folder.path().seen_from(self.path().names()).is_some() {
-            return Err(FileError::InvalidParameter.into());
-        }
-        if let Err(error) = self.run(caller, Cost::Short, Inode::check_removable).await {
-            caller.audit(&self.share, "rename", || self.path_in_share(), Some(&to));
-            return Err(error);
-        }
-        if let Some(old) = replaced.take_if(|old| {
-            is_folder
-                || (old.file_type() == FileType::File) != (self.file_type() == FileType::File)
-                || old.file_type() == FileType::Folder
-        }) {
-            if is_folder != (old.file_type() == FileType::Folder) {
-                return Err(FileError::Exists.into());
+    /// Moves the entry that has a name in this folder, whichever it is, to a name in a folder. See [`rename`](Inode::rename).
+    pub async fn rename_name(&self, caller: &mut Caller<'_>, old: &Name, (folder, new): (&Inode, &Name)) -> Result<bool> {
+        let (mut from, mut to, mut retry) = (self.clone(), folder.clone(), Retry::new());
+        loop {
+            let moved = from.look_for(caller, old).await?.ok_or(FileError::NotFound)?;
+            let replaced = to.look_for(caller, new).await?;
+            let planned = moved.relocation(&to, new, replaced.as_ref());
+            let renamed = moved.rename_over(caller, (&to, new.clone()), replaced).await;
+            if let Some(result) = retry.finish((moved.id(), planned), renamed).await {
+                return result;
             }
-            old.remove(caller).await?;
-        }
-        match &self.entry {
-            Entry::File(_) => self.foreign(caller, AccessMask::DELETE)?.rename(caller, to, replaced.is_some()).await.map(|()| true),
-            Entry::Special(link) => {
-                caller.audit(&self.share, "rename", || self.path_in_share(), Some(&to));
-                self.rename_special(caller, link, (folder, name), replaced).await.map(|()| true)
-            }
+            (from, to) = (from.again(caller).await?, to.again(caller).await?);
         }
     }
 
-    async fn rename_special(
-        &self,
-        caller: &mut Caller<'_>,
-        link: &Arc<Special>,
-        (folder, name): (&Inode, Name),
-        replaced: Option<Inode>,
-    ) -> Result<()> {
-        if let Some(replaced) = &replaced {
-            replaced.run(caller, Cost::Short, Inode::check_removable).await?;
+    /// Moves this entry to a name in a folder, in place of the entry that has it. False if that is this very file, so that nothing changes.
+    pub async fn rename(&self, caller: &mut Caller<'_>, folder: &Inode, name: Name) -> Result<bool> {
+        let replaced = folder.look_for(caller, &name).await?;
+        self.rename_over(caller, (folder, name), replaced).await
+    }
+
+    async fn rename_over(&self, caller: &mut Caller<'_>, (folder, name): (&Inode, Name), replaced: Option<Inode>) -> Result<bool> {
+        self.check_writable(&caller.token)?;
+        if replaced.as_ref().is_some_and(|replaced| replaced.id() == self.id()) {
+            return Ok(false);
         }
-        let (into, moved, token, to) = (folder.clone(), Arc::clone(link), Arc::clone(&caller.token), folder.path().join(&name));
-        let rename = move || {
-            into.check_adding(&token, &name)?;
-            let replaced = replaced.as_ref().and_then(|old| if let Entry::Special(old) = &old.entry { Some(&**old) } else { None });
-            into.share.volume.rename_special(&moved, &into.path().join(&name), replaced)
+        caller.audit(&self.share, "rename", || self.path_in_share(), Some(&folder.path_in_share().join(&name)));
+        let is_folder = self.file_type() == FileType::Folder;
+        if is_folder && folder.path().seen_from(self.path().names()).is_some() {
+            return Err(FileError::InvalidParameter.into());
+        }
+        let (planned, into) = (self.relocation(folder, &name, replaced.as_ref()), folder.clone());
+        let check = move |moved: &Inode, token: &Token| {
+            moved.check_removable(token)?;
+            if let Some(replaced) = replaced {
+                if is_folder != (replaced.file_type() == FileType::Folder) {
+                    return Err(FileError::Exists.into());
+                }
+                replaced.check_giving_way(token)?;
+                let both_are_files = [moved, &replaced].iter().all(|inode| inode.file_type() == FileType::File);
+                if both_are_files && replaced.handle()?.stat_roughly()?.attributes.contains(Attributes::READONLY) {
+                    return Err(FileError::AccessDenied.into());
+                }
+            }
+            moved.check_entering(token, (&into, &name), false)
         };
-        let mut folders = vec![link.parent, folder.id()];
-        folders.dedup();
-        self.change_folders(caller, &folders, rename).await?;
-        self.share.changes.tell(&Event::renamed(Kind::File, link.path.clone(), to));
-        Ok(())
+        self.run(caller, Cost::short_if(!is_folder), check).await?;
+        self.share.rename_entry(caller, By::Nfs, self.entry.clone(), planned).await.map(|()| true)
+    }
+
+    fn relocation(&self, folder: &Inode, name: &Name, replaced: Option<&Inode>) -> Relocation {
+        let to = Link { folder: folder.id(), path: folder.path().join(name) };
+        Relocation { from: self.entry.named().link(), to, replaces: replaced.map(Inode::id), posix: true }
+    }
+
+    /// Fails unless a user may give this entry a name in a folder. It blocks.
+    fn check_entering(&self, token: &Token, (folder, name): (&Inode, &Name), is_link: bool) -> Result<()> {
+        let path = folder.path().join(name);
+        folder.check_adding(token, name, self.entry.named().kind())?;
+        let checked: files::Result<()> = match &self.entry {
+            Entry::File(handle) if is_link || handle.parent() != folder.id() => {
+                self.share.check_new_place(token, handle, is_link).and_then(|()| handle.check_move(&path))
+            }
+            Entry::File(handle) => handle.check_move(&path),
+            // With fs.protected_hardlinks, only its owner may link to a special file.
+            Entry::Special(special) if is_link && self.share.acts_as_owner(token, special.owners.0)? == Some(false) => {
+                Err(FileError::AccessDenied)
+            }
+            Entry::Special(_) => self.share.volume.check_length(&path),
+        };
+        Ok(checked?)
     }
 }

@@ -13,7 +13,7 @@ use super::Service;
 /// How long the server leaves a folder alone that other servers keep asking for.
 pub const CONTENDED_PAUSE: Duration = Duration::from_secs(60);
 /// How long the server may act on an early answer without asking again. The custody lasts at least a tenth longer.
-pub(super) const EARLY_ANSWER_HOLDS: Duration = Duration::from_secs(1);
+pub(crate) const EARLY_ANSWER_HOLDS: Duration = Duration::from_secs(1);
 
 impl Service {
     /// Answers an open without the log. None if the log has to decide.

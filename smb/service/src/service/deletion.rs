@@ -1,10 +1,10 @@
 //! Deletes files that have lost their last open without a close, and reports deletions to the lease table.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use lease::{Command, FileKey};
-use smb_files::{self as files, SmbPath};
+use smb_files as files;
 use tenure_sdk::Deletion;
 
 use super::Service;
@@ -13,6 +13,8 @@ use crate::share::{Cost, Share};
 
 /// How often the service looks again for a node that serves the share of a file that it has to delete.
 const UNSERVED_RETRY: Duration = Duration::from_millis(500);
+/// How long a client waits for such a deletion, and how often the service looks.
+const DELETION_AWAITED: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(2));
 
 impl Service {
     /// Carries out the table's order. If only other nodes serve the file's share, the table is asked to pass it on.
@@ -38,36 +40,53 @@ impl Service {
         }
     }
 
-    /// Deletes a file that has lost its last open, unless its name means another file by now.
+    /// Deletes a file that has lost its last open, unless it has no name any more that the table knows.
     pub(crate) async fn delete(self: &Arc<Self>, share: &Share, file: FileKey, name: &str) {
-        let (service, volume, path, wanted) = (Arc::clone(self), share.volume.clone(), name.to_owned(), file.clone());
-        let read_only = share.is_read_only();
-        let deleted = share.run(Cost::Long, move || {
-            // Checked on the thread, since the work may have waited in the share's queue.
-            if !service.allows() {
-                return Ok(None);
+        loop {
+            match self.unlink_known(share, &file, name).await {
+                Ok(()) | Err(files::Error::NotFound | files::Error::PathNotFound) => break,
+                // The table tells another node to delete it.
+                Err(files::Error::Unavailable) if !self.allows() => return,
+                Err(files::Error::Unavailable) => tokio::time::sleep(UNSERVED_RETRY).await,
+                Err(error) => {
+                    break tracing::warn!(%file, name, %error, "cannot delete a file that has lost its last open; the file remains");
+                }
             }
-            if read_only {
-                // The open that asked for the deletion is older than this setting.
-                return Err(files::Error::WriteProtected);
-            }
-            // Whoever has the name now is not meant.
-            let handle = volume.open_known(&SmbPath::parse(&path)?, &wanted)?;
-            if handle.has_other_names()? {
-                // Nor can it be known which of its names was.
-                return Err(files::Error::NotFound);
-            }
-            handle.unlink()?;
-            Ok(Some(Event::removed(&handle)))
-        });
-        match deleted.await {
-            Ok(Some(event)) => share.changes.tell(&[event]),
-            // The table tells another node to delete it.
-            Ok(None) => return,
-            Err(files::Error::NotFound | files::Error::PathNotFound) => {}
-            Err(error) => tracing::warn!(%file, name, %error, "cannot delete a file that has lost its last open; the file remains"),
         }
         self.report_deleted(file).await;
+    }
+
+    async fn unlink_known(self: &Arc<Self>, share: &Share, file: &FileKey, name: &str) -> files::Result<()> {
+        if share.is_read_only() {
+            // The open that asked for the deletion is older than this setting.
+            return Err(files::Error::WriteProtected);
+        }
+        // Another file that has the name now is not meant.
+        let handle = self.open_known(share, file, vec![name.into()]).await?;
+        let (service, changes, syncs) = (Arc::clone(self), Arc::clone(&share.changes), share.config().continuously_available);
+        let unlink = move || {
+            if handle.has_other_names()? {
+                // The table does not know which of its names was meant.
+                return Err(files::Error::NotFound);
+            }
+            let folders = handle.unlink_if(&|| service.allows())?;
+            changes.tell(&[Event::removed(&handle)]);
+            if syncs { folders.sync() } else { Ok(()) }
+        };
+        share.run(Cost::Long, unlink).await
+    }
+
+    /// Waits a moment for the deletion of a file that the close of its last stream has ordered, so that the client finds the file gone.
+    pub(crate) async fn await_deletion(&self, file: &FileKey) {
+        let Some(near) = &self.near else { return };
+        let ((patience, pause), begun) = (DELETION_AWAITED, Instant::now());
+        while begun.elapsed() < patience && self.deletes(file).await == Some(true) {
+            let file = file.clone();
+            if near.read(move |state| state.owes_deletion(&file)).await.is_none_or(|(_, is_owed)| !is_owed) {
+                return;
+            }
+            tokio::time::sleep(pause).await;
+        }
     }
 
     /// Tells the table in the background that a file was deleted. Nobody finds it any more, so no client has to wait for that.

@@ -140,7 +140,7 @@ impl Service {
         // The lock is its own folder, which the table can lend. Without a folder it would have all folders of the volume recalled.
         let alone = lease::Open { parent: Some(file.file), file, name, access, share: Share(0), lease, ..lease::Open::default() };
         loop {
-            let session = self.lock_session().await?;
+            let session = self.own_session().await?;
             let (open, early_until) = (lease::Open { session, ..alone.clone() }, Some(Instant::now() + EARLY_ANSWER_HOLDS));
             let lock = |open, early_until, lease| Lock { file: alone.file.clone(), session, open, early_until, lease };
             if early && let Some(opened) = self.open_early(&open).await {
@@ -160,7 +160,8 @@ impl Service {
         }
     }
 
-    async fn lock_session(&self) -> Result<SessionId, CallError> {
+    /// The node's own session, which lasts as long as the incarnation.
+    pub(crate) async fn own_session(&self) -> Result<SessionId, CallError> {
         let mut known = self.locks.session.lock().await;
         if let Some(session) = *known {
             return Ok(session);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lease::{Command, FileKey, OpenId, Operation, Outcome, PROMISES_SINCE, SessionId, Subject};
+use lease::{Command, FileKey, Outcome, PROMISES_SINCE, SessionId, Subject};
 use smb_files::Term;
 
 use super::Service;
@@ -38,12 +38,6 @@ impl Service {
             }
         });
         true
-    }
-
-    /// Asks about a change that is made already, in the background. False unless the service has these promises.
-    pub(crate) fn defer_question(&self, session: SessionId, open: OpenId, operation: &Operation, under: &[Subject]) -> bool {
-        let asking = self.table.defer(&Command::Operate { session, open, operation: operation.clone() }, under);
-        asking.map(|asking| tokio::spawn(asking.finish())).is_some()
     }
 
     /// Reports a deletion together with the next request.

@@ -1,0 +1,271 @@
+//! Intents make a change of names one transaction (rule level 12, docs/names.md).
+//!
+//! A server names the change before it makes it. The table breaks the caching that is in the way, and then holds the files and folders until the server
+//! settles the intent. An intent whose incarnation ends is in doubt, until another server has looked at the storage.
+
+mod record;
+
+use std::fmt;
+use std::sync::Arc;
+
+pub(crate) use record::IntentRecord;
+
+use crate::command::{Command, Entry, ForeignAccess, Operation, Request};
+use crate::custody::Folder;
+use crate::id::{FileId, FileKey, OpenId, Sequence, SessionId};
+use crate::levels::INTENTS_SINCE;
+use crate::time::LogTime;
+
+/// Anything that the log can ask of the table: a [`Command`], which takes no new variants, or a newer kind of request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Action {
+    /// A command of rule levels 1 to 11.
+    Command(Command),
+    /// A request about a change of names.
+    Intent(IntentCommand),
+}
+
+/// One entry of the log, for [`State::apply_action`](crate::State::apply_action). It is an [`Entry`] that can carry any [`Action`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ActionEntry {
+    /// When the leader stamped it.
+    pub at: LogTime,
+    /// The server's request. The cluster's own entries have none.
+    pub request: Option<Request>,
+    /// The action that it asks for.
+    pub action: Action,
+}
+
+/// A server's request about a change of names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum IntentCommand {
+    /// The server uses intents. From here on the table also holds the folder of each file that this server has to delete.
+    Accept,
+    /// The server is about to change a name. The answer is `Clear`, at once or after the request was parked. The intent then stands.
+    Intend(Arc<Intent>),
+    /// The server ends one of its intents.
+    Settle {
+        /// The sequence of the `Intend`.
+        intent: Sequence,
+        /// The result of the change.
+        settlement: Settlement,
+    },
+    /// A server has looked at the storage for an intent that is [in doubt](crate::State::doubts).
+    Resolve {
+        /// The table's number of the intent.
+        number: u64,
+        /// True if the storage has the change.
+        done: bool,
+    },
+    /// The server takes FILE_DELETE_ON_CLOSE back from an open that it will not give to its client, so that closing it deletes nothing.
+    KeepAtClose {
+        /// The session that owns the open.
+        session: SessionId,
+        /// The open.
+        open: OpenId,
+    },
+}
+
+/// A change of one name of one file or folder.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Intent {
+    /// The file or folder. For [`NameChange::Create`] it is the folder itself, since a new file has no id yet.
+    pub file: FileKey,
+    /// True for a folder. Its rename changes the paths of all files below it.
+    pub is_folder: bool,
+    /// The path that it has now.
+    pub path: Arc<str>,
+    /// The folder of the same volume in which that path ends. For [`NameChange::Create`] it is the folder itself.
+    pub folder: FileId,
+    /// The open through which an SMB client asks. An NFS client has none.
+    pub through: Option<(SessionId, OpenId)>,
+    /// The change.
+    pub change: NameChange,
+}
+
+/// The kinds of changes of names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NameChange {
+    /// The server makes any number of files in the folder, and reports each with its `Open`. The intent holds nothing. It only tells the table
+    /// which folder is in doubt if the server is lost.
+    Create,
+    /// The file gives up its name for another.
+    Rename(NewName),
+    /// The file gets one more name.
+    Link(NewName),
+    /// The file loses this name. Its opens keep the file.
+    Remove,
+}
+
+/// The name that a rename or a link gives to a file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NewName {
+    /// The path.
+    pub path: Arc<str>,
+    /// The folder of the same volume in which the path ends.
+    pub folder: FileId,
+    /// The file that has this name now, and loses it.
+    pub replaces: Option<FileId>,
+}
+
+/// The result of a change, as its server knows it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Settlement {
+    /// The storage has the change.
+    Done,
+    /// The storage is unchanged.
+    NotDone,
+    /// The storage has failed in a way that leaves it open. The intent is in doubt from here on.
+    Unknown,
+}
+
+impl Action {
+    /// The rule level that brought it. A node that does not know that level cannot read a log that has it.
+    pub fn rule_level(&self) -> u32 {
+        match self {
+            Action::Command(command) => command.rule_level(),
+            Action::Intent(_) => INTENTS_SINCE,
+        }
+    }
+}
+
+impl From<Command> for Action {
+    fn from(command: Command) -> Action {
+        Action::Command(command)
+    }
+}
+
+impl From<IntentCommand> for Action {
+    fn from(command: IntentCommand) -> Action {
+        Action::Intent(command)
+    }
+}
+
+impl ActionEntry {
+    /// An entry with these fields.
+    pub fn new(at: LogTime, request: Option<Request>, action: Action) -> ActionEntry {
+        ActionEntry { at, request, action }
+    }
+
+    /// The entry in the older type, if its action is a [`Command`].
+    ///
+    /// # Errors
+    /// The entry itself otherwise.
+    pub fn into_entry(self) -> Result<Entry, Box<ActionEntry>> {
+        match self.action {
+            Action::Command(command) => Ok(Entry { at: self.at, request: self.request, command }),
+            Action::Intent(_) => Err(Box::new(self)),
+        }
+    }
+}
+
+impl From<Entry> for ActionEntry {
+    fn from(Entry { at, request, command }: Entry) -> ActionEntry {
+        ActionEntry { at, request, action: Action::Command(command) }
+    }
+}
+
+impl NewName {
+    /// A name with these fields.
+    pub fn new(path: Arc<str>, folder: FileId, replaces: Option<FileId>) -> NewName {
+        NewName { path, folder, replaces }
+    }
+}
+
+impl Intent {
+    /// A change of a file by a client without an open.
+    pub fn new(file: FileKey, path: Arc<str>, folder: FileId, change: NameChange) -> Intent {
+        Intent { file, is_folder: false, path, folder, through: None, change }
+    }
+
+    /// The intent to make files in a folder.
+    pub fn create_in(folder: Folder, path: Arc<str>) -> Intent {
+        Intent::new(folder.key(), path, folder.id, NameChange::Create).of_folder(true)
+    }
+
+    /// Says whether it is about a folder.
+    #[must_use]
+    pub fn of_folder(self, is_folder: bool) -> Intent {
+        Intent { is_folder, ..self }
+    }
+
+    /// Makes it a change through an open of the file.
+    #[must_use]
+    pub fn through(self, session: SessionId, open: OpenId) -> Intent {
+        Intent { through: Some((session, open)), ..self }
+    }
+
+    /// The name that a rename or a link makes.
+    pub fn new_name(&self) -> Option<&NewName> {
+        if let NameChange::Rename(name) | NameChange::Link(name) = &self.change { Some(name) } else { None }
+    }
+
+    /// The file that loses its name to this one.
+    pub(crate) fn replaced(&self) -> Option<FileKey> {
+        self.new_name()?.replaces.map(|id| Folder::beside(&self.file, id).key())
+    }
+
+    /// The folders whose entries change.
+    pub(crate) fn folders(&self) -> impl Iterator<Item = FileId> + use<> {
+        let left = (!matches!(self.change, NameChange::Link(_))).then_some(self.folder);
+        left.into_iter().chain(self.new_name().map(|name| name.folder).filter(|entered| Some(*entered) != left))
+    }
+
+    /// The operation that takes the same caching from other clients.
+    pub(crate) fn operation(&self) -> Operation {
+        match &self.change {
+            NameChange::Rename(NewName { path, folder, replaces }) => {
+                Operation::Rename { name: Arc::clone(path), parent: Some(*folder), replaces: *replaces }
+            }
+            NameChange::Link(name) => Operation::Link { parent: Some(name.folder) },
+            NameChange::Remove if self.through.is_none() => Operation::Dispose { delete: true },
+            // An open has broken the handle caching of other clients when it marked the file.
+            NameChange::Remove | NameChange::Create => Operation::SetAttributes,
+        }
+    }
+
+    /// That operation for a client without an open.
+    pub(crate) fn access(&self) -> ForeignAccess {
+        ForeignAccess { file: self.file.clone(), parent: Some(self.folder), operation: self.operation() }
+    }
+
+    /// The command that breaks the same caching, and holds nothing. Below rule level 12 a server sends it before and after the change.
+    #[doc(hidden)]
+    pub fn without_hold(&self) -> Command {
+        match self.through {
+            Some((session, open)) => Command::Operate { session, open, operation: self.operation() },
+            None => Command::ForeignAccess(self.access()),
+        }
+    }
+}
+
+impl fmt::Display for Intent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.change {
+            NameChange::Create => write!(f, "create in {:?}", self.path),
+            NameChange::Rename(name) => write!(f, "rename {:?} to {:?}", self.path, name.path),
+            NameChange::Link(name) => write!(f, "link {:?} as {:?}", self.path, name.path),
+            NameChange::Remove => write!(f, "remove {:?}", self.path),
+        }
+    }
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Action::Command(command) => command.fmt(f),
+            Action::Intent(IntentCommand::Accept) => f.write_str("accept intents"),
+            Action::Intent(IntentCommand::Intend(intent)) => write!(f, "intend to {intent}"),
+            Action::Intent(IntentCommand::Settle { intent, settlement }) => write!(f, "settle {intent} as {settlement:?}"),
+            Action::Intent(IntentCommand::Resolve { number, done }) => write!(f, "resolve intent {number}, done: {done}"),
+            Action::Intent(IntentCommand::KeepAtClose { session, open }) => write!(f, "keep at the close of {open} in {session}"),
+        }
+    }
+}

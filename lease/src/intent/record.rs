@@ -1,0 +1,161 @@
+//! Intents as the log and snapshots store them. A field keeps its number and its meaning for ever.
+
+use std::sync::Arc;
+
+use prost::Message;
+
+use super::{Intent, IntentCommand, NameChange, NewName, Settlement};
+use crate::id::{FileId, FileKey, OpenId, Sequence, SessionId, VolumeId};
+
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct IntentRecord {
+    /// 1 create, 2 rename, 3 link, 4 remove.
+    #[prost(uint32, tag = "1")]
+    change: u32,
+    #[prost(uint64, tag = "2")]
+    volume: u64,
+    #[prost(bytes = "vec", tag = "3")]
+    file: Vec<u8>,
+    #[prost(string, optional, tag = "4")]
+    stream: Option<String>,
+    #[prost(string, tag = "5")]
+    path: String,
+    #[prost(bytes = "vec", tag = "6")]
+    folder: Vec<u8>,
+    #[prost(message, optional, tag = "7")]
+    through: Option<OpenRecord>,
+    #[prost(message, optional, tag = "8")]
+    new_name: Option<NewNameRecord>,
+    #[prost(bool, tag = "9")]
+    is_folder: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+struct OpenRecord {
+    #[prost(uint64, tag = "1")]
+    session: u64,
+    #[prost(uint64, tag = "2")]
+    open: u64,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+struct NewNameRecord {
+    #[prost(string, tag = "1")]
+    path: String,
+    #[prost(bytes = "vec", tag = "2")]
+    folder: Vec<u8>,
+    #[prost(bytes = "vec", optional, tag = "3")]
+    replaces: Option<Vec<u8>>,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+struct CommandRecord {
+    /// 1 accept, 2 intend, 3 settle, 4 resolve, 5 keep at close.
+    #[prost(uint32, tag = "1")]
+    kind: u32,
+    #[prost(message, optional, tag = "2")]
+    intent: Option<IntentRecord>,
+    /// The sequence that is settled, or the number that is resolved.
+    #[prost(uint64, tag = "3")]
+    of: u64,
+    /// Absent if the server does not know.
+    #[prost(bool, optional, tag = "4")]
+    done: Option<bool>,
+    #[prost(message, optional, tag = "5")]
+    open: Option<OpenRecord>,
+}
+
+fn id_from(bytes: Vec<u8>) -> Option<FileId> {
+    bytes.try_into().ok().map(FileId::from_bytes)
+}
+
+impl OpenRecord {
+    fn new((session, open): (SessionId, OpenId)) -> OpenRecord {
+        OpenRecord { session: session.get(), open: open.get() }
+    }
+
+    fn ids(self) -> (SessionId, OpenId) {
+        (SessionId::new(self.session), OpenId::new(self.open))
+    }
+}
+
+impl IntentRecord {
+    pub(crate) fn new(intent: &Intent) -> IntentRecord {
+        let Intent { file: FileKey { volume, file, stream }, is_folder, path, folder, through, change } = intent;
+        let bytes = |id: &FileId| id.to_bytes().to_vec();
+        IntentRecord {
+            change: match change {
+                NameChange::Create => 1,
+                NameChange::Rename(_) => 2,
+                NameChange::Link(_) => 3,
+                NameChange::Remove => 4,
+            },
+            volume: volume.get(),
+            file: bytes(file),
+            stream: stream.as_deref().map(str::to_owned),
+            is_folder: *is_folder,
+            path: path.to_string(),
+            folder: bytes(folder),
+            through: through.map(OpenRecord::new),
+            new_name: intent.new_name().map(|NewName { path, folder, replaces }| NewNameRecord {
+                path: path.to_string(),
+                folder: bytes(folder),
+                replaces: replaces.as_ref().map(bytes),
+            }),
+        }
+    }
+
+    /// None if no version has written this record.
+    pub(crate) fn into_intent(self) -> Option<Intent> {
+        let IntentRecord { change, volume, file, stream, path, folder, through, new_name, is_folder } = self;
+        let name = |NewNameRecord { path, folder, replaces }| {
+            let replaces = replaces.map_or(Some(None), |id| id_from(id).map(Some))?;
+            Some(NewName { path: path.into(), folder: id_from(folder)?, replaces })
+        };
+        let change = match (change, new_name) {
+            (1, None) => NameChange::Create,
+            (2, Some(new)) => NameChange::Rename(name(new)?),
+            (3, Some(new)) => NameChange::Link(name(new)?),
+            (4, None) => NameChange::Remove,
+            _ => return None,
+        };
+        let file = FileKey { volume: VolumeId::new(volume), file: id_from(file)?, stream: stream.map(Arc::from) };
+        Some(Intent { file, is_folder, path: path.into(), folder: id_from(folder)?, through: through.map(OpenRecord::ids), change })
+    }
+}
+
+impl IntentCommand {
+    /// The command as the log stores it.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        let empty = CommandRecord::default();
+        let record = match self {
+            IntentCommand::Accept => CommandRecord { kind: 1, ..empty },
+            IntentCommand::Intend(intent) => CommandRecord { kind: 2, intent: Some(IntentRecord::new(intent)), ..empty },
+            IntentCommand::Settle { intent, settlement } => {
+                let done = (*settlement != Settlement::Unknown).then_some(*settlement == Settlement::Done);
+                CommandRecord { kind: 3, of: intent.get(), done, ..empty }
+            }
+            IntentCommand::Resolve { number, done } => CommandRecord { kind: 4, of: *number, done: Some(*done), ..empty },
+            IntentCommand::KeepAtClose { session, open } => {
+                CommandRecord { kind: 5, open: Some(OpenRecord::new((*session, *open))), ..empty }
+            }
+        };
+        record.encode_to_vec()
+    }
+
+    /// None if this version does not know the command.
+    pub fn from_bytes(bytes: &[u8]) -> Option<IntentCommand> {
+        let CommandRecord { kind, intent, of, done, open } = CommandRecord::decode(bytes).ok()?;
+        Some(match kind {
+            1 => IntentCommand::Accept,
+            2 => IntentCommand::Intend(Arc::new(intent?.into_intent()?)),
+            3 => {
+                let settlement = done.map_or(Settlement::Unknown, |done| if done { Settlement::Done } else { Settlement::NotDone });
+                IntentCommand::Settle { intent: Sequence::new(of), settlement }
+            }
+            4 => IntentCommand::Resolve { number: of, done: done? },
+            5 => open.map(OpenRecord::ids).map(|(session, open)| IntentCommand::KeepAtClose { session, open })?,
+            _ => return None,
+        })
+    }
+}

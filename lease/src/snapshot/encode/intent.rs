@@ -1,0 +1,56 @@
+//! Granted intents, to and from records.
+
+use std::sync::Arc;
+
+use prost::Message;
+
+use crate::id::{Incarnation, RequestId, Sequence, ServerId};
+use crate::intent::IntentRecord;
+use crate::snapshot::wire::VERSION;
+use crate::state::{Granted, Phase};
+use crate::time::LogTime;
+
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(super) struct GrantedRecord {
+    #[prost(uint32, tag = "1")]
+    version: u32,
+    #[prost(message, optional, tag = "2")]
+    intent: Option<IntentRecord>,
+    /// Server, incarnation and sequence. Empty for a deletion that the table has ordered.
+    #[prost(uint64, repeated, tag = "3")]
+    request: Vec<u64>,
+    #[prost(uint64, optional, tag = "4")]
+    young_until: Option<u64>,
+    #[prost(uint64, optional, tag = "5")]
+    in_doubt_until: Option<u64>,
+}
+
+pub(super) fn encode(Granted { intent, request, phase }: &Granted) -> GrantedRecord {
+    let (young_until, in_doubt_until) = match phase {
+        Phase::Young(until) => (Some(until.as_millis()), None),
+        Phase::Standing => (None, None),
+        Phase::InDoubt(until) => (None, Some(until.as_millis())),
+    };
+    let request = request.iter().flat_map(|id| [id.server.get(), id.incarnation.get(), id.sequence.get()]).collect();
+    GrantedRecord { version: VERSION, intent: Some(IntentRecord::new(intent)), request, young_until, in_doubt_until }
+}
+
+pub(in crate::snapshot) fn decode(value: &[u8]) -> Option<Granted> {
+    let GrantedRecord { version, intent, request, young_until, in_doubt_until } = GrantedRecord::decode(value).ok()?;
+    let request = match request[..] {
+        [] => None,
+        [server, incarnation, sequence] => Some(RequestId {
+            server: ServerId::new(server),
+            incarnation: Incarnation::new(incarnation),
+            sequence: Sequence::new(sequence),
+        }),
+        _ => return None,
+    };
+    let phase = match (young_until, in_doubt_until) {
+        (Some(until), None) => Phase::Young(LogTime::from_millis(until)),
+        (None, None) => Phase::Standing,
+        (None, Some(until)) => Phase::InDoubt(LogTime::from_millis(until)),
+        (Some(_), Some(_)) => return None,
+    };
+    (version == VERSION).then_some(Granted { intent: Arc::new(intent?.into_intent()?), request, phase })
+}

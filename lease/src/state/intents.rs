@@ -1,0 +1,285 @@
+//! The intents that the table keeps, and the files and folders that they hold.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use smallvec::SmallVec;
+
+use crate::command::Open;
+use crate::custody::Folder;
+use crate::id::{FileId, FileKey, RequestId, ServerId};
+use crate::intent::{Intent, NameChange};
+use crate::promise::Subject;
+use crate::snapshot::RecordOf;
+use crate::state::{Deadline, Index, Parked, State, Waiting};
+use crate::time::LogTime;
+
+/// New files that a node remembers as reported. The cluster makes fewer in the seconds for which a file counts as new.
+const REPORTED_MAX: usize = 1 << 15;
+
+/// An intent that the table has granted. Its number is its place among the breaks of the whole table.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Granted {
+    pub(crate) intent: Arc<Intent>,
+    /// The request. None for a deletion that the table has ordered, which ends with `Deleted`.
+    pub(crate) request: Option<RequestId>,
+    pub(crate) phase: Phase,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Phase {
+    /// It stands. Until this time, an open that asks for a lease on one of its folders waits for it.
+    Young(LogTime),
+    /// It stands. Such an open gets no lease, since the storage may hang for long.
+    Standing,
+    /// It holds nothing, and no server knows whether the storage has the change. The table forgets it at this time.
+    InDoubt(LogTime),
+}
+
+/// The part that a file or folder has in an intent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Role {
+    /// The intent is about this file, in any phase.
+    About,
+    /// Opens of this file, and of the entries of this folder, wait.
+    Held,
+    /// The entries of this folder change, so it gets no lease.
+    Changing,
+    /// The intent's server makes files in this folder.
+    Creating,
+    /// No other server gets the promise with this key.
+    Unpromised,
+    /// A rename on the volume with this key changes the paths of all files below it.
+    MovingPaths,
+}
+
+/// The figures by which a node's SMB server follows the intents without reading the table.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct IntentCounts {
+    /// The rule level.
+    pub rule_level: u32,
+    /// Intents that have ended with a change of names, or may have.
+    pub name_changes: u64,
+    /// Intents that are in doubt now.
+    pub in_doubt: usize,
+}
+
+/// The files that their makers have lately reported. It is no part of the replicated state, and a restart empties it.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Reported {
+    order: VecDeque<u64>,
+    files: BTreeSet<u64>,
+}
+
+fn hash_of(file: &FileKey, id: FileId) -> u64 {
+    Folder::beside(file, id).key().behind()
+}
+
+fn hash_of_volume(file: &FileKey) -> u64 {
+    hash_of(file, FileId::default())
+}
+
+/// True if a path lies below the folder with another.
+pub(crate) fn lies_below(path: &str, folder: &str) -> bool {
+    path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('\\'))
+}
+
+impl Granted {
+    pub(crate) fn stands(&self) -> bool {
+        !matches!(self.phase, Phase::InDoubt(_))
+    }
+
+    fn deadline(&self) -> Option<LogTime> {
+        if let Phase::Young(until) | Phase::InDoubt(until) = self.phase { Some(until) } else { None }
+    }
+
+    fn roles(&self) -> SmallVec<[(u64, Role); 12]> {
+        let Intent { file, change, .. } = &*self.intent;
+        let mut roles = SmallVec::from_slice(&[(file.behind(), Role::About)]);
+        if !self.stands() {
+            return roles;
+        }
+        if *change == NameChange::Create {
+            roles.push((file.behind(), Role::Creating));
+            return roles;
+        }
+        roles.extend(self.intent.folders().map(|id| (hash_of(file, id), Role::Changing)));
+        if self.request.is_some() {
+            let files = [Some(file.clone()), self.intent.replaced()].into_iter().flatten();
+            roles.extend(files.flat_map(|file| [Role::Held, Role::Unpromised].map(|role| (file.behind(), role))));
+            let names = self.intent.folders().chain([file.file]).map(|id| Subject::names(Folder::beside(file, id)));
+            roles.extend(names.map(|subject| (subject.file_key().behind(), Role::Unpromised)));
+            let moves_paths = self.intent.is_folder && matches!(change, NameChange::Rename(_));
+            roles.extend(moves_paths.then(|| (hash_of_volume(file), Role::MovingPaths)));
+        }
+        roles
+    }
+
+    /// True if the intent changes the path by which this open has found its file.
+    fn moves(&self, open: &Open) -> bool {
+        let Intent { file, path, change, .. } = &*self.intent;
+        let held = [Some(file.file), self.intent.new_name().and_then(|name| name.replaces)];
+        let is_held = |id: Option<FileId>| id.is_some() && held.contains(&id);
+        let is_below = matches!(change, NameChange::Rename(_)) && lies_below(&open.name, path);
+        self.request.is_some() && (is_held(Some(open.file.file)) || is_held(open.parent) || is_below)
+    }
+}
+
+impl Index {
+    pub(crate) fn add_intent(&mut self, number: u64, granted: &Granted) {
+        self.intents.extend(granted.roles().into_iter().map(|(hash, role)| (hash, role, number)));
+        self.deadlines.extend(granted.deadline().map(|at| (at, Deadline::Intent(number))));
+        if let Some(request) = granted.request {
+            self.intents_asked.insert(request, number);
+            *self.intents_per_server.entry(request.server).or_default() += 1;
+        }
+        self.doubts.extend((!granted.stands()).then_some(number));
+    }
+
+    fn remove_intent(&mut self, number: u64, granted: &Granted) {
+        for (hash, role) in granted.roles() {
+            self.intents.remove(&(hash, role, number));
+        }
+        if let Some(at) = granted.deadline() {
+            self.deadlines.remove(&(at, Deadline::Intent(number)));
+        }
+        if let Some(request) = granted.request {
+            self.intents_asked.remove(&request);
+            self.intents_per_server.entry(request.server).and_modify(|count| *count -= 1);
+            if self.intents_per_server.get(&request.server) == Some(&0) {
+                self.intents_per_server.remove(&request.server);
+            }
+        }
+        self.doubts.remove(&number);
+    }
+}
+
+impl State {
+    /// The intents that stand, each with its server's request.
+    pub fn intents(&self) -> impl Iterator<Item = (RequestId, &Arc<Intent>)> {
+        self.intents.values().filter(|granted| granted.stands()).filter_map(|granted| Some((granted.request?, &granted.intent)))
+    }
+
+    /// The intents that are in doubt, oldest first, each with its number for [`Resolve`](crate::IntentCommand::Resolve).
+    pub fn doubts(&self) -> impl Iterator<Item = (u64, &Arc<Intent>)> {
+        self.index.doubts.iter().filter_map(|number| Some((*number, &self.intents.get(number)?.intent)))
+    }
+
+    /// See [`IntentCounts`].
+    pub fn intent_counts(&self) -> IntentCounts {
+        IntentCounts { rule_level: self.rule_level(), name_changes: self.meta.name_changes, in_doubt: self.index.doubts.len() }
+    }
+
+    /// The paths at which the storage may have an open file: the one that the table knows, and those of renames that are not settled.
+    pub fn paths_of(&self, file: &FileKey) -> Vec<Arc<str>> {
+        let Some(known) = self.name_of(file) else { return Vec::new() };
+        // No file has a colon in its name.
+        let stream = file.stream.as_ref().and(known.find(':')).map_or("", |at| &known[at..]);
+        let about = self.intents_with(hash_of(file, file.file), Role::About);
+        let renamed = about.filter(|(_, granted)| matches!(granted.intent.change, NameChange::Rename(_)));
+        let paths = renamed.filter_map(|(_, granted)| Some(format!("{}{stream}", granted.intent.new_name()?.path).into()));
+        std::iter::once(Arc::clone(known)).chain(paths).collect()
+    }
+
+    /// True if the table has heard of a new file from its maker. The answer may be no for a file that was made before this node's start.
+    #[doc(hidden)]
+    pub fn has_heard_of(&self, file: &FileKey) -> bool {
+        self.reported.files.contains(&hash_of(file, file.file)) || self.file(file).is_some()
+    }
+
+    /// True while a server makes files in this folder.
+    #[doc(hidden)]
+    pub fn is_created_in(&self, folder: Folder) -> bool {
+        self.has_role(&folder.key(), Role::Creating)
+    }
+
+    /// Notes that the maker of a file has reported it.
+    pub(crate) fn note_reported(&mut self, file: &FileKey, folder: Option<FileId>) {
+        let hash = hash_of(file, file.file);
+        if folder.is_some_and(|id| self.is_created_in(Folder::beside(file, id))) && self.reported.files.insert(hash) {
+            self.reported.order.push_back(hash);
+            if self.reported.order.len() > REPORTED_MAX {
+                self.reported.order.pop_front().inspect(|oldest| _ = self.reported.files.remove(oldest));
+            }
+        }
+    }
+
+    pub(crate) fn intent(&self, number: u64) -> Option<&Granted> {
+        self.intents.get(&number)
+    }
+
+    pub(crate) fn intent_records(&self) -> impl Iterator<Item = (u64, &Granted)> {
+        self.intents.iter().map(|(number, granted)| (*number, granted))
+    }
+
+    fn intents_with(&self, hash: u64, role: Role) -> impl Iterator<Item = (u64, &Granted)> {
+        let numbers = self.index.intents.range((hash, role, 0)..=(hash, role, u64::MAX));
+        numbers.filter_map(|(.., number)| Some((*number, self.intents.get(number)?)))
+    }
+
+    /// The intents about a file, in any phase.
+    pub(crate) fn intents_about<'a>(&'a self, file: &'a FileKey) -> impl Iterator<Item = (u64, &'a Granted)> {
+        self.intents_with(file.behind(), Role::About).filter(move |(_, granted)| granted.intent.file == *file)
+    }
+
+    /// True if a file or folder, whichever of its streams the key names, has this part in an intent.
+    pub(crate) fn has_role(&self, file: &FileKey, role: Role) -> bool {
+        !self.intents.is_empty() && self.intents_with(hash_of(file, file.file), role).next().is_some()
+    }
+
+    /// True if another server changes the subject of a promise right now.
+    pub(crate) fn is_intended_by_other(&self, subject: Subject, asking: ServerId) -> bool {
+        let mut intents = self.intents_with(subject.file_key().behind(), Role::Unpromised);
+        intents.any(|(_, granted)| granted.request.is_some_and(|request| request.server != asking))
+    }
+
+    /// The number of an intent that an open has to wait for. Only at its first attempt does it wait in order to get a lease on a folder,
+    /// so that a busy folder cannot starve it.
+    pub(crate) fn intent_before_open(&self, open: &Open, parked: bool) -> Option<u64> {
+        if self.intents.is_empty() {
+            return None;
+        }
+        let file = &open.file;
+        let held = [Some(file.file), open.parent].into_iter().flatten().map(|id| (hash_of(file, id), Role::Held));
+        let mut near =
+            held.chain([(hash_of_volume(file), Role::MovingPaths)]).flat_map(|(hash, role)| self.intents_with(hash, role));
+        let leases_folder = !parked && open.directory && open.lease_context().is_some();
+        let is_young = |(_, granted): &(u64, &Granted)| leases_folder && matches!(granted.phase, Phase::Young(_));
+        let found = near.find(|(_, granted)| granted.moves(open));
+        found.or_else(|| self.intents_with(file.behind(), Role::Changing).filter(is_young).last()).map(|(number, _)| number)
+    }
+
+    /// The number of an intent that holds a file or a folder of this one.
+    pub(crate) fn intent_before(&self, intent: &Intent) -> Option<u64> {
+        let replaced = intent.new_name().and_then(|name| name.replaces);
+        let mut ids = [intent.file.file, intent.folder].into_iter().chain(replaced).chain(intent.folders());
+        ids.find_map(|id| self.intents_with(hash_of(&intent.file, id), Role::Held).next()).map(|(number, _)| number)
+    }
+
+    /// True while the intent stands that a request is parked for.
+    pub(crate) fn awaits_intent(&self, number: u64, parked: &Parked) -> bool {
+        self.intent(number).is_some_and(|granted| match (granted.phase, &parked.waiting) {
+            (Phase::InDoubt(_), _) => false,
+            (Phase::Standing, Waiting::Open(open)) => granted.moves(open),
+            (Phase::Young(_) | Phase::Standing, _) => true,
+        })
+    }
+
+    /// Keeps, changes or forgets an intent. Returns the one before.
+    pub(crate) fn set_intent(&mut self, number: u64, granted: Option<Granted>) -> Option<Granted> {
+        let intents = Arc::make_mut(&mut self.intents);
+        let before = intents.remove(&number);
+        if let Some(before) = &before {
+            self.digest.subtract(&RecordOf::Intent(number, before));
+            self.index.remove_intent(number, before);
+        }
+        if let Some(granted) = granted {
+            self.digest.add(&RecordOf::Intent(number, &granted));
+            self.index.add_intent(number, &granted);
+            intents.insert(number, granted);
+        }
+        self.touched.note_meta();
+        before
+    }
+}

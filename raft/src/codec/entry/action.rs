@@ -1,0 +1,47 @@
+//! An entry with any action. One with a [`lease::Command`] has the bytes of an [`EntryRecord`].
+
+use lease::{Action, ActionEntry, Entry, IntentCommand, LogTime, Request};
+
+use super::command::CommandRecord;
+use super::record::{EntryRecord, RequestRecord};
+use crate::codec::CodecError;
+
+/// [`EntryRecord`] is public and takes no new fields. An older version reads an entry with an intent as one without a command, and stops.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(super) struct ActionRecord {
+    #[prost(uint64, tag = "1")]
+    at: u64,
+    #[prost(message, optional, tag = "2")]
+    request: Option<RequestRecord>,
+    #[prost(
+        oneof = "CommandRecord",
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 51, 52, 53, 54, 55"
+    )]
+    command: Option<CommandRecord>,
+    /// See [`IntentCommand::to_bytes`] (rule level 12).
+    #[prost(bytes = "vec", optional, tag = "56")]
+    intent: Option<Vec<u8>>,
+}
+
+impl TryFrom<&ActionEntry> for ActionRecord {
+    type Error = CodecError;
+
+    fn try_from(entry: &ActionEntry) -> Result<ActionRecord, CodecError> {
+        let (command, intent) = match &entry.action {
+            Action::Command(command) => (Some(command.into()), None),
+            Action::Intent(command) => (None, Some(command.to_bytes())),
+            _ => return Err(CodecError::Missing("command")),
+        };
+        Ok(ActionRecord { at: entry.at.as_millis(), request: entry.request.as_ref().map(RequestRecord::from), command, intent })
+    }
+}
+
+impl TryFrom<ActionRecord> for ActionEntry {
+    type Error = CodecError;
+
+    fn try_from(ActionRecord { at, request, command, intent }: ActionRecord) -> Result<ActionEntry, CodecError> {
+        let Some(bytes) = intent else { return Entry::try_from(EntryRecord { at, request, command }).map(ActionEntry::from) };
+        let intent = IntentCommand::from_bytes(&bytes).filter(|_| command.is_none()).ok_or(CodecError::Missing("command"))?;
+        Ok(ActionEntry::new(LogTime::from_millis(at), request.map(Request::from), intent.into()))
+    }
+}

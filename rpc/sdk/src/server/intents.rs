@@ -1,0 +1,81 @@
+//! Intents, which make a change of names one transaction. The cluster has to follow rule level 12.
+
+use std::sync::Arc;
+
+use lease::{Intent, IntentCommand, Sequence, Settlement};
+use tokio::sync::mpsc::error::TrySendError;
+
+use super::Server;
+use crate::CallError;
+use crate::convert::intent_command_to;
+use crate::parkable::{self, PendingCall, PendingRequest};
+use crate::pending::Asker;
+use crate::session::Order;
+
+/// An intent that the table has granted. It holds its files until the server settles it. Dropping it settles it as not done.
+#[derive(Debug)]
+pub struct StandingIntent {
+    server: Server,
+    sequence: Sequence,
+    settlement: Settlement,
+    runtime: tokio::runtime::Handle,
+}
+
+impl Server {
+    /// Begins to ask for an intent. Once [`PendingRequest::finish`] has succeeded, the caller has to pass the request's sequence to
+    /// [`standing_intent`](Server::standing_intent). Dropping the request takes the intent back.
+    ///
+    /// # Errors
+    /// [`CallError::Invalid`]: this version of the SDK does not know the kind of change.
+    pub fn begin_intent(&self, intent: Arc<Intent>) -> Result<PendingRequest<()>, CallError> {
+        Ok(self.begin(wire(&IntentCommand::Intend(intent))?, parkable::clear))
+    }
+
+    /// The intent that the table has granted to the request with this sequence. Called within the runtime.
+    pub fn standing_intent(&self, sequence: Sequence) -> StandingIntent {
+        StandingIntent {
+            server: self.clone(),
+            sequence,
+            settlement: Settlement::NotDone,
+            runtime: tokio::runtime::Handle::current(),
+        }
+    }
+
+    /// Begins any other request about changes of names.
+    ///
+    /// # Errors
+    /// [`CallError::Invalid`]: this version of the SDK does not know the command.
+    pub fn begin_intent_command(&self, command: &IntentCommand) -> Result<PendingCall, CallError> {
+        Ok(self.begin(wire(command)?, |index, outcome| Ok((index, outcome.clone()))))
+    }
+}
+
+impl StandingIntent {
+    /// Ends the intent. It does not block, and any thread may call it. The request shares a log entry with the server's next one, and leaves
+    /// within 5 ms. The SDK repeats it until the table has it.
+    pub fn settle(mut self, settlement: Settlement) {
+        self.settlement = settlement;
+    }
+}
+
+impl Drop for StandingIntent {
+    fn drop(&mut self) {
+        let Ok(command) = wire(&IntentCommand::Settle { intent: self.sequence, settlement: self.settlement }) else { return };
+        let inner = Arc::clone(&self.server.inner);
+        let order = |sequence| Order::AskLater { sequence, command: command.into(), asker: Asker::Nobody };
+        match self.server.inner.orders.try_reserve() {
+            Ok(permit) => inner.sequences.with_next(|sequence| permit.send(order(sequence))),
+            // The incarnation has ended, and the intent is in doubt.
+            Err(TrySendError::Closed(())) => {}
+            Err(TrySendError::Full(())) => drop(self.runtime.spawn(async move {
+                if let Ok(permit) = inner.orders.reserve().await {
+                    inner.sequences.with_next(|sequence| permit.send(order(sequence)));
+                }
+            })),
+        }
+    }
+}
+
+fn wire(command: &IntentCommand) -> Result<crate::proto::v1::intent_request::Command, CallError> {
+    intent_command_to(command).ok_or_else(|| CallError::Invalid("command: this version of the SDK does not know it".to_owned()))
+}

@@ -1,0 +1,183 @@
+//! Renames, links and removals of both protocols. Each is one transaction (docs/names.md).
+//!
+//! The caller finds the entries and checks the client's rights. The service then has the table hold them, and changes the storage if the names still
+//! lead to them. If they do not, the caller starts again from the names.
+
+mod hold;
+mod unheld;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use lease::{FileKey, Folder, Intent, NameChange, NewName, OpenId, Rejection};
+use smb_files::{self as files, ChangedFolders, Handle, Kind, Link, Named, Permit, Relocation, Special};
+
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::notify::Event;
+use crate::security;
+use crate::share::Share;
+
+/// How long a request starts again while other clients keep changing its names.
+const CONTENDED_FOR: Duration = Duration::from_secs(20);
+/// The pause while another node deletes a file that is in the way.
+const DELETION_POLL: Duration = Duration::from_millis(10);
+/// So often the same entries have to fail before the error stands. A name can go to another file and come back.
+const SAME_TRIES_MAX: u32 = 3;
+
+/// A file, folder or special file.
+#[derive(Debug, Clone)]
+pub(crate) enum Entry {
+    File(Arc<Handle>),
+    Special(Arc<Special>),
+}
+
+/// The client that changes a name.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum By {
+    /// An SMB client, through this open in the table.
+    Open(OpenId),
+    /// An SMB client, whose open is of another file.
+    Smb,
+    /// An NFS client. It expects every change of names on the disk before the answer (RFC 8881, 18.26.4).
+    Nfs,
+}
+
+impl Entry {
+    pub(crate) fn named(&self) -> Named<'_> {
+        match self {
+            Entry::File(handle) => Named::File(handle),
+            Entry::Special(special) => Named::Special(special),
+        }
+    }
+}
+
+/// Decides whether a request starts again from its names. `P` is what the request has found for them.
+#[derive(Debug)]
+pub(crate) struct Retry<P> {
+    begun: Instant,
+    last: Option<(P, u32)>,
+}
+
+impl<P: PartialEq> Retry<P> {
+    pub(crate) fn new() -> Retry<P> {
+        Retry { begun: Instant::now(), last: None }
+    }
+
+    /// The result of the request, or none if it has to start again.
+    pub(crate) async fn finish<T>(&mut self, found: P, result: Result<T>) -> Option<Result<T>> {
+        match result {
+            Err(Error::File(files::Error::NotFound | files::Error::PathNotFound | files::Error::Exists)) => {
+                let tries = 1 + self.last.take().filter(|(last, _)| *last == found).map_or(0, |(_, tries)| tries);
+                self.last = Some((found, tries));
+                if tries >= SAME_TRIES_MAX {
+                    return Some(result);
+                }
+            }
+            Err(Error::Rejected(Rejection::BeingDeleted)) => tokio::time::sleep(DELETION_POLL).await,
+            result => return Some(result),
+        }
+        (self.begun.elapsed() > CONTENDED_FOR).then_some(Err(Error::Unavailable))
+    }
+}
+
+impl Share {
+    /// Moves an entry to another name.
+    pub(crate) async fn rename_entry(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        by: By,
+        entry: Entry,
+        planned: Relocation,
+    ) -> Result<()> {
+        let kind = entry.named().kind();
+        if kind == Kind::Directory {
+            caller.service.tell_looks_in(self.volume.id()).await;
+        }
+        let change = NameChange::Rename(self.prepare_name(caller, by, &planned).await);
+        let intent = self.intent(&entry, &planned.from, change);
+        let rename = move |share: &Share, permit: Permit<'_>| {
+            let changed = relocate(&entry, &planned, |entry| share.volume.rename_exactly(entry, &planned, permit))?;
+            let Relocation { from, to, .. } = planned;
+            if kind == Kind::Directory {
+                share.changes.moved(from.path.clone(), to.path.clone());
+            }
+            if let Some(replaced) = planned.replaces.filter(|_| kind == Kind::Directory) {
+                share.changes.tell_deletion(replaced);
+            }
+            share.changes.tell(&Event::renamed(kind, from.path, to.path));
+            Ok(changed)
+        };
+        self.change_names(caller, by, intent, Box::new(rename)).await
+    }
+
+    /// Gives an entry one more name.
+    pub(crate) async fn link_entry(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        by: By,
+        entry: Entry,
+        planned: Relocation,
+    ) -> Result<()> {
+        let change = NameChange::Link(self.prepare_name(caller, by, &planned).await);
+        let intent = self.intent(&entry, &planned.from, change);
+        let link = move |share: &Share, permit: Permit<'_>| {
+            let changed = relocate(&entry, &planned, |entry| share.volume.link_exactly(entry, &planned, permit))?;
+            share.changes.tell(&[Event::linked(planned.to.path)]);
+            Ok(changed)
+        };
+        self.change_names(caller, by, intent, Box::new(link)).await
+    }
+
+    /// Removes the name by which an entry was found. Clients that have the file open keep it.
+    pub(crate) async fn remove_entry(self: &Arc<Self>, caller: &mut Caller<'_>, by: By, entry: Entry, link: Link) -> Result<()> {
+        let intent = self.intent(&entry, &link, NameChange::Remove);
+        let remove = move |share: &Share, permit: Permit<'_>| {
+            let (named, changed) = (entry.named(), share.volume.remove_exactly(entry.named(), &link, permit)?);
+            share.changes.tell(&[Event::unlinked(link.path, named.kind())]);
+            match (&entry, by) {
+                _ if named.kind() == Kind::Directory => share.changes.tell_deletion(named.id()),
+                (Entry::File(handle), By::Open(_)) => handle.note_names_changed(),
+                _ => {}
+            }
+            Ok(changed)
+        };
+        self.change_names(caller, by, intent, Box::new(remove)).await
+    }
+
+    fn intent(&self, entry: &Entry, link: &Link, change: NameChange) -> Intent {
+        let named = entry.named();
+        let file = FileKey { volume: self.volume.id(), file: named.id(), stream: None };
+        let path = if let Entry::File(handle) = entry { handle.table_path() } else { link.path.to_string().into() };
+        Intent::new(file, path, link.folder, change).of_folder(named.kind() == Kind::Directory)
+    }
+
+    /// Has the table know the opens of the file that gives way, and borrows the folder for an early answer.
+    async fn prepare_name(&self, caller: &Caller<'_>, by: By, Relocation { to, replaces, .. }: &Relocation) -> NewName {
+        let folder = Folder { volume: self.volume.id(), id: to.folder };
+        if let Some(file) = *replaces {
+            caller.service.tell_looks_at(&FileKey { file, ..folder.key() }).await;
+        }
+        if let By::Open(open) = by {
+            caller.service.prepare_rename(open, folder, *replaces).await;
+        }
+        NewName::new(to.path.to_string().into(), to.folder, *replaces)
+    }
+}
+
+/// Renames or links an entry. A file takes its inherited ACL along into another folder, and gets the archive attribute (MS-FSA 2.1.5.15.12).
+fn relocate(
+    entry: &Entry,
+    planned: &Relocation,
+    change: impl FnOnce(Named<'_>) -> files::Result<ChangedFolders>,
+) -> files::Result<ChangedFolders> {
+    let Entry::File(handle) = entry else { return change(entry.named()) };
+    if planned.from.folder != planned.to.folder {
+        security::take_along(handle)?;
+    }
+    let changed = change(entry.named())?;
+    if handle.kind() == Kind::File {
+        handle.note_names_changed();
+    }
+    Ok(changed)
+}

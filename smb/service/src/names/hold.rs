@@ -1,0 +1,108 @@
+//! Changes the storage while the table, or the custody of a folder, holds the files.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use lease::{Intent, OpenId, Settlement};
+use smb_files::{self as files, ChangedFolders, Permit};
+use tenure_sdk::StandingIntent;
+
+use super::{By, unheld};
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::service::{EARLY_ANSWER_HOLDS, Service};
+use crate::share::{Cost, Share};
+
+/// Changes the storage and tells the watchers. It runs on a thread of the share.
+pub(super) type Change = Box<dyn FnOnce(&Share, Permit<'_>) -> files::Result<ChangedFolders> + Send>;
+
+/// The reason for which no other client gets at the files of a change.
+pub(super) enum Hold {
+    Intent(StandingIntent),
+    Early(EarlyChange),
+    /// Below rule level 12 the table holds nothing.
+    None,
+}
+
+/// A change that the server has answered itself, in folders of which it has custody. It is not done unless the server says so.
+pub(super) struct EarlyChange {
+    service: Arc<Service>,
+    open: OpenId,
+    until: Instant,
+    done: bool,
+}
+
+impl Drop for EarlyChange {
+    fn drop(&mut self) {
+        self.service.table.with_custodian(|custodian, _| custodian.end_change(self.open, self.done));
+    }
+}
+
+impl Hold {
+    fn holds(&self) -> bool {
+        !matches!(self, Hold::Early(early) if early.until <= Instant::now())
+    }
+
+    fn end(self, changed: &files::Result<ChangedFolders>) {
+        let settlement = match changed {
+            Ok(_) => Settlement::Done,
+            // A network file system may have made the change, or a part of it, before it failed.
+            Err(files::Error::Io(_) | files::Error::Busy | files::Error::DiskFull | files::Error::Exhausted) => Settlement::Unknown,
+            Err(_) => Settlement::NotDone,
+        };
+        match self {
+            Hold::Intent(intent) => intent.settle(settlement),
+            Hold::Early(mut early) => early.done = settlement == Settlement::Done,
+            Hold::None => {}
+        }
+    }
+}
+
+impl Share {
+    /// Waits until the files of an intent are held, and makes the change.
+    pub(super) async fn change_names(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        by: By,
+        intent: Intent,
+        change: Change,
+    ) -> Result<()> {
+        let intent = if let By::Open(open) = by { intent.through(caller.session, open) } else { intent };
+        let syncs = matches!(by, By::Nfs) || self.config().continuously_available;
+        let (service, until) = (Arc::clone(&caller.service), Instant::now() + EARLY_ANSWER_HOLDS);
+        let hold = if let By::Open(open) = by
+            && service.table.with_custodian(|custodian, now| custodian.begin_change(&intent, now)) == Some(true)
+        {
+            Hold::Early(EarlyChange { service, open, until, done: false })
+        } else if service.has_intents() {
+            let pending = service.table.begin_intent(Arc::new(intent))?;
+            let sequence = pending.request().sequence;
+            caller.answer_to(pending).await?;
+            Hold::Intent(service.table.standing_intent(sequence))
+        } else {
+            return Box::pin(unheld::change_names(caller, self, &intent, (change, syncs))).await;
+        };
+        self.change_under(caller, hold, (change, syncs)).await
+    }
+
+    /// The thread owns the hold and ends it, so the change is settled even if its client has gone.
+    pub(super) async fn change_under(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        hold: Hold,
+        (change, syncs): (Change, bool),
+    ) -> Result<()> {
+        let (service, share, underway) = (Arc::clone(&caller.service), Arc::clone(self), caller.service.changes.token());
+        let work = move || {
+            let permit = || service.allows() && hold.holds();
+            let changed = if permit() { change(&share, &permit) } else { Err(files::Error::Unavailable) };
+            hold.end(&changed);
+            drop(underway);
+            changed.and_then(|folders| if syncs { folders.sync() } else { Ok(()) })
+        };
+        match caller.run(self, Cost::Long, work).await {
+            Err(files::Error::Unavailable) => Err(Error::Unavailable),
+            changed => Ok(changed?),
+        }
+    }
+}

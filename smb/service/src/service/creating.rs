@@ -1,0 +1,147 @@
+//! Tells the table in which folders this node makes files.
+//!
+//! A new file has no id before it is there, so the table hears of it afterwards. If the node is lost in between, the table has to know which folder's
+//! leases to break. One intent covers all files that the node makes in a folder, and stands for a moment after the last.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use lease::{FileId, FileKey, Folder, Intent, VolumeId};
+use parking_lot::Mutex;
+use smb_files::SmbPath;
+use tokio::sync::watch;
+use tokio_util::task::task_tracker::TaskTrackerToken;
+
+use super::Service;
+use crate::error::{Error, Result};
+use crate::share::Share;
+
+/// How long an intent stands after its last use. If the node is lost meanwhile, the folder's leases break.
+const KEPT_FOR: Duration = Duration::from_secs(1);
+/// How long an open of a new file waits for its maker to open it first, and how often it looks.
+const MAKER_AWAITED: (Duration, Duration) = (Duration::from_millis(500), Duration::from_millis(2));
+
+/// The folders in which this incarnation makes files.
+#[derive(Debug, Default)]
+pub(super) struct Creating(Mutex<BTreeMap<Folder, Arc<Announced>>>);
+
+#[derive(Debug)]
+struct Announced {
+    /// The table's answer, once it is there.
+    answer: watch::Receiver<Option<Result<()>>>,
+    used: Mutex<Instant>,
+}
+
+/// One request that may make a file. It lives until the table has heard of that file.
+#[derive(Debug)]
+pub(crate) struct Maker {
+    service: Arc<Service>,
+    /// None on a share with early answers, which grants no leases on folders.
+    volume: Option<VolumeId>,
+    folder: Mutex<Option<Use>>,
+}
+
+#[derive(Debug)]
+struct Use {
+    folder: FileId,
+    intent: Option<Arc<Announced>>,
+    /// The last call of [`Maker::announce`] has said no.
+    is_awaited: bool,
+    _underway: TaskTrackerToken,
+}
+
+impl Drop for Use {
+    fn drop(&mut self) {
+        self.intent.iter().for_each(|intent| *intent.used.lock() = Instant::now());
+    }
+}
+
+impl Maker {
+    pub(crate) fn new(service: &Arc<Service>, share: &Share) -> Arc<Maker> {
+        let volume = (!share.config().early_answers).then(|| share.volume.id());
+        Arc::new(Maker { service: Arc::clone(service), volume, folder: Mutex::default() })
+    }
+
+    /// True if the request may make the file with this path in this folder. If not, it has to [`wait`](Maker::wait). It does not block.
+    pub(crate) fn announce(&self, folder: FileId, path: &SmbPath) -> bool {
+        let mut known = self.folder.lock();
+        known.take_if(|known| known.folder != folder);
+        let known = known.get_or_insert_with(|| {
+            let volume = self.volume.filter(|_| self.service.has_intents());
+            let intent = volume.map(|volume| self.service.announced(Folder { volume, id: folder }, path));
+            Use { folder, intent, is_awaited: false, _underway: self.service.changes.token() }
+        });
+        known.is_awaited = known.intent.as_ref().is_some_and(|intent| *intent.answer.borrow() != Some(Ok(())));
+        !known.is_awaited && self.service.allows()
+    }
+
+    /// Waits for the table after [`announce`](Maker::announce) has said no. False if the request has not failed for that reason.
+    pub(crate) async fn wait(&self) -> Result<bool> {
+        let awaited =
+            self.folder.lock().as_mut().and_then(|known| known.intent.clone().filter(|_| std::mem::take(&mut known.is_awaited)));
+        let Some(mut answer) = awaited.map(|intent| intent.answer.clone()) else { return Ok(false) };
+        let answer = answer.wait_for(Option::is_some).await.ok().and_then(|answer| *answer);
+        answer.unwrap_or(Err(Error::Unavailable)).map(|()| true)
+    }
+}
+
+impl Service {
+    /// The intent to make files in a folder. The service asks for it if it has none.
+    fn announced(self: &Arc<Self>, folder: Folder, path: &SmbPath) -> Arc<Announced> {
+        let mut folders = self.creating.0.lock();
+        let announced = folders.entry(folder).or_insert_with(|| {
+            let (tell, answer) = watch::channel(None);
+            let intent = Intent::create_in(folder, path.parent().unwrap_or_default().to_string().into());
+            // It is sent from this thread, so that it goes ahead of the request for the folder's lock.
+            let pending = self.table.begin_intent(Arc::new(intent));
+            let service = Arc::clone(self);
+            self.runtime.spawn(async move {
+                let asked = async {
+                    let sequence = pending.as_ref().map_err(Clone::clone)?.request().sequence;
+                    pending?.finish().await.map(|()| service.table.standing_intent(sequence))
+                };
+                let standing = asked.await.map_err(Error::from);
+                if standing.is_err() {
+                    service.creating.0.lock().remove(&folder);
+                }
+                tell.send_replace(Some(standing.as_ref().map(drop).map_err(|error| *error)));
+                while standing.is_ok() && !service.end_if_idle(folder) {
+                    tokio::time::sleep(KEPT_FOR / 4).await;
+                }
+            });
+            Arc::new(Announced { answer, used: Mutex::new(Instant::now()) })
+        });
+        Arc::clone(announced)
+    }
+
+    fn end_if_idle(&self, folder: Folder) -> bool {
+        let mut folders = self.creating.0.lock();
+        let is_idle = |known: &Arc<Announced>| Arc::strong_count(known) == 1 && known.used.lock().elapsed() >= KEPT_FOR;
+        let is_over = folders.get(&folder).is_none_or(is_idle) || !self.allows();
+        if is_over {
+            folders.remove(&folder);
+        }
+        is_over
+    }
+
+    /// Lets the client that has just made a file open it first. Otherwise that client could be refused a file that it has made.
+    ///
+    /// The table cannot tell such a file from one that a program on the host has made, so the wait has a limit.
+    pub(crate) async fn await_maker(&self, file: &FileKey, folder: FileId) {
+        let Some(near) = self.near.as_ref().filter(|_| self.has_intents()) else { return };
+        let (known, (patience, pause), begun) = (file.clone(), MAKER_AWAITED, Instant::now());
+        if near.read(move |state| state.has_heard_of(&known)).await.is_some_and(|(_, has_heard)| has_heard) {
+            return;
+        }
+        while begun.elapsed() < patience {
+            let file = file.clone();
+            let is_unreported =
+                move |state: &lease::State| state.is_created_in(Folder::beside(&file, folder)) && !state.has_heard_of(&file);
+            if near.read_newest(is_unreported).await != Some(true) {
+                return;
+            }
+            tokio::time::sleep(pause).await;
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! Follows the table's intents: whether the cluster has them, whether names have changed, and which intents a lost node has left in doubt.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use lease::{FileKey, INTENTS_SINCE, Intent, IntentCommand, IntentCounts, NameChange, OpenId, SessionId, VolumeId};
+use smb_files::Error::{AccessDenied, InvalidName, NotDirectory, NotFound, PathNotFound};
+use smb_files::{self as files, Handle, SmbPath, Volume};
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+
+use super::Service;
+use crate::error::Result;
+use crate::share::{Cost, Share};
+
+/// How often the service looks again at doubts that remain, because their share is not served or has failed.
+const DOUBT_RETRY: Duration = Duration::from_millis(500);
+/// How often it looks for a file that other clients keep renaming.
+const SEARCHES_MAX: usize = 8;
+
+/// The number of changes of names that this node's table had at some moment.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct NamesMark(Option<u64>);
+
+impl Service {
+    fn intent_counts(&self) -> Option<IntentCounts> {
+        self.intent_counts.as_ref().map(|counts| *counts.borrow()).filter(|counts| counts.rule_level >= INTENTS_SINCE)
+    }
+
+    /// True once every node knows intents.
+    pub(crate) fn has_intents(&self) -> bool {
+        self.intent_counts().is_some()
+    }
+
+    /// Taken before the service looks a name up.
+    pub(crate) fn names_mark(&self) -> NamesMark {
+        NamesMark(self.intent_counts().map(|counts| counts.name_changes))
+    }
+
+    /// False if no client has changed any name between the mark and the last answer of the table.
+    pub(crate) fn may_have_changed_names(&self, NamesMark(before): NamesMark) -> bool {
+        // Another node's table may be ahead of this node's.
+        let attached = self.attachment.borrow().as_ref().map(|attached| attached.node);
+        let is_near = attached == self.near.as_ref().map(rpc::NearTable::node);
+        self.intent_counts().is_some_and(|counts| !is_near || Some(counts.name_changes) != before)
+    }
+
+    /// Takes FILE_DELETE_ON_CLOSE back from an open that its client will not get. False if the cluster cannot do that yet.
+    pub(crate) async fn keep_at_close(&self, session: SessionId, open: OpenId) -> Result<bool> {
+        if self.has_intents() {
+            self.table.begin_intent_command(&IntentCommand::KeepAtClose { session, open })?.finish().await?;
+        }
+        Ok(self.has_intents())
+    }
+
+    /// The paths at which the storage may have an open file, after every rename that any node has begun. None without a quorum.
+    pub(crate) async fn paths_of(&self, file: &FileKey) -> Option<Vec<Arc<str>>> {
+        let file = file.clone();
+        match &self.near {
+            Some(near) => near.read_newest(move |state| state.paths_of(&file)).await,
+            None => Some(Vec::new()),
+        }
+    }
+
+    /// Opens a file that the table knows: at one of these paths, or else at one that the table has for it now.
+    pub(crate) async fn open_known(&self, share: &Share, file: &FileKey, mut paths: Vec<Arc<str>>) -> files::Result<Handle> {
+        for _ in 0..SEARCHES_MAX {
+            let (volume, wanted, tried) = (share.volume.clone(), file.clone(), paths.clone());
+            let open = move || tried.iter().find_map(|path| open_at(&volume, path, &wanted).transpose()).transpose();
+            if let Some(handle) = share.run(Cost::Long, open).await? {
+                return Ok(handle);
+            }
+            let newer = self.paths_of(file).await.ok_or(files::Error::Unavailable)?;
+            if newer.iter().all(|path| paths.contains(path)) {
+                return Err(NotFound);
+            }
+            paths = newer;
+        }
+        Err(files::Error::Unavailable)
+    }
+
+    /// Accepts intents once the cluster has them, and resolves the doubts. It ends with the incarnation.
+    pub(super) async fn follow_intents(service: Weak<Service>, mut counts: watch::Receiver<IntentCounts>) {
+        let (mut has_accepted, mut resolving) = (false, BTreeMap::new());
+        loop {
+            let now = *counts.borrow_and_update();
+            let Some(alive) = service.upgrade().filter(|service| service.allows()) else { return };
+            if now.rule_level >= INTENTS_SINCE && !has_accepted {
+                has_accepted = alive.tell_table(&IntentCommand::Accept).await;
+            }
+            if now.in_doubt > 0 {
+                alive.begin_resolving(&mut resolving).await;
+            }
+            drop(alive);
+            if now.in_doubt > 0 || now.rule_level >= INTENTS_SINCE && !has_accepted {
+                tokio::time::sleep(DOUBT_RETRY).await;
+            } else if counts.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    async fn tell_table(&self, command: &IntentCommand) -> bool {
+        let told = async { self.table.begin_intent_command(command)?.finish().await };
+        told.await
+            .inspect_err(|error| tracing::debug!(%error, ?command, "the table has not answered; the service asks again"))
+            .is_ok()
+    }
+
+    /// Starts a task for each volume that has doubts, so that one that hangs delays no other.
+    async fn begin_resolving(self: &Arc<Self>, resolving: &mut BTreeMap<VolumeId, JoinHandle<()>>) {
+        resolving.retain(|_, task| !task.is_finished());
+        let by_volume = |state: &lease::State| {
+            let mut doubts: BTreeMap<VolumeId, Vec<(u64, Arc<Intent>)>> = BTreeMap::new();
+            state
+                .doubts()
+                .for_each(|(number, intent)| doubts.entry(intent.file.volume).or_default().push((number, Arc::clone(intent))));
+            doubts
+        };
+        let Some(near) = &self.near else { return };
+        for (volume, doubts) in near.read(by_volume).await.map(|(_, doubts)| doubts).unwrap_or_default() {
+            if let Some(share) = self.shares.of_volume(volume).and_then(|slot| slot.served_now()) {
+                resolving.entry(volume).or_insert_with(|| tokio::spawn(Arc::clone(self).resolve(share, doubts)));
+            }
+        }
+    }
+
+    /// Tells the table which of a lost node's changes the storage has. That node may not have told the watchers, so they all list again.
+    async fn resolve(self: Arc<Self>, share: Arc<Share>, doubts: Vec<(u64, Arc<Intent>)>) {
+        share.changes.tell_lost();
+        let mut told = Vec::new();
+        for (number, intent) in doubts {
+            let (of_share, asked) = (Arc::clone(&share), Arc::clone(&intent));
+            match share.run(Cost::Long, move || is_renamed(&of_share, &asked)).await {
+                Ok(done) => told.extend(self.table.begin_intent_command(&IntentCommand::Resolve { number, done })),
+                Err(error) => {
+                    tracing::warn!(%intent, %error, "cannot find out whether a lost node has changed a name; trying again")
+                }
+            }
+        }
+        // A doubt that the table still has comes up again.
+        futures::future::join_all(told.into_iter().map(tenure_sdk::PendingRequest::finish)).await;
+    }
+}
+
+/// None if the path does not lead to this file.
+fn open_at(volume: &Volume, path: &str, file: &FileKey) -> files::Result<Option<Handle>> {
+    match SmbPath::parse(path).and_then(|path| volume.open_known(&path, file)) {
+        Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied) => Ok(None),
+        opened => opened.map(Some),
+    }
+}
+
+/// True if the storage has the file under its new name. The table keeps nothing of the other changes.
+fn is_renamed(share: &Share, intent: &Intent) -> files::Result<bool> {
+    let NameChange::Rename(name) = &intent.change else { return Ok(false) };
+    // After a change of case both paths lead to the file.
+    let Some(handle) = open_at(&share.volume, &name.path, &intent.file)?.filter(|handle| handle.table_path() != intent.path) else {
+        return Ok(false);
+    };
+    if intent.is_folder {
+        share.changes.moved(SmbPath::parse(&intent.path)?, handle.path());
+    }
+    Ok(true)
+}
