@@ -4,6 +4,7 @@ mod catalog;
 mod client;
 mod faults;
 mod figures;
+mod files;
 mod links;
 mod load;
 mod partition;
@@ -17,7 +18,7 @@ mod verdict;
 mod watch;
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::ValueEnum as _;
@@ -44,7 +45,7 @@ use faults::Faults;
 use figures::{Figures, Run};
 use links::Links;
 use load::Load;
-use record::{Condition, Happened, Happenings, History};
+use record::{Happenings, History};
 use reigns::Reign;
 use theirs::Theirs;
 use trouble::Trouble;
@@ -69,19 +70,29 @@ pub(crate) fn run(chaos: &Chaos) -> Result<(), Failure> {
     let runtime = tokio::runtime::Runtime::new().map_err(|error| Failure::Refused(format!("cannot start threads: {error}")))?;
     let ended = runtime.block_on(play(chaos));
     runtime.shutdown_background();
-    let figures = ended?;
-    print(&figures, chaos.output)?;
-    if figures.held {
-        return Ok(());
-    }
-    let mut where_to_look = vec![chaos.report.display().to_string()];
-    where_to_look.extend(figures.logs.iter().map(|log| log.display().to_string()));
+    let evidence = match ended? {
+        Played::Table(figures) => print(&figures, chaos.output).map(|()| (!figures.held).then_some(figures.logs)),
+        Played::Files(summary) => {
+            print(&summary, chaos.output).map(|()| (!summary.held).then(|| summary.logs.into_iter().chain(summary.kept).collect()))
+        }
+    };
+    let Some(evidence): Option<Vec<PathBuf>> = evidence? else { return Ok(()) };
+    let where_to_look: Vec<String> = [&chaos.report].into_iter().chain(&evidence).map(|path| path.display().to_string()).collect();
     Err(Failure::Refused(format!("a check failed; see {}", where_to_look.join(", "))))
+}
+
+/// The result of a run.
+enum Played {
+    Table(Figures),
+    Files(files::Summary),
 }
 
 /// Finds what makes no sense before anything is started.
 fn check(chaos: &Chaos) -> Result<(), Failure> {
     let wrong = |what: String| Err(Failure::Usage(what));
+    if chaos.files {
+        files::check_arguments(chaos)?;
+    }
     if chaos.clients < 2 || chaos.clients > CLIENTS_MAX {
         return wrong(format!(
             "--clients ({}) must be from 2 to {CLIENTS_MAX}: a single client causes no conflicts",
@@ -134,6 +145,7 @@ struct Target {
     /// The SMB servers of the run.
     servers: Vec<ServerId>,
     dialer: Option<Dialer>,
+    serves_files: bool,
 }
 
 impl Target {
@@ -142,7 +154,7 @@ impl Target {
     }
 }
 
-async fn play(chaos: &Chaos) -> Result<Figures, Failure> {
+async fn play(chaos: &Chaos) -> Result<Played, Failure> {
     let mut interrupts = Interrupts::listen()?;
     let enough = CancellationToken::new();
     let timeline = Timeline::begin(chaos.output == Format::Table);
@@ -153,7 +165,13 @@ async fn play(chaos: &Chaos) -> Result<Figures, Failure> {
         interrupts.next().await;
     };
     let played = async {
-        if chaos.attach.is_empty() { own(chaos, &timeline, &enough).await } else { attached(chaos, &timeline, &enough).await }
+        if chaos.files {
+            Box::pin(files::play(chaos, &timeline, &enough)).await.map(Played::Files)
+        } else if chaos.attach.is_empty() {
+            own(chaos, &timeline, &enough).await.map(Played::Table)
+        } else {
+            attached(chaos, &timeline, &enough).await.map(Played::Table)
+        }
     };
     tokio::select! {
         figures = played => figures,
@@ -161,18 +179,28 @@ async fn play(chaos: &Chaos) -> Result<Figures, Failure> {
     }
 }
 
-/// A cluster of this machine, broken by this process.
-async fn own(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> Result<Figures, Failure> {
-    let possible = |fault: &Fault| *fault != Fault::Upgrade || chaos.other_build.is_some();
-    let all = Fault::value_variants().iter().copied().filter(possible);
-    let faults = if chaos.faults.is_empty() { all.collect() } else { chaos.faults.clone() };
+/// The faults for a cluster of this machine. A run on the table draws no drain unless asked to, so that its seeds keep their faults.
+fn faults_of(chaos: &Chaos) -> Vec<Fault> {
+    let is_default =
+        |fault: &Fault| (*fault != Fault::Upgrade || chaos.other_build.is_some()) && (*fault != Fault::Drain || chaos.files);
+    if chaos.faults.is_empty() {
+        Fault::value_variants().iter().copied().filter(is_default).collect()
+    } else {
+        chaos.faults.clone()
+    }
+}
+
+/// Chooses the seed for a cluster of this machine, and announces the run.
+fn seed_of(chaos: &Chaos, timeline: &Timeline) -> u64 {
     let seed = chaos.seed.unwrap_or_else(|| rand::rng().random_range(0..1_000_000));
     timeline
         .tell(format!("{} nodes, seed {seed}, {}. Ctrl-C ends it early and still writes the report.", chaos.nodes, chaos.duration));
-    let settings = "timeouts_until_barred = 0\n";
-    let scene =
-        Scene { name: "chaos", nodes: chaos.nodes, break_timeout: BREAK_TIMEOUT, settings, smb: false, nfs: false, pool: None };
-    let linked = faults.iter().any(|fault| matches!(fault, Fault::Partition | Fault::Delay));
+    seed
+}
+
+/// Starts a cluster on this machine, with links that can fail if a fault needs them.
+async fn form(chaos: &Chaos, scene: &Scene, timeline: &Timeline) -> Result<(Stage, Option<Links>, Target), Failure> {
+    let linked = faults_of(chaos).iter().any(|fault| matches!(fault, Fault::Partition | Fault::Delay));
     let prepare = async |stage: &mut Stage| {
         if let Some(program) = &chaos.other_build {
             stage.keep_rules_of(program)?;
@@ -185,21 +213,38 @@ async fn own(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> 
         stage.reroute(entrances);
         Ok(Some(links))
     };
-    let (stage, _, links) = Stage::form(&scene, timeline, prepare).await?;
+    let (stage, _, links) = Stage::form(scene, timeline, prepare).await?;
     let addresses = stage.addresses();
     let by_number = addresses.iter().map(|(id, address)| (id.get(), address.clone())).collect();
     let servers = (1..).map(ServerId::new).take(addresses.len()).collect();
-    let target = Target { addresses: by_number, break_timeout: BREAK_TIMEOUT, run: 1, servers, dialer: None };
-    let happenings = Happenings::begin();
+    Ok((
+        stage,
+        links,
+        Target { addresses: by_number, break_timeout: scene.break_timeout, run: 1, servers, dialer: None, serves_files: scene.smb },
+    ))
+}
+
+fn trouble<'a>(
+    chaos: &Chaos,
+    stage: &'a Stage,
+    links: Option<Links>,
+    told: (&Watch, &Happenings, &Timeline),
+    seed: u64,
+) -> Trouble<'a> {
+    let (faults, other_build) = (Faults::new(told, seed, faults_of(chaos)), chaos.other_build.clone());
+    Trouble { stage, links, faults, other_build, upgrades: 0, serves_files: chaos.files }
+}
+
+/// A cluster of this machine, broken by this process.
+async fn own(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> Result<Figures, Failure> {
+    let seed = seed_of(chaos, timeline);
+    let (nodes, settings, folders) = (chaos.nodes, "timeouts_until_barred = 0\n", Vec::new());
+    let scene = Scene { name: "chaos", nodes, break_timeout: BREAK_TIMEOUT, settings, smb: false, nfs: false, pool: None, folders };
+    let (stage, links, target) = form(chaos, &scene, timeline).await?;
+    let happenings = Happenings::begin_with(&target);
     let until = Instant::now() + chaos.duration.0;
     let mut outcome = watched(chaos, &target, &happenings, seed, async |watch| {
-        let mut trouble = Trouble {
-            stage: &stage,
-            links,
-            faults: Faults::new((watch, &happenings, timeline), seed, faults),
-            other_build: chaos.other_build.clone(),
-            upgrades: 0,
-        };
+        let mut trouble = trouble(chaos, &stage, links, (watch, &happenings, timeline), seed);
         let (cluster, calm) = (target.operator(PATIENCE), CancellationToken::new());
         let faults = async {
             let _calm = calm.drop_guard_ref();
@@ -257,11 +302,11 @@ async fn attached(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken
         None => (run..).map(ServerId::new).take(addresses.len()).collect(),
         Some(tls) => theirs::servers(&cluster, &tls).await?,
     };
-    let target = Target { addresses, break_timeout: chaos.break_timeout.0, run, servers, dialer };
+    let target = Target { addresses, break_timeout: chaos.break_timeout.0, run, servers, dialer, serves_files: false };
     let seed = chaos.seed.unwrap_or(run);
     let what = if breaks { format!("Injecting faults into its nodes, seed {seed}") } else { "Inject your faults now".to_owned() };
     timeline.tell(format!("Clients work on {}, for {}. {what}; Ctrl-C ends it early.", chaos.attach.join(", "), chaos.duration));
-    let happenings = Happenings::begin();
+    let happenings = Happenings::begin_with(&target);
     watched(chaos, &target, &happenings, seed, async |watch| {
         if !breaks {
             enough.run_until_cancelled(tokio::time::sleep(chaos.duration.0)).await;
@@ -305,9 +350,6 @@ async fn watched(
     trouble: impl AsyncFnOnce(&Watch) -> (Vec<Fault>, Result<(), Failure>),
 ) -> Result<Outcome, Failure> {
     let (recorder, over) = (&happenings.recorder, CancellationToken::new());
-    for node in target.addresses.keys() {
-        happenings.now(Happened::Node { node: *node, condition: Condition::Up });
-    }
     let watch = Watch::begin(target, happenings, !chaos.attach.is_empty(), &over)?;
     let workload = Workload {
         recorder: recorder.clone(),

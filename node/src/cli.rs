@@ -26,7 +26,7 @@ pub(crate) use catalog::{
     AddressAdd, Apply, Changing, Convert, DomainSet, Export, ExportTo, Group, Import, Share, ShareAvahi, SomeShares, setting,
 };
 pub(crate) use cert::{Cert, CertInit, CertIssue};
-pub(crate) use chaos::{Chaos, Fault};
+pub(crate) use chaos::{Chaos, Fault, ShareKind};
 pub(crate) use cluster::{Address, AddressMove, Break, Bundle, Node, NodeOne, Server, StatusArgs, Upgrade, Watch};
 pub(crate) use domain::{Domain, DomainCheck};
 pub(crate) use files::{File, FileClose, FileWho, Session};

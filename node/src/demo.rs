@@ -84,6 +84,7 @@ async fn play(demo: &Demo) -> Result<(), Failure> {
         smb: demo.smb || demo.nfs,
         nfs: demo.nfs,
         pool,
+        folders: Vec::new(),
     };
     let (stage, leader, ()) = Stage::form(&scene, &timeline, async |_| Ok(())).await?;
     let played = if demo.nfs {

@@ -1,5 +1,6 @@
 //! Node processes in a temporary folder, and nothing of them left at the end, however the end comes.
 
+mod export;
 mod forming;
 pub(crate) mod watch;
 
@@ -52,6 +53,8 @@ pub(crate) struct Scene {
     pub(crate) nfs: bool,
     /// An address on loopback that they share, if they serve SMB.
     pub(crate) pool: Option<smb::pool::PoolAddress>,
+    /// For each node, the folder that it works in and that may hold its shares. Without any, the shares are in the stage's folder.
+    pub(crate) folders: Vec<PathBuf>,
 }
 
 /// The nodes. Dropping it ends them and removes their folder.
@@ -60,6 +63,7 @@ pub(crate) struct Stage {
     smb: BTreeMap<NodeId, SocketAddr>,
     nfs: BTreeMap<NodeId, SocketAddr>,
     peer_addresses: PeerAddresses,
+    folders: BTreeMap<NodeId, PathBuf>,
     /// What a node runs, if not this program.
     programs: Mutex<BTreeMap<NodeId, PathBuf>>,
     /// The newest lease rules that this program may take part in.
@@ -106,11 +110,12 @@ impl Stage {
         let nfs: BTreeMap<NodeId, SocketAddr> = addresses.keys().copied().zip(nfs).collect();
         let (timeout, scan) = (Period(scene.break_timeout), Period(Duration::from_secs(1).min(scene.break_timeout)));
         let common = format!("{}break_timeout = \"{timeout}\"\nscan_interval = \"{scan}\"\n{}", launcher.members(), scene.settings);
+        let folders: BTreeMap<NodeId, PathBuf> = addresses.keys().copied().zip(scene.folders.clone()).collect();
         for id in addresses.keys() {
             let own = match (smb.get(id), nfs.get(id)) {
                 (Some(smb), Some(nfs)) => format!(
                     "share_roots = [{}]\n[smb]\nlisten = \"{smb}\"\n[nfs]\nlisten = \"{nfs}\"\nprivileged_port = false\n",
-                    quoted(launcher.folder.path().display())
+                    quoted(folders.get(id).map_or(launcher.folder.path(), PathBuf::as_path).display())
                 ),
                 (smb, _) => smb.map(|listen| scene.smb_settings(*listen, &served)).unwrap_or_default(),
             };
@@ -121,6 +126,7 @@ impl Stage {
             smb,
             nfs,
             peer_addresses: PeerAddresses::new(),
+            folders,
             programs: Mutex::default(),
             rule_level: lease::RULE_LEVEL,
             launcher: Arc::new(Mutex::new(Some(launcher))),
@@ -192,8 +198,12 @@ impl Stage {
         let other = self.programs.lock().get(&id).cloned();
         let restrained = (other.is_none() && self.rule_level < lease::RULE_LEVEL).then_some(self.rule_level);
         let program = other.map_or_else(std::env::current_exe, Ok).map_err(|error| cannot("find this program", &error))?;
+        let program = std::path::absolute(program).map_err(|error| cannot("find the node's program", &error))?;
         let mut launcher = self.launcher()?;
         let mut command = launcher.serve(id.get(), local::command(program));
+        if let Some(folder) = self.folders.get(&id) {
+            command.current_dir(folder);
+        }
         if let Some(level) = restrained {
             command.arg("--rule-level").arg(level.to_string());
         }

@@ -45,6 +45,50 @@ fn a_cluster_is_broken_in_every_way_and_everything_holds() {
     assert_eq!(left, 2, "the report and the history are all that is left");
 }
 
+/// The names in a folder, in order.
+fn names(folder: &Path) -> Vec<String> {
+    let entries = std::fs::read_dir(folder).expect("the folder is there");
+    let mut names: Vec<String> = entries.map(|entry| entry.expect("an entry").file_name().to_string_lossy().into_owned()).collect();
+    names.sort();
+    names
+}
+
+#[test]
+fn clients_on_the_wire_work_in_a_subfolder_of_the_named_storage() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let storage = folder.path().join("storage");
+    std::fs::create_dir(&storage).and_then(|()| std::fs::write(storage.join("mine"), "mine")).expect("the storage is made");
+    let arguments =
+        ["--files", "--folder", "storage", "--share", "early", "--faults", "kill,drain", "--duration", "6s", "-o", "json"];
+    let output = chaos(folder.path(), &arguments).output().expect("the binary starts");
+    let figures = figures(&output);
+    assert_eq!((output.status.code(), &figures["held"]), (Some(0), &true.into()), "{figures:#}{}", err(&output));
+    assert!(figures["smb_operations"].as_u64() > Some(100) && figures["nfs_operations"].as_u64() > Some(100), "{figures:#}");
+    let tested = |name: &str| figures["rules"].as_array()?.iter().find(|rule| rule["rule"] == name)?["tested"].as_u64();
+    assert!(tested("stale_read") > Some(0) && tested("lost_write") > Some(0), "{figures:#}");
+    assert_eq!(tested("folder_lease"), Some(0), "a share with early answers has no leases on folders");
+    let page = std::fs::read_to_string(folder.path().join("report.html")).expect("the report is there");
+    assert!(page.contains("<svg") && page.contains("not tested") && !page.contains("Everything held"));
+    assert!(lines(folder.path(), "\"event\":\"wrote\"") > 0);
+    assert_eq!(names(&storage), ["mine"]);
+    assert_eq!(names(folder.path()), ["report.html", "report.jsonl", "storage"]);
+}
+
+#[test]
+fn storage_that_cannot_serve_is_refused_and_left_as_it_was() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let [one, other, file] = ["one", "other", "file"].map(|name| folder.path().join(name));
+    std::fs::create_dir(&one).and(std::fs::create_dir(&other)).and(std::fs::write(file, "")).expect("the folders are made");
+    for (last, said) in [("gone", "cannot work in gone"), ("file", "cannot work in file"), ("other", "other does not show")] {
+        let arguments = ["--files", "--folder", "one", "--folder", "one", "--folder", last];
+        let output = chaos(folder.path(), &arguments).output().expect("the binary starts");
+        assert_eq!(output.status.code(), Some(2), "{}", err(&output));
+        assert!(err(&output).contains(said), "{}", err(&output));
+        assert!(names(&one).is_empty() && names(&other).is_empty());
+        assert_eq!(names(folder.path()), ["file", "one", "other"]);
+    }
+}
+
 /// What another build is, this one is too: that its nodes take the place of others and give it back is the same.
 #[test]
 fn nodes_go_over_to_another_build_and_back() {
@@ -129,7 +173,9 @@ fn the_commands_of_the_page_are_carried_out() {
     let made = tenure().args(authority).arg(folder.join("authority")).output().expect("the binary starts");
     assert!(made.status.success(), "{}", err(&made));
     let mut ran = Vec::new();
+    std::fs::create_dir(folder.join("storage")).expect("a folder is made");
     for line in common::shell::commands_in(&page) {
+        let line = (1..=3).fold(line, |line, node| line.replace(&format!("/mnt/m{node}/test"), "storage"));
         let line = (1..=3).fold(line, |line, node| line.replace(&format!("10.0.0.{node}:7101"), &nodes.addresses[&node]));
         let mut words: Vec<&str> = line.split_whitespace().collect();
         if let Some(at) = words.iter().position(|word| *word == "--duration") {
@@ -142,7 +188,7 @@ fn the_commands_of_the_page_are_carried_out() {
         assert_eq!(output.status.code(), Some(0), "{line}\n{}{}", out(&output), err(&output));
         ran.push(words[1].to_owned());
     }
-    assert_eq!(ran, ["chaos", "chaos", "chaos", "cert", "chaos"]);
+    assert_eq!(ran, ["chaos", "chaos", "chaos", "chaos", "chaos", "cert", "chaos"]);
 }
 
 #[test]
@@ -193,6 +239,12 @@ fn nonsense_is_said_to_be_that() {
         (&["--faults", "meteor"], "possible values: kill"),
         (&["--report", "nowhere/report.html"], "--report nowhere/report.html"),
         (&["--yes-use-this-cluster"], "--attach"),
+        (&["--files", "--attach", "127.0.0.1:1"], "'--files' cannot be used with '--attach"),
+        (&["--files", "--clients", "4"], "'--files' cannot be used with '--clients"),
+        (&["--files", "--duration", "3h"], "at most 2h with --files"),
+        (&["--files", "--folder", ".", "--folder", "."], "2 times for 3 nodes"),
+        (&["--folder", "."], "--files"),
+        (&["--share", "early"], "--files"),
         (&["--attach", "127.0.0.1:1", "--faults", "kill"], "injects faults into its nodes"),
         (&["--attach", "127.0.0.1:1", "--faults", "kill,delay"], "--attach supports only kill, pause, restart, transfer"),
     ] {

@@ -64,6 +64,27 @@ pub(super) struct Spread {
     pub(super) longest: u64,
 }
 
+impl Spread {
+    /// The times in which no node led.
+    pub(super) fn leaderless(reigns: &[Reign]) -> Spread {
+        let mut times: Vec<u64> = interregna(reigns).map(|(from, until)| millis(until.since(from))).collect();
+        times.sort_unstable();
+        Spread {
+            median: times.get(times.len() / 2).copied().unwrap_or_default(),
+            longest: times.last().copied().unwrap_or_default(),
+        }
+    }
+}
+
+/// Counts the faults of each kind.
+pub(super) fn by_kind(faults: &[Fault]) -> BTreeMap<String, usize> {
+    let mut counts = BTreeMap::new();
+    for fault in faults {
+        *counts.entry(fault.name()).or_default() += 1;
+    }
+    counts
+}
+
 /// What a run was.
 #[derive(Debug, Clone)]
 pub(super) struct Run {
@@ -108,14 +129,6 @@ impl Figures {
     /// Counts.
     pub(super) fn of(run: Run, events: &[Event], reigns: &[Reign], violations: Vec<Violation>) -> Figures {
         let number = |what: fn(&What) -> bool| events.iter().filter(|event| what(&event.what)).count();
-        let mut faults = BTreeMap::new();
-        for fault in &run.faults {
-            *faults.entry(fault.name()).or_default() += 1;
-        }
-        let mut leaderless: Vec<u64> = interregna(reigns).map(|(from, until)| millis(until.since(from))).collect();
-        leaderless.sort_unstable();
-        let median = leaderless.get(leaderless.len() / 2).copied().unwrap_or_default();
-        let longest = leaderless.last().copied().unwrap_or_default();
         Figures {
             held: violations.is_empty(),
             seed: run.seed,
@@ -127,9 +140,9 @@ impl Figures {
             breaks: number(|what| matches!(what, What::Told { .. })),
             breaks_timed_out: number(|what| matches!(what, What::Revoked { .. })),
             servers_fenced: run.servers_fenced,
-            faults,
-            leader_changes: leaderless.len(),
-            leaderless_ms: Spread { median, longest },
+            faults: by_kind(&run.faults),
+            leader_changes: interregna(reigns).count(),
+            leaderless_ms: Spread::leaderless(reigns),
             longest_wait_ms: undisturbed(events).map(|wait| millis(wait.until.since(wait.from))).max().unwrap_or_default(),
             violations,
             logs: run.logs,
@@ -168,7 +181,7 @@ impl Figures {
     }
 }
 
-fn millis(time: Duration) -> u64 {
+pub(super) fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 

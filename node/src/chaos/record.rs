@@ -88,6 +88,15 @@ impl Happenings {
         Happenings { recorder: Recorder::begin(), list: Arc::default() }
     }
 
+    /// Begins with all nodes of the target up.
+    pub(super) fn begin_with(target: &super::Target) -> Happenings {
+        let happenings = Happenings::begin();
+        for node in target.addresses.keys() {
+            happenings.now(Happened::Node { node: *node, condition: Condition::Up });
+        }
+        happenings
+    }
+
     /// Something happened.
     pub(super) fn add(&self, at: Moment, what: Happened) {
         self.list.lock().push(Happening { at, what });

@@ -5,13 +5,13 @@ mod picture;
 use std::cmp::Reverse;
 use std::fmt::Write as _;
 use std::io::{BufWriter, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::Serialize;
-use tenure::history::Moment;
+use tenure::history::{Moment, What};
 
-use super::figures::{Figures, SHOWN_MAX};
+use super::figures::{Figures, SHOWN_MAX, outages};
 use super::record::{Happened, Happening, History};
 use super::reigns::{Reign, interregna};
 use crate::exit::Failure;
@@ -21,27 +21,68 @@ use crate::timeline::spoken;
 
 const PICTURE_STYLE: &str = include_str!("report.css");
 
-/// Writes both files.
+/// What a report shows, of the table or of files.
+pub(super) struct Page<'a> {
+    /// The class of the title: `good`, `warning` or `bad`.
+    pub(super) mood: &'static str,
+    pub(super) title: &'static str,
+    pub(super) verdict: String,
+    pub(super) nodes: usize,
+    pub(super) seed: u64,
+    pub(super) took: Duration,
+    /// The results of the checks, as HTML.
+    pub(super) checks: String,
+    pub(super) figures: Vec<(&'static str, String)>,
+    pub(super) happenings: &'a [Happening],
+    pub(super) reigns: &'a [Reign],
+    pub(super) marks: Marks,
+}
+
+/// What the picture shows of the clients.
+#[derive(Debug, Default)]
+pub(super) struct Marks {
+    /// A client's name, and the time for which it was kept waiting.
+    pub(super) waits: Vec<(String, Moment, Moment)>,
+    pub(super) breaks: Vec<Moment>,
+}
+
+/// Writes both files of a run on the table.
 pub(super) fn write(figures: &Figures, history: &History, reigns: &[Reign]) -> Result<(), Failure> {
-    let lines = &figures.history;
-    write_history(lines, history, reigns).map_err(|error| cannot("write the history", &error))?;
-    let named = lines.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-    std::fs::write(&figures.report, page(figures, history, reigns, &named)).map_err(|error| cannot("write the report", &error))
+    let History { events, happenings } = history;
+    write_history(&figures.history, happenings, reigns, events)?;
+    let (mood, title) = if figures.held { ("good", "Everything held") } else { ("bad", "It did not hold") };
+    let marks = Marks {
+        waits: outages(events).map(|wait| (format!("client {}", wait.client), wait.from, wait.until)).collect(),
+        breaks: events.iter().filter_map(|event| if let What::Told { at, .. } = event.what { Some(at) } else { None }).collect(),
+    };
+    let mut checks = String::new();
+    violations(&mut checks, figures);
+    let (verdict, nodes, seed, took) = (figures.verdict(), figures.nodes, figures.seed, Duration::from_millis(figures.duration_ms));
+    let page = Page { mood, title, verdict, nodes, seed, took, checks, figures: figures.named(), happenings, reigns, marks };
+    page.write(&figures.report, &figures.history)
 }
 
 /// One JSON object a line: first what happened to the cluster, then what clients saw.
-fn write_history(path: &Path, history: &History, reigns: &[Reign]) -> std::io::Result<()> {
-    let mut file = BufWriter::new(std::fs::File::create(path)?);
-    for happening in &history.happenings {
-        line(&mut file, happening)?;
-    }
-    for Reign { node, term, from, until } in reigns.iter().copied() {
-        line(&mut file, &Happening { at: from, what: Happened::Leads { node, term, until } })?;
-    }
-    for event in &history.events {
-        line(&mut file, event)?;
-    }
-    file.flush()
+pub(super) fn write_history(
+    path: &Path,
+    happenings: &[Happening],
+    reigns: &[Reign],
+    events: &[impl Serialize],
+) -> Result<(), Failure> {
+    let write = || {
+        let mut file = BufWriter::new(std::fs::File::create(path)?);
+        for happening in happenings {
+            line(&mut file, happening)?;
+        }
+        for Reign { node, term, from, until } in reigns.iter().copied() {
+            line(&mut file, &Happening { at: from, what: Happened::Leads { node, term, until } })?;
+        }
+        for event in events {
+            line(&mut file, event)?;
+        }
+        file.flush()
+    };
+    write().map_err(|error| cannot("write the history", &error))
 }
 
 fn line(file: &mut impl std::io::Write, value: &impl Serialize) -> std::io::Result<()> {
@@ -49,52 +90,47 @@ fn line(file: &mut impl std::io::Write, value: &impl Serialize) -> std::io::Resu
     writeln!(file)
 }
 
-/// The page. It needs neither a script nor another file.
-fn page(figures: &Figures, history: &History, reigns: &[Reign], lines: &str) -> String {
-    let mut page = String::new();
-    let (mood, title) = if figures.held { ("good", "Everything held") } else { ("bad", "It did not hold") };
-    let took = spoken(Duration::from_millis(figures.duration_ms));
-    write!(
-        page,
-        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n\
-         <title>tenure chaos: {title}</title>\n<style>\n{STYLE}{PICTURE_STYLE}</style>\n</head>\n<body>\n\
-         <h1 class=\"{mood}\">{title}</h1>\n<p>{nodes} nodes, {took}, seed {seed}. {verdict}</p>\n",
-        nodes = figures.nodes,
-        seed = figures.seed,
-        verdict = escaped(&figures.verdict()),
-    )
-    .expect("writing to a string");
-    violations(&mut page, figures);
-    let time = Duration::from_millis(figures.duration_ms);
-    // The picture of a long run goes on and on.
-    let long = time > LONG;
-    if long {
-        list(&mut page, figures);
+impl Page<'_> {
+    /// Writes the page. It needs neither a script nor another file, and links to the history.
+    pub(super) fn write(&self, path: &Path, history: &Path) -> Result<(), Failure> {
+        let Page { mood, title, nodes, seed, checks, .. } = self;
+        let mut page = format!(
+            "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n\
+             <title>tenure chaos: {title}</title>\n<style>\n{STYLE}{PICTURE_STYLE}</style>\n</head>\n<body>\n\
+             <h1 class=\"{mood}\">{title}</h1>\n<p>{nodes} nodes, {took}, seed {seed}. {verdict}</p>\n{checks}",
+            took = spoken(self.took),
+            verdict = escaped(&self.verdict),
+        );
+        // The picture of a long run goes on and on.
+        let long = self.took > LONG;
+        if long {
+            list(&mut page, &self.figures);
+        }
+        page.push_str("<h2>What happened</h2>\n");
+        legend(&mut page);
+        picture::draw(&mut page, self.happenings, &self.marks, self.reigns, Moment::after(self.took));
+        if !long {
+            list(&mut page, &self.figures);
+        }
+        leaderless(&mut page, self.happenings, self.reigns);
+        writeln!(
+            page,
+            "<p class=\"small\">Every request and every answer is in <a href=\"{0}\">{0}</a>, one JSON object a line; times are microseconds.</p>\n\
+             </body>\n</html>",
+            escaped(&history.file_name().unwrap_or_default().to_string_lossy())
+        )
+        .expect("writing to a string");
+        std::fs::write(path, page).map_err(|error| cannot("write the report", &error))
     }
-    page.push_str("<h2>What happened</h2>\n");
-    legend(&mut page);
-    picture::draw(&mut page, history, reigns, Moment::after(time));
-    if !long {
-        list(&mut page, figures);
-    }
-    leaderless(&mut page, history, reigns);
-    writeln!(
-        page,
-        "<p class=\"small\">Every request and every answer is in <a href=\"{0}\">{0}</a>, one JSON object a line; times are microseconds.</p>\n\
-         </body>\n</html>",
-        escaped(lines)
-    )
-    .expect("writing to a string");
-    page
 }
 
 /// A run of which the figures come before the picture.
 const LONG: Duration = Duration::from_secs(180);
 
-fn list(page: &mut String, figures: &Figures) {
+fn list(page: &mut String, figures: &[(&str, String)]) {
     page.push_str("<h2>Figures</h2>\n<dl>\n");
-    for (name, value) in figures.named() {
-        writeln!(page, "<div><dt>{}</dt><dd>{}</dd></div>", escaped(name), escaped(&value)).expect("writing to a string");
+    for (name, value) in figures {
+        writeln!(page, "<div><dt>{}</dt><dd>{}</dd></div>", escaped(name), escaped(value)).expect("writing to a string");
     }
     page.push_str("</dl>\n");
 }
@@ -130,15 +166,18 @@ fn violations(page: &mut String, figures: &Figures) {
     if figures.violations.len() > SHOWN_MAX {
         writeln!(page, "<p>And {} more.</p>", figures.violations.len() - SHOWN_MAX).expect("writing to a string");
     }
-    let names = figures.logs.iter().filter_map(|log| log.file_name());
-    let logs: Vec<String> = names.map(|name| format!("<a href=\"{0}\">{0}</a>", escaped(&name.to_string_lossy()))).collect();
-    if !logs.is_empty() {
-        writeln!(page, "<p>What the nodes logged: {}.</p>", logs.join(", ")).expect("writing to a string");
-    }
+    page.push_str(&links_to_logs(&figures.logs));
+}
+
+/// A paragraph with links to the nodes' logs, if there are any.
+pub(super) fn links_to_logs(logs: &[PathBuf]) -> String {
+    let names = logs.iter().filter_map(|log| log.file_name());
+    let links: Vec<String> = names.map(|name| format!("<a href=\"{0}\">{0}</a>", escaped(&name.to_string_lossy()))).collect();
+    if links.is_empty() { String::new() } else { format!("<p>What the nodes logged: {}.</p>\n", links.join(", ")) }
 }
 
 /// When nobody led, for how long and why, the longest first.
-fn leaderless(page: &mut String, history: &History, reigns: &[Reign]) {
+fn leaderless(page: &mut String, happenings: &[Happening], reigns: &[Reign]) {
     let mut times: Vec<(Moment, Moment)> = interregna(reigns).collect();
     times.sort_by_key(|(from, until)| Reverse(until.since(*from)));
     if times.is_empty() {
@@ -147,7 +186,7 @@ fn leaderless(page: &mut String, history: &History, reigns: &[Reign]) {
     page.push_str("<h2>When nobody led</h2>\n<table>\n<tr><th>at</th><th>for</th><th>because</th></tr>\n");
     for (from, until) in times.iter().take(SHOWN_MAX) {
         let (time, why) =
-            (spoken(until.since(*from)), cause(history, *from, *until).unwrap_or("of nothing that was done from here"));
+            (spoken(until.since(*from)), cause(happenings, *from, *until).unwrap_or("of nothing that was done from here"));
         writeln!(page, "<tr><td>{from}</td><td>{time}</td><td>{}</td></tr>", escaped(why)).expect("writing to a string");
     }
     page.push_str("</table>\n");
@@ -157,8 +196,8 @@ fn leaderless(page: &mut String, history: &History, reigns: &[Reign]) {
 }
 
 /// The last fault that had begun before somebody led again.
-fn cause(history: &History, from: Moment, until: Moment) -> Option<&str> {
-    let mut begun = history.happenings.iter().rev().filter(|happening| happening.at <= until && happening.at + NOTICED >= from);
+fn cause(happenings: &[Happening], from: Moment, until: Moment) -> Option<&str> {
+    let mut begun = happenings.iter().rev().filter(|happening| happening.at <= until && happening.at + NOTICED >= from);
     begun.find_map(|happening| if let Happened::Fault { what, .. } = &happening.what { Some(what.as_str()) } else { None })
 }
 

@@ -35,7 +35,7 @@ fn of_node(fault: Fault) -> Option<(NodeFault, &'static str)> {
         Fault::Kill => Some((NodeFault::Kill, "is killed (SIGKILL)")),
         Fault::Pause => Some((NodeFault::Pause, "is paused (SIGSTOP)")),
         Fault::Restart => Some((NodeFault::Restart, "is restarted gracefully")),
-        Fault::Partition | Fault::Delay | Fault::DiskFull | Fault::Transfer | Fault::Upgrade => None,
+        Fault::Partition | Fault::Delay | Fault::DiskFull | Fault::Transfer | Fault::Upgrade | Fault::Drain => None,
     }
 }
 

@@ -26,6 +26,10 @@ const AWAY: std::ops::Range<u64> = 100..1500;
 pub(super) const STILL: std::ops::Range<u64> = 100..3000;
 /// How long nodes are parted.
 const PARTED: std::ops::Range<u64> = 300..3500;
+/// The pause or partition that outlasts the life of a node's SMB server in the table, which is 5 s.
+const LONG: std::ops::Range<u64> = 5500..7500;
+/// How long a node stays drained.
+const DRAINED: std::ops::Range<u64> = 500..3000;
 /// How long everything is late, and by how much.
 const LATE: std::ops::Range<u64> = 1000..4000;
 /// See [`LATE`].
@@ -51,6 +55,8 @@ pub(super) struct Trouble<'a> {
     pub(super) other_build: Option<PathBuf>,
     /// How many nodes have changed their build.
     pub(super) upgrades: usize,
+    /// The nodes serve files, so some pauses and partitions are to be [`LONG`].
+    pub(super) serves_files: bool,
 }
 
 impl Trouble<'_> {
@@ -74,6 +80,7 @@ impl Trouble<'_> {
                     let cluster = Admin::new(self.stage.addresses().into_values(), PATIENCE);
                     self.faults.transfer(&cluster).await;
                 }
+                Fault::Drain => self.drain(enough).await?,
                 Fault::Upgrade => self.down(Down::Replaced, enough).await?,
             }
         }
@@ -94,6 +101,24 @@ impl Trouble<'_> {
     async fn wait(&mut self, range: std::ops::Range<u64>, enough: &CancellationToken) {
         let time = Duration::from_millis(self.faults.dice.random_range(range));
         enough.run_until_cancelled(tokio::time::sleep(time)).await;
+    }
+
+    async fn outage(&mut self, usual: std::ops::Range<u64>, enough: &CancellationToken) {
+        let is_long = self.serves_files && self.faults.dice.random_ratio(1, 3);
+        self.wait(if is_long { LONG } else { usual }, enough).await;
+    }
+
+    async fn drain(&mut self, enough: &CancellationToken) -> Result<(), Failure> {
+        let node = self.any();
+        let fault = self.faults.begin(format!("drain {node}"), format!("{node}{} is drained", self.faults.role(node)), &[node]);
+        let address = self.stage.addresses().remove(&node).expect("the node has an address");
+        let cluster = Admin::new([&address], PATIENCE);
+        // A node that cannot hand its leadership over at this moment says so, and has to resume all the same.
+        let _drained = cluster.drain(&address, Some(node), false).await;
+        self.wait(DRAINED, enough).await;
+        cluster.drain(&address, Some(node), true).await?;
+        self.faults.over(fault);
+        Ok(())
     }
 
     /// Has the next node run the build that it does not run: round after round, all go over and all come back.
@@ -153,7 +178,7 @@ impl Trouble<'_> {
         self.stage.pause(node)?;
         self.faults.watch.fell(node.get(), Instant::now());
         self.is(node, Condition::Paused);
-        self.wait(STILL, enough).await;
+        self.outage(STILL, enough).await;
         self.stage.resume(node)?;
         self.faults.watch.recovered(node.get());
         self.is(node, Condition::Up);
@@ -173,7 +198,7 @@ impl Trouble<'_> {
         for node in &powerless {
             self.faults.watch.fell(node.get(), Instant::now());
         }
-        self.wait(PARTED, enough).await;
+        self.outage(PARTED, enough).await;
         self.heal();
         for node in &powerless {
             self.faults.watch.recovered(node.get());

@@ -16,6 +16,8 @@ use crate::exit::Failure;
 
 /// How often each node is asked: the time without a leader is measured no finer than this.
 const ASK_EVERY: Duration = Duration::from_millis(10);
+/// The interval for nodes that serve files, which need the processor for their clients.
+const ASK_SERVERS_EVERY: Duration = Duration::from_millis(50);
 /// How long an answer may take.
 const ANSWER_WITHIN: Duration = Duration::from_millis(200);
 /// How long a node says nothing until it counts as down, where nobody here would know.
@@ -28,6 +30,7 @@ pub(super) struct Watch {
     reigns: Arc<Mutex<Reigns>>,
     /// Whether it is to write down who is up: somebody else breaks the cluster.
     conditions: bool,
+    interval: Duration,
 }
 
 impl Watch {
@@ -38,7 +41,8 @@ impl Watch {
         conditions: bool,
         over: &CancellationToken,
     ) -> Result<Watch, Failure> {
-        let watch = Watch { happenings: happenings.clone(), reigns: Arc::default(), conditions };
+        let interval = if target.serves_files { ASK_SERVERS_EVERY } else { ASK_EVERY };
+        let watch = Watch { happenings: happenings.clone(), reigns: Arc::default(), conditions, interval };
         for (node, address) in &target.addresses {
             let endpoint = Endpoint::from_shared(format!("http://{address}"))
                 .map_err(|error| Failure::Usage(format!("{address} is not an address: {error}")))?;
@@ -72,7 +76,7 @@ impl Watch {
                     self.reigns.lock().claimed(node, answer.term, now);
                 }
             }
-            tokio::time::sleep(ASK_EVERY).await;
+            tokio::time::sleep(self.interval).await;
         }
     }
 

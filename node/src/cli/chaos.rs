@@ -12,6 +12,22 @@ use crate::config::Period;
 /// See [`Verb::Chaos`](super::Verb::Chaos).
 #[derive(Debug, Args)]
 pub(crate) struct Chaos {
+    /// Check from outside: SMB and NFS clients work on real files through all nodes
+    #[arg(long, conflicts_with_all = ["attach", "clients", "yes_use_this_cluster", "break_timeout"])]
+    pub(crate) files: bool,
+    /// Storage for --files: one folder for all nodes, or repeated with each node's mount of it. The run uses only a new subfolder
+    #[arg(long, value_name = "FOLDER", requires = "files", conflicts_with = "attach")]
+    pub(crate) folder: Vec<PathBuf>,
+    /// The kind of share for --files
+    #[arg(
+        long,
+        value_name = "KIND",
+        default_value = "available",
+        ignore_case = true,
+        requires = "files",
+        conflicts_with = "attach"
+    )]
+    pub(crate) share: ShareKind,
     /// How many nodes to start: 3 or 5
     #[arg(long, value_name = "N", default_value = "3", value_parser = nodes)]
     pub(crate) nodes: usize,
@@ -50,6 +66,20 @@ pub(crate) struct Chaos {
     pub(crate) break_timeout: Period,
 }
 
+/// The share that `--files` tests.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ShareKind {
+    /// A share with the default keys; clients have durable handles
+    Plain,
+    /// A continuously available share; clients have persistent handles
+    #[value(alias = "continuously-available", alias = "continuously_available")]
+    Available,
+    /// A share with early answers
+    #[value(alias = "early-answers", alias = "early_answers")]
+    Early,
+}
+
 /// Something that can go wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum Fault {
@@ -69,6 +99,8 @@ pub(crate) enum Fault {
     Transfer,
     /// The nodes restart one by one on this build, then go back one by one to --other-build
     Upgrade,
+    /// A node is drained, and resumes. Without --files it is injected only if named
+    Drain,
 }
 
 impl Fault {

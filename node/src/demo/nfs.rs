@@ -1,7 +1,6 @@
 //! The demonstration of NFS: a write through one node breaks the lease that an SMB client has through another.
 
-use std::process::Output;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use ::nfs::DemoClient;
 use ::smb::client::{ClientError, Handle};
@@ -17,11 +16,10 @@ const FILE: &str = "notes.txt";
 const CACHED: &[u8] = b"SMB wrote this";
 const WRITTEN: &[u8] = b"NFS";
 const BOTH: &[u8] = b"NFS wrote this";
-const RETRY: Duration = Duration::from_millis(200);
 
 /// Plays it all.
 pub(super) async fn play(timeline: &Timeline, stage: &Stage) -> Result<(), Failure> {
-    export(stage).await?;
+    stage.export(SHARE, &stage.served()?, &[]).await?;
     let (smb, nfs) = (stage.smb().pop_first(), stage.nfs().pop_last());
     let ((home, smb), (other, nfs)) = smb.zip(nfs).expect("there are three nodes");
     timeline.say(Mood::Plain, home, format!("serves the share {SHARE} with SMB on {smb}"));
@@ -68,26 +66,4 @@ pub(super) async fn play(timeline: &Timeline, stage: &Stage) -> Result<(), Failu
     let has_both = c1.read(file.file_id, 0, 64).await.map_err(failed("c1's read"))? == BOTH;
     timeline.check(has_both, "c1 reads the bytes of c2 on top of its own");
     expect(has_both, "a write was lost")
-}
-
-/// Adds the share as an operator does. The catalog takes it once the new cluster has raised its rule level.
-async fn export(stage: &Stage) -> Result<(), Failure> {
-    let program = std::env::current_exe().map_err(|error| cannot("find this program", &error))?;
-    let mut add = tokio::process::Command::from(tenure::local::command(program));
-    add.args(["share", "add", SHARE, "anonymous=true", "nfs=127.0.0.0/8", "--path"]).arg(stage.served()?);
-    add.arg("--endpoint").arg(stage.addresses().into_values().collect::<Vec<_>>().join(","));
-    let added = async {
-        loop {
-            match add.output().await {
-                Ok(Output { status, stderr, .. })
-                    if !status.success() && String::from_utf8_lossy(&stderr).contains("rule level") =>
-                {
-                    tokio::time::sleep(RETRY).await;
-                }
-                ended => return ended,
-            }
-        }
-    };
-    let ended = within("the catalog", added).await?.map_err(|error| cannot("run tenure share add", &error))?;
-    expect(ended.status.success(), String::from_utf8_lossy(&ended.stderr).trim())
 }

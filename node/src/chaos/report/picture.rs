@@ -6,12 +6,11 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 
-use tenure::history::{Moment, What};
+use tenure::history::Moment;
 
-use super::super::figures::outages;
-use super::super::record::{Condition, Happened, History};
+use super::super::record::{Condition, Happened, Happening};
 use super::super::reigns::{Reign, interregna};
-use super::escaped;
+use super::{Marks, escaped};
 
 /// Where the time begins, in units of the picture, and how wide a row of it is.
 const LEFT: f64 = 62.0;
@@ -43,7 +42,7 @@ struct Span {
 }
 
 /// Draws it all, a picture for each row.
-pub(super) fn draw(page: &mut String, history: &History, reigns: &[Reign], end: Moment) {
+pub(super) fn draw(page: &mut String, happenings: &[Happening], marks: &Marks, reigns: &[Reign], end: Moment) {
     let seconds = end.since(Moment::default()).as_secs() + 1;
     let row = if seconds <= ROW_SECONDS[0] {
         seconds
@@ -51,21 +50,21 @@ pub(super) fn draw(page: &mut String, history: &History, reigns: &[Reign], end: 
         ROW_SECONDS.into_iter().find(|row| seconds <= row * ROWS_MAX).unwrap_or_else(|| seconds.div_ceil(ROWS_MAX))
     };
     let row = Duration::from_secs(row);
-    let nodes = nodes(history, reigns, end);
+    let nodes = nodes(happenings, reigns, end);
     page.push_str("<div class=\"time\">\n");
     let mut from = Moment::default();
     while from < end {
         let part = Row { from, until: from + row, end };
-        part.draw(page, history, reigns, &nodes).expect("writing to a string");
+        part.draw(page, happenings, marks, reigns, &nodes).expect("writing to a string");
         from = part.until;
     }
     page.push_str("</div>\n");
 }
 
 /// What each node was, in layers: whoever leads is up too.
-fn nodes(history: &History, reigns: &[Reign], end: Moment) -> BTreeMap<u64, Vec<Span>> {
+fn nodes(happenings: &[Happening], reigns: &[Reign], end: Moment) -> BTreeMap<u64, Vec<Span>> {
     let mut nodes: BTreeMap<u64, Vec<Span>> = BTreeMap::new();
-    for happening in &history.happenings {
+    for happening in happenings {
         if let Happened::Node { node, condition } = happening.what {
             let spans = nodes.entry(node).or_default();
             if let Some(last) = spans.last_mut() {
@@ -105,7 +104,14 @@ impl Row {
         from < self.until && until >= self.from
     }
 
-    fn draw(&self, page: &mut String, history: &History, reigns: &[Reign], nodes: &BTreeMap<u64, Vec<Span>>) -> fmt::Result {
+    fn draw(
+        &self,
+        page: &mut String,
+        happenings: &[Happening],
+        marks: &Marks,
+        reigns: &[Reign],
+        nodes: &BTreeMap<u64, Vec<Span>>,
+    ) -> fmt::Result {
         let top = NAME_LANE * NAME_LANES as f64 + 6.0;
         let bottom = top + LANE * (nodes.len() + 2) as f64;
         let (width, height) = (LEFT + WIDTH + 16.0, bottom + 18.0);
@@ -124,14 +130,14 @@ impl Row {
             let title = format!("nobody led for {} ms", until.since(from).as_millis());
             self.bar(page, &Span { from, until, class: "nobody", title }, top - 3.0, bottom - top)?;
         }
-        self.faults(page, history, top, top + LANE * nodes.len() as f64)?;
+        self.faults(page, happenings, top, top + LANE * nodes.len() as f64)?;
         let lane = top + LANE * nodes.len() as f64;
         writeln!(page, "<text x=\"0\" y=\"{:.1}\">clients</text>", lane + 12.0)?;
-        for wait in outages(&history.events) {
-            let title = format!("client {} waited {} ms", wait.client, wait.until.since(wait.from).as_millis());
-            self.bar(page, &Span { from: wait.from, until: wait.until, class: "outage", title }, lane, BAR)?;
+        for (client, from, until) in &marks.waits {
+            let title = format!("{client} waited {} ms", until.since(*from).as_millis());
+            self.bar(page, &Span { from: *from, until: *until, class: "outage", title }, lane, BAR)?;
         }
-        self.breaks(page, history, lane + LANE)?;
+        self.breaks(page, &marks.breaks, lane + LANE)?;
         writeln!(page, "</svg>")
     }
 
@@ -169,9 +175,9 @@ impl Row {
     }
 
     /// A line where each fault begins, with its name where there is room.
-    fn faults(&self, page: &mut String, history: &History, top: f64, bottom: f64) -> fmt::Result {
+    fn faults(&self, page: &mut String, happenings: &[Happening], top: f64, bottom: f64) -> fmt::Result {
         let mut taken = [0.0; NAME_LANES];
-        for happening in &history.happenings {
+        for happening in happenings {
             let Happened::Fault { name, what, .. } = &happening.what else { continue };
             if happening.at < self.from || happening.at >= self.until {
                 continue;
@@ -192,18 +198,13 @@ impl Row {
     }
 
     /// How many leases were broken when.
-    fn breaks(&self, page: &mut String, history: &History, y: f64) -> fmt::Result {
+    fn breaks(&self, page: &mut String, breaks: &[Moment], y: f64) -> fmt::Result {
         writeln!(page, "<text x=\"0\" y=\"{:.1}\">breaks</text>", y + 12.0)?;
         let mut bins = [0_u32; BINS];
         let bin = self.until.since(self.from) / u32::try_from(BINS).expect("few bars");
-        for event in &history.events {
-            if let What::Told { at, .. } = event.what
-                && at >= self.from
-                && at < self.until.min(self.end)
-            {
-                let place = usize::try_from(at.since(self.from).as_micros() / bin.as_micros()).unwrap_or(usize::MAX);
-                bins[place.min(BINS - 1)] += 1;
-            }
+        for at in breaks.iter().filter(|at| (self.from..self.until.min(self.end)).contains(at)) {
+            let place = usize::try_from(at.since(self.from).as_micros() / bin.as_micros()).unwrap_or(usize::MAX);
+            bins[place.min(BINS - 1)] += 1;
         }
         let most = f64::from(bins.iter().copied().max().unwrap_or_default().max(1));
         let width = WIDTH / BINS as f64;

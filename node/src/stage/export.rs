@@ -1,0 +1,36 @@
+//! Adds a share to the catalog of a stage.
+
+use std::path::Path;
+use std::time::Duration;
+
+use super::{Stage, cannot};
+use crate::exit::Failure;
+
+/// How long the catalog may take. It refuses changes until the new cluster has raised its rule level.
+const ADD_WITHIN: Duration = Duration::from_secs(60);
+const RETRY_AFTER: Duration = Duration::from_millis(200);
+
+impl Stage {
+    /// Adds a share as an operator does. It is open to every SMB and NFS client of this machine.
+    pub(crate) async fn export(&self, name: &str, path: &Path, keys: &[&str]) -> Result<(), Failure> {
+        let program = std::env::current_exe().map_err(|error| cannot("find this program", &error))?;
+        let mut add = tokio::process::Command::from(tenure::local::command(program));
+        add.args(["share", "add", name, "anonymous=true", "nfs=127.0.0.0/8"]).args(keys).arg("--path").arg(path);
+        add.arg("--endpoint").arg(self.addresses().into_values().collect::<Vec<_>>().join(","));
+        // Ctrl-C is for the command that has set the stage.
+        add.process_group(0).kill_on_drop(true);
+        let mut said = "the catalog does not answer".to_owned();
+        let added = async {
+            loop {
+                let ended = add.output().await.map_err(|error| cannot("run tenure share add", &error))?;
+                said = String::from_utf8_lossy(&ended.stderr).trim().trim_start_matches("tenure: ").to_owned();
+                if ended.status.success() || !said.contains("rule level") {
+                    return Ok::<_, Failure>(ended.status.success());
+                }
+                tokio::time::sleep(RETRY_AFTER).await;
+            }
+        };
+        let is_added = tokio::time::timeout(ADD_WITHIN, added).await.unwrap_or(Ok(false))?;
+        if is_added { Ok(()) } else { Err(Failure::Refused(format!("cannot add the share: {said}"))) }
+    }
+}
