@@ -1,1 +1,1 @@
-"""What the programs `file-systems` and `network` share: SMB clients, mounts, and the runner of checks."""
+"""What the programs `file-systems`, `network` and `history` share: SMB clients, mounts, and the runner of checks."""

@@ -1,5 +1,6 @@
 """Programs, folders and waiting, for all checks."""
 
+import functools
 import subprocess
 import tempfile
 import time
@@ -26,6 +27,12 @@ def start(log: Path, *command: str | Path) -> subprocess.Popen[bytes]:
 def folder(name: str) -> Path:
     """A new folder, which goes with the folder of the run."""
     return Path(tempfile.mkdtemp(prefix=f"{name}-"))
+
+
+@functools.cache
+def hide_run() -> None:
+    """Gives the run an empty /run. It does so once, because glusterd's socket and the machines' namespaces both lie there."""
+    run("mount", "-t", "tmpfs", "none", "/run")
 
 
 def until(what: str, holds: Callable[[], object], seconds: int = PATIENCE) -> None:

@@ -1,16 +1,20 @@
 """Each function brings up a file system with its default options, and returns a mount of it for each of three nodes."""
 
 import functools
+import itertools
 import os
 import subprocess
 import uuid
 from pathlib import Path
 
-from harness.host import folder, run, start, until
+from harness.host import folder, hide_run, run, start, until
 
 # GlusterFS and Ceph do not listen on loopback. This address exists only in the network namespace of the run.
 ADDRESS = "10.76.0.1"
 GLUSTER_VOLUME = ("gluster", "--mode=script", "volume")
+# For each mount, the words that run its daemon on a machine. That machine needs a route to ADDRESS.
+Machines = tuple[tuple[str, ...], ...]
+HERE: Machines = ((),) * 3
 
 
 def local() -> list[Path]:
@@ -46,27 +50,28 @@ def add_address() -> None:
 @functools.cache
 def start_glusterd() -> None:
     add_address()
-    for state in ("/var/lib/glusterd", "/var/log/glusterfs", "/run"):
+    hide_run()
+    for state in ("/var/lib/glusterd", "/var/log/glusterfs"):
         os.makedirs(state, exist_ok=True)
         run("mount", "--bind", folder("state"), state)
     start(folder("gluster") / "log", "glusterd", "--no-daemon")
     until("glusterd answers", lambda: subprocess.run([*GLUSTER_VOLUME, "list"], capture_output=True, check=False).returncode == 0)
 
 
-def gluster_volume(name: str, bricks: list[Path], mounts: int, *layout: str) -> list[Path]:
+def gluster_volume(name: str, bricks: list[Path], mounts: int, *layout: str, machines: Machines = HERE) -> list[Path]:
     """Makes a volume, and mounts it so many times."""
     start_glusterd()
     run(*GLUSTER_VOLUME, "create", name, *layout, *(f"{ADDRESS}:{brick}" for brick in bricks), "force")
     run(*GLUSTER_VOLUME, "start", name)
     points = [folder("mount") for _ in range(mounts)]
-    for point in points:
-        run("mount", "-t", "glusterfs", f"{ADDRESS}:/{name}", point)
+    for point, machine in zip(points, itertools.cycle(machines)):
+        run(*machine, "mount", "-t", "glusterfs", f"{ADDRESS}:/{name}", point)
     return points
 
 
-def gluster() -> list[Path]:
+def gluster(machines: Machines = HERE) -> list[Path]:
     """One volume that is distributed over two bricks."""
-    return gluster_volume("shared", [folder("brick"), folder("brick")], 3)
+    return gluster_volume("shared", [folder("brick"), folder("brick")], 3, machines=machines)
 
 
 def is_mounted_with_room(point: Path) -> bool:
@@ -74,7 +79,7 @@ def is_mounted_with_room(point: Path) -> bool:
 
 
 @functools.cache
-def ceph() -> list[Path]:
+def ceph(machines: Machines = HERE) -> list[Path]:
     """One daemon of each kind, and ceph-fuse. The checks of a run share them."""
     add_address()
     own, cluster, disk = folder("ceph"), uuid.uuid4(), str(uuid.uuid4())
@@ -97,7 +102,7 @@ def ceph() -> list[Path]:
         run("ceph", *command.split())
     until("the metadata server is active", lambda: "up:active" in run("ceph", "mds", "stat"))
     points = [folder("mount") for _ in range(3)]
-    for point in points:
-        start(own / "log", "ceph-fuse", "-f", point)
+    for point, machine in zip(points, machines, strict=True):
+        start(own / "log", *machine, "ceph-fuse", "-f", point)
         until("CephFS is mounted and has room", functools.partial(is_mounted_with_room, point))
     return points

@@ -24,7 +24,7 @@ def checks_in(module: ModuleType) -> list[tuple[str, Callable[..., None]]]:
     return [(name.removeprefix("check_"), check) for name, check in vars(module).items() if name.startswith("check_")]
 
 
-def check_all(checks: Checks, only: str) -> bool:
+def check_all(checks: Checks, only: str, seconds_max: int) -> bool:
     run("ip", "link", "set", "lo", "up")
     # smbprotocol logs each connection that a killed node drops.
     logging.disable()
@@ -34,7 +34,7 @@ def check_all(checks: Checks, only: str) -> bool:
         if only not in name:
             continue
         begun = time.monotonic()
-        signal.alarm(CHECK_MAX)
+        signal.alarm(seconds_max)
         try:
             check()
             passed, verdict = passed + 1, "ok"
@@ -46,10 +46,10 @@ def check_all(checks: Checks, only: str) -> bool:
     return passed > 0 and failed == 0
 
 
-def main(checks: Checks, only: str, programs: Path) -> int:
+def main(checks: Checks, only: str, programs: Path, seconds_max: int = CHECK_MAX) -> int:
     """Starts this program again in new namespaces, where it runs the checks that have `only` in their name."""
     if os.getpid() == 1:
-        return 0 if check_all(checks, only) else 1
+        return 0 if check_all(checks, only, seconds_max) else 1
     # All daemons, mounts and addresses end with the namespaces.
     own = tempfile.mkdtemp(prefix="tenure-checks-")
     environment = {"TENURE_BINARY": str(programs.resolve() / "tenure"), **os.environ, "TMPDIR": own}

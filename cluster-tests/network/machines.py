@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from harness.host import PATIENCE, folder, run, start, until
+from harness.host import PATIENCE, folder, hide_run, run, start, until
 
 ROOT = Path(__file__).resolve().parents[2]
 NODES = (1, 2, 3)
@@ -30,7 +30,7 @@ def on(machine: int) -> tuple[str, ...]:
 
 @functools.cache
 def bridge() -> None:
-    run("mount", "-t", "tmpfs", "none", "/run")
+    hide_run()
     ip("link add lan address 02:00:00:00:00:64 type bridge mcast_snooping 0", "link set lan up")
     ip("addr add 10.0.0.100/24 dev lan", "addr add fd00::100/64 dev lan nodad")
 
