@@ -37,7 +37,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--shares", type=some_of(SHARES), default=list(SHARES), help=f"some of {','.join(SHARES)}")
     parser.add_argument("--workloads", type=some_of(WORKLOADS), default=list(WORKLOADS), help=f"some of {','.join(WORKLOADS)}")
     parser.add_argument("--faults", type=some_of(faults.ALL), help=f"none, or some of {','.join(faults.ALL)}")
-    parser.add_argument("--pace", type=float, default=3, help="multiplies the clients' pauses; 0.1 finds the races of one workload quickly")
+    parser.add_argument("--pace", type=float, default=1, help="multiplies the clients' pauses; 0.1 finds the races of one workload quickly")
     parser.add_argument("--seed", type=int, default=1, help="chooses the faults, their nodes and their lengths")
     parser.add_argument("--old", type=Path, metavar="PROGRAM", help="begin with this older tenure: upgrade, go back, and upgrade for good")
     parser.add_argument("--check", type=Path, metavar="FILE", help="only check a history.jsonl again")

@@ -51,8 +51,10 @@ class Link(asyncio.Protocol, abc.ABC):
             self.transport, _ = await asyncio.wait_for(asyncio.get_running_loop().create_connection(lambda: self, host, port), 2)
         except OSError as error:
             raise Unknown from error
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
         # Closing sends a reset.
-        self.transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
 
     def connection_lost(self, _: Exception | None) -> None:
         self.end()
@@ -99,9 +101,11 @@ class File(abc.ABC):
     async def __aenter__(self) -> Self:
         return self
 
-    async def __aexit__(self, *_: object) -> None:
-        with contextlib.suppress(Unknown):
-            await self.close()
+    async def __aexit__(self, kind: object, *_: object) -> None:
+        # A run that is given up must not wait for a node.
+        if kind is not asyncio.CancelledError:
+            with contextlib.suppress(Unknown):
+                await self.close()
 
     @property
     @abc.abstractmethod

@@ -12,8 +12,9 @@ from harness.host import equal, folder, run
 from history.client import Client
 from history.events import History
 from history.lab import SHARES, Lab
+from history.loops import Loops, Step
 from history.nfs import Nfs
-from history.world import Loops, Step, World
+from history.world import World
 
 
 @contextlib.contextmanager

@@ -14,9 +14,10 @@ from history import faults, upgrade
 from history.client import IN_USE, Unknown, allowing
 from history.events import Fault, History, Upgraded, Wrong, now
 from history.lab import STORAGES, Lab
+from history.loops import Loops
 from history.report import report
 from history.workloads import WORKLOADS
-from history.world import Loops, World
+from history.world import World
 
 FAULT_SECONDS = (0.3, 0.6, 1, 2, 4, 6, 8)
 # The seconds for which some clients make no pause, before a fault and after its start.
@@ -52,7 +53,9 @@ class Trial:
     async def in_a_rush(self, strike: Awaitable[None]) -> None:
         self.loops.rush_until = now() + RUSH_BEFORE + RUSH_AFTER
         await asyncio.sleep(RUSH_BEFORE)
+        self.loops.has_fault = True
         await strike
+        self.loops.has_fault = False
 
     async def reset_connections(self) -> None:
         clients = [client for world in self.worlds for client in world.clients]

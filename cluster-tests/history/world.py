@@ -1,8 +1,8 @@
-"""The clients of one share, and the loops in which they work."""
+"""The clients of one share, and the records of what they do."""
 
 import asyncio
-import collections
 import contextlib
+import itertools
 import random
 import struct
 from collections.abc import Awaitable, Callable, Iterator
@@ -11,20 +11,15 @@ from functools import partial
 from harness.host import PATIENCE
 
 from history.client import Client, Refused, Unknown, allowing
-from history.events import History, Read, Write, Wrong, now
+from history.events import Read, Write, Wrong, now
 from history.lab import HOSTS, POOL
+from history.loops import Loop, Loops, Pause, Step
 from history.nfs import Nfs
 from history.smb import Smb
 
-Step = Callable[[], Awaitable[None]]
 Probe = Callable[[Client], Awaitable[None]]
-Pause = tuple[float, float]
-# The pauses between two steps, in seconds. The long one outlasts a recall, so that the nodes cache again.
-SHORT, MEDIUM, LONG = (0.05, 0.3), (0.3, 1.0), (2.3, 4.0)
 # The bytes of a value in a file.
 SLOT = 16
-# The probes of one kind that a client has under way, at most.
-PROBES_MAX = 2
 
 
 def packed(value: int) -> bytes:
@@ -35,60 +30,6 @@ def unpacked(data: bytes) -> int:
     """Returns -1 for bytes that nobody has written."""
     value = int.from_bytes(data[:8], "little")
     return value if data == packed(value) else -1
-
-
-class Loops:
-    """Repeats the steps of all shares."""
-
-    def __init__(self, history: History, pace: float) -> None:
-        self.history, self.pace = history, pace
-        self.steps: list[tuple[str, Step, Pause]] = []
-        self.tasks = asyncio.TaskGroup()
-        # The loops that still have to finish a step for `each_gets_through`.
-        self.owing: set[int] = set()
-        self.stops = False
-        # A fault is about to strike. Some clients then make no pause, so that it meets their requests.
-        self.rush_until = 0.0
-
-    @property
-    def rushes(self) -> bool:
-        return now() < self.rush_until
-
-    async def attempt(self, step: Step) -> bool:
-        """Returns false if a request had no sure outcome. An error that the step does not allow breaks a rule."""
-        try:
-            await step()
-        except Unknown:
-            return False
-        except Refused as refusal:
-            self.history.add(Wrong(f"error that the manual does not name ({refusal.request}: {refusal.status})", str(refusal)))
-        return True
-
-    async def repeat(self, number: int) -> None:
-        _, step, pause = self.steps[number]
-        while not self.stops:
-            owed = number in self.owing
-            if await self.attempt(step) and owed:
-                self.owing.discard(number)
-            end = now() + random.uniform(*pause) * (1 if pause == LONG else self.pace)
-            await asyncio.sleep(0.01)
-            while (left := end - now()) > 0 and not self.stops:
-                await asyncio.sleep(min(left, 0.5))
-                if number in self.owing:
-                    break
-
-    def start(self) -> None:
-        self.owing = set(range(len(self.steps)))
-        for number in self.owing:
-            self.tasks.create_task(self.repeat(number))
-
-    async def each_gets_through(self) -> None:
-        """Waits until each loop has made a whole step. So no workload can pass by doing nothing."""
-        self.owing, deadline = set(range(len(self.steps))), now() + 2 * PATIENCE
-        while self.owing and now() < deadline:
-            await asyncio.sleep(0.1)
-        if self.owing:
-            self.history.add(Wrong("clients make no progress without a fault", ", ".join(sorted({self.steps[number][0] for number in self.owing}))))
 
 
 class World:
@@ -140,25 +81,32 @@ class World:
 
     def loop(self, step: Step, pause: Pause) -> None:
         function = step.func if isinstance(step, partial) else step
-        self.loops.steps.append((f"{self.share}: {function.__qualname__}", step, pause))
+        self.loops.all.append(Loop(f"{self.share}: {function.__qualname__}", step, pause))
 
     def observe(self, probe: Probe, pause: Pause, watchers: list[Client] | None = None) -> Callable[[], None]:
-        """Has each watcher repeat a probe, so that its node caches. The result starts the probe at once on half of them, even on a node that hangs."""
-        clients, busy = watchers or self.watchers, collections.Counter[Client]()
+        """Has the watchers take turns at a probe, so that their nodes cache. The result starts it at once on two of them, even on a node that hangs."""
+        clients, busy = watchers or self.watchers, set[Client]()
+        turns = itertools.cycle(random.sample(clients, len(clients)))
 
         async def once(client: Client) -> None:
-            await self.loops.attempt(partial(probe, client))
-            busy[client] -= 1
+            try:
+                await probe(client)
+            finally:
+                busy.discard(client)
+
+        async def step() -> None:
+            if client := next((client for client in itertools.islice(turns, len(clients)) if client not in busy), None):
+                busy.add(client)
+                await once(client)
 
         def poke() -> None:
-            for client in random.sample(clients, (len(clients) + 1) // 2):
-                if busy[client] < PROBES_MAX:
-                    busy[client] += 1
-                    self.loops.tasks.create_task(once(client))
+            for client in set(random.sample(clients, 2)) - busy:
+                busy.add(client)
+                self.loops.begin(partial(once, client))
 
-        for client in clients:
-            self.loop(partial(probe, client), pause)
-            self.endings.append(partial(probe, client))
+        for _ in range(2):
+            self.loop(partial(step), pause)
+        self.endings += [partial(probe, client) for client in clients]
         return poke
 
     async def surely(self, step: Step) -> None:

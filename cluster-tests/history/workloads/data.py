@@ -6,9 +6,10 @@ import random
 
 from history.client import Client, File
 from history.events import Write, now
+from history.loops import LONG, MEDIUM, SHORT, Pause
 from history.smb import Smb
 from history.smb_wire import MAY_WRITE, H, R, W
-from history.world import LONG, MEDIUM, SHORT, SLOT, Pause, World, packed, unpacked
+from history.world import SLOT, World, packed, unpacked
 
 
 async def register(world: World, path: str, writers: list[Client], pause: Pause) -> None:
@@ -98,4 +99,4 @@ async def cached_writes(world: World) -> None:
             world.saw(reader, key, begun, unpacked(await file.read(0, SLOT)))
 
     world.loop(cache, SHORT)
-    world.observe(probe, (1, 6))
+    world.observe(probe, LONG)

@@ -9,14 +9,15 @@ from functools import partial
 from history import rules
 from history.client import Refused
 from history.events import now
+from history.loops import ALWAYS, MEDIUM
 from history.smb import Smb
 from history.smb_wire import MAY_DELETE, MAY_WRITE, NEW, H, R, W
-from history.world import SHORT, SLOT, World, packed, unpacked
+from history.world import SLOT, World, packed, unpacked
 
 
 async def dawdle(world: World) -> None:
     """Pauses between two requests, unless a fault is about to strike."""
-    end = now() + random.uniform(*SHORT) * world.loops.pace
+    end = now() + random.uniform(*MEDIUM) * world.loops.pace
     while now() < end and not world.loops.rushes:
         await asyncio.sleep(min(0.1, end - now()))
 
@@ -45,7 +46,7 @@ async def handles(world: World) -> None:
     if world.is_available:
         await world.make_folders("kept")
         for place in range(3):
-            world.loop(partial(keep, world.smb("keeper", place)), (0, 0))
+            world.loop(partial(keep, world.smb("keeper", place)), ALWAYS)
 
 
 async def leased_writes(world: World) -> None:
@@ -68,4 +69,4 @@ async def leased_writes(world: World) -> None:
         await world.make_folders("own")
         for number in range(6):
             await world.make_file(path := f"own/{number}", packed(0))
-            world.loop(partial(write, world.smb("lease holder", number % 3), path, itertools.count(1)), (0, 0))
+            world.loop(partial(write, world.smb("lease holder", number % 3), path, itertools.count(1)), ALWAYS)

@@ -8,9 +8,10 @@ from functools import partial
 
 from history import rules
 from history.client import IN_USE, MISSING, Client, allowing
+from history.loops import SHORT, Step
 from history.smb import Handle, Smb
 from history.smb_wire import FOLDER, H, R
-from history.world import SHORT, SLOT, Step, World, packed
+from history.world import SLOT, World, packed
 
 # Nobody waits for the break of a read lease. It counts as missing after so many seconds, which is longer than a fault delays it.
 BREAK_WITHIN = 15
@@ -27,7 +28,7 @@ async def stays(file: Handle, seconds: float) -> bool:
 
 async def watch(world: World, cache: Smb, path: str, options: int, look: Callable[[Handle], Awaitable[object]], change: Step) -> None:
     """The change begins before the lease is granted, or after the first look. No other change follows that could break the lease in its place."""
-    changing = world.loops.tasks.create_task(world.loops.attempt(change)) if random.random() < 0.4 else None
+    changing = world.loops.begin(change) if random.random() < 0.4 else None
     try:
         await asyncio.sleep(random.uniform(0, 0.02))
         async with await cache.create(path, options=options, lease=R | H) as file:

@@ -7,7 +7,8 @@ from functools import partial
 
 from history.client import IN_USE, LOCKED, Client, File, Refused, allowing
 from history.events import Append, Final, Hold, now
-from history.world import MEDIUM, Step, World
+from history.loops import MEDIUM, Step
+from history.world import World
 
 RECORD = 32
 LOCKED_LOG, ALONE_LOG = "logs/locked", "logs/alone"

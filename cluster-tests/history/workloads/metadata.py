@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 from history.client import Client, allowing
 from history.events import now
 from history.lab import ALICE
+from history.loops import LONG, MEDIUM
 from history.smb import Entry, Handle, Smb
 from history.smb_wire import (
     FOLDER,
@@ -17,7 +18,7 @@ from history.smb_wire import (
     MAY_TOUCH,
     MAY_WRITE,
 )
-from history.world import LONG, MEDIUM, World
+from history.world import World
 
 Change = Callable[[Handle, int], Awaitable[None]]
 # A FILETIME, and its ticks in a second.

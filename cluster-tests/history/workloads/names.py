@@ -11,8 +11,9 @@ from harness.host import PATIENCE
 
 from history.client import MISSING, TAKEN, Client, Refused, Unknown, allowing
 from history.events import now
+from history.loops import LONG, MEDIUM, Pause
 from history.smb import Smb
-from history.world import LONG, MEDIUM, Pause, World
+from history.world import World
 
 
 class Round:

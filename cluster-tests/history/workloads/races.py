@@ -9,8 +9,9 @@ from functools import partial
 from history import rules
 from history.client import IN_USE, MISSING, TAKEN, Client, allowing
 from history.events import Claim
+from history.loops import MEDIUM
 from history.smb_wire import MAY_WRITE, NEW, SHARE_DATA
-from history.world import MEDIUM, World
+from history.world import World
 
 # The rounds whose names share a folder.
 ROUNDS_PER_FOLDER = 50
@@ -96,7 +97,7 @@ async def streams(world: World) -> None:
             await (is_tried.wait() if random.random() < 0.5 else asyncio.sleep(0))
             is_deleted = await delete()
 
-        deletion = world.loops.tasks.create_task(world.loops.attempt(delete_soon))
+        deletion = world.loops.begin(delete_soon)
         try:
             with allowing(*MISSING, "SHARING_VIOLATION", "DELETE_PENDING"):
                 async with await holder.create(f"{path}:notes", MAY_WRITE, share=SHARE_DATA) as stream:

@@ -10,9 +10,10 @@ from functools import partial
 from history import rules
 from history.client import IN_USE, MISSING, TAKEN, Client, Refused, allowing
 from history.events import KeptOpen, now
+from history.loops import LONG, MEDIUM, SHORT, Pause
 from history.smb import Smb
 from history.smb_wire import SHARE_ALL, SHARE_READ, H, R
-from history.world import LONG, MEDIUM, SHORT, SLOT, Pause, World, packed, unpacked
+from history.world import SLOT, World, packed, unpacked
 
 TRIES = 5
 
@@ -62,7 +63,7 @@ async def document(world: World, path: str, editor: Client, pause: Pause) -> Non
         nonlocal took
         value, renamed = next(count), asyncio.Event()
         await editor.put(draft := f"{path}.{value}", packed(value))
-        world.loops.tasks.create_task(world.loops.attempt(partial(open_meanwhile, rival, renamed)))
+        world.loops.begin(partial(open_meanwhile, rival, renamed))
         for _ in range(TRIES):
             begun = now()
             try:
