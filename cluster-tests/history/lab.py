@@ -37,9 +37,9 @@ class Lab(Cluster):
         self.points[0].mkdir()
 
     def start(self, node: int, *through: str) -> None:
-        """Each node sees its own mount under the same path."""
+        """Each node sees its own mount under the same path. Like a service it has its own session, and so its own share of the processors."""
         bind = f'mount --bind {self.points[node - 1]} {self.root} && shift && exec {self.programs[node]} "$@"'
-        super().start(node, *through, "unshare", "--mount", "sh", "-c", bind, "sh")
+        super().start(node, *through, "setsid", "unshare", "--mount", "sh", "-c", bind, "sh")
 
     def insist(self, *command: str) -> None:
         """Repeats an operator's command until it succeeds. A try whose answer was lost may have done the work."""

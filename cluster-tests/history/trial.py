@@ -108,6 +108,7 @@ class Trial:
                 await WORKLOADS[name](world)
 
         await asyncio.gather(*map(prepare, self.worlds))
+        print(f"        seed {self.plan.seed}: {len(self.loops.all)} loops begin", flush=True)
         async with asyncio.timeout(None) as limit, self.loops.tasks:
             self.loops.start()
             await self.loops.each_gets_through()
