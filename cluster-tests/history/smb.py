@@ -86,7 +86,7 @@ class Smb(Client):
         status, answer = await connection.ask(command, body, self.patience, replay)
         if status in SESSION_GONE:
             connection.end()
-        if status in (*SESSION_GONE, "FILE_NOT_AVAILABLE"):
+        if status in (*SESSION_GONE, "FILE_NOT_AVAILABLE", "CANCELLED"):
             raise Unknown(status)
         if status != "OK":
             raise Refused(self, *request, status, replay)

@@ -20,8 +20,8 @@ from history.workloads import WORKLOADS
 from history.world import World
 
 FAULT_SECONDS = (0.3, 0.6, 1, 2, 4, 6, 8)
-# The seconds for which some clients make no pause, before a fault and after its start.
-RUSH_BEFORE, RUSH_AFTER = 0.3, 0.7
+# The seconds for which some clients make no pause, before a fault and after its start. A node that stops in order closes its connections late.
+RUSH_BEFORE, RUSH_AFTER = 0.3, 2
 
 
 @dataclass

@@ -46,10 +46,12 @@ class World:
         self.nfs_watchers = [self.nfs("watcher", place) for place in range(3)]
         self.watchers: list[Client] = [*self.smb_watchers, *self.nfs_watchers]
 
-    def smb(self, name: str, place: int, stays: bool = False, user: str = "alice") -> Smb:
-        """A client of the node at this place, from 0 to 2. Unless it stays, it uses the pool or moves on by itself."""
-        hosts, patience = random.choice([(HOSTS[place:] + HOSTS[:place], random.choice([8, 40])), ([POOL[place]], 40)])
-        client = Smb(name, self.share, [HOSTS[place]] if stays else hosts, self.history, user, 40 if stays else patience)
+    def smb(self, name: str, place: int, stays: bool = False, pooled: bool | None = None, user: str = "alice") -> Smb:
+        """A client of the node at this place, from 0 to 2. Unless it stays, it uses the pool or moves on by itself, by default at random."""
+        if stays or (random.random() < 0.5 if pooled is None else pooled):
+            client = Smb(name, self.share, [(HOSTS if stays else POOL)[place]], self.history, user)
+        else:
+            client = Smb(name, self.share, HOSTS[place:] + HOSTS[:place], self.history, user, patience=random.choice([8, 40]))
         self.clients.append(client)
         return client
 

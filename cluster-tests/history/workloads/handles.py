@@ -58,7 +58,7 @@ async def leased_writes(world: World) -> None:
             granted, end = file.lease, now() + 3
             while file.lease == granted and (now() < end or world.loops.rushes):
                 with world.writing(client, (key, value := next(count))):
-                    await file.write(0, packed(value))
+                    await file.write(0, packed(value) * 4096)
                 await dawdle(world)
             begun = now()
             world.saw(client, key, begun, unpacked(await file.read(0, SLOT)))
@@ -69,4 +69,6 @@ async def leased_writes(world: World) -> None:
         await world.make_folders("own")
         for number in range(6):
             await world.make_file(path := f"own/{number}", packed(0))
-            world.loop(partial(write, world.smb("lease holder", number % 3), path, itertools.count(1)), ALWAYS)
+            # The pool moves a client between two requests. One that uses a node's own address loses its connection at any moment.
+            client = world.smb("lease holder", number % 3, pooled=number == 0)
+            world.loop(partial(write, client, path, itertools.count(1)), ALWAYS)
