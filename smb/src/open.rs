@@ -6,7 +6,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use lease::Generation;
+use lease::{Generation, OpenId};
 use parking_lot::Mutex;
 use sequence::ChannelSequence;
 pub(crate) use sequence::Outstanding;
@@ -14,11 +14,15 @@ pub(crate) use sequence::Outstanding;
 use crate::wire::create::CreateOptions;
 
 /// The options that FileModeInformation shows (MS-FSCC 2.4.31).
-const MODE: u32 = 0x0000_103E;
+const MODE: u32 = 0x0000_100E;
+/// The options that FileModeInformation sets. The SMB server ignores the two for synchronous I/O in CREATE (MS-SMB2 3.3.5.9), so no open has them.
+pub(crate) const MODE_SETTABLE: CreateOptions = CreateOptions::WRITE_THROUGH.union(CreateOptions::SEQUENTIAL_ONLY);
 
 /// An open of a file or a directory.
 #[derive(Debug)]
 pub(crate) struct Open {
+    /// The id that the client knows. It is that of `file`, unless a rename has moved the open to another stream.
+    pub(crate) id: OpenId,
     pub(crate) file: Arc<smb_service::Open>,
     /// The tree connect that it was opened on.
     pub(crate) tree: u32,
@@ -43,7 +47,13 @@ impl Open {
     pub(crate) fn new(file: Arc<smb_service::Open>, tree: u32, sequence: u16) -> Open {
         let (mode, channel) = (AtomicU32::new(file.options.bits() & MODE), Arc::<ChannelSequence>::default());
         channel.begin(sequence);
-        Open { file, tree, last_break: Mutex::default(), mode, channel }
+        Open { id: file.id, file, tree, last_break: Mutex::default(), mode, channel }
+    }
+
+    /// This open after a rename from or to the unnamed stream.
+    pub(crate) fn moved_to(&self, file: Arc<smb_service::Open>) -> Open {
+        let (mode, channel) = (self.mode().bits().into(), Arc::clone(&self.channel));
+        Open { id: self.id, file, tree: self.tree, last_break: Mutex::default(), mode, channel }
     }
 
     /// The service's open. Without other references to it, its close also waits for the host's descriptor.
@@ -56,8 +66,12 @@ impl Open {
         CreateOptions::from_bits_retain(self.mode.load(Ordering::Relaxed))
     }
 
-    pub(crate) fn set_mode(&self, mode: CreateOptions) {
-        self.mode.store(mode.bits(), Ordering::Relaxed);
+    /// Sets the settable options (MS-FSA 2.1.5.15.8). An open without buffering keeps WRITE_THROUGH as it is.
+    pub(crate) fn set_mode(&self, asked: CreateOptions) {
+        let old = self.mode();
+        let settable =
+            if old.contains(CreateOptions::NO_INTERMEDIATE_BUFFERING) { CreateOptions::SEQUENTIAL_ONLY } else { MODE_SETTABLE };
+        self.mode.store((old.difference(settable) | asked & settable).bits(), Ordering::Relaxed);
     }
 }
 

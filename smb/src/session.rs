@@ -296,6 +296,12 @@ impl Session {
         Ok(())
     }
 
+    /// Makes requests find `new` in place of `old`. False if `old` was closed or swapped meanwhile.
+    pub(crate) fn swap_open(&self, old: &Open, new: Arc<Open>) -> bool {
+        let mut opens = self.opens.lock();
+        opens.get_mut(&old.id).filter(|open| Arc::ptr_eq(&open.file, &old.file)).map(|open| *open = new).is_some()
+    }
+
     /// How many opens requests can find.
     pub(crate) fn open_count(&self) -> usize {
         self.opens.lock().len()

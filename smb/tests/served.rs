@@ -16,13 +16,19 @@ mod creates;
 mod files;
 #[path = "served/logon.rs"]
 mod logon;
+#[path = "served/opening.rs"]
+mod opening;
 #[expect(dead_code, reason = "shared with the tests of hostile clients, which use the rest")]
 #[path = "hostile/peer.rs"]
 mod peer;
+#[path = "served/setting.rs"]
+mod setting;
 #[path = "served/shares.rs"]
 mod shares;
 #[path = "hostile/stage.rs"]
 mod stage;
+#[path = "served/stream_renames.rs"]
+mod stream_renames;
 #[path = "served/told.rs"]
 mod told;
 #[path = "served/windows.rs"]

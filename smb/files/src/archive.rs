@@ -5,23 +5,33 @@ use super::error::Result;
 use super::handle::Handle;
 use super::identity;
 use super::mount::Cache;
+use super::record::Record;
 
 impl Handle {
     /// Sets the attribute. Called after the change, so that a backup which clears the attribute meanwhile cannot miss the change.
     ///
-    /// Any node may have cleared it since the last call, so it is read each time unless the file is cached. That needs no lock.
+    /// It also stores the change time that this handle keeps, or removes one that another handle has set.
     pub fn set_archive(&self) -> Result<()> {
+        let record = self.current_record()?;
+        let default = if self.volume.is_unix() { Attributes::default() } else { Attributes::of_new(self.kind) };
+        let (attributes, changed) = record.map_or((default, None), |record| (record.attributes, record.changed));
+        if attributes.contains(Attributes::ARCHIVE) && self.change_time_to_store(changed) == changed {
+            return Ok(());
+        }
+        self.change_record(|record| {
+            record.attributes = record.attributes | Attributes::ARCHIVE;
+            record.changed = self.change_time_to_store(record.changed);
+        })
+    }
+
+    /// Any node may have changed the record since the last call, so it is read each time unless the file is cached. That needs no lock.
+    pub(super) fn current_record(&self) -> Result<Option<Record>> {
         let item = self.volume.cached(self.id, self.kind);
         if item.is_none() && self.volume.mount().caches().data != Cache::Coherent {
             // NFS drops the extended attributes that it has cached when it sees that the file has changed.
             identity::synced_facts(&self.file)?;
         }
-        let record = self.volume.record(&self.file, self.id, item.as_deref())?;
-        let default = if self.volume.is_unix() { Attributes::default() } else { Attributes::of_new(self.kind) };
-        if record.map_or(default, |record| record.attributes).contains(Attributes::ARCHIVE) {
-            return Ok(());
-        }
-        self.change_record(|record| record.attributes = record.attributes | Attributes::ARCHIVE)
+        self.volume.record(&self.file, self.id, item.as_deref())
     }
 
     /// Sets the attribute after a name was changed, added or removed. A failure is logged, because the client has to learn that the name has changed.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use lease::{FileId, FileKey};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use rustix::fs::{Timespec, Timestamps, UTIME_OMIT, futimens};
 
 use super::attributes::Attributes;
@@ -14,6 +14,7 @@ use super::error::{Error, Result};
 use super::host_file::HostFile;
 use super::identity;
 use super::inline::SyscallMutex;
+use super::kept_times::KeptTimes;
 use super::late_errors::LateErrors;
 use super::lock::Guarded;
 use super::mount::Cache;
@@ -47,6 +48,9 @@ pub struct Handle {
     /// When the data was last written is what was said through this handle, whatever is written through it (MS-FSA 2.1.1.6,
     /// UserSetModificationTime).
     pub(super) keeps_written: AtomicBool,
+    pub(super) kept: KeptTimes,
+    /// See [`set_moving`](Handle::set_moving). Each change of data holds it for reading.
+    pub(super) is_moving: RwLock<bool>,
     /// See [`has_new_name`](Handle::has_new_name).
     pub(super) new_name: AtomicBool,
     /// See [`is_through_symlink`](Handle::is_through_symlink).
@@ -112,6 +116,8 @@ impl Handle {
             one_thread: SyscallMutex::default(),
             above,
             keeps_written,
+            kept: KeptTimes::default(),
+            is_moving: RwLock::default(),
             new_name,
             through_symlink: false,
             has_written: false.into(),
@@ -220,7 +226,7 @@ impl Handle {
         Ok(identity::facts(self.data()?)?.stx_size)
     }
 
-    /// Sets times (MS-FSA 2.1.5.15.2). The change time is kept until the host sees another change.
+    /// Sets times (MS-FSA 2.1.5.15.2). Later changes through this handle leave a change time that was set as it is.
     pub fn set_times(&self, times: Times) -> Result<()> {
         if let Some(created) = times.created {
             self.change_record(|record| record.created = Some(created))?;
@@ -238,6 +244,7 @@ impl Handle {
         if let Some(changed) = times.changed {
             // Last: it is kept with the moment at which it was set.
             self.change_record(|record| record.changed = Some((changed, SystemTime::now())))?;
+            self.keep_change_time(changed);
         }
         Ok(())
     }
@@ -292,6 +299,10 @@ impl Handle {
         change(&mut record);
         if record == before {
             return Ok(());
+        }
+        if record.changed == before.changed && !self.keeps_changed() {
+            // This is a newer change than the one whose time a client has set.
+            record.changed = None;
         }
         self.volume.write_record(&self.file, self.id, &record)
     }

@@ -48,6 +48,7 @@ mod identity;
 mod ids;
 mod inline;
 mod journal;
+mod kept_times;
 mod known;
 mod late_errors;
 mod left_out;
@@ -83,6 +84,7 @@ mod snapshots;
 mod sparse;
 mod spelling;
 mod stat;
+mod stream_move;
 mod streams;
 mod symlinks;
 #[cfg(test)]

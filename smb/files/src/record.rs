@@ -30,7 +30,7 @@ const VERSION_LONG: u8 = 2;
 const LONG_BYTES: usize = SHORT_BYTES + 8 + 8 + 4;
 /// How long after a client has set the change time a change of the host counts as the setting itself: the host stamps that with a clock of
 /// its own, and what was set comes to lie in an attribute, which is a change too.
-const SETTING_LASTS: Duration = Duration::from_secs(1);
+pub(super) const SETTING_LASTS: Duration = Duration::from_secs(1);
 /// From 1601, where FILETIME begins, to 1970 (MS-DTYP 2.3.3).
 const EPOCH_DIFFERENCE: Duration = Duration::from_secs(11_644_473_600);
 

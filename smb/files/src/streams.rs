@@ -113,17 +113,14 @@ impl Handle {
         if directory::find_stream(self.volume.mount(), &directory, name)?.is_some() {
             return Err(Error::Exists);
         }
-        if directory::names(&directory, Name::stream)?.try_fold(0, |count, name| name.map(|_| count + 1))? >= STREAMS_PER_FILE_MAX {
-            return Err(Error::DiskFull);
-        }
-        self.volume.mount().forget_name(&directory, name)?;
+        self.volume.check_room_for_stream(&directory, name)?;
         lock.confirm()?;
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let fd = openat(&directory, name.on_host(), flags, Mode::from_raw_mode(0o666))?;
         Handle { new_name: true.into(), ..self }.with_stream(OpenEntry::new(fd, true)?, name.clone())
     }
 
-    fn with_stream(mut self, OpenEntry { fd, writable, facts }: OpenEntry, name: Name) -> Result<Handle> {
+    pub(super) fn with_stream(mut self, OpenEntry { fd, writable, facts }: OpenEntry, name: Name) -> Result<Handle> {
         let id = self.volume.id_of(&fd, &facts)?;
         self.writable = writable;
         self.stream = Some(OpenStream { file: HostFile::new(fd, &self.volume), id, name: Mutex::new(name) });
@@ -203,6 +200,14 @@ impl Volume {
         Ok(Some(Found { stream: Some((id, name)), stat, ..found }))
     }
 
+    /// Prepares for one more stream. The caller holds the lock of the file's streams, and has found the name free.
+    pub(super) fn check_room_for_stream(&self, directory: &OwnedFd, name: &Name) -> Result<()> {
+        if directory::names(directory, Name::stream)?.try_fold(0, |count, name| name.map(|_| count + 1))? >= STREAMS_PER_FILE_MAX {
+            return Err(Error::DiskFull);
+        }
+        self.mount().forget_name(directory, name)
+    }
+
     /// Opens a stream that a listing or a lookup has just found, and returns its current attributes.
     fn look_at_stream(&self, directory: &OwnedFd, name: &Name) -> Result<(OwnedFd, Statx)> {
         if self.mount().caches().names != Cache::Coherent {
@@ -238,6 +243,7 @@ impl Volume {
         if !self.empty_stream_directory(id)? {
             return Ok(());
         }
+        self.remove_draft(id)?;
         match unlinkat(self.streams(), id.to_string(), AtFlags::REMOVEDIR) {
             Ok(()) | Err(Errno::NOENT) => Ok(()),
             Err(errno) => Err(errno.into()),
@@ -276,7 +282,7 @@ impl Volume {
     }
 
     /// Has a stream lose its name by what `remove` does. Its number is not the next stream's at once.
-    fn remove_stream(
+    pub(super) fn remove_stream(
         &self,
         directory: &OwnedFd,
         name: &Name,

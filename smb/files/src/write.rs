@@ -51,6 +51,7 @@ impl Handle {
         if bytes < facts.stx_size {
             return self.set_len(bytes);
         }
+        self.before_change()?;
         let before = identity::facts(&self.file)?;
         // What is kept behind the end stays: cutting it off would take along what somebody writes there at this moment.
         let missing = bytes.saturating_sub(facts.stx_blocks.saturating_mul(STAT_BLOCK_BYTES));
@@ -76,6 +77,8 @@ impl Handle {
 
     /// Changes the data, and sees to the time of that: a change to a stream is one to its file (MS-FSA 2.1.1.4).
     pub(super) fn change_data<T>(&self, change: impl FnOnce(&File) -> Result<T>) -> Result<T> {
+        let _not_moving = self.is_moving.try_read().filter(|is_moving| !**is_moving).ok_or(Error::Busy)?;
+        self.before_change()?;
         let kept = self.keeps_written.load(Ordering::Relaxed);
         let before = if kept { Some(self.refresh(&self.file)?) } else { None };
         // NFS would write a whole cached page, with bytes that another node has changed since.
@@ -110,6 +113,7 @@ impl Handle {
             }
             None => {}
         }
+        self.note_write_access()?;
         Ok(changed)
     }
 }

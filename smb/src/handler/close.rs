@@ -11,14 +11,17 @@ use crate::wire::{FileTime, NtStatus};
 
 pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let request = CloseRequest::decode(message).map_err(malformed)?;
-    let open = context.open(request.file_id)?.into_file();
+    let open = context.open(request.file_id)?;
     let mut response = CloseResponse::default();
     if request.flags.contains(CloseFlags::POSTQUERY_ATTRIB)
         && let Ok(stat) = open.stat(&mut context.caller()?).await
     {
         response = response_of(&stat);
     }
-    context.session()?.remove_open(open.id).ok_or(NtStatus::FILE_CLOSED)?;
+    let id = open.id;
+    drop(open);
+    // A rename may have moved the open to another stream since it was looked up.
+    let open = context.session()?.remove_open(id).ok_or(NtStatus::FILE_CLOSED)?.into_file();
     open.close(&mut context.caller()?).await.map_err(status)?;
     response.encode(out);
     Ok(NtStatus::SUCCESS)

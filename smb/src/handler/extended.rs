@@ -3,7 +3,7 @@
 use smb_service::EXTRA_BYTES_MAX;
 
 use crate::wire::NtStatus;
-use crate::wire::info::ea::{FullEa, decode_attributes, encode_attributes};
+use crate::wire::info::ea::{FullEa, NEED_EA, decode_attributes, encode_attributes};
 
 /// Bytes of a name.
 const NAME_BYTES_MAX: usize = 254;
@@ -11,9 +11,9 @@ const NAME_BYTES_MAX: usize = 254;
 /// Reads what a client sets.
 pub(super) fn parse(data: &[u8]) -> Result<Vec<FullEa>, NtStatus> {
     let attributes = decode_attributes(data).map_err(|_| NtStatus::EA_LIST_INCONSISTENT)?;
-    for FullEa { name, .. } in &attributes {
+    for FullEa { flags, name, .. } in &attributes {
         let legal = |byte: &u8| byte.is_ascii() && !byte.is_ascii_control() && !b"\"*+,/:;<=>?[\\]|".contains(byte);
-        if name.is_empty() || name.len() > NAME_BYTES_MAX || !name.iter().all(legal) {
+        if name.is_empty() || name.len() > NAME_BYTES_MAX || !name.iter().all(legal) || flags & !NEED_EA != 0 {
             return Err(NtStatus::INVALID_EA_NAME);
         }
     }

@@ -1,4 +1,4 @@
-//! Paths as clients write them, taken as Samba takes them (MS-FSCC 2.1.5.1).
+//! Paths as clients write them, with dot names and stream types (MS-FSCC 2.1.5, MS-FSA 2.1.5.1).
 
 use smb_service::SmbPath;
 
@@ -6,14 +6,40 @@ use crate::ntstatus::of_file;
 use crate::wire::NtStatus;
 
 /// The separators between the names of a path. No name can have `/` in it, and a client that writes it means a separator.
-const SEPARATORS: [char; 2] = ['\\', '/'];
+pub(super) const SEPARATORS: [char; 2] = ['\\', '/'];
 
-/// The path of a CREATE.
+/// The type of the stream that holds a folder's entries, and the name that this stream may be given.
+pub(super) const FOLDER_TYPE: &str = "$INDEX_ALLOCATION";
+const FOLDER_STREAM: &str = "$I30";
+/// The texts that may follow the name of a folder on the way to a file, and its colon (MS-FSA 2.1.5.1, phase 6).
+const FOLDER_SUFFIXES: [&str; 7] =
+    ["$I30", ":$INDEX_ALLOCATION", "$I30:$INDEX_ALLOCATION", ":$BITMAP", "$I30:$BITMAP", ":$ATTRIBUTE_LIST", ":$REPARSE_POINT"];
+
+/// The path of a CREATE, and true if its stream type says that it names a folder.
 ///
 /// # Errors
-/// STATUS_INVALID_PARAMETER if it begins with a separator (MS-SMB2 3.3.5.9), and as for [`path`].
-pub(super) fn path_to_open(text: &str) -> Result<SmbPath, NtStatus> {
-    if text.starts_with(SEPARATORS) { Err(NtStatus::INVALID_PARAMETER) } else { path(text) }
+/// STATUS_INVALID_PARAMETER if it begins with a separator or with `folder\..\` (MS-SMB2 3.3.5.9), or names an index that no folder has.
+/// Others as for [`path`].
+pub(super) fn path_to_open(text: &str) -> Result<(SmbPath, bool), NtStatus> {
+    let mut parts = text.split(SEPARATORS);
+    let returns_to_top = matches!((parts.next(), parts.next(), parts.next()), (Some(first), Some(".."), Some(_)) if first != "..");
+    if text.starts_with(SEPARATORS) || returns_to_top {
+        return Err(NtStatus::INVALID_PARAMETER);
+    }
+    let typed = text.trim_end_matches(SEPARATORS).rsplit_once(':').filter(|(_, kind)| kind.eq_ignore_ascii_case(FOLDER_TYPE));
+    let Some((folder, index)) = typed.and_then(|(rest, _)| rest.rsplit_once(':')).filter(|(_, index)| !index.contains(SEPARATORS))
+    else {
+        return Ok((path(text)?, false));
+    };
+    let folder = path(folder)?;
+    if folder.stream().is_some() || folder.has_trailing_separator() {
+        return Err(NtStatus::OBJECT_NAME_INVALID);
+    }
+    if index.is_empty() || index.eq_ignore_ascii_case(FOLDER_STREAM) {
+        Ok((folder, true))
+    } else {
+        Err(NtStatus::INVALID_PARAMETER)
+    }
 }
 
 /// A path from the top of the share. Separators at its begin, and several where one would do, say nothing. `.` and `..` are taken away as text,
@@ -22,7 +48,9 @@ pub(super) fn path_to_open(text: &str) -> Result<SmbPath, NtStatus> {
 /// # Errors
 /// STATUS_OBJECT_PATH_SYNTAX_BAD for a path that leads above the share, and what [`SmbPath::parse`] does not take.
 pub(super) fn path(text: &str) -> Result<SmbPath, NtStatus> {
-    let (file, stream) = text.split_at(text.find(':').unwrap_or(text.len()));
+    let last = text.trim_end_matches(SEPARATORS).rfind(SEPARATORS).unwrap_or_default();
+    let colon = text.match_indices(':').map(|(at, _)| at).find(|at| *at >= last);
+    let (file, stream) = text.split_at(colon.unwrap_or(text.len()));
     let mut names = Vec::new();
     for name in file.split(SEPARATORS) {
         match name {
@@ -30,16 +58,27 @@ pub(super) fn path(text: &str) -> Result<SmbPath, NtStatus> {
             ".." => {
                 names.pop().ok_or(NtStatus::OBJECT_PATH_SYNTAX_BAD)?;
             }
-            name => names.push(name),
+            name => names.push(without_suffix(name)?),
         }
     }
     let end = if file.ends_with(SEPARATORS) && !names.is_empty() { "\\" } else { "" };
     SmbPath::parse(&format!("{}{end}{stream}", names.join("\\"))).map_err(of_file)
 }
 
+/// The name of a folder on the way, without a suffix that means the folder itself.
+fn without_suffix(name: &str) -> Result<&str, NtStatus> {
+    let Some((folder, suffix)) = name.split_once(':') else { return Ok(name) };
+    let is_known = FOLDER_SUFFIXES.iter().any(|known| known.eq_ignore_ascii_case(suffix));
+    if is_known && !folder.is_empty() { Ok(folder) } else { Err(NtStatus::OBJECT_NAME_INVALID) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn path_to_open(text: &str) -> Result<SmbPath, NtStatus> {
+        super::path_to_open(text).map(|(path, _)| path)
+    }
 
     fn written(path: Result<SmbPath, NtStatus>) -> Result<String, NtStatus> {
         path.map(|path| path.to_string())
@@ -49,18 +88,20 @@ mod tests {
     fn dot_names_are_resolved_and_lead_nowhere_above() {
         for (text, is) in [
             ("a\\b", "a\\b"),
-            ("a\\..\\b", "b"),
+            ("a\\c\\..\\b", "a\\b"),
             ("a\\.\\b", "a\\b"),
             ("a\\..", ""),
             ("a..b\\c...", "a..b\\c..."),
-            ("a/../b/c", "b\\c"),
+            ("a/b/../c", "a\\c"),
         ] {
             assert_eq!(written(path_to_open(text)).as_deref(), Ok(is), "{text}");
             assert_eq!(written(path(text)).as_deref(), Ok(is), "{text}");
         }
-        for text in ["..", "..\\a", "a\\..\\..\\b", "a/..\\../b"] {
+        for text in ["..", "..\\a", "..\\..\\..", "a\\.\\..\\..\\b", "a/./..\\../b"] {
             assert_eq!(written(path_to_open(text)), Err(NtStatus::OBJECT_PATH_SYNTAX_BAD), "{text}");
         }
+        assert_eq!(written(path_to_open("a\\..\\b")), Err(NtStatus::INVALID_PARAMETER));
+        assert_eq!(written(path("a\\..\\b")).as_deref(), Ok("b"));
         assert_eq!(written(path("\\..\\a")), Err(NtStatus::OBJECT_PATH_SYNTAX_BAD));
     }
 

@@ -1,7 +1,7 @@
 //! QUERY_INFO (MS-SMB2 3.3.5.20): what is known of a file, of the file system, and of who may do what.
 
 mod file;
-mod filesystem;
+pub(super) mod filesystem;
 
 use super::{Answer, malformed, transfer};
 use crate::ntstatus::status;

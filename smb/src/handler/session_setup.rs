@@ -4,7 +4,7 @@ mod bind;
 
 use std::sync::Arc;
 
-use lease::SessionId;
+use lease::{ClientGuid, SessionId};
 use parking_lot::Mutex;
 use rand::RngExt as _;
 use smb_logon::Token;
@@ -100,6 +100,10 @@ async fn start(
     let keys = keys(negotiated, id, session_key, setup);
     let required = connection.signing_required || request.security_mode.contains(SecurityMode::SIGNING_REQUIRED);
     let user = if let Identity::User(name) = identity { name.as_str() } else { ANONYMOUS };
+    if speaks_another_dialect(&context.life, negotiated, user) {
+        tracing::info!(client = connection.peer, "a logon failed: a session with the same ClientGuid uses another dialect");
+        return Err(NtStatus::USER_SESSION_DELETED);
+    }
     let previous = Some(SessionId::new(request.previous_session_id)).filter(|previous| previous.get() != 0 && *previous != id);
     enter(context, negotiated, id, user, previous).await?;
     let (user, client) = (Arc::from(user), (negotiated.client, settled(negotiated)));
@@ -120,6 +124,20 @@ async fn start(
         context.sign(Arc::clone(&session.keys.signer));
     }
     Ok(flags)
+}
+
+/// True if the client has a session in another dialect on this node (MS-SMB2 3.3.5.5.3). Dialect 2.0.2 has no ClientGuid.
+///
+/// Only sessions of the same user count, so that nobody can lock a client out by using its ClientGuid.
+fn speaks_another_dialect(life: &Life, negotiated: &Negotiated, user: &str) -> bool {
+    let differs = |session: &Arc<Session>| {
+        session.client == negotiated.client
+            && &*session.user == user
+            && ![negotiated.dialect, Dialect::SMB_2_0_2].contains(&session.settled.dialect)
+    };
+    negotiated.dialect != Dialect::SMB_2_0_2
+        && negotiated.client != ClientGuid::default()
+        && life.all_sessions().iter().any(differs)
 }
 
 /// What who is not let in is told.

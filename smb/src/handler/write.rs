@@ -5,6 +5,7 @@ use smb_service::{Waiter as _, WriteAt};
 use super::{Answer, malformed, transfer};
 use crate::ntstatus::status;
 use crate::request::Context;
+use crate::wire::create::CreateOptions;
 use crate::wire::flush::FlushRequest;
 use crate::wire::simple::Empty;
 use crate::wire::write::{WriteFlags, WriteRequest, WriteResponse};
@@ -19,7 +20,8 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let count = u32::try_from(request.data.len()).map_err(|_| NtStatus::INVALID_PARAMETER)?;
     transfer::check(context, count)?;
     let at = if request.offset == AT_THE_END { WriteAt::End } else { WriteAt::Offset(request.offset) };
-    let (data, through) = (context.keep(request.data), request.flags.contains(WriteFlags::WRITE_THROUGH));
+    let through = request.flags.contains(WriteFlags::WRITE_THROUGH) || open.mode().contains(CreateOptions::WRITE_THROUGH);
+    let data = context.keep(request.data);
     open.write(&mut context.caller()?, at, data, through).await.map_err(status)?;
     WriteResponse { count }.encode(out);
     Ok(NtStatus::SUCCESS)

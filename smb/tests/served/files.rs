@@ -78,7 +78,7 @@ async fn a_stream_gets_another_name_while_it_is_open() {
     assert_eq!(peer.rename(one, ":two", false).await, NtStatus::OBJECT_NAME_COLLISION);
     assert_eq!(peer.rename(one, ":two:$DATA", true).await, NtStatus::SUCCESS);
     assert_eq!(peer.rename(one, "file:three", true).await, NtStatus::SHARING_VIOLATION, "it has no place but its file");
-    assert_eq!(peer.rename(one, ":a:b", true).await, NtStatus::INVALID_PARAMETER);
+    assert_eq!(peer.rename(one, ":a:b", true).await, NtStatus::OBJECT_TYPE_MISMATCH);
     let again = peer.opened("file:TWO").await;
     assert_eq!(peer.read_data(again).await, b"1");
     let existing = CreateRequest { disposition: Some(CreateDisposition::Open), ..create("file:one", CreateOptions::empty()) };

@@ -9,6 +9,25 @@ fn streams(handle: &Handle) -> Vec<String> {
     all.iter().map(|stream| format!("{}={}", stream.name.as_ref().map_or("", Name::as_str), stream.size)).collect()
 }
 
+/// A node may die after any of these steps.
+#[test]
+fn a_draft_shows_only_once_it_is_published_and_goes_with_its_file() {
+    let share = Share::new();
+    let (file, name) = (create_with(&share.a, "f", b"data"), Name::stream("s").expect("a name"));
+    let draft = || {
+        let draft = file.draft_stream(&name).expect("a draft");
+        assert_eq!(draft.copy_from(&file, 0, 0, 4), Ok(true));
+        draft
+    };
+    drop(draft());
+    assert_eq!(open(&share.b, "f").expect("opened").named_streams(), Ok(Vec::new()));
+    draft().publish_draft(false).expect("published");
+    assert_eq!(found(&share.b, "f:s").map(|found| found.stat.size), Some(4));
+    assert_eq!(draft().publish_draft(false), Err(Error::Exists));
+    file.unlink().expect("deleted");
+    assert_eq!(std::fs::read_dir(share.host().join(".tenure/streams")).expect("listed").count(), 0);
+}
+
 #[test]
 fn a_stream_has_data_of_its_own() {
     let share = Share::new();

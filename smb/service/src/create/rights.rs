@@ -4,8 +4,10 @@ use smb_files::{self as files, Attributes, Error, Handle, Kind, NewFile, Stat};
 
 use super::Wanted;
 use crate::error::Result;
+use crate::extended;
 use crate::security::{Descriptor, Token};
 use crate::share::Share;
+use crate::terms::ea_format::NEED_EA;
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
 
 /// The rights that MAXIMUM_ALLOWED leaves out for a file that is READONLY (MS-FSA 2.1.5.1.2.1).
@@ -27,7 +29,18 @@ pub(super) fn maximal(share: &Share, token: &Token, handle: &Handle, above: &[Ve
 
 /// Checks what is wanted of a file that is there.
 pub(super) fn of_existing(share: &Share, token: &Token, wanted: &Wanted, handle: &Handle, stat: &Stat) -> Result<Rights> {
+    wanted.check_read_only(handle.file_kind(), stat.attributes, wanted.overwrites())?;
+    let is_file_itself = handle.stream_name().is_none();
+    if is_file_itself
+        && wanted.options.contains(CreateOptions::NO_EA_KNOWLEDGE)
+        && extended::of(handle)?.iter().any(|attribute| attribute.flags & NEED_EA != 0)
+    {
+        return Err(Error::AccessDenied.into());
+    }
     let mut needed = AccessMask::empty();
+    // An overwrite also replaces the attributes and the extended attributes. POSIX has no separate rights for them.
+    let replaces_attributes = wanted.overwrites() && is_file_itself && wanted.posix.is_none() && !share.volume.is_unix();
+    needed.set(AccessMask::WRITE_ATTRIBUTES | AccessMask::WRITE_EA, replaces_attributes);
     needed.set(AccessMask::WRITE_DATA, wanted.overwrites());
     needed.set(AccessMask::DELETE, wanted.disposition == CreateDisposition::Supersede);
     within(share, token, wanted, (handle, stat), needed)
@@ -47,7 +60,7 @@ fn within(share: &Share, token: &Token, wanted: &Wanted, (handle, stat): (&Handl
     }
     let mut granted = wanted.desired.difference(AccessMask::MAXIMUM_ALLOWED);
     if wanted.desired.contains(AccessMask::MAXIMUM_ALLOWED) {
-        let read_only = stat.kind == Kind::File && stat.attributes.contains(Attributes::READONLY);
+        let read_only = handle.file_kind() == Kind::File && stat.attributes.contains(Attributes::READONLY);
         granted |= if read_only { maximal.difference(NOT_OF_READONLY) } else { maximal };
     }
     if granted.is_empty() || wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) && !granted.contains(AccessMask::DELETE) {
@@ -76,6 +89,11 @@ pub(super) fn permissions_of_new(
     wanted: &Wanted,
     (folders, kind): (&[Vec<u8>], Kind),
 ) -> files::Result<NewFile> {
+    match kind {
+        Kind::File if wanted.path.has_trailing_separator() => return Err(Error::InvalidName),
+        Kind::Directory if wanted.attributes.contains(Attributes::TEMPORARY) => return Err(Error::InvalidParameter),
+        Kind::File | Kind::Directory => {}
+    }
     if !share.may_add(token, folders, kind)? && !privileged(share, token, wanted) {
         return Err(Error::AccessDenied);
     }
@@ -92,6 +110,7 @@ pub(super) fn of_new_stream(share: &Share, token: &Token, wanted: &Wanted) -> Re
         Ok(file) if !share.reaches(&file.path()) => Err(Error::AccessDenied.into()),
         Ok(file) => {
             let stat = file.stat()?;
+            wanted.check_read_only(file.kind(), stat.attributes, false)?;
             within(share, token, wanted, (&file, &stat), AccessMask::WRITE_DATA).map(Some)
         }
         Err(Error::NotFound) => Ok(None),

@@ -1,7 +1,7 @@
 //! What a client asks for when it opens a file, and the checks that need no lease table (MS-FSA 2.1.5.1).
 
 use lease::{AppInstance, CreateGuid, DurableRequest, LeaseRequest, OplockLevel};
-use smb_files::Error::{AccessDenied, InvalidParameter, IsDirectory, NotDirectory};
+use smb_files::Error::{AccessDenied, Exists, InvalidName, InvalidParameter, IsDirectory, NotDirectory};
 use smb_files::{Attributes, Kind, SmbPath, Stat};
 use smb_logon::Token;
 
@@ -114,12 +114,13 @@ impl Wanted {
             return Err(Error::NotPrivileged);
         }
         self.desired = self.desired.mapped();
-        let may_delete = self.desired.intersects(AccessMask::DELETE | AccessMask::MAXIMUM_ALLOWED);
-        if self.desired.is_empty()
-            || share.is_read_only_for(token) && (self.desired.intersects(ACCESS_CHANGES) || self.overwrites())
-            || self.options.contains(CreateOptions::DELETE_ON_CLOSE) && !may_delete
-        {
+        let deletes = self.options.contains(CreateOptions::DELETE_ON_CLOSE);
+        let changes = self.desired.intersects(ACCESS_CHANGES) || self.overwrites() || deletes;
+        if self.desired.is_empty() || share.is_read_only_for(token) && changes {
             return Err(AccessDenied.into());
+        }
+        if deletes && !self.desired.intersects(AccessMask::DELETE | AccessMask::MAXIMUM_ALLOWED) {
+            return Err(InvalidParameter.into());
         }
         if let Some(bytes) = &self.security {
             let asked = Descriptor::asked(bytes).ok_or(Error::InvalidDescriptor)?;
@@ -136,30 +137,45 @@ impl Wanted {
         Ok(self)
     }
 
-    /// Whether a file with these attributes may be opened so (MS-FSA 2.1.5.1.2.1).
+    /// Fails if the name or the options ask for another kind than the existing file has. That comes before a collision (MS-FSA 2.1.5.1).
+    pub(super) fn check_kind(&self, found: Kind) -> Result<()> {
+        let (wants_file, wants_directory) =
+            (self.options.contains(CreateOptions::NON_DIRECTORY_FILE), self.options.contains(CreateOptions::DIRECTORY_FILE));
+        match found {
+            Kind::Directory if wants_file && (self.posix.is_none() || self.disposition != CreateDisposition::Create) => {
+                Err(IsDirectory.into())
+            }
+            Kind::File if wants_directory && self.disposition != CreateDisposition::Create => Err(NotDirectory.into()),
+            Kind::File if !wants_directory && self.path.has_trailing_separator() => Err(InvalidName.into()),
+            Kind::File | Kind::Directory => Ok(()),
+        }
+    }
+
+    /// Checks the request against the kind and the attributes of an existing file (MS-FSA 2.1.5.1.2).
     pub(super) fn allowed_on(&self, found: &Stat) -> Result<()> {
-        let (directory, wants_directory) = (found.kind == Kind::Directory, self.options.contains(CreateOptions::DIRECTORY_FILE));
-        if directory && self.options.contains(CreateOptions::NON_DIRECTORY_FILE) {
-            return Err(IsDirectory.into());
+        self.check_kind(found.kind)?;
+        if found.kind == Kind::Directory && self.overwrites() {
+            let of_windows = if self.path.is_root() { AccessDenied } else { Exists };
+            return Err(if self.posix.is_some() { IsDirectory } else { of_windows }.into());
         }
-        if !directory && wants_directory {
-            return Err(NotDirectory.into());
-        }
-        if directory && self.overwrites() {
-            return Err(if wants_directory { InvalidParameter } else { IsDirectory }.into());
-        }
-        let read_only = found.attributes.contains(Attributes::READONLY);
-        let changes = AccessMask::WRITE_DATA | AccessMask::APPEND_DATA;
-        if read_only && !directory && (self.desired.intersects(changes) || self.overwrites()) {
+        // A client that overwrites a hidden or a system file has to say that it stays so.
+        let is_lost = |kept| found.attributes.contains(kept) && !self.attributes.contains(kept);
+        if self.overwrites() && self.path.stream_name().is_none() && (is_lost(Attributes::HIDDEN) || is_lost(Attributes::SYSTEM)) {
             return Err(AccessDenied.into());
         }
-        if read_only && self.options.contains(CreateOptions::DELETE_ON_CLOSE) {
+        Ok(())
+    }
+
+    /// Checks the request against the attribute READONLY. It protects the streams of a file, but not those of a folder (MS-FSA 2.1.5.1.2.1).
+    pub(super) fn check_read_only(&self, file: Kind, attributes: Attributes, writes: bool) -> Result<()> {
+        if !attributes.contains(Attributes::READONLY) {
+            return Ok(());
+        }
+        if file == Kind::File && (writes || self.desired.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA)) {
+            return Err(AccessDenied.into());
+        }
+        if self.options.contains(CreateOptions::DELETE_ON_CLOSE) {
             return Err(Error::CannotDelete);
-        }
-        // Who overwrites a hidden or a system file has to say that it stays so.
-        let kept = [Attributes::HIDDEN, Attributes::SYSTEM];
-        if self.overwrites() && kept.iter().any(|kept| found.attributes.contains(*kept) && !self.attributes.contains(*kept)) {
-            return Err(AccessDenied.into());
         }
         Ok(())
     }

@@ -12,6 +12,26 @@ use crate::share::Cost;
 use crate::terms::{AccessMask, CompletionFilter, FullEa};
 
 impl Open {
+    /// File or folder. For a named stream, the kind of the file that has it.
+    #[doc(hidden)]
+    pub fn file_kind(&self) -> Kind {
+        self.handle.file_kind()
+    }
+
+    /// Says whether requests through this open leave the access time and the change time alone. None changes nothing.
+    #[doc(hidden)]
+    pub async fn keep_times(&self, caller: &mut Caller<'_>, accessed: Option<bool>, changed: Option<bool>) -> Result<()> {
+        self.require(AccessMask::WRITE_ATTRIBUTES)?;
+        if accessed.is_none() && changed.is_none() {
+            return Ok(());
+        }
+        let keep = move |handle: &Handle| {
+            accessed.map_or(Ok(()), |keep| handle.keep_accessed(keep))?;
+            changed.map_or(Ok(()), |keep| handle.keep_changed(keep))
+        };
+        Ok(self.run(caller, Cost::Short, keep).await?)
+    }
+
     /// Sets the attributes and the times that are given. `keep_written` says whether later writes through this open leave the last write time alone.
     pub async fn set_attributes(
         &self,
@@ -33,7 +53,7 @@ impl Open {
         filter.set(CompletionFilter::LAST_ACCESS, times.accessed.is_some());
         filter.set(CompletionFilter::LAST_WRITE, times.written.is_some());
         let set = move |handle: &Handle| {
-            attributes.map_or(Ok(()), |attributes| handle.set_attributes(attributes))?;
+            attributes.map_or(Ok(()), |attributes| handle.set_attributes(settable_on(handle, attributes)?))?;
             handle.set_times(times)
         };
         self.modify(caller, filter, set).await
@@ -59,8 +79,17 @@ impl Open {
         filter: CompletionFilter,
         change: impl FnOnce(&Handle) -> files::Result<()> + Send + 'static,
     ) -> Result<()> {
-        self.change(caller, (&Operation::SetAttributes, Cost::Long), change).await?;
+        self.change(caller, (&Operation::SetAttributes, Cost::Long), |handle| handle.change_metadata(change)).await?;
         self.share.changes.tell(&[Event::modified(&self.handle, filter)]);
         Ok(())
     }
+}
+
+/// A client cannot change whether the root of a volume is hidden or a system folder.
+fn settable_on(handle: &Handle, asked: Attributes) -> files::Result<Attributes> {
+    if !handle.path().is_root() {
+        return Ok(asked);
+    }
+    let fixed = Attributes::HIDDEN | Attributes::SYSTEM;
+    Ok(Attributes::new(asked.bits() & !fixed.bits()) | handle.stat()?.attributes & fixed)
 }

@@ -17,7 +17,7 @@ impl Open {
         if self.link.lock().is_some() { Ok(()) } else { self.require(AccessMask::DELETE) }
     }
 
-    /// Sets whether the file is deleted at its last close. A read-only file is refused, unless `even_read_only`.
+    /// Sets whether the file is deleted at its last close. A read-only file is refused, unless `even_read_only` and the open may set attributes.
     pub async fn set_disposition(&self, caller: &mut Caller<'_>, delete: bool, even_read_only: bool) -> Result<()> {
         caller.audit_open(self, if delete { "delete" } else { "undelete" }, None);
         if let Some((_, deletes)) = self.link.lock().as_mut() {
@@ -27,7 +27,7 @@ impl Open {
         self.require(AccessMask::DELETE)?;
         if delete {
             self.require_writable(caller)?;
-            self.check_deletable(caller, even_read_only).await?;
+            self.check_deletable(caller, even_read_only && self.access.contains(AccessMask::WRITE_ATTRIBUTES)).await?;
             caller.service.tell_looks_at(&self.key).await;
         }
         self.ask(caller, &Operation::Dispose { delete }).await?;

@@ -26,12 +26,12 @@ impl Open {
         self.resize(caller, bytes, |handle, bytes| check_room(handle, bytes, 0).and_then(|()| handle.set_len(bytes))).await
     }
 
-    /// Reserves space for the file. Less than its size cuts it off.
+    /// Reserves space for the file. The space is rounded up to whole units, and less than the size cuts the file off.
     pub async fn set_allocation(&self, caller: &mut Caller<'_>, bytes: u64) -> Result<()> {
         if self.is_finder_info() {
             return self.keep_info_length(0);
         }
-        self.resize(caller, bytes, Handle::allocate).await
+        self.resize(caller, bytes, |handle, bytes| handle.allocate(bytes.next_multiple_of(UNIT_BYTES))).await
     }
 
     pub(super) async fn resize(

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use lease::{AppInstance, AppInstanceVersion, DurableRequest, LeaseRequest, OPLOCK_LEVEL_LEASE, OplockLevel};
-use smb_service::{Attributes, Wanted};
+use smb_service::{Attributes, SmbPath, Wanted};
 
 use crate::handler::{extended, names};
 use crate::request::Context;
 use crate::wire::create::contexts::DurableFlags;
-use crate::wire::create::{CreateOptions, CreateRequest, IMPERSONATION_LEVEL_MAX};
+use crate::wire::create::{AccessMask, CreateDisposition, CreateOptions, CreateRequest, IMPERSONATION_LEVEL_MAX};
 use crate::wire::negotiate::{Capabilities, Dialect};
 use crate::wire::{HeaderFlags, NtStatus};
 
@@ -16,6 +16,11 @@ use crate::wire::{HeaderFlags, NtStatus};
 const ACCESS_VALID: u32 = 0xF31F_01FF;
 /// Attributes that a client may ask for: FILE_ATTRIBUTE_VALID_FLAGS of Windows 10 (MS-FSCC 2.6). A file keeps only some of them.
 const ATTRIBUTES_VALID: u32 = 0x005A_FFB7;
+/// Options about data, which a folder has not.
+const NOT_OF_FOLDERS: CreateOptions = CreateOptions::SEQUENTIAL_ONLY
+    .union(CreateOptions::RANDOM_ACCESS)
+    .union(CreateOptions::NO_INTERMEDIATE_BUFFERING)
+    .union(CreateOptions::NO_EA_KNOWLEDGE);
 
 /// Checks a request. The order is that in which Windows answers, where a request is wrong in more than one way.
 pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wanted, NtStatus> {
@@ -23,7 +28,11 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
     if request.impersonation_level > IMPERSONATION_LEVEL_MAX {
         return Err(NtStatus::BAD_IMPERSONATION_LEVEL);
     }
-    if request.desired_access.bits() & !ACCESS_VALID != 0 {
+    let mut desired = request.desired_access;
+    if options.contains(CreateOptions::NO_INTERMEDIATE_BUFFERING) {
+        desired.remove(AccessMask::APPEND_DATA);
+    }
+    if desired.is_empty() || desired.bits() & !ACCESS_VALID != 0 {
         return Err(NtStatus::ACCESS_DENIED);
     }
     if request.share_access.bits() > 7 || request.attributes.bits() & !ATTRIBUTES_VALID != 0 {
@@ -36,26 +45,21 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
     if options.bits() >> 24 != 0 || options.contains(CreateOptions::DIRECTORY_FILE | CreateOptions::NON_DIRECTORY_FILE) {
         return Err(NtStatus::INVALID_PARAMETER);
     }
-    let disposition = request.disposition.ok_or(NtStatus::INVALID_PARAMETER)?;
+    let (path, disposition, options) = target(request)?;
     let durable = durable(context, request);
-    let path = names::path_to_open(&request.name)?;
-    if path.stream().is_some() && options.contains(CreateOptions::DIRECTORY_FILE) {
-        // A stream of data is no directory, whatever it is of (MS-FSA 2.1.5.1).
-        return Err(NtStatus::NOT_A_DIRECTORY);
-    }
     let extended = request.contexts.extended_attributes.map(extended::parse).transpose()?.unwrap_or_default();
     if !extended.is_empty() && options.contains(CreateOptions::NO_EA_KNOWLEDGE) {
         return Err(NtStatus::ACCESS_DENIED);
     }
     let (lease, oplock) = caching(context, request)?;
-    let app = request.contexts.app_instance_id.map(|id| {
+    let app = request.contexts.app_instance_id.filter(|_| context.connection.is_3x()).map(|id| {
         let version = request.contexts.app_instance_version.as_ref();
         AppInstance { id, version: version.map(|version| AppInstanceVersion { high: version.high, low: version.low }) }
     });
     Ok(Wanted {
         posix: None,
         path,
-        desired: request.desired_access,
+        desired,
         share_access: request.share_access,
         disposition,
         options,
@@ -71,6 +75,31 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
         app,
         replay: context.header.flags.contains(HeaderFlags::REPLAY),
     })
+}
+
+/// The path, with the disposition and the options that follow from its form (MS-FSA 2.1.5.1, phases 1 and 7).
+fn target(request: &CreateRequest<'_>) -> Result<(SmbPath, CreateDisposition, CreateOptions), NtStatus> {
+    let (disposition, options) = (request.disposition.ok_or(NtStatus::INVALID_PARAMETER)?, request.options);
+    let wants_folder = options.contains(CreateOptions::DIRECTORY_FILE);
+    let keeps_data = matches!(disposition, CreateDisposition::Open | CreateDisposition::OpenIf | CreateDisposition::Create);
+    if wants_folder && (!keeps_data || options.intersects(NOT_OF_FOLDERS)) {
+        return Err(NtStatus::INVALID_PARAMETER);
+    }
+    let (path, names_folder) = names::path_to_open(&request.name)?;
+    if request.name.ends_with(names::SEPARATORS) && options.contains(CreateOptions::NON_DIRECTORY_FILE) {
+        return Err(NtStatus::OBJECT_NAME_INVALID);
+    }
+    if path.stream().is_some() && wants_folder {
+        // A stream of data is no directory, whatever it is of.
+        return Err(NtStatus::NOT_A_DIRECTORY);
+    }
+    if !names_folder {
+        return Ok((path, disposition, options));
+    }
+    // A folder cannot be overwritten, so these two make a new one or collide.
+    let only_creates = matches!(disposition, CreateDisposition::Supersede | CreateDisposition::OverwriteIf);
+    let options = options.difference(CreateOptions::NON_DIRECTORY_FILE) | CreateOptions::DIRECTORY_FILE;
+    Ok((path, if only_creates { CreateDisposition::Create } else { disposition }, options))
 }
 
 /// The lease or the oplock that is asked for, as far as the dialect has it (MS-SMB2 3.3.5.9.8, 3.3.5.9.11).

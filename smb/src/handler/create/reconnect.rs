@@ -13,13 +13,13 @@ use crate::wire::negotiate::Dialect;
 /// and may be nonsense (observed).
 pub(super) fn wanted(context: &Context, request: &CreateRequest<'_>) -> Result<Option<Reconnecting>, NtStatus> {
     let contexts = &request.contexts;
-    let v3 = context.connection.is_3x();
-    let (v2, v2_again) = (contexts.durable_v2.filter(|_| v3), contexts.durable_reconnect_v2.filter(|_| v3));
+    let (v2, v2_again) = (contexts.durable_v2, contexts.durable_reconnect_v2);
     let v1 = contexts.durable || contexts.durable_reconnect.is_some();
+    // The mixture is refused in every dialect, although only 3.x has the contexts of version 2.
     if v2_again.is_some() && (v1 || v2.is_some()) || v2.is_some() && v1 {
         return Err(NtStatus::INVALID_PARAMETER);
     }
-    let (file_id, create_guid, persistent) = match (v2_again, contexts.durable_reconnect) {
+    let (file_id, create_guid, persistent) = match (v2_again.filter(|_| context.connection.is_3x()), contexts.durable_reconnect) {
         (Some(again), _) => (again.file_id, Some(again.create_guid), again.flags.contains(DurableFlags::PERSISTENT)),
         (None, Some(file_id)) => (file_id, None, false),
         (None, None) => return Ok(None),
@@ -30,6 +30,6 @@ pub(super) fn wanted(context: &Context, request: &CreateRequest<'_>) -> Result<O
         create_guid,
         persistent,
         lease: contexts.lease.filter(|_| leases).map(|lease| lease.request()),
-        path: names::path(&request.name).ok(),
+        path: names::path_to_open(&request.name).map(|(path, _)| path).or_else(|_| names::path(&request.name)).ok(),
     }))
 }

@@ -11,7 +11,7 @@ use crate::wire::info::filesystem::{
 use crate::wire::{FileTime, NtStatus};
 
 /// Bytes of what counts as a sector.
-const SECTOR_BYTES: u32 = 512;
+pub(in crate::handler) const SECTOR_BYTES: u32 = 512;
 /// What the file system says that it is. Clients ask nothing of one that they do not know, and this one does what they ask of NTFS.
 const FILE_SYSTEM: &str = "NTFS";
 /// How long a part of a name can be (MS-FSCC 2.1.5), in characters.

@@ -10,32 +10,35 @@ use crate::wire::info::file::Basic;
 use crate::wire::{FileTime, NtStatus};
 
 pub(super) async fn set(caller: &mut Caller<'_>, open: &Open, asked: Basic) -> Result<(), NtStatus> {
-    let directory = open.kind() == Kind::Directory;
-    let attributes = attributes(asked.attributes, directory)?;
+    let attributes = attributes(asked.attributes, open)?;
     let times = Times {
         created: time(asked.creation_time)?,
         accessed: time(asked.last_access_time)?,
         written: time(asked.last_write_time)?,
         changed: time(asked.change_time)?,
     };
-    let keep_written = match asked.last_write_time {
-        FileTime::FREEZE => Some(true),
-        FileTime::THAW => Some(false),
-        _ => None,
-    };
-    open.set_attributes(caller, attributes, times, keep_written).await.map_err(status)
+    // Setting a change time keeps it anyway.
+    let keeps_changed = keeps(asked.change_time).filter(|_| times.changed.is_none());
+    open.keep_times(caller, keeps(asked.last_access_time), keeps_changed).await.map_err(status)?;
+    open.set_attributes(caller, attributes, times, keeps(asked.last_write_time)).await.map_err(status)
+}
+
+/// True if later requests through this open leave the time alone, as they do after -1 or a time. False after -2, and none after zero.
+fn keeps(asked: FileTime) -> Option<bool> {
+    (asked != FileTime::KEEP).then_some(asked != FileTime::THAW)
 }
 
 /// The attributes to set; none of them says "leave them as they are".
-fn attributes(asked: FileAttributes, directory: bool) -> Result<Option<Attributes>, NtStatus> {
-    if asked.contains(FileAttributes::DIRECTORY) && !directory || asked.contains(FileAttributes::TEMPORARY) && directory {
+fn attributes(asked: FileAttributes, open: &Open) -> Result<Option<Attributes>, NtStatus> {
+    if asked.contains(FileAttributes::DIRECTORY) && open.kind() == Kind::File
+        || asked.contains(FileAttributes::TEMPORARY) && open.file_kind() == Kind::Directory
+    {
         return Err(NtStatus::INVALID_PARAMETER);
     }
     Ok((!asked.is_empty()).then(|| Attributes::new(asked.bits())))
 }
 
-/// The time to set. Zero leaves it as it is, and so do the two marks that say whether what is done through this open may change it. They are
-/// heeded for the last write alone: the host's other times follow it.
+/// The time to set. Zero, -1 and -2 set none.
 fn time(asked: FileTime) -> Result<Option<SystemTime>, NtStatus> {
     match asked {
         FileTime::KEEP | FileTime::FREEZE | FileTime::THAW => Ok(None),

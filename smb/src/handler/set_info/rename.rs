@@ -1,43 +1,81 @@
-//! FileRenameInformation and FileLinkInformation (MS-FSCC 2.4.42, 2.4.28).
+//! FileRenameInformation and FileLinkInformation (MS-FSA 2.1.5.15.12, 2.1.5.15.7).
 
-use smb_service::{Caller, Open, SmbPath, StreamPart};
+use std::sync::Arc;
+
+use smb_service::{Caller, Kind, Name, SmbPath};
 
 use crate::handler::names;
 use crate::ntstatus::status;
+use crate::open::Open;
+use crate::session::Session;
 use crate::wire::NtStatus;
 use crate::wire::info::set::Rename;
 
-pub(super) async fn rename(caller: &mut Caller<'_>, open: &Open, asked: &Rename) -> Result<(), NtStatus> {
+/// A stream can be created with these in its name, but Windows refuses them in a rename.
+const WILDCARDS: [char; 5] = ['*', '?', '<', '>', '"'];
+
+pub(super) async fn rename(caller: &mut Caller<'_>, session: &Session, open: &Open, asked: &Rename) -> Result<(), NtStatus> {
+    if asked.root_directory != 0 || asked.name.is_empty() {
+        return Err(NtStatus::INVALID_PARAMETER);
+    }
+    if let Some(stream) = asked.name.strip_prefix(':') {
+        return Box::pin(rename_stream(caller, session, open, stream_name(stream, open)?, asked.replace_if_exists)).await;
+    }
     if open.is_stream() {
-        return rename_stream(caller, open, asked).await;
+        // As Windows says it, which looks for the file of that path first and finds it in use (smb2.streams.rename2).
+        return Err(NtStatus::SHARING_VIOLATION);
     }
-    if asked.name.starts_with(':') {
-        // The unnamed stream stays where it is: a file has no other place for its data.
-        return Err(NtStatus::NOT_SUPPORTED);
-    }
-    open.rename(caller, path(asked)?, asked.replace_if_exists).await.map_err(status)
+    open.rename(caller, new_path(open, asked)?, asked.replace_if_exists).await.map_err(status)
 }
 
 pub(super) async fn link(caller: &mut Caller<'_>, open: &Open, asked: &Rename) -> Result<(), NtStatus> {
+    if open.is_stream() {
+        return Err(NtStatus::INVALID_PARAMETER);
+    }
     open.check_linking(&caller.token).map_err(status)?;
-    open.link(caller, path(asked)?, asked.replace_if_exists).await.map_err(status)
-}
-
-fn path(asked: &Rename) -> Result<SmbPath, NtStatus> {
-    if asked.root_directory == 0 { names::path(&asked.name) } else { Err(NtStatus::INVALID_PARAMETER) }
-}
-
-/// A named stream stays with its file (MS-FSA 2.1.5.15.12.1).
-async fn rename_stream(caller: &mut Caller<'_>, open: &Open, asked: &Rename) -> Result<(), NtStatus> {
     if asked.root_directory != 0 {
         return Err(NtStatus::INVALID_PARAMETER);
     }
-    // As Windows says it, which looks for the file of that path first and finds it in use (smb2.streams.rename2).
-    let name = asked.name.strip_prefix(':').ok_or(NtStatus::SHARING_VIOLATION)?;
-    match StreamPart::parse(name) {
-        Ok(StreamPart::Named(name)) => open.rename_stream(caller, name, asked.replace_if_exists).await.map_err(status),
-        // The data of the file itself would have to go for it, which nobody has been asked about.
-        Ok(StreamPart::Data) => Err(NtStatus::NOT_SUPPORTED),
-        Err(_) => Err(NtStatus::INVALID_PARAMETER),
+    open.link(caller, new_path(open, asked)?, asked.replace_if_exists).await.map_err(status)
+}
+
+fn new_path(open: &Open, asked: &Rename) -> Result<SmbPath, NtStatus> {
+    if open.is_deleting() {
+        return Err(NtStatus::ACCESS_DENIED);
     }
+    let path = names::path(&asked.name)?;
+    if path.has_trailing_separator() && open.kind() == Kind::File { Err(NtStatus::OBJECT_NAME_INVALID) } else { Ok(path) }
+}
+
+/// Reads `name` or `name:type`, with the checks of MS-FSA 2.1.5.15.12.1 in their order. None is the unnamed stream.
+fn stream_name(text: &str, open: &Open) -> Result<Option<Name>, NtStatus> {
+    let own_type = if open.kind() == Kind::Directory { names::FOLDER_TYPE } else { "$DATA" };
+    let (name, kind) = text.split_once(':').unwrap_or((text, own_type));
+    let is_legal_type = !kind.is_empty() && !kind.contains(['\0', '/', ':', '\\']);
+    if text.is_empty() || !is_legal_type || name.contains(WILDCARDS) || name.is_empty() && open.file_kind() == Kind::Directory {
+        return Err(NtStatus::INVALID_PARAMETER);
+    }
+    let name = (!name.is_empty()).then(|| Name::stream(name)).transpose().map_err(|_| NtStatus::INVALID_PARAMETER)?;
+    if !kind.eq_ignore_ascii_case(own_type) {
+        return Err(NtStatus::OBJECT_TYPE_MISMATCH);
+    }
+    if open.kind() == Kind::Directory { Err(NtStatus::INVALID_PARAMETER) } else { Ok(name) }
+}
+
+async fn rename_stream(
+    caller: &mut Caller<'_>,
+    session: &Session,
+    open: &Open,
+    name: Option<Name>,
+    replace: bool,
+) -> Result<(), NtStatus> {
+    let moved = match (name, open.is_stream()) {
+        (None, false) => return Ok(()),
+        (Some(name), true) => return open.rename_stream(caller, name, replace).await.map_err(status),
+        (name, _) => open.move_stream(caller, name, replace).await.map_err(status)?,
+    };
+    // If the client has closed its handle meanwhile, that has released the old open, and nobody needs the new one.
+    let is_swapped = session.swap_open(open, Arc::new(open.moved_to(Arc::clone(&moved))));
+    let unused = if is_swapped { Arc::clone(&open.file) } else { moved };
+    unused.release(caller).await.map_err(status)
 }

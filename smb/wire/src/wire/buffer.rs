@@ -30,7 +30,8 @@ impl<'a> BufferResponse<'a> {
 
     /// Appends the response behind its header.
     pub fn encode(&self, message: &mut Vec<u8>) {
-        let offset = if self.data.is_empty() { 0 } else { length(message.len().saturating_add(RESPONSE_LENGTH)) };
+        // Some clients cannot parse an offset of zero, even if the buffer is empty.
+        let offset = length(message.len().saturating_add(RESPONSE_LENGTH));
         put(message, &Response { offset, length: length(self.data.len()) });
         message.extend_from_slice(self.data);
     }

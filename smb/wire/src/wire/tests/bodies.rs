@@ -193,7 +193,7 @@ fn query_directory() {
     };
     both_ways!(QueryDirectoryRequest, QueryDirectory, request, format!("2100 25 01 09000000 {ID_BYTES} 6000 0200 00000100 2A00"));
     both_ways!(BufferResponse, QueryDirectory, BufferResponse { data: b"abc" }, "0900 4800 03000000 616263".to_owned());
-    both_ways!(BufferResponse, ChangeNotify, BufferResponse { data: b"" }, "0900 0000 00000000".to_owned());
+    both_ways!(BufferResponse, ChangeNotify, BufferResponse { data: b"" }, "0900 4800 00000000".to_owned());
 }
 
 #[test]
