@@ -48,6 +48,7 @@ mod identity;
 mod ids;
 mod inline;
 mod journal;
+mod kept_times;
 mod known;
 mod late_errors;
 mod left_out;
@@ -84,6 +85,7 @@ mod snapshots;
 mod sparse;
 mod spelling;
 mod stat;
+mod stream_move;
 mod streams;
 mod symlinks;
 #[cfg(test)]
