@@ -14,6 +14,7 @@ pub mod faults;
 pub mod fleet;
 pub mod judge;
 pub mod marks;
+pub mod names;
 pub mod net;
 pub mod nfs;
 pub mod node;

@@ -2,7 +2,7 @@
 
 use cluster_tests::cluster::sim;
 use cluster_tests::sim::fleet::{Plan, Summary};
-use cluster_tests::sim::marks::DEMANDED_OF_NFS;
+use cluster_tests::sim::marks::{DEMANDED_OF_INTENTS, DEMANDED_OF_NFS};
 
 /// Seeds that have found something, one a line, with what it was behind it.
 const FOUND: &str = include_str!("../sim/seeds.txt");
@@ -43,6 +43,12 @@ fn nfs_clients_keep_their_opens_and_locks_for_their_lease_time() {
     assert!(summary.marks.missing(DEMANDED_OF_NFS).is_empty() && summary.marks.count("server crashes") > 0, "{summary:?}");
     let summary = check(&Plan { seeds: vec![14], seconds: 3, twice: true, grpc: true, nfs: true, mutation: None });
     assert!(summary.marks.count("NFS locks granted") > 0, "{summary:?}");
+}
+
+#[test]
+fn a_rename_is_one_transaction_wherever_its_server_dies() {
+    let summary = check(&Plan { seeds: vec![0, 1, 2, 3], seconds: 5, twice: false, grpc: true, nfs: true, mutation: None });
+    assert!(summary.marks.missing(DEMANDED_OF_INTENTS).is_empty(), "{summary:?}");
 }
 
 #[test]

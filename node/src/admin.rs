@@ -33,7 +33,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use rpc::Tls;
-use rpc::client::Admin;
+use tenure_sdk::Admin;
 
 use crate::catalog::Kind;
 use crate::cli::{

@@ -25,9 +25,9 @@ use clap::ValueEnum as _;
 use futures::future::OptionFuture;
 use lease::{ServerId, VolumeId};
 use rand::RngExt as _;
-use rpc::client::Admin;
 use rpc::{Dialer, Tls};
 use tenure::history::{Check, Violation, violations};
+use tenure_sdk::Admin;
 use tokio_util::sync::CancellationToken;
 
 use crate::admin::certificates;

@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-use rpc::client::AdminError;
 use tenure::local::LaunchError;
+use tenure_sdk::AdminError;
 
 /// Why a command was not carried out, by the code that the process ends with. The text is one or two sentences for a person.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rpc::client::{Admin, AdminError};
 use rpc::proto::v1 as pb;
+use tenure_sdk::{Admin, AdminError};
 use tokio::task::JoinSet;
 
 /// The state of the cluster, and the address at which an operator reaches each member: the endpoint that it answers on, if there is one, since the

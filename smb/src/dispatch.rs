@@ -8,8 +8,8 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use rpc::client::TRACE_TARGET;
 use smb_service::Share;
+use tenure_sdk::TRACE_TARGET;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument as _;

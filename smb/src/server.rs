@@ -6,10 +6,10 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rpc::client::{Admin, ServerOptions};
 use rpc::{NearPool as _, NearTable, Ready};
 use smb_pool::{Listeners, Pool};
 use smb_service::{CONTENDED_PAUSE, OwnNode, Service, ShareSource, Shares};
+use tenure_sdk::{Admin, ServerOptions};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -223,7 +223,7 @@ async fn register(
     config: &Config,
     options: &ServerOptions,
     pause: Duration,
-) -> Result<(Arc<Service>, smb_service::Notices), rpc::client::ClientError> {
+) -> Result<(Arc<Service>, smb_service::Notices), tenure_sdk::ClientError> {
     let catch_up = || futures::future::OptionFuture::from(shares.source().map(ShareSource::catch_up));
     catch_up().await;
     let begun = Service::start(Arc::clone(shares), config.near.clone(), options.clone(), pause).await?;

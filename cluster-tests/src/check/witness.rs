@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use lease::{Effect, Entry, FileKey, Incarnation, OpenId, Outcome, Rejection, RequestId, ServerId, State};
+use lease::{ActionEntry, Command, Effect, Entry, FileKey, Incarnation, OpenId, Outcome, Rejection, RequestId, ServerId, State};
 
 use super::Verdict;
 use super::coherence::Coherence;
@@ -77,10 +77,18 @@ impl Witness {
     ///
     /// When the table contradicts itself, or a repeated request is answered differently.
     pub fn enter(&mut self, index: u64, entries: &[Entry]) -> Result<Vec<Effect>, String> {
+        self.enter_actions(index, &entries.iter().cloned().map(ActionEntry::from).collect::<Vec<_>>())
+    }
+
+    /// The same for an entry that may carry intents.
+    pub(crate) fn enter_actions(&mut self, index: u64, actions: &[ActionEntry]) -> Result<Vec<Effect>, String> {
         self.index = index;
         let mut all = Vec::new();
-        for entry in entries {
-            let effects = self.state.apply(entry);
+        for action in actions {
+            let effects = self.state.apply_action(action);
+            // For the other checkers an intent is no request of theirs, and only its effects count.
+            let tick = |_| Entry { at: action.at, request: None, command: Command::Tick };
+            let entry = &action.clone().into_entry().unwrap_or_else(tick);
             for effect in &effects {
                 if let Effect::Reply { to, outcome } = effect {
                     self.answer(*to, outcome)?;

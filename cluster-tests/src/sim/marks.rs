@@ -71,6 +71,20 @@ pub const DEMANDED_OF_NFS: &[Mark] = &[
     "NFS locks expired",
 ];
 
+/// The marks that runs with intents have to reach.
+pub const DEMANDED_OF_INTENTS: &[Mark] = &[
+    "files renamed",
+    "files replaced",
+    "intents refused",
+    "opens withdrawn",
+    "deaths while an intent is asked for",
+    "deaths before the storage has a change",
+    "deaths before a change is settled",
+    "deaths while a change is settled",
+    "doubts resolved as done",
+    "doubts resolved as not done",
+];
+
 /// How often each thing happened.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Marks {

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use super::client::Client;
 use super::faults::Faults;
 use super::marks::Marks;
+use super::names::{RENAMERS, Renamer};
 use super::nfs::NfsClient;
 use super::node::Node;
 use super::options::Options;
@@ -87,9 +88,16 @@ async fn play_through(world: &Arc<World>) -> Result<(), Violation> {
     for number in 0..world.options.clients {
         tokio::spawn(Client::new(world, number, &servers).run(done.clone()));
     }
-    let clients = world.options.clients + world.options.nfs_clients;
+    let mut clients = world.options.clients + world.options.nfs_clients;
     for number in world.options.clients..clients {
         tokio::spawn(NfsClient::new(world, number, &servers).run(done.clone()));
+    }
+    if world.options.grpc && world.options.nfs_clients > 0 {
+        let storage = Arc::default();
+        for number in 0..RENAMERS {
+            tokio::spawn(Renamer::new(world, number, &storage).run(done.clone()));
+        }
+        clients += RENAMERS;
     }
     let mut faults = Faults::new(world, nodes, &servers);
     faults.run().await;
@@ -139,10 +147,10 @@ async fn form(world: &Arc<World>) -> Result<BTreeMap<NodeId, Node>, Violation> {
     Ok(nodes)
 }
 
-/// Waits until the table knows lasting opens. A cluster raises its rule level only while all nodes answer, so the faults must not
+/// Waits until the table knows lasting opens and intents. A cluster raises its rule level only while all nodes answer, so the faults must not
 /// have begun.
 async fn raise(world: &Arc<World>) {
-    while world.tell(|judge| judge.witness.state().rule_level()) < lease::LASTING_SINCE {
+    while world.tell(|judge| judge.witness.state().rule_level()) < lease::INTENTS_SINCE {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -151,7 +159,8 @@ async fn raise(world: &Arc<World>) {
 async fn settle(world: &Arc<World>) {
     loop {
         let counts = world.tell(|judge| judge.witness.state().counts());
-        if counts.opens + counts.leases + counts.locks + counts.parked + counts.breaking == 0 {
+        let intends = world.tell(|judge| judge.witness.state().intents().next().is_some());
+        if counts.opens + counts.leases + counts.locks + counts.parked + counts.breaking == 0 && !intends {
             return;
         }
         tokio::time::sleep(Duration::from_millis(20)).await;

@@ -19,10 +19,10 @@ const ALLOWED: [(&str, &[&str]); 15] = [
     ("smb-files", &["lease"]),
     ("smb-logon", &["lease", "rpc", "smb-wire"]),
     ("smb-service", &["lease", "rpc", "tenure-sdk", "smb-wire", "smb-files", "smb-logon"]),
-    ("smb-pool", &["lease", "rpc", "smb-service"]),
+    ("smb-pool", &["lease", "rpc", "tenure-sdk", "smb-service"]),
     ("nfs", &["lease", "rpc", "smb-logon", "smb-service", "smb-pool"]),
-    ("smb", &["lease", "rpc", "smb-wire", "smb-files", "smb-logon", "smb-service", "smb-pool"]),
-    ("tenure", &["lease", "raft", "rpc", "smb", "nfs"]),
+    ("smb", &["lease", "rpc", "tenure-sdk", "smb-wire", "smb-files", "smb-logon", "smb-service", "smb-pool"]),
+    ("tenure", &["lease", "raft", "rpc", "tenure-sdk", "smb", "nfs"]),
     ("cluster-tests", &["lease", "raft", "rpc", "smb", "tenure"]),
 ];
 

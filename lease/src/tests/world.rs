@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::{
-    Access, Caching, ClientGuid, Command, ConnectionId, Effect, Entry, Epoch, FileId, FileKey, Incarnation, LeaseKey, LeaseRequest,
-    LeaseRequestV2, LogTime, NoticeNumber, Open, Outcome, Rejection, Request, RequestId, Sequence, ServerId, SessionId, Settings,
-    Share, ShareId, ShareSettings, State, VolumeId,
+    Access, ActionEntry, Caching, ClientGuid, Command, ConnectionId, Effect, Entry, Epoch, FileId, FileKey, Incarnation,
+    IntentCommand, LeaseKey, LeaseRequest, LeaseRequestV2, LogTime, NoticeNumber, Open, Outcome, Rejection, Request, RequestId,
+    Sequence, ServerId, SessionId, Settings, Share, ShareId, ShareSettings, State, VolumeId,
 };
 
 /// A state, log time, and the next sequence of each server.
@@ -81,6 +81,16 @@ impl World {
         *sequence += 1;
         let id = World::id(server, *sequence);
         self.apply(Some(Request { id, floor: Sequence::new(0), notices_seen: NoticeNumber::new(0) }), command)
+    }
+
+    /// The next request of a server, about an intent. Also returns its sequence.
+    pub(super) fn act(&mut self, server: u64, command: IntentCommand) -> (Sequence, Vec<Effect>) {
+        let sequence = self.sequences.entry(server).or_default();
+        *sequence += 1;
+        let request = Request { id: World::id(server, *sequence), floor: Sequence::new(0), notices_seen: NoticeNumber::new(0) };
+        let effects = self.state.apply_action(&ActionEntry::new(self.now, Some(request), command.into()));
+        self.state.check().unwrap();
+        (request.id.sequence, effects)
     }
 
     /// What a request of a server leads to, without a look at the whole state: where there is too much of it.

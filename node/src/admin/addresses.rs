@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use lease::ServerId;
 use raft::types::NodeId;
-use rpc::client::Admin;
 use rpc::proto::v1 as pb;
 use serde::Serialize;
+use tenure_sdk::Admin;
 
 use super::status::ClusterReport;
 use super::survey;

@@ -5,9 +5,9 @@ use std::fs::File;
 
 use futures::future::join_all;
 use raft::types::NodeId;
-use rpc::client::{Admin, AdminError};
 use serde::Serialize;
 use serde_json::{Value, json};
+use tenure_sdk::{Admin, AdminError};
 
 use super::watch::EventReport;
 use super::{doctor, servers, survey};

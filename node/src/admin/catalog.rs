@@ -6,10 +6,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use rpc::client::Admin;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
+use tenure_sdk::Admin;
 
 use super::{cluster, records};
 use crate::catalog::{Kind, document, quoted};

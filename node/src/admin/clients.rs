@@ -1,8 +1,8 @@
 //! `tenure client list`.
 
-use rpc::client::Admin;
 use rpc::proto::v1 as pb;
 use serde::Serialize;
+use tenure_sdk::Admin;
 
 use super::leases::{PAGE, id16};
 use crate::cli::ClientList;

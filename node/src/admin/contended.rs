@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use rpc::client::Admin;
 use serde::Serialize;
+use tenure_sdk::Admin;
 
 use super::leases::file_name;
 use crate::exit::Failure;

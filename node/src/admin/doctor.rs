@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use raft::types::NodeId;
-use rpc::client::Admin;
 use rpc::proto::v1 as pb;
 use serde::Serialize;
+use tenure_sdk::Admin;
 
 use super::addresses::AddressReport;
 use super::doctor_shares;

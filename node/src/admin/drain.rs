@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft::types::NodeId;
-use rpc::client::Admin;
+use tenure_sdk::Admin;
 
 use super::members::Done;
 use super::status::ClusterReport;

@@ -3,8 +3,8 @@
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use lease::FileKey;
-use rpc::client::{Admin, AdminError};
 use rpc::proto::v1 as pb;
+use tenure_sdk::{Admin, AdminError};
 
 use crate::cli::FileName;
 use crate::exit::Failure;

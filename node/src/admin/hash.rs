@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft::types::NodeId;
-use rpc::client::{Admin, AdminError};
 use rpc::proto::v1 as pb;
 use serde::Serialize;
+use tenure_sdk::{Admin, AdminError};
 use tokio::time::Instant;
 
 use crate::exit::Failure;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rpc::client::AdminError;
 use rpc::proto::v1 as pb;
+use tenure_sdk::AdminError;
 
 use super::{Seen, report};
 use crate::exit::Failure;

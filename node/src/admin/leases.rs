@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use lease::{Caching, ClientGuid, FileId, FileKey, LeaseKey, ServerId, VolumeId};
-use rpc::client::{Admin, LeaseFilter};
 use rpc::proto::v1 as pb;
 use serde::Serialize;
+use tenure_sdk::{Admin, LeaseFilter};
 
 use crate::cli::{LeaseList, LeaseShow};
 use crate::exit::Failure;

@@ -1,9 +1,9 @@
 //! `tenure lock list`.
 
 use lease::{ClientGuid, OpenId, SessionId};
-use rpc::client::{Admin, LockFilter};
 use rpc::proto::v1 as pb;
 use serde::Serialize;
+use tenure_sdk::{Admin, LockFilter};
 
 use super::leases::{PAGE, file_key, file_name, id16};
 use crate::cli::LockList;

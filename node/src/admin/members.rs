@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use raft::types::NodeId;
-use rpc::client::Admin;
 use serde::Serialize;
+use tenure_sdk::Admin;
 use tokio::time::{Instant, sleep};
 
 use crate::cli::{MemberAdd, Transfer};

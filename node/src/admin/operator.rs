@@ -1,8 +1,8 @@
 //! `tenure lease break` and `tenure client evict`.
 
 use lease::Caching;
-use rpc::client::Admin;
 use serde::Serialize;
+use tenure_sdk::Admin;
 
 use super::clients::ClientReport;
 use super::leases::{LeaseReport, only};

@@ -6,8 +6,8 @@ use std::time::Duration;
 use futures::future::join_all;
 use lease::case;
 use raft::types::NodeId;
-use rpc::client::Admin;
 use rpc::proto::v1 as pb;
+use tenure_sdk::Admin;
 
 use super::sessions::{self, SessionsReport};
 use crate::exit::Failure;

@@ -1,9 +1,9 @@
 //! The commands that list and show records of the catalog.
 
 use lease::case;
-use rpc::client::Admin;
 use rpc::proto::v1 as pb;
 use serde::ser::{Serialize, SerializeMap as _, Serializer};
+use tenure_sdk::Admin;
 
 use super::cluster;
 use crate::catalog::{Kind, Record, Type, document, quoted};

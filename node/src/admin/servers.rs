@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use lease::ServerId;
-use rpc::client::Admin;
 use serde::Serialize;
+use tenure_sdk::Admin;
 
 use super::survey;
 use crate::exit::Failure;

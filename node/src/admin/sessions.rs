@@ -6,10 +6,10 @@ use std::time::Duration;
 use futures::future::join_all;
 use lease::ClientGuid;
 use raft::types::NodeId;
-use rpc::client::{Admin, AdminError};
 use rpc::limits::PAGE_SIZE_MAX;
 use rpc::proto::v1 as pb;
 use serde::Serialize;
+use tenure_sdk::{Admin, AdminError};
 
 use crate::cli::FileClose;
 use crate::exit::Failure;

@@ -8,9 +8,9 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressStyle};
 use raft::types::{ClusterId, Member};
 use raft::{Backup, BackupError};
-use rpc::client::Admin;
 use serde::Serialize;
 use tempfile::NamedTempFile;
+use tenure_sdk::Admin;
 
 use super::status::TableReport;
 use crate::cli::{SnapshotRestore, SnapshotSave};

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use lease::ServerId;
 use raft::types::NodeId;
-use rpc::client::Admin;
 use rpc::proto::v1 as pb;
+use tenure_sdk::Admin;
 
 use super::addresses::MemberAddress;
 use super::status::{ClusterReport, FailoverReport, MemberReport, Reach, ShareReport, TableReport};

@@ -8,8 +8,8 @@ use ratatui::crossterm::event::{Event, KeyCode, KeyModifiers, poll, read};
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::Color;
 use ratatui::widgets::{Axis, Block, Chart, Dataset, GraphType, Paragraph};
-use rpc::client::{Admin, LeaseFilter};
 use rpc::proto::v1::TrafficSample;
+use tenure_sdk::{Admin, LeaseFilter};
 use tokio::time::sleep;
 
 use super::watch::EventReport;

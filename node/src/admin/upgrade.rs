@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft::types::NodeId;
-use rpc::client::Admin;
 use rpc::proto::v1 as pb;
+use tenure_sdk::Admin;
 
 use super::doctor::{Diagnosis, Finding, LAG_MAX, Verdict};
 use super::status::{ClusterReport, MemberReport};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use rpc::client::Admin;
 use rpc::proto::v1::{EventKind, WatchEventsResponse};
 use serde::Serialize;
+use tenure_sdk::Admin;
 
 use crate::cli::{Format, Watch};
 use crate::exit::Failure;

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use lease::{Access, Incarnation, OpenId, RequestId, Sequence, ServerId, SessionId, Share};
-use rpc::client::Admin;
 use rpc::proto::v1 as pb;
 use serde::Serialize;
+use tenure_sdk::Admin;
 
 use super::leases::{LeaseReport, file_name, id16};
 use super::locks::{self, LockReport};

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rpc::client::Admin;
 use rpc::proto::v1::change_catalog_request::Change;
+use tenure_sdk::Admin;
 use tokio_util::sync::CancellationToken;
 
 use crate::admin::catalog::make_change;

@@ -11,8 +11,8 @@ use lease::{
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-use rpc::client::{CallError, Server};
 use tenure::history::{Ask, Call, Moment, Recorder, What};
+use tenure_sdk::{CallError, Server};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 

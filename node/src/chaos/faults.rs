@@ -7,7 +7,7 @@ use raft::types::NodeId;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
-use rpc::client::Admin;
+use tenure_sdk::Admin;
 use tokio_util::sync::CancellationToken;
 
 use super::record::{Happened, Happenings};

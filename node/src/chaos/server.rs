@@ -8,8 +8,8 @@ use lease::{ClientGuid, Command, ConnectionId, Outcome, ServerId};
 use parking_lot::Mutex;
 use rand::RngExt as _;
 use rpc::Dialer;
-use rpc::client::{Fence, Notice, Notices, Server, ServerOptions};
 use tenure::history::{Moment, What};
+use tenure_sdk::{Fence, Notice, Notices, Server, ServerOptions};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
@@ -186,26 +186,14 @@ impl SmbServer {
 
     /// Hands a break to its client, and writes down what no client is told.
     fn tell(&self, clients: &BTreeMap<ClientGuid, Arc<Client>>, notice: Notice) -> Option<(Arc<Client>, u64, lease::Break)> {
-        match notice {
-            Notice::Break { index, notice } => Some((Arc::clone(clients.get(&notice.client)?), index, notice)),
-            Notice::Revoked { revoked, .. } => {
-                let client = clients.get(&revoked.client)?;
-                let file = u64::try_from(u128::from_be_bytes(revoked.file.file.to_bytes())).unwrap_or_default();
-                let (generation, at) = (revoked.generation.get(), self.workload.recorder.now());
-                self.workload.recorder.client(client.number, file, What::Revoked { generation, at });
-                client.revoked.notify_one();
-                None
-            }
-            Notice::OplockBreak { .. }
-            | Notice::OplockRevoked { .. }
-            | Notice::Recall { .. }
-            | Notice::DelegationRevoked { .. }
-            | Notice::Delete { .. }
-            | Notice::Evicted { .. }
-            | Notice::Answer(_)
-            | Notice::Attached(_)
-            | Notice::Detached { .. }
-            | Notice::Fenced => None,
+        if let Notice::Revoked { revoked, .. } = &notice {
+            let client = clients.get(&revoked.client)?;
+            let file = u64::try_from(u128::from_be_bytes(revoked.file.file.to_bytes())).unwrap_or_default();
+            let (generation, at) = (revoked.generation.get(), self.workload.recorder.now());
+            self.workload.recorder.client(client.number, file, What::Revoked { generation, at });
+            client.revoked.notify_one();
         }
+        let Notice::Break { index, notice } = notice else { return None };
+        Some((Arc::clone(clients.get(&notice.client)?), index, notice))
     }
 }

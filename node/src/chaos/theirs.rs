@@ -9,9 +9,9 @@ use raft::types::NodeId;
 use rand::RngExt as _;
 use rand::seq::IteratorRandom as _;
 use rpc::Tls;
-use rpc::client::Admin;
 use rpc::proto::v1::{BreakNodeRequest, NodeFault, StatusResponse};
 use rpc::tls::Role;
+use tenure_sdk::Admin;
 use tokio_util::sync::CancellationToken;
 
 use super::faults::Faults;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use raft::types::NodeId;
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
-use rpc::client::Admin;
+use tenure_sdk::Admin;
 use tokio_util::sync::CancellationToken;
 
 use super::faults::Faults;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use rpc::client::LeaseFilter;
 use tenure::history::{Check, Event, Violation, held};
+use tenure_sdk::LeaseFilter;
 
 use super::Target;
 use super::client::{Workload, key};

@@ -8,7 +8,7 @@ use lease::{
     Share, VolumeId,
 };
 use raft::types::NodeId;
-use rpc::client::{CallError, ClientError, Notice, Notices, Server, ServerOptions};
+use tenure_sdk::{CallError, ClientError, Notice, Notices, Server, ServerOptions};
 
 use crate::exit::Failure;
 

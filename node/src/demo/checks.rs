@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft::types::NodeId;
-use rpc::client::{Admin, LeaseFilter};
+use tenure_sdk::{Admin, LeaseFilter};
 
 use crate::admin::{compare, pages, survey};
 use crate::exit::Failure;

@@ -4,8 +4,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use raft::types::NodeId;
-use rpc::client::Admin;
 use smb::pool::{self, PoolAddress};
+use tenure_sdk::Admin;
 
 use super::actors::within;
 use crate::admin::{move_address, survey};

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use lease::{Caching, Grant, LeaseKey, OpenId};
-use rpc::client::Server;
+use tenure_sdk::Server;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 

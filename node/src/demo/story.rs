@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use lease::{Caching, Rejection};
 use raft::types::NodeId;
-use rpc::client::{CallError, Notice, PendingOpen};
+use tenure_sdk::{CallError, Notice, PendingOpen};
 
 use super::actors::{BUDGET, Client, Document, Gateway, REPORT, no, within};
 use super::pulse::{Pulse, longest_wait};

@@ -20,11 +20,11 @@ use lease::Catalog;
 use parking_lot::Mutex;
 use raft::Coordinator;
 use rpc::ServeOptions;
-use rpc::client::Admin;
 use smb::Shares;
 use smb::auth::{ServerNames, Users};
 use smb::domain::Domain;
 use smb::pool::Pool;
+use tenure_sdk::Admin;
 
 use super::clients::Clients;
 use tokio::sync::watch;

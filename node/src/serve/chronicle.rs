@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use lease::{ClientGuid, Command, Effect, Entry, FileKey, Generation, LeaseKey, LogTime, Outcome, ServerId, State};
+use lease::{ActionEntry, ClientGuid, Command, Effect, Entry, FileKey, Generation, LeaseKey, LogTime, Outcome, ServerId, State};
 use parking_lot::Mutex;
 use raft::types::NodeId;
 use raft::{Applied, Consistency, Coordinator, MemberStatus, Observer, Times};
@@ -294,6 +294,12 @@ impl Observer for Chronicle {
         }
         if let (Command::StopServer, Some(request)) = (&entry.command, &entry.request) {
             self.seen.lock().stopped.insert(request.id.server);
+        }
+    }
+
+    fn carried_out_action(&self, _action: &ActionEntry, effects: &[Effect], state: &State) {
+        for effect in effects.iter().filter(|_| self.awake.load(Ordering::Relaxed)) {
+            self.effect(effect, state);
         }
     }
 

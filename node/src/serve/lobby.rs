@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use raft::types::NodeId;
 use rpc::Tls;
-use rpc::client::Admin;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::admin_service_server::{AdminService, AdminServiceServer};
+use tenure_sdk::Admin;
 use tokio_stream::Stream;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;

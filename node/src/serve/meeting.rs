@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use raft::types::{ClusterId, Member, NodeId};
 use raft::{Consistency, Coordinator};
-use rpc::client::Admin;
+use tenure_sdk::Admin;
 use tokio::net::TcpListener;
 use tokio::time::{Instant, Interval, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use rpc::client::Admin;
 use rpc::tls::{Role, Tls};
+use tenure_sdk::Admin;
 
 use crate::config::Config;
 use crate::exit::Failure;

@@ -6,11 +6,11 @@ use std::time::Duration;
 use lease::Settings;
 use raft::Coordinator;
 use rpc::ServeOptions;
-use rpc::client::ServerOptions;
 use smb::auth::{ServerNames, Users};
 use smb::domain::Domain;
 use smb::pool::Pool;
 use smb::{Served, Shares, SmbServer};
+use tenure_sdk::ServerOptions;
 use tokio_util::sync::CancellationToken;
 
 use super::catalog::{CatalogNode, Front, file_specs};

@@ -21,10 +21,10 @@ use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
 use lease::FileInfo;
 use raft::{Consistency, Coordinator};
-use rpc::client::Admin;
 use rpc::{Ready, ServeOptions};
 use rustix::process::{Resource, getrlimit};
 use serde::Deserialize;
+use tenure_sdk::Admin;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use raft::types::NodeId;
-use rpc::client::Admin;
 use rpc::proto::v1::StatusResponse;
 use tenure::local::agreed_leader;
+use tenure_sdk::Admin;
 
 use super::Stage;
 use crate::exit::Failure;

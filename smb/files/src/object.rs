@@ -88,6 +88,17 @@ impl Volume {
         }
     }
 
+    /// The symbolic link that an SMB client means by a path, whose names may differ in case.
+    #[doc(hidden)]
+    pub fn open_symlink(&self, path: &SmbPath) -> Result<Special> {
+        let (parent, names, name) = self.parent_of(path, true)?.ok_or(Error::AccessDenied)?;
+        let (name, _) = parent.find(name)?.ok_or(Error::NotFound)?;
+        match self.open_in_folder(&parent, &names, &name)? {
+            Object::Special(link) if link.kind == SpecialKind::Symlink => Ok(*link),
+            Object::Special(_) | Object::File(_) => Err(Error::AccessDenied),
+        }
+    }
+
     fn open_in_folder(&self, parent: &Directory, names: &[Name], name: &Name) -> Result<Object> {
         if parent.hides(name) {
             return Err(Error::NotFound);

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{AddressOffer, FAILOVER_SINCE, Loan};
-use rpc::client::Fence;
 use rpc::{NearTable, Ready};
 use smb_service::Service;
+use tenure_sdk::Fence;
 use tokio::task::{JoinHandle, block_in_place};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::DropGuard;

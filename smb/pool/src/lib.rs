@@ -22,10 +22,10 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use lease::{Incarnation, NodeId, ServerId};
 use parking_lot::{Mutex, MutexGuard};
-use rpc::client::Admin;
 use rpc::proto::v1 as pb;
 use rpc::{NearPool, NearTable, Ready};
 use smb_service::Service;
+use tenure_sdk::Admin;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nix::sys::socket::LinkAddr;
-use rpc::client::Fence;
 use rustix::net::sockopt;
 use smb_service::Service;
+use tenure_sdk::Fence;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::block_in_place;
 use tokio::time::{sleep, timeout};

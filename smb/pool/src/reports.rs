@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use rpc::NearTable;
-use rpc::client::Admin;
 use rpc::proto::v1 as pb;
+use tenure_sdk::Admin;
 use tokio::time::{sleep, timeout};
 
 use super::{Client, Pool};

@@ -7,8 +7,8 @@ use futures::future::join_all;
 use lease::ServerInfo;
 use raft::types::NodeId;
 use raft::{Consistency, MemberStatus};
-use rpc::client::AdminError;
 use rpc::proto::v1 as pb;
+use tenure_sdk::AdminError;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use chrono::Utc;
 use futures::future::join_all;
-use rpc::client::AdminError;
 use rpc::proto::v1 as pb;
 use smb::{LateClient, Snapshotting};
+use tenure_sdk::AdminError;
 use tonic::Status;
 
 use super::CatalogNode;

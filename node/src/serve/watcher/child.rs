@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::select_ok;
-use rpc::client::Admin;
 use rpc::proto::v1 as pb;
 use rustix::io::retry_on_intr;
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
 use smb::pool::{self, PoolAddress};
+use tenure_sdk::Admin;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;

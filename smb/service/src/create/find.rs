@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use lease::{FileKey, Rejection};
 use smb_files::{self as files, Attributes, Error, Extra, Handle, Kind, SmbPath};
 use smb_logon::Token;
 
@@ -40,15 +41,30 @@ pub(super) async fn find(
         });
         match found.await {
             // The name is free, and the table has yet to hear of the folder.
-            Err(ServiceError::File(Error::Unavailable)) if maker.wait().await? => step = make,
-            found => return found,
+            Err(ServiceError::File(Error::Unavailable)) if maker.wait().await? => {
+                step = |share, token, wanted, maker| make(share, token, wanted, maker).map(Found::Target)
+            }
+            Err(error) => return Err(error),
+            Ok((Found::Target(target), descriptors)) => return Ok((target, descriptors)),
+            // A name that is about to go is no collision (MS-FSA 2.1.5.1, phase 6).
+            Ok((Found::Taken(file), _)) if wanted.posix.is_none() && caller.service.deletes(&file).await == Some(true) => {
+                return Err(ServiceError::Rejected(Rejection::DeletePending));
+            }
+            Ok((Found::Taken(_), _)) => return Err(Error::Exists.into()),
         }
     }
 }
 
-type Step = fn(&Share, &Token, &Wanted, &Maker) -> Result<Option<Target>>;
+type Step = fn(&Share, &Token, &Wanted, &Maker) -> Result<Found>;
 
-fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<Option<Target>> {
+#[expect(clippy::large_enum_variant, reason = "it is taken apart at once")]
+enum Found {
+    Target(Option<Target>),
+    /// The client wants a new file, and this one has the name.
+    Taken(FileKey),
+}
+
+fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<Found> {
     let volume = &share.volume;
     let existing = match volume.open_existing(&wanted.path) {
         Ok(handle) => Some(handle).filter(|handle| share.reaches(&handle.path()) && share.reaches(&wanted.path)),
@@ -59,16 +75,19 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
         if wanted.replay && !share.is_read_only_for(token) && is_made_by(&handle, wanted)? {
             // Its node was lost before the table knew of it.
             let rights = rights::of_new(share, token, wanted, &handle)?;
-            return Ok(Some(Target::new(handle, rights, true, None)));
+            return Ok(Found::Target(Some(Target::new(handle, rights, true, None))));
         }
         if wanted.disposition == CreateDisposition::Create && !has_verifier(&handle, wanted)? {
-            return Err(Error::Exists.into());
+            if wanted.posix.is_none() {
+                wanted.check_kind(handle.kind())?;
+            }
+            return Ok(Found::Taken(handle.key()));
         }
         // An open that the table grants looks at the file again afterwards. One that can delete needs the number of links now.
         let is_final = look::may_only_look(wanted) || wanted.desired.intersects(AccessMask::DELETE | AccessMask::MAXIMUM_ALLOWED);
         let stat = match if is_final { handle.stat() } else { handle.stat_roughly() } {
             // Another node has deleted it, and the file server has forgotten it.
-            Err(Error::NotFound) => return Ok(None),
+            Err(Error::NotFound) => return Ok(Found::Target(None)),
             stat => stat?,
         };
         // SMB would open the file that has the name in another case, or the target of a link.
@@ -77,7 +96,7 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
         }
         wanted.allowed_on(&stat)?;
         let rights = match rights::of_existing(share, token, wanted, &handle, &stat) {
-            Err(ServiceError::File(Error::NotFound)) => return Ok(None),
+            Err(ServiceError::File(Error::NotFound)) => return Ok(Found::Target(None)),
             rights => rights?,
         };
         let linked = handle.stream_name().is_none() && stat.links > 1;
@@ -85,12 +104,12 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
         (target.linked, target.stat) = (linked, is_final.then_some(stat));
         let age = stat.created.elapsed().unwrap_or_else(|ahead| ahead.duration());
         target.may_be_new = stat.size == 0 && age < NEW_FOR && target.handle.stream_name().is_none();
-        return Ok(Some(target));
+        return Ok(Found::Target(Some(target)));
     }
     if matches!(wanted.disposition, CreateDisposition::Open | CreateDisposition::Overwrite) {
         return Err(Error::NotFound.into());
     }
-    make(share, token, wanted, maker)
+    make(share, token, wanted, maker).map(Found::Target)
 }
 
 /// Whether this very request has made the file, and was not granted.

@@ -3,14 +3,14 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use lease::Operation;
 use smb_files::{self as files, Handle, Kind, Listing, Name, Pattern, SmbPath};
 use smb_logon::Token;
 
 use super::Open;
 use crate::caller::Caller;
 use crate::error::Result;
-use crate::notify::{Event, Notification};
+use crate::names::{By, Entry};
+use crate::notify::Notification;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, ChangeAction};
 
@@ -100,13 +100,14 @@ impl Open {
     pub(super) async fn delete_link(&self, caller: &mut Caller<'_>) -> Result<()> {
         let Some((path, true)) = self.link.lock().take() else { return Ok(()) };
         self.require_writable(caller)?;
-        let (actor, volume, link) = (self.share.actor(&caller.token)?, self.share.volume.clone(), path.clone());
-        let remove = move || {
-            volume.remove_entry(&link, true, true, |above, owner| actor.is_some_and(|actor| actor.may_unlink(above, owner)))
+        let (actor, volume) = (self.share.actor(&caller.token)?, self.share.volume.clone());
+        let find = move || {
+            let link = volume.open_symlink(&path)?;
+            let is_allowed = actor.is_some_and(|actor| actor.may_unlink(&link.above, link.owners.0));
+            if is_allowed { Ok(link) } else { Err(files::Error::AccessDenied) }
         };
-        let folder = caller.run(&self.share, Cost::Long, remove).await?;
-        self.share.changes.tell(&[Event::unlinked(path, self.kind())]);
-        // It breaks the leases on the link's folder.
-        self.settle(caller, &Operation::Link { parent: Some(folder) }).await
+        let entry = Entry::Special(Arc::new(caller.run(&self.share, Cost::Long, find).await?));
+        let name = entry.named().link();
+        self.share.remove_entry(caller, By::Smb, entry, name).await
     }
 }

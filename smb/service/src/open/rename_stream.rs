@@ -23,10 +23,14 @@ impl Open {
         self.check_stream_rename(caller)?;
         let occupant = self.claim_occupant(caller, Some(name.clone()), replace).await?;
         let replaces = occupant.is_some();
+        let syncs = self.share.config().continuously_available;
         let rename = move |handle: &Handle| {
             let old = handle.path();
             handle.rename_stream(&name, replaces)?;
             handle.note_names_changed();
+            if syncs {
+                handle.flush_with_names()?;
+            }
             Ok((old, handle.path()))
         };
         // In the directory nothing has another name. The table goes by what the stream is, and need not know what it is called.

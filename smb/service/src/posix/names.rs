@@ -1,7 +1,5 @@
 //! Removes, links and renames entries, as POSIX does. An NFS client names a folder and a name, so a change never follows its file to another name.
 
-use std::sync::Arc;
-
 use smb_files::{self as files, Attributes, Link, Relocation};
 use smb_logon::Token;
 

@@ -14,6 +14,7 @@ mod nfs;
 mod node;
 mod plan;
 mod round;
+mod steps;
 mod storage;
 
 use std::collections::BTreeMap;
@@ -82,15 +83,19 @@ fn clients_lose_nothing_on_storage_that_misbehaves() {
     };
     (0..NODES).for_each(|node| cluster.start(node));
     let (first, count) = (setting("FAULTS_FIRST_SEED").unwrap_or(0), setting("FAULTS_SEEDS"));
-    let rounds = |seeds: Range<u64>| seeds.flat_map(|seed| [false, true].map(|with_nfs| (seed, Plan::of(seed, with_nfs))));
+    let named = |seed| format!("seed {seed}; to repeat it: FAULTS_FIRST_SEED={seed} FAULTS_SEEDS=1");
+    let rounds = |seeds: Range<u64>| seeds.flat_map(|seed| [false, true].map(|with_nfs| (named(seed), Plan::of(seed, with_nfs))));
     let mut met = BTreeMap::<Sight, u64>::new();
     for round in rounds(first..first + count.unwrap_or(SEEDS)) {
         play(&mut cluster, round, count == Some(1), &mut met);
     }
+    for (number, plan) in steps::plans().enumerate().filter(|_| count.is_none()) {
+        play(&mut cluster, (format!("step {number}"), plan), false, &mut met);
+    }
     // On a busy machine a request can fail before it meets its fault. Further seeds make up for that.
-    for (seed, plan) in rounds(first + SEEDS..first + 20 * SEEDS).filter(|_| count.is_none()) {
+    for (name, plan) in rounds(first + SEEDS..first + 20 * SEEDS).filter(|_| count.is_none()) {
         if Sight::all().any(|sight| !met.contains_key(&sight) && sight.may_come_in(&plan)) {
-            play(&mut cluster, (seed, plan), false, &mut met);
+            play(&mut cluster, (name, plan), false, &mut met);
         }
     }
     println!("the rounds have seen: {met:?}");
@@ -98,16 +103,17 @@ fn clients_lose_nothing_on_storage_that_misbehaves() {
     assert!(missing.is_empty(), "no round has seen {missing:?}");
 }
 
-/// Plays a round of a seed, and counts what it sees. Prints the history if the round fails, or if the caller `wants_history`.
-fn play(cluster: &mut Cluster, (seed, plan): (u64, Plan), wants_history: bool, met: &mut BTreeMap<Sight, u64>) {
+/// Plays a round, and counts what it sees. Prints the history if the round fails, or if the caller `wants_history`.
+fn play(cluster: &mut Cluster, (name, plan): (String, Plan), wants_history: bool, met: &mut BTreeMap<Sight, u64>) {
     let nfs = if plan.nfs.contains(&true) { ", with NFS clients" } else { "" };
-    eprintln!("seed {seed}: {:?} during {:?} on the share {}{nfs}", plan.fault, plan.struck, plan.share.name);
+    let round = name.split(';').next().unwrap_or_default();
+    eprintln!("{round}: {:?} during {:?} on the share {}{nfs}", plan.fault, plan.struck, plan.share.name);
     let played = catch_unwind(AssertUnwindSafe(|| round::play(cluster, &plan)));
     if played.is_err() || wants_history {
-        eprintln!("the history of seed {seed}:\n{}", cluster.history);
+        eprintln!("the history of {round}:\n{}", cluster.history);
         cluster.print_logs();
     }
-    for sight in played.unwrap_or_else(|_| panic!("found by seed {seed}; to repeat it: FAULTS_FIRST_SEED={seed} FAULTS_SEEDS=1")) {
+    for sight in played.unwrap_or_else(|_| panic!("found by {name}")) {
         *met.entry(sight).or_default() += 1;
     }
 }

@@ -18,6 +18,8 @@ pub(crate) enum Fault {
     Full,
     /// The node dies instead of making the call.
     Kill,
+    /// The node dies when the storage has carried out the call.
+    KillAfter,
     /// The node is stopped right after the call, until the other nodes have gone on without it.
     Pause,
     /// An answered write turns out to have failed, and the next close or sync says so.
@@ -27,8 +29,8 @@ pub(crate) enum Fault {
 }
 
 impl Fault {
-    pub(crate) const ALL: [Fault; 7] =
-        [Fault::Hang, Fault::Fail, Fault::Full, Fault::Kill, Fault::Pause, Fault::Late, Fault::LateAndFull];
+    pub(crate) const ALL: [Fault; 8] =
+        [Fault::Hang, Fault::Fail, Fault::Full, Fault::Kill, Fault::KillAfter, Fault::Pause, Fault::Late, Fault::LateAndFull];
 }
 
 /// An event that the rounds of `cargo test` have to reach at least once.
@@ -78,6 +80,8 @@ pub(crate) struct Plan {
     /// The other nodes carry these out while the fault lasts.
     pub(crate) meanwhile: Script,
     pub(crate) after: Script,
+    /// If the struck request succeeds, the last two reads of `after` have to be of the same file.
+    pub(crate) reads_agree: bool,
 }
 
 struct Planner {
@@ -312,8 +316,9 @@ impl Planner {
         let is_fair = |(call, _): &(Call, u32)| fault != Fault::Pause || *call != Call::LookUp;
         let (call, count) = self.pick(&calls_of(&struck).into_iter().filter(is_fair).collect::<Vec<_>>());
         let (at, share) = ((call, self.random.random_range(0..count)), self.pick(&SHARES));
-        let (nfs, before, meanwhile, after) = Default::default();
-        Plan { share, nfs, folders: self.folders.clone(), before, victim: self.victim, struck, fault, at, meanwhile, after }
+        let (nfs, before, meanwhile, after, reads_agree) = Default::default();
+        let (folders, victim) = (self.folders.clone(), self.victim);
+        Plan { share, nfs, folders, before, victim, struck, fault, at, meanwhile, after, reads_agree }
     }
 }
 

@@ -36,6 +36,9 @@ pub(crate) fn play(cluster: &mut Cluster, plan: &Plan) -> Vec<Sight> {
     cluster.storage.set_full(false);
     cluster.history.note(if happened { "the fault is over" } else { "the fault has not happened" }.to_owned());
     run(&mut clients, &plan.after);
+    if plan.reads_agree {
+        check_reads_agree(plan, &cluster.history.exchanges());
+    }
     run(&mut clients, &(0..NODES).map(|node| (node, Request::Close)).collect());
     for client in clients.iter_mut().flatten() {
         plan.folders.iter().for_each(|folder| read_folder(client, folder));
@@ -73,6 +76,13 @@ fn check_opens_last(exchanges: &[Exchange]) {
     }
 }
 
+/// Checks that the struck request has replaced no file that an SMB client has open.
+fn check_reads_agree(plan: &Plan, exchanges: &[Exchange]) {
+    let has_replaced = exchanges.iter().any(|it| it.request == plan.struck && it.answer == Answer::Done);
+    let mut reads = exchanges.iter().rev().filter(|it| it.request == Request::Read).map(|it| &it.answer);
+    assert!(!has_replaced || reads.next() == reads.next(), "{WRONG}a client has a file open that was replaced");
+}
+
 fn run(clients: &mut [Option<Client>], script: &Script) {
     for (node, request) in script {
         clients[*node].as_mut().expect("only the victim's client is busy").ask(request);
@@ -89,14 +99,16 @@ fn strike(cluster: &mut Cluster, clients: &mut [Option<Client>], plan: &Plan) ->
         }
         Fault::Fail => cluster.storage.set_trap(Trap { node, call, after, effect: Effect::Fail }),
         Fault::Full => cluster.storage.set_trap(Trap { node, call, after, effect: Effect::Fill }),
+        Fault::KillAfter => cluster.storage.set_trap(Trap { node, call, after, effect: Effect::HoldAnswer }),
         Fault::Hang | Fault::Kill | Fault::Pause => cluster.storage.set_trap(Trap { node, call, after, effect: Effect::Hold }),
     }
+    let kills = matches!(fault, Fault::Kill | Fault::KillAfter);
     let mut victim = clients[node].take().expect("no client is busy");
     let happened = thread::scope(|scope| {
         let struck = scope.spawn(|| victim.ask(&plan.struck));
         wait_until("the request is answered or held", || struck.is_finished() || cluster.storage.is_holding());
         let (happened, held) = (cluster.storage.remove_trap(), cluster.storage.is_holding());
-        if held && fault == Fault::Kill {
+        if held && kills {
             cluster.kill(node);
             cluster.start(node);
         } else if held && fault == Fault::Pause {
@@ -104,7 +116,7 @@ fn strike(cluster: &mut Cluster, clients: &mut [Option<Client>], plan: &Plan) ->
             cluster.storage.release();
         }
         let rivals = scope.spawn(|| run(clients, &plan.meanwhile));
-        if held && fault != Fault::Kill {
+        if held && !kills {
             happens_within(if fault == Fault::Pause { PAUSE_MAX } else { HANG_MAX }, || rivals.is_finished());
             cluster.history.note(format!("n{} goes on", node + 1));
             cluster.resume(node);
@@ -157,7 +169,7 @@ fn check_errors(plan: &Plan, exchanges: &[Exchange], begun: usize) {
                 "{WRONG}no answer has the error that the storage has reported at a {call:?}"
             );
         }
-        Fault::Fail | Fault::Late | Fault::LateAndFull | Fault::Hang | Fault::Full | Fault::Kill | Fault::Pause => return,
+        Fault::Fail | Fault::Late | Fault::LateAndFull | Fault::Hang | Fault::Full | Fault::Kill | Fault::KillAfter | Fault::Pause => return,
     }
     // The storage may have discarded any answered write that was not synced.
     if call == Call::Sync && !plan.share.syncs_each_write {

@@ -58,6 +58,8 @@ impl Call {
 pub(crate) enum Effect {
     /// It waits for [`Storage::release`].
     Hold,
+    /// It is carried out, and its answer waits.
+    HoldAnswer,
     /// It fails with EIO.
     Fail,
     /// The disk is full from this call on.
@@ -184,6 +186,10 @@ impl Storage {
             let outcome =
                 result.as_ref().map_or_else(|errno| io::Error::from_raw_os_error((*errno).into()).to_string(), |_| "done".into());
             self.history.note(format!("  storage of n{}: {call:?} on inode {inode}: {outcome}", node + 1));
+        }
+        if effect == Some(Effect::HoldAnswer) {
+            state.holding = true;
+            self.released.wait_while(&mut state, |state| state.holding);
         }
         result
     }
