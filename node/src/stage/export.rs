@@ -9,6 +9,8 @@ use crate::exit::Failure;
 /// How long the catalog may take. It refuses changes until the new cluster has raised its rule level.
 const ADD_WITHIN: Duration = Duration::from_secs(60);
 const RETRY_AFTER: Duration = Duration::from_millis(200);
+/// The exit code of a command that got no answer in time.
+const UNAVAILABLE: i32 = 3;
 
 impl Stage {
     /// Adds a share as an operator does. It is open to every SMB and NFS client of this machine.
@@ -24,8 +26,10 @@ impl Stage {
             loop {
                 let ended = add.output().await.map_err(|error| cannot("run tenure share add", &error))?;
                 said = String::from_utf8_lossy(&ended.stderr).trim().trim_start_matches("tenure: ").to_owned();
-                if ended.status.success() || !said.contains("rule level") {
-                    return Ok::<_, Failure>(ended.status.success());
+                // The catalog is new, so only an earlier attempt that got no answer can have added the share.
+                let is_added = ended.status.success() || said.contains("already");
+                if is_added || !(said.contains("rule level") || ended.status.code() == Some(UNAVAILABLE)) {
+                    return Ok::<_, Failure>(is_added);
                 }
                 tokio::time::sleep(RETRY_AFTER).await;
             }
