@@ -24,7 +24,7 @@ use crate::timeline::spoken;
 const SLOW: Duration = Duration::from_secs(1);
 /// The requests that the page shows beside the events of a finding.
 const REQUESTS_SHOWN_MAX: usize = 24;
-/// How far the page looks back from a finding for requests about its file.
+/// How far the page looks back from a finding for other clients' requests about its file.
 const LEAD_IN: Duration = Duration::from_millis(300);
 
 #[derive(Debug, Serialize)]
@@ -188,7 +188,7 @@ impl Summary {
 
     /// The rules and the findings, as HTML.
     fn checks(&self, events: &[Event]) -> Result<String, std::fmt::Error> {
-        let mut html = "<h2>Rules</h2>\n<table>\n<tr><th>rule</th><th>result</th><th>tested by</th></tr>\n".to_owned();
+        let mut html = "<h2>Rules</h2>\n<table>\n<tr><th>rule</th><th>result</th><th>tested</th><th>by</th></tr>\n".to_owned();
         for score in &self.rules {
             let class = if score.violations > 0 {
                 "bad"
@@ -198,7 +198,11 @@ impl Summary {
                 ""
             };
             let Score { title, tested, tested_by, .. } = score;
-            writeln!(html, "<tr class=\"{class}\"><td>{title}</td><td>{}</td><td>{tested} {tested_by}</td></tr>", result(score))?;
+            writeln!(
+                html,
+                "<tr class=\"{class}\"><td>{title}</td><td>{}</td><td>{tested}</td><td>{tested_by}</td></tr>",
+                result(score)
+            )?;
         }
         html.push_str("</table>\n");
         if self.held {
@@ -231,7 +235,8 @@ fn show(html: &mut String, finding: &Finding, events: &[Event], is_open: bool) -
     // The names of one file differ only behind their first dot.
     let stem = |event: &Event| event.path.split('.').next().unwrap_or_default().to_owned();
     let is_near = |event: &&Event| {
-        let meets = |own: &Event| own.begun <= event.ended + LEAD_IN && event.begun <= own.ended && stem(own) == stem(event);
+        let is_recent = |own: &Event| own.client == event.client || own.begun <= event.ended + LEAD_IN;
+        let meets = |own: &Event| event.begun <= own.ended && is_recent(own) && stem(own) == stem(event);
         matches!(event.what, What::Request { .. } | What::Break)
             && !finding.events.contains(event)
             && finding.events.iter().any(meets)
