@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{
-    Access, ClientGuid, ConnectionId, FileId, FileKey, Intent, IntentCommand, NameChange, NewName, Open, OpenId, ServerId, SessionId,
-    Settlement, Share, VolumeId,
+    Access, ClientGuid, ConnectionId, FileId, FileKey, Intent, IntentCommand, NameChange, NewName, Open, OpenId, ServerId,
+    SessionId, Settlement, Share, VolumeId,
 };
 use parking_lot::Mutex;
 use raft::NodeId;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::Step;
 use crate::command::DurableRequest;
 use crate::id::{FileKey, OpenId, RequestId, SessionId};
+use crate::levels::INTENTS_SINCE;
 use crate::limits::{DURABLE_TIMEOUT_MAX, LONG_TIMEOUT_MAX};
 use crate::oplock::OplockLevel;
 use crate::outcome::{CreateAction, Grant, Outcome, Rejection};
@@ -77,6 +78,9 @@ impl State {
         if survival.is_none() && create_guid.is_none() && open.app.is_none() && !open.features.posix_rename {
             return None;
         }
+        // The table may have its path from an open that came too late for a rename.
+        let is_known_otherwise =
+            || self.rule_level() >= INTENTS_SINCE && self.name_of(&open.file).is_some_and(|known| *known != open.name);
         let repeatable = survival == Some(Survival::Persistent) || !open.directory && open.access.takes_part();
         Some(Handle {
             survival,
@@ -89,7 +93,7 @@ impl State {
             replayable: create_guid.is_some() && repeatable && !open.features.lasting,
             app: open.app,
             position: 0,
-            former_path: None,
+            former_path: (survival.is_some() && lease.is_some() && is_known_otherwise()).then(|| Arc::clone(&open.name)),
         })
     }
 

@@ -45,13 +45,13 @@ impl State {
     /// The breaks that an open needs on the other streams of its file.
     pub(super) fn demands_across_streams(&self, open: &Open) -> Result<Demands, Rejection> {
         let (mut demands, access) = (Demands::default(), open.access.widened(open.disposition));
+        let fails_anyway = || self.deletes(&open.file) || self.check_streams(open).is_err();
         if let Some(file) = self.file_of_stream(&open.file) {
             file.deleting().map_or(Ok(()), |deleting| Err(deleting.refusal()))?;
             if denies_deletion(access, open.share) {
                 demands.close_all(file, |other| other.access.0 & Access::DELETE != 0)?;
             }
-        } else if open.file.stream.is_none() && access.0 & Access::DELETE != 0 {
-            self.file(&open.file).and_then(File::deleting).map_or(Ok(()), |deleting| Err(deleting.refusal()))?;
+        } else if open.file.stream.is_none() && access.0 & Access::DELETE != 0 && !fails_anyway() {
             self.demand_streams_share_deletion(&mut demands, &open.file)?;
         }
         demands.sort();

@@ -46,7 +46,7 @@ pub(crate) struct Handle {
     pub(crate) app: Option<AppInstance>,
     /// Where its client has set its position, in bytes (Open.CurrentByteOffset).
     pub(crate) position: u64,
-    /// The path from before a rename, by which its client may still reconnect it (rule level 12).
+    /// Another path by which its client may reconnect it, such as the one from before a rename (rule level 12).
     pub(crate) former_path: Option<Arc<str>>,
 }
 

@@ -8,8 +8,8 @@ use super::world::{TTL, World, file, leased, open};
 use crate::levels::INTENTS_SINCE;
 use crate::limits::{INTENT_AWAITED, LONG_TIMEOUT_MAX};
 use crate::{
-    Caching, Command, CreateGuid, DurableRequest, Effect, FileId, FileKey, Folder, Intent, IntentCommand, NameChange, NewName, Open,
-    OpenId, Outcome, Reconnect, Rejection, Sequence, SessionId, Settlement, State,
+    Caching, Command, CreateGuid, DurableRequest, Effect, FileId, FileKey, Folder, Intent, IntentCommand, NameChange, NewName,
+    Open, OpenId, Outcome, Reconnect, Rejection, Sequence, SessionId, Settlement, State,
 };
 
 const FOLDER: FileId = FileId::from_u128(100);
@@ -32,7 +32,10 @@ fn rename(from: u128, replaces: Option<u128>) -> Intent {
 
 /// The answers among these effects.
 fn answers(effects: &[Effect]) -> Vec<Result<Outcome, Rejection>> {
-    effects.iter().filter_map(|effect| if let Effect::Reply { outcome, .. } = effect { Some(outcome.clone()) } else { None }).collect()
+    effects
+        .iter()
+        .filter_map(|effect| if let Effect::Reply { outcome, .. } = effect { Some(outcome.clone()) } else { None })
+        .collect()
 }
 
 fn is_parked(effects: &[Effect]) -> bool {
@@ -219,8 +222,10 @@ fn each_command_comes_back_from_the_log() {
         Intent::new(file(1), "a".into(), FOLDER, NameChange::Remove).of_folder(true),
         Intent::create_in(Folder::beside(&file(1), FOLDER), "".into()),
     ];
-    let settled = [Settlement::Done, Settlement::NotDone, Settlement::Unknown].map(|settlement| IntentCommand::Settle { intent, settlement });
-    let others = [IntentCommand::Accept, IntentCommand::Resolve { number: 9, done: false }, IntentCommand::KeepAtClose { session, open }];
+    let settled =
+        [Settlement::Done, Settlement::NotDone, Settlement::Unknown].map(|settlement| IntentCommand::Settle { intent, settlement });
+    let others =
+        [IntentCommand::Accept, IntentCommand::Resolve { number: 9, done: false }, IntentCommand::KeepAtClose { session, open }];
     for command in intents.map(|intent| IntentCommand::Intend(Arc::new(intent))).into_iter().chain(settled).chain(others) {
         assert_eq!(IntentCommand::from_bytes(&command.to_bytes()), Some(command));
     }

@@ -29,20 +29,20 @@ pub(super) async fn find(
 ) -> Result<(Option<Target>, Descriptors)> {
     let mut step: Step = find_now;
     loop {
-        let (of_share, token, wanted, of_request) =
+        let (of_share, token, asked, of_request) =
             (Arc::clone(share), Arc::clone(&caller.token), Arc::clone(wanted), Arc::clone(maker));
         let found = caller.run_opening(share, Cost::Short, move || {
-            step(&of_share, &token, &wanted, &of_request).or_else(|error| {
-                if error != Error::AccessDenied.into() {
-                    of_share.check_passing(&token, &wanted.path)?;
-                }
-                Err(error)
-            })
+            let found = step(&of_share, &token, &asked, &of_request);
+            // A refusal must not tell a client of a name in a folder that it may not traverse.
+            if found.as_ref().map_or_else(|error| *error != Error::AccessDenied.into(), |found| matches!(found, Found::Taken(_))) {
+                of_share.check_passing(&token, &asked.path)?;
+            }
+            found
         });
         match found.await {
             // The name is free, and the table has yet to hear of the folder.
             Err(ServiceError::File(Error::Unavailable)) if maker.wait().await? => {
-                step = |share, token, wanted, maker| make(share, token, wanted, maker).map(Found::Target)
+                step = |share, token, wanted, maker| make(share, token, wanted, maker).map(Found::Target);
             }
             Err(error) => return Err(error),
             Ok((Found::Target(target), descriptors)) => return Ok((target, descriptors)),

@@ -169,7 +169,14 @@ fn check_errors(plan: &Plan, exchanges: &[Exchange], begun: usize) {
                 "{WRONG}no answer has the error that the storage has reported at a {call:?}"
             );
         }
-        Fault::Fail | Fault::Late | Fault::LateAndFull | Fault::Hang | Fault::Full | Fault::Kill | Fault::KillAfter | Fault::Pause => return,
+        Fault::Fail
+        | Fault::Late
+        | Fault::LateAndFull
+        | Fault::Hang
+        | Fault::Full
+        | Fault::Kill
+        | Fault::KillAfter
+        | Fault::Pause => return,
     }
     // The storage may have discarded any answered write that was not synced.
     if call == Call::Sync && !plan.share.syncs_each_write {

@@ -19,8 +19,12 @@ enum Change {
 
 /// The rounds, with an SMB client and with an NFS client on the node that dies.
 pub(crate) fn plans() -> impl Iterator<Item = Plan> {
-    let changes =
-        [(Change::Create, Call::Create), (Change::Move, Call::Rename), (Change::Replace, Call::Rename), (Change::Delete, Call::Unlink)];
+    let changes = [
+        (Change::Create, Call::Create),
+        (Change::Move, Call::Rename),
+        (Change::Replace, Call::Rename),
+        (Change::Delete, Call::Unlink),
+    ];
     let steps = changes.into_iter().flat_map(|(change, call)| {
         // A node notes an id or a new name in an attribute of the file.
         let note = (change != Change::Delete).then_some((Fault::Kill, Call::SetAttribute));
