@@ -19,6 +19,7 @@ use crate::time::LogTime;
 /// Anything that the log can ask of the table: a [`Command`], which takes no new variants, or a newer kind of request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
+#[expect(clippy::large_enum_variant, reason = "nearly every action is a command, and a box would cost each an allocation")]
 pub enum Action {
     /// A command of rule levels 1 to 11.
     Command(Command),

@@ -77,6 +77,10 @@ impl Life {
         self.sessions().all().cloned().collect()
     }
 
+    pub(crate) fn sessions_of(&self, client: ClientGuid) -> Vec<Arc<Session>> {
+        self.sessions().of_client(client).cloned().collect()
+    }
+
     /// Ends the life in order.
     pub(crate) async fn stop(&self) {
         let stopping = self.service.stop();

@@ -86,7 +86,7 @@ impl Renamer {
     /// One incarnation. None if the server dies or is fenced.
     async fn serve(&mut self) -> Option<()> {
         let nodes = (1..=self.world.options.nodes + JOINING_MAX).map(NodeId::new);
-        let endpoints = nodes.map(|node| Node::member(node).address).collect();
+        let endpoints = nodes.map(|node| Node::member(node).address);
         let (ttl, dialer) = (self.world.options.ttl, Some(self.world.net.dialer((NodeId::new(1000 + self.id.get()), 1))));
         let options = ServerOptions { ttl, renew_every: ttl / 5, dialer, ..ServerOptions::new(self.id, endpoints) };
         // The client caches nothing, so no notice concerns it.

@@ -25,7 +25,7 @@ impl Stage {
         let added = async {
             loop {
                 let ended = add.output().await.map_err(|error| cannot("run tenure share add", &error))?;
-                said = String::from_utf8_lossy(&ended.stderr).trim().trim_start_matches("tenure: ").to_owned();
+                String::from_utf8_lossy(&ended.stderr).trim().trim_start_matches("tenure: ").clone_into(&mut said);
                 // The catalog is new, so only an earlier attempt that got no answer can have added the share.
                 let is_added = ended.status.success() || said.contains("already");
                 if is_added || !(said.contains("rule level") || ended.status.code() == Some(UNAVAILABLE)) {

@@ -1,6 +1,7 @@
 //! The handle to one life of one SMB server.
 
 mod asking;
+mod attachment;
 mod call;
 mod custody;
 mod freely;
@@ -357,31 +358,6 @@ impl Server {
         generation: Generation,
     ) -> Result<(), CallError> {
         self.call(&Command::Undeliverable { connection, client, key, generation }).await.map(drop)
-    }
-
-    /// Where the server is attached, if it is.
-    pub fn attached_to(&self) -> Option<Attached> {
-        self.inner.attached.borrow().clone()
-    }
-
-    /// The same, to wait for changes.
-    pub fn attachment(&self) -> watch::Receiver<Option<Attached>> {
-        self.inner.attached.clone()
-    }
-
-    /// Attaches to another node. Requests on their way are repeated there.
-    ///
-    /// # Errors
-    /// [`ClientError::Unavailable`]: the node did not take the server; it is attached elsewhere, or still looking.
-    pub async fn move_to(&self, endpoint: &str) -> Result<(), ClientError> {
-        let (done, moved) = oneshot::channel();
-        let order = Order::MoveTo { address: endpoint.to_owned(), done };
-        self.inner.orders.send(order).await.map_err(|_| ClientError::Fenced)?;
-        match tokio::time::timeout(self.inner.call_timeout, moved).await {
-            Ok(Ok(result)) => result,
-            Ok(Err(_)) => Err(ClientError::Fenced),
-            Err(_) => Err(ClientError::Unavailable(format!("not attached to {endpoint} in time"))),
-        }
     }
 
     /// Until when clients may cache. Check it again right before an effect that cannot be taken back.

@@ -131,13 +131,11 @@ async fn start(
 /// Only sessions of the same user count, so that nobody can lock a client out by using its ClientGuid.
 fn speaks_another_dialect(life: &Life, negotiated: &Negotiated, user: &str) -> bool {
     let differs = |session: &Arc<Session>| {
-        session.client == negotiated.client
-            && &*session.user == user
-            && ![negotiated.dialect, Dialect::SMB_2_0_2].contains(&session.settled.dialect)
+        &*session.user == user && ![negotiated.dialect, Dialect::SMB_2_0_2].contains(&session.settled.dialect)
     };
     negotiated.dialect != Dialect::SMB_2_0_2
         && negotiated.client != ClientGuid::default()
-        && life.all_sessions().iter().any(differs)
+        && life.sessions_of(negotiated.client).iter().any(differs)
 }
 
 /// What who is not let in is told.

@@ -40,9 +40,9 @@ fn intent_from(intend: &pb::Intend) -> Result<Intent, BadField> {
         (Ok(pb::NameChange::Unspecified) | Err(_), _) => return Err(BadField::new("change", format!("unknown value {change}"))),
         (Ok(_), _) => return Err(BadField::new("new_name", "must be present for a rename or a link, and absent otherwise")),
     };
-    let intent =
+    let asked =
         Intent::new(file_key(file.as_ref())?, name("path", path)?, file_id("folder", folder)?, change).of_folder(*is_folder);
-    Ok(if *open == 0 { intent } else { intent.through(session_id(*session)?, OpenId::new(*open)) })
+    Ok(if *open == 0 { asked } else { asked.through(session_id(*session)?, OpenId::new(*open)) })
 }
 
 /// The command for the wire. None if this version of the SDK does not know it.

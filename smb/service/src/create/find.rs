@@ -57,7 +57,6 @@ pub(super) async fn find(
 
 type Step = fn(&Share, &Token, &Wanted, &Maker) -> Result<Found>;
 
-#[expect(clippy::large_enum_variant, reason = "it is taken apart at once")]
 enum Found {
     Target(Option<Target>),
     /// The client wants a new file, and this one has the name.

@@ -135,7 +135,7 @@ impl Service {
             match share.run(Cost::Long, move || is_renamed(&of_share, &asked)).await {
                 Ok(done) => told.extend(self.table.begin_intent_command(&IntentCommand::Resolve { number, done })),
                 Err(error) => {
-                    tracing::warn!(%intent, %error, "cannot find out whether a lost node has changed a name; trying again")
+                    tracing::warn!(%intent, %error, "cannot find out whether a lost node has changed a name; trying again");
                 }
             }
         }

@@ -17,7 +17,7 @@ struct Write<'a> {
 
 /// The writes of a file that were not refused, in the order of their beginnings.
 struct Writes<'a> {
-    writes: Vec<Write<'a>>,
+    all: Vec<Write<'a>>,
     by_version: BTreeMap<u64, usize>,
     /// For each write, the one that is in place first among it and all later ones.
     first_from: Vec<usize>,
@@ -46,16 +46,16 @@ impl<'a> Writes<'a> {
                 first_from[index - 1] = first_from[index];
             }
         }
-        Writes { writes, by_version, first_from }
+        Writes { all: writes, by_version, first_from }
     }
 
     /// The write after which the one at `index` is surely gone.
     fn successor(&self, index: usize) -> Option<&Write<'a>> {
-        let own = &self.writes[index];
-        let later = self.writes.partition_point(|write| write.event.begun <= own.in_place);
-        let of_any_client = self.first_from.get(later).map(|first| &self.writes[*first]);
+        let own = &self.all[index];
+        let later = self.all.partition_point(|write| write.event.begun <= own.in_place);
+        let of_any_client = self.first_from.get(later).map(|first| &self.all[*first]);
         let is_answered = |write: &&Write<'_>| matches!(write.event.what, What::Wrote { outcome: Outcome::Done, .. });
-        let of_same_client = self.writes[index + 1..later.max(index + 1)].iter().filter(is_answered);
+        let of_same_client = self.all[index + 1..later.max(index + 1)].iter().filter(is_answered);
         let of_same_client = of_same_client.filter(|write| write.event.client == own.event.client).take(1);
         of_same_client.chain(of_any_client).min_by_key(|write| write.in_place)
     }
@@ -95,10 +95,10 @@ pub(super) fn check(events: &[&Event], verdict: &mut Verdict) {
 
 fn check_read(writes: &Writes<'_>, read: &Event, version: Option<u64>, rule: Rule, verdict: &mut Verdict) {
     let index = version.and_then(|version| writes.by_version.get(&version).copied());
-    let Some(index) = index.filter(|index| writes.writes[*index].event.begun <= read.ended) else {
+    let Some(index) = index.filter(|index| writes.all[*index].event.begun <= read.ended) else {
         return verdict.broken(rule, &[], read, if version.is_some() { ", whose write was refused or had not begun" } else { "" });
     };
-    let own = writes.writes[index].event;
+    let own = writes.all[index].event;
     verdict.tested(rule, rule == Rule::LostWrite || (index > 0 && own.node != read.node));
     if let Some(newer) = writes.successor(index).filter(|newer| newer.in_place < read.begun) {
         let why = format!(", {} ms after a newer one was answered or read", read.begun.since(newer.in_place).as_millis());
