@@ -4,14 +4,17 @@ import os
 import signal
 import time
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 from harness.client import ALL, CREATE, NOT_FOUND, OK, Client, status
 from harness.host import PATIENCE, equal, folder, run, start, until
 from harness.mounts import habits
+from harness.persistent import block
 from nodes import Nodes
+from rolling import LeaseHolder
+from smbprotocol.exceptions import SMBException
 from smbprotocol.header import Commands
 from smbprotocol.open import Open, SMB2SetInfoRequest
 from smbprotocol.tree import TreeConnect
@@ -161,6 +164,28 @@ def check_a_node_stops_and_starts_again_while_a_share_hangs() -> None:
             until("the other share is served", lambda: other.connect(nodes.hosts[0], "other"))
             other.put("letter", b"written")
         equal(old.wait(PATIENCE), 0)
+
+
+def check_a_write_in_flight_at_a_stop_leaves_its_own_lease() -> None:
+    path, hang = stopped_daemon()
+    with Nodes([path] * 3, "continuously_available = true") as nodes:
+        for node in range(3):
+            nodes.client(node)
+        holder = LeaseHolder(nodes, 0)
+        file = holder.open()
+        holder.write(file)
+        tree, stopping = file.tree_connect, nodes.running.pop(0)
+        with hang():
+            write = file.connection.send(file.write(block(0), 0, send=False)[0], tree.session.session_id, tree.tree_connect_id)
+            until("the write gets STATUS_PENDING", lambda: write.async_id)
+            stopping.terminate()
+            with suppress(OSError, SMBException):
+                file.connection.receive(write, timeout=PATIENCE)
+            # The table ends the session meanwhile. The node waits 2 s for the write.
+            time.sleep(0.3)
+        equal(stopping.wait(PATIENCE), 0)
+        holder.verify(holder.open(), 0)
+        equal(holder.faults, [])
 
 
 def check_idle_shares_take_no_threads() -> None:

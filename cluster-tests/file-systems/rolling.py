@@ -45,7 +45,7 @@ class Writer(PersistentWriter):
 
 
 class LeaseHolder(Writer):
-    """Keeps an RWH lease. It writes only once, because a write that outlives its connection may break the writer's own lease."""
+    """Keeps an RWH lease. It writes only once, because on the older build a write that outlives its connection may break its own lease."""
 
     def create(self, file: Open, disposition: int, durable: SMB2CreateContextRequest) -> None:
         lease = SMB2CreateContextRequest()
