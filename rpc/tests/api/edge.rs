@@ -289,6 +289,7 @@ async fn reflection_lists_every_service() {
         "tenure.v1.CatalogService",
         "tenure.v1.FileServerService",
         "tenure.v1.FileService",
+        "tenure.v1.IntentService",
         "tenure.v1.LeaseService",
         "tenure.v1.MemberService",
         "tenure.v1.ShareService",
