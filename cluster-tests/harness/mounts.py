@@ -86,7 +86,7 @@ def ceph(machines: Machines = HERE) -> list[Path]:
     settings: dict[str, object] = {"fsid": cluster, "mon_host": ADDRESS, "public_addr": ADDRESS, "run_dir": own, "log_file": own / "$name.log"}
     settings |= {f"auth_{who}_required": "none" for who in ("cluster", "service", "client")}
     settings |= {f"{daemon}_data": folder(daemon) for daemon in ("mon", "mgr", "osd", "mds")}
-    settings |= {"osd_pool_default_size": 1, "bluestore_block_size": "4G", "mon_data_avail_crit": 0, "mgr_module_path": own, "admin_socket": '""'}
+    settings |= {"osd_pool_default_size": 1, "bluestore_block_size": "4G", "mon_data_avail_crit": 0, "mgr_module_path": own, "admin_socket": own / "$name.$pid"}
     # Two mounts that want one name can wait for the next tick. A short one lets the checks meet more races in their time.
     settings |= {"mds_tick_interval": 0.2}
     (own / "ceph.conf").write_text("[global]\n" + "".join(f"{key} = {value}\n" for key, value in settings.items()))

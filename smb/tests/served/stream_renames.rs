@@ -109,7 +109,7 @@ async fn a_new_name_of_a_stream_is_checked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_lease_on_the_unnamed_stream_breaks_before_its_data_moves() {
+async fn the_lease_on_the_unnamed_stream_breaks_when_its_data_moves() {
     let stage = Stage::set(Limits::default()).await;
     let mut peer = Peer::connected(&stage).await;
     peer.put("f", b"data").await;
@@ -124,6 +124,8 @@ async fn the_lease_on_the_unnamed_stream_breaks_before_its_data_moves() {
         let header = Header::decode(&peer.receive().await.expect("a message")).expect("a header");
         told.extend((header.status != NtStatus::PENDING).then_some((header.command, header.status)));
     }
+    // No request waits for the break of read caching, so the two messages come in either order.
+    told.sort_by_key(|(command, _)| *command == Command::SetInfo);
     assert_eq!(told, [(Command::OplockBreak, NtStatus::SUCCESS), (Command::SetInfo, NtStatus::SUCCESS)]);
     drop(peer);
     stage.strike().await;

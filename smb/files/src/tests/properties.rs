@@ -99,7 +99,7 @@ impl Model {
             }
             Step::Rename(from, to, replace) => {
                 let Some((_, file)) = self.names.get(&fold(from)).cloned() else { return Some(Error::NotFound) };
-                if fold(from) != fold(to)
+                if self.names.get(&fold(to)).is_some_and(|(_, other)| *other != file)
                     && let Some(refused) = self.refusal(file, to, *replace)
                 {
                     return Some(refused);

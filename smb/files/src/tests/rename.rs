@@ -92,8 +92,8 @@ fn a_file_is_renamed_onto_another_of_its_names() {
     let share = Share::new();
     let file = create_with(&share.a, "one", b"data");
     file.hard_link(&path("Two"), None).expect("linked");
-    assert_eq!(error(file.rename(&path("two"), None)), Some(Error::Exists));
-    file.rename(&path("two"), Some(file.id())).expect("renamed");
+    // The client need not ask to replace a name of the same file (MS-FSA 2.1.5.15.12).
+    file.rename(&path("two"), None).expect("renamed");
     assert_eq!(list(&open(&share.b, "").expect("opened"), "*"), [".", "..", "two"]);
     assert_eq!(file.stat().expect("a stat").links, 1);
 }
