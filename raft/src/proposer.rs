@@ -13,6 +13,7 @@ use openraft::errors::{ClientWriteError, ForwardReason};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
 use openraft::type_config::alias::OneshotReceiverOf;
+use tokio::sync::oneshot::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -221,10 +222,14 @@ impl Desk {
             ticker: Ticker::new(self.terms.scan_interval),
             in_flight: FuturesUnordered::new(),
         };
-        if *progress.settings != self.terms.settings {
-            self.backlog.push_back(Proposal::new(None, Command::Configure(self.terms.settings.clone())));
-        }
+        let mut configuring = (*progress.settings != self.terms.settings).then(|| self.configure());
         loop {
+            // A batch is dropped if no majority answers for a while, and no server repeats this command.
+            match configuring.as_mut().map(oneshot::Receiver::try_recv) {
+                Some(Err(TryRecvError::Closed)) => configuring = Some(self.configure()),
+                Some(Ok(_)) => configuring = None,
+                Some(Err(TryRecvError::Empty)) | None => {}
+            }
             self.take_offers();
             if self.is_due(reign.in_flight.len()) {
                 self.wait_for_company().await;
@@ -249,6 +254,13 @@ impl Desk {
                 changed = self.terms.progress.changed() => changed.ok()?,
             }
         }
+    }
+
+    /// Proposes this node's settings. The receiver closes without a value if they may not be in the log.
+    fn configure(&mut self) -> oneshot::Receiver<u64> {
+        let (proposal, entered) = Proposal::of_operator(Command::Configure(self.terms.settings.clone()));
+        self.backlog.push_back(proposal);
+        entered
     }
 
     /// True if the leader enters the next batch now, while so many are on their way.
