@@ -106,7 +106,7 @@ class Nfs(Client):
                 await asyncio.sleep(0.1)
         finally:
             self.slots.put_nowait(slot)
-        if is_repeated and status == FAILS_IF_DONE.get(request):
+        if is_repeated and (status == FAILS_IF_DONE.get(request) or (request, status) == ("open", "EXIST")):
             raise Unknown(status)
         if status != "OK":
             raise Refused(self, request, path, status, is_repeated)

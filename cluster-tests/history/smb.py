@@ -116,6 +116,9 @@ class Smb(Client):
             except (Unknown, Refused) as error:
                 if isinstance(error, Refused) or not persistent:
                     self.leases.pop(file.key, None)
+                    if replay and isinstance(error, Refused) and error.status == "NAME_COLLISION":
+                        # The first node has died before it marked the new file as this request's (docs/names.md).
+                        raise Unknown(error.status) from error
                     raise
                 replay = True
                 await asyncio.sleep(0.1)

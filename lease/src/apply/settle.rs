@@ -136,7 +136,8 @@ impl Step<'_> {
     /// Changes the path of a known file. A client reconnects a lease by its path, so each durable open keeps the path that its client may still use:
     /// the renaming client may have missed the answer, and no other client learns of the rename.
     fn set_path(&mut self, file: &FileKey, path: &Arc<str>, renamer: Option<OpenId>) {
-        let Some(record) = self.state.file(file) else { return };
+        // A client that repeats its rename may miss that answer too.
+        let Some(record) = self.state.file(file).filter(|record| record.name() != path) else { return };
         let former = Arc::clone(record.name());
         let is_leased = |open| record.open(open).is_some_and(|open| open.key().is_some());
         let kept = record.handles().filter(|(open, handle)| {

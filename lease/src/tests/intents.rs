@@ -15,30 +15,30 @@ use crate::{
 const FOLDER: FileId = FileId::from_u128(100);
 
 /// An open of the file `d\NUMBER`.
-fn entry(session: SessionId, number: u128) -> Open {
+pub(super) fn entry(session: SessionId, number: u128) -> Open {
     Open { file: file(number), name: format!("d\\{number}").into(), parent: Some(FOLDER), ..open(session) }
 }
 
 /// An open of the folder `d` that asks for a lease.
-fn listing(session: SessionId) -> Open {
+pub(super) fn listing(session: SessionId) -> Open {
     Open { file: file(100), name: "d".into(), directory: true, access: crate::Access(1), ..leased(session, 0xd, Caching::R) }
 }
 
 /// The rename of `d\FROM` to `d\new`.
-fn rename(from: u128, replaces: Option<u128>) -> Intent {
+pub(super) fn rename(from: u128, replaces: Option<u128>) -> Intent {
     let name = NewName::new("d\\new".into(), FOLDER, replaces.map(FileId::from_u128));
     Intent::new(file(from), format!("d\\{from}").into(), FOLDER, NameChange::Rename(name))
 }
 
 /// The answers among these effects.
-fn answers(effects: &[Effect]) -> Vec<Result<Outcome, Rejection>> {
+pub(super) fn answers(effects: &[Effect]) -> Vec<Result<Outcome, Rejection>> {
     effects
         .iter()
         .filter_map(|effect| if let Effect::Reply { outcome, .. } = effect { Some(outcome.clone()) } else { None })
         .collect()
 }
 
-fn is_parked(effects: &[Effect]) -> bool {
+pub(super) fn is_parked(effects: &[Effect]) -> bool {
     matches!(effects.last(), Some(Effect::Parked { .. }))
 }
 
@@ -65,7 +65,7 @@ impl World {
     }
 
     /// An intent that the table grants at once.
-    fn standing(&mut self, server: u64, intent: Intent) -> Sequence {
+    pub(super) fn standing(&mut self, server: u64, intent: Intent) -> Sequence {
         let (sequence, effects) = self.intend(server, intent);
         assert_eq!(answers(&effects), [Ok(Outcome::Clear)]);
         sequence
@@ -184,6 +184,8 @@ fn a_client_that_has_missed_the_answer_to_its_rename_reconnects_by_either_path()
     let own = world.open_id(1, Open { lease, durable, access: crate::Access(crate::Access::DELETE | 3), ..entry(one, 1) });
     let intent = world.standing(1, rename(1, None).through(one, own));
     world.settle(1, intent, Settlement::Done);
+    let repeated = world.standing(1, Intent { path: "d\\new".into(), ..rename(1, None) }.through(one, own));
+    world.settle(1, repeated, Settlement::Done);
     world.ask(1, Command::StopServer);
     let asked = Reconnect { session: two, open: Some(own), file: None, create_guid: Some(create_guid), persistent: false, lease };
     assert_eq!(world.state.paths_for_reconnect(&asked), Some((file(1), vec!["d\\new".into(), "d\\1".into()])));

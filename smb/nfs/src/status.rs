@@ -103,7 +103,10 @@ impl From<Error> for Status {
         match error {
             Error::File(error) => error.into(),
             Error::Rejected(rejection) => {
-                let other = if matches!(rejection, Rejection::LimitReached(_)) { Status::DELAY } else { Status::SERVERFAULT };
+                // A node that has lost its incarnation drops the connection, and the client then repeats its request.
+                let passes =
+                    matches!(rejection, Rejection::LimitReached(_) | Rejection::StaleIncarnation { .. } | Rejection::Forgotten);
+                let other = if passes { Status::DELAY } else { Status::SERVERFAULT };
                 REJECTIONS.iter().find(|(known, _)| *known == rejection).map_or(other, |(_, status)| *status)
             }
             Error::Unavailable => Status::DELAY,

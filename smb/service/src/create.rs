@@ -99,10 +99,14 @@ impl Share {
         for _ in 0..TRIES_MAX {
             let mark = caller.service.names_mark();
             let (Some(target), _descriptors) = find::find(caller, self, &wanted, &maker).await? else { continue };
+            // The node of the first request may be removing the file that it has made.
+            let repeats_creation = wanted.replay && target.made;
             match self.open_target(caller, &wanted, target, mark).await {
                 Ok(Some(created)) => return self.make_durable(caller, &wanted, created).await,
                 Ok(None) => {}
                 Err(Error::Rejected(Rejection::BeingDeleted)) if patience.wait(&caller.waiter.cancellation()).await => {}
+                Err(Error::Rejected(Rejection::DeletePending | Rejection::SharingViolation))
+                    if repeats_creation && patience.wait(&caller.waiter.cancellation()).await => {}
                 Err(error) => return Err(error),
             }
         }
