@@ -31,7 +31,7 @@ pub struct PeerOptions {
     pub cluster: ClusterId,
     /// The node that calls.
     pub node: NodeId,
-    /// How long a connection may take. At most an election timeout: whoever cannot be reached by then is not worth waiting for.
+    /// How long a connection may take, with its TLS handshake. Without a dialer, no further attempt is made meanwhile.
     pub connect_timeout: Duration,
     /// How often an otherwise silent connection is probed, and how long the answer may take.
     pub keepalive: Duration,

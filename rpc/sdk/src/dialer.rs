@@ -2,12 +2,14 @@
 
 use std::fmt;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use hyper_util::rt::TokioIo;
 use lease::NodeId;
 use tokio::io::{AsyncRead, AsyncWrite};
+use tonic::codegen::http::uri::Authority;
 use tonic::transport::{Channel, Endpoint, Error, Uri};
 use tower::{Service, service_fn};
 
@@ -59,18 +61,27 @@ impl Dialer {
 
     /// A channel to whatever node is there, which connects when it is first used.
     pub fn connect_lazy(&self, endpoint: &Endpoint) -> Channel {
-        match &self.dial {
+        match dial_for(endpoint, Some(self)) {
             None => endpoint.connect_lazy(),
             Some(dial) => endpoint.connect_with_connector_lazy(connector(dial, None)),
         }
     }
 }
 
+/// None for plain TCP to an IP address, which tonic does itself.
+fn dial_for(endpoint: &Endpoint, dialer: Option<&Dialer>) -> Option<Arc<Dial>> {
+    let by_name: Arc<Dial> = Arc::new(|address, _| {
+        let address = address.to_owned();
+        Box::pin(async move { Ok(Box::new(crate::resolve::connect(&address).await?) as Connection) })
+    });
+    let is_name = |address: &&Authority| address.port().is_some() && address.as_str().parse::<SocketAddr>().is_err();
+    dialer.and_then(|dialer| dialer.dial.clone()).or(endpoint.uri().authority().filter(is_name).map(|_| by_name))
+}
+
 fn connector(
-    dial: &Arc<Dial>,
+    dial: Arc<Dial>,
     node: Option<NodeId>,
 ) -> impl Service<Uri, Response = TokioIo<Connection>, Error = io::Error, Future: Send> + Send + use<> {
-    let dial = Arc::clone(dial);
     service_fn(move |to: Uri| {
         let connection = dial(to.authority().map_or("", |address| address.as_str()), node);
         async move { connection.await.map(TokioIo::new) }
@@ -79,7 +90,7 @@ fn connector(
 
 /// Connects to any node: over plain TCP, unless there is a dialer.
 pub(crate) async fn connect(endpoint: &Endpoint, dialer: Option<&Dialer>) -> Result<Channel, Error> {
-    match dialer.and_then(|dialer| dialer.dial.as_ref()) {
+    match dial_for(endpoint, dialer) {
         None => endpoint.connect().await,
         Some(dial) => endpoint.connect_with_connector(connector(dial, None)).await,
     }
@@ -87,7 +98,7 @@ pub(crate) async fn connect(endpoint: &Endpoint, dialer: Option<&Dialer>) -> Res
 
 /// The same to this node when the connection is first used.
 pub fn connect_lazy(endpoint: &Endpoint, dialer: Option<&Dialer>, node: NodeId) -> Channel {
-    match dialer.and_then(|dialer| dialer.dial.as_ref()) {
+    match dial_for(endpoint, dialer) {
         None => endpoint.connect_lazy(),
         Some(dial) => endpoint.connect_with_connector_lazy(connector(dial, Some(node))),
     }

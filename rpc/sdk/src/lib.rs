@@ -29,6 +29,7 @@ mod parkable;
 mod pending;
 pub mod proto;
 mod reply;
+mod resolve;
 mod server;
 mod session;
 pub mod status;

@@ -165,8 +165,7 @@ impl Tls {
     }
 
     async fn dial(&self, address: &str, node: Option<NodeId>) -> io::Result<Connection> {
-        let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
+        let stream = crate::resolve::connect(address).await?;
         let own = self.now();
         // The name is neither sent nor compared.
         let name = ServerName::try_from("tenure").expect("it is a name");
