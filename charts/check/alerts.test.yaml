@@ -260,3 +260,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="TenureAddressNotHeld", address="10.0.0.50", severity="critical"}', value: 1}
           - {labels: '{alertname="TenureAddressNoStandby", address="10.0.0.51", severity="warning"}', value: 1}
+
+  - name: A fence fails, files wait for it, and a write has landed late; a quick fence is nothing.
+    interval: 30s
+    input_series:
+      - {series: 'tenure_fences_failing{job="nas", instance="n1"}', values: "0x4 1x6"}
+      - {series: 'tenure_quarantine_age_seconds{job="nas", instance="n1"}', values: "0 2 0 0 0 30+30x5"}
+      - {series: 'tenure_late_changes_total{job="nas", instance="n2"}', values: "0x4 1x6"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 1m}
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="TenureFenceFails", severity="critical"}', value: 1}
+          - {labels: '{alertname="TenureFilesInQuarantine", severity="warning"}', value: 1}
+          - {labels: '{alertname="TenureLateWrite", severity="critical"}', value: 1}

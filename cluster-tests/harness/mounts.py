@@ -69,9 +69,9 @@ def gluster_volume(name: str, bricks: list[Path], mounts: int, *layout: str, mac
     return points
 
 
-def gluster(machines: Machines = HERE) -> list[Path]:
+def gluster(machines: Machines = HERE, name: str = "shared") -> list[Path]:
     """One volume that is distributed over two bricks."""
-    return gluster_volume("shared", [folder("brick"), folder("brick")], 3, machines=machines)
+    return gluster_volume(name, [folder("brick"), folder("brick")], 3, machines=machines)
 
 
 def is_mounted_with_room(point: Path) -> bool:

@@ -58,9 +58,7 @@ TO_CLUSTER: dict[str, Callable[[Lab, int, float], None]] = {
 }
 # The clients carry out `reset` themselves.
 ALL = ["reset", *TO_CLUSTER]
-# These hold a call up in a remote mount, where it can land after other nodes have gone on. Only a fence would prevent that.
-NEED_FENCE = ("cable", "pause-mount")
 
 
 def usual(storage: str) -> list[str]:
-    return [kind for kind in ALL if kind not in (("pause-mount",) if storage == "local" else NEED_FENCE)]
+    return [kind for kind in ALL if (kind, storage) != ("pause-mount", "local")]

@@ -68,11 +68,18 @@ class Lab(Cluster):
         run(*on(node), "nft", "delete table ip cut")
         self.settle()
 
-    @contextlib.contextmanager
-    def paused_mount(self, node: int) -> Iterator[None]:
+    def await_fences(self, how: str) -> None:
+        """Waits until `doctor` says this of each node's fence."""
+        until(f"doctor says '{how}'", lambda: self.tenure("doctor").stdout.count(how) == len(NODES))
+
+    def mount_daemon(self, node: int) -> int:
         processes = map(int, ip(f"netns pids m{node}").split())
         (daemon,) = [process for process in processes if Path(f"/proc/{process}/exe").resolve().name in ("glusterfsd", "ceph-fuse")]
-        os.kill(daemon, signal.SIGSTOP)
+        return daemon
+
+    @contextlib.contextmanager
+    def paused_mount(self, node: int) -> Iterator[None]:
+        os.kill(daemon := self.mount_daemon(node), signal.SIGSTOP)
         yield
         os.kill(daemon, signal.SIGCONT)
         self.settle()

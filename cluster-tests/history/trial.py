@@ -134,6 +134,8 @@ def check(plan: Plan) -> None:
     history = History()
     with Lab(STORAGES[plan.storage], plan.older) as lab:
         lab.serve(plan.shares)
+        if plan.storage == "ceph" and not plan.older:
+            lab.await_fences("Ceph evicts client.")
         try:
             asyncio.run(Trial(plan, lab, history).run())
         finally:

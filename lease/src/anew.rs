@@ -25,6 +25,10 @@ impl State {
         for file in &pending {
             self.settle_deletion(file);
         }
+        // The new cluster must not fence machines for what happened in the old one.
+        for key in self.fence_records().keys().copied().collect::<Vec<_>>() {
+            self.set_fence_record(key, None);
+        }
         let Some(over) = self.servers().filter_map(|server| server.until).max() else { return Duration::ZERO };
         let left = over.since(self.now());
         // Nobody is attached who could be told.

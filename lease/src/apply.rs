@@ -19,6 +19,7 @@ mod demand;
 mod doubt;
 mod evict;
 mod expire;
+mod fence;
 mod free;
 mod grace;
 mod grant;

@@ -18,7 +18,8 @@
 /// | 10 | [lasting opens](crate::Open::lasting) of NFS clients outlive their server, and carry the client's locks |
 /// | 11 | for Macs, an open can have a [long timeout](crate::Open::with_long_timeout) and [rename a directory](crate::Open::renaming_as_posix) with open files; a server that an NFS client has left cannot change its locks |
 /// | 12 | a change of names is a transaction under an [intent](crate::Intent); the streams of a file share its deletion |
-pub const RULE_LEVEL: u32 = 12;
+/// | 13 | the files that a silent server may still change wait until its machine is [fenced](crate::FenceOrder) |
+pub const RULE_LEVEL: u32 = 13;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -53,3 +54,5 @@ pub const MACS_SINCE: u32 = 11;
 pub const INTENTS_SINCE: u32 = 12;
 /// From this rule level on the opens of named streams can forbid or delay the deletion of their file.
 pub(crate) const STREAMS_SHARE_DELETION_SINCE: u32 = 12;
+/// From this rule level on the table knows [fences](crate::FenceOrder).
+pub const FENCING_SINCE: u32 = 13;

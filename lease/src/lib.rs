@@ -7,6 +7,7 @@ mod catalog;
 mod command;
 mod custody;
 mod effect;
+mod fencing;
 pub mod fields;
 mod free;
 mod id;
@@ -34,6 +35,8 @@ pub use custody::{
     Custodian, CustodyAction, CustodyChange, CustodyCommand, CustodyCounts, EarlyGrant, EarlyOpen, Folder, FolderStatus,
 };
 pub use effect::{Break, Effect, OplockBreak, Recall, Route};
+#[doc(hidden)]
+pub use fencing::{FenceOrder, FencePhase, Fencing, MOUNT_BYTES_MAX, MOUNTS_MAX, Quarantine};
 pub use free::FreeUse;
 pub use id::{
     AppInstanceId, ClientGuid, ConnectionId, CreateGuid, Epoch, FileId, FileKey, Generation, Incarnation, LeaseKey, NfsClient,
@@ -43,8 +46,8 @@ pub use intent::{Action, ActionEntry, Intent, IntentCommand, NameChange, NewName
 #[doc(hidden)]
 pub use levels::STORED_IDS_SINCE;
 pub use levels::{
-    CATALOG_SINCE, CUSTODY_SINCE, FAILOVER_SINCE, FREE_USE_SINCE, INTENTS_SINCE, LASTING_SINCE, MACS_SINCE, NFS_EVICTION_SINCE,
-    PROMISES_SINCE, RULE_LEVEL, SEED_SINCE,
+    CATALOG_SINCE, CUSTODY_SINCE, FAILOVER_SINCE, FENCING_SINCE, FREE_USE_SINCE, INTENTS_SINCE, LASTING_SINCE, MACS_SINCE,
+    NFS_EVICTION_SINCE, PROMISES_SINCE, RULE_LEVEL, SEED_SINCE,
 };
 pub use oplock::{OPLOCK_LEVEL_LEASE, OplockLevel};
 pub use order::Order;

@@ -9,6 +9,7 @@ mod custody;
 mod delegation;
 mod deleting;
 mod edit;
+mod fencing;
 mod file;
 mod free;
 mod handles;
@@ -54,6 +55,7 @@ pub(crate) use custody::{Custody, Needs};
 pub use delegation::DelegationInfo;
 pub(crate) use deleting::{Deleter, Deleting};
 pub(crate) use edit::FileEdit;
+pub(crate) use fencing::{FenceRecord, FenceRecords, FenceSlot, Scope};
 pub(crate) use file::{File, Head, OpenRecord, Under};
 pub(crate) use handles::{Handle, Survival, Untold};
 pub use hold::NoSuchBreak;
@@ -116,6 +118,7 @@ pub struct State {
     periods: BTreeMap<Period, LogTime>,
     lent: Arc<BTreeMap<Folder, Custody>>,
     intents: Arc<BTreeMap<u64, Granted>>,
+    fencing: Arc<FenceRecords>,
     servers: BTreeMap<ServerId, Arc<Server>>,
     clients: Table<Client>,
     sessions: Table<Session>,
@@ -127,6 +130,7 @@ pub struct State {
     /// What the entry at hand has changed: what invariants are checked on after it.
     changed: Changed,
     address_changes: u64,
+    fencing_changes: u64,
     reported: intents::Reported,
 }
 
@@ -157,6 +161,7 @@ impl State {
             periods: BTreeMap::new(),
             lent: Arc::default(),
             intents: Arc::default(),
+            fencing: Arc::default(),
             servers: BTreeMap::new(),
             clients: Table::new(CLIENT_GROUPS),
             sessions: Table::new(CLIENT_GROUPS),
@@ -166,6 +171,7 @@ impl State {
             touched: Touched::default(),
             changed: Changed::default(),
             address_changes: 0,
+            fencing_changes: 0,
             reported: intents::Reported::default(),
         }
     }
@@ -230,6 +236,7 @@ impl State {
             periods: self.periods.clone(),
             lent: Arc::clone(&self.lent),
             intents: Arc::clone(&self.intents),
+            fencing: Arc::clone(&self.fencing),
             servers: self.servers.clone(),
             clients: self.clients.clone(),
             sessions: self.sessions.clone(),

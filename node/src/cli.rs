@@ -5,6 +5,7 @@ mod cert;
 mod chaos;
 mod cluster;
 mod domain;
+mod fence;
 mod files;
 mod operator;
 mod serve;
@@ -29,6 +30,7 @@ pub(crate) use cert::{Cert, CertInit, CertIssue};
 pub(crate) use chaos::{Chaos, Fault, ShareKind};
 pub(crate) use cluster::{Address, AddressMove, Break, Bundle, Node, NodeOne, Server, StatusArgs, Upgrade, Watch};
 pub(crate) use domain::{Domain, DomainCheck};
+pub(crate) use fence::{Fence, FenceOne};
 pub(crate) use files::{File, FileClose, FileWho, Session};
 pub(crate) use operator::{Client, ClientEvict, ClientList, Consent, LeaseBreak};
 pub(crate) use serve::Serve;
@@ -120,6 +122,9 @@ pub(crate) enum Verb {
     /// List the nodes, drain one before you stop it, or resume it
     #[command(subcommand)]
     Node(Node),
+    /// Try the fence that keeps a lost machine from the storage, or confirm one by hand
+    #[command(subcommand)]
+    Fence(Fence),
     /// Check the next step of a rolling upgrade
     #[command(subcommand)]
     Upgrade(Upgrade),

@@ -3,6 +3,7 @@
 mod check;
 mod error;
 mod exposure;
+mod fence;
 mod file;
 mod local;
 pub(crate) mod log_filter;
@@ -11,6 +12,7 @@ mod near;
 mod nfs;
 mod overrides;
 mod place;
+mod placeholder;
 mod read;
 mod share;
 mod smb;
@@ -29,12 +31,14 @@ use raft::types::NodeId;
 
 pub(crate) use self::check::CLUSTER_BYTES_MAX;
 pub(crate) use error::ConfigError;
+pub(crate) use fence::FenceCommands;
 pub(crate) use file::{File, Id, LogFormat};
 pub(crate) use local::{DEFAULT_FILE, LocalNode};
 pub(crate) use near::nearest;
 pub(crate) use overrides::{Overrides, suspicious_variables};
 use place::Place;
 pub(crate) use place::is_address;
+use placeholder::filled;
 pub(crate) use read::invisible_character;
 pub(crate) use share::NamedShare;
 use share::Share;
@@ -81,6 +85,8 @@ pub(crate) struct Config {
     pub(crate) nfs: Option<nfs::Nfs>,
     /// The programs that make and remove snapshots.
     pub(crate) snapshots: Option<SnapshotCommands>,
+    /// The programs that fence other machines.
+    pub(crate) fence: FenceCommands,
     /// The newest level of the lease rules that the cluster may follow while this node is a member.
     pub(crate) rule_level: NonZeroU32,
     /// How often the break scanner looks.
@@ -101,6 +107,8 @@ pub(crate) struct Config {
     pub(crate) election_max: Duration,
     /// How long a request may wait for the cluster.
     pub(crate) request: Duration,
+    /// How long the node's SMB server may be silent before the cluster gives it up.
+    pub(crate) silence: Duration,
     /// Effects that wait for one attached SMB server.
     pub(crate) mailbox_effects: NonZeroUsize,
     /// Requests that wait in this node.
@@ -169,6 +177,7 @@ impl Config {
             smb: Some(Smb::example()),
             nfs: Some(nfs::Nfs::example()),
             snapshots: Some(SnapshotCommands::example()),
+            fence: FenceCommands::example(),
             rule_level: check::RULE_LEVEL,
             scan_interval: check::SCAN_INTERVAL,
             checkpoint_interval: check::CHECKPOINT_INTERVAL,
@@ -179,6 +188,7 @@ impl Config {
             election_min: check::ELECTION_MIN,
             election_max: check::ELECTION_MAX,
             request: check::REQUEST,
+            silence: check::SILENCE,
             mailbox_effects: check::MAILBOX_EFFECTS,
             requests_in_flight: check::REQUESTS_IN_FLIGHT,
             servers_attached: check::SERVERS_ATTACHED,
@@ -219,6 +229,7 @@ impl Config {
                 election_min: Some(Period(self.election_min)),
                 election_max: Some(Period(self.election_max)),
                 request: Some(Period(self.request)),
+                silence: Some(Period(self.silence)),
             },
             limits: file::Limits {
                 mailbox_effects: Some(self.mailbox_effects),
@@ -235,6 +246,7 @@ impl Config {
             smb: self.smb.as_ref().map(Smb::written),
             nfs: self.nfs.map(nfs::Nfs::written),
             snapshots: self.snapshots.clone(),
+            fence: self.fence.clone(),
             share: self.shares.iter().map(|(id, share)| Share::written(*id, share)).collect(),
         }
     }

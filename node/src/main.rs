@@ -99,6 +99,7 @@ fn run(verb: Verb) -> Result<(), Failure> {
         Verb::Server(verb) => ask(admin::server(verb)),
         Verb::Address(verb) => ask(admin::address(verb)),
         Verb::Node(verb) => ask(admin::node(&verb)),
+        Verb::Fence(verb) => ask(admin::fence(&verb)),
         Verb::Member(verb) => ask(admin::member(&verb)),
         Verb::Leader(verb) => ask(admin::leader(&verb)),
         Verb::State(verb) => ask(admin::state(&verb)),

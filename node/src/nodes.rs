@@ -71,6 +71,18 @@ pub(crate) async fn shares<K: Ord + Copy + Send + 'static>(
     .await
 }
 
+/// Asks each of these nodes about its fences, likewise.
+pub(crate) async fn fencing<K: Ord + Copy + Send + 'static>(
+    cluster: &Admin,
+    addresses: &BTreeMap<K, String>,
+) -> BTreeMap<K, Result<pb::DescribeFencingResponse, AdminError>> {
+    all(addresses, |address| {
+        let cluster = cluster.clone();
+        async move { cluster.describe_fencing(&address, pb::DescribeFencingRequest {}).await }
+    })
+    .await
+}
+
 async fn all<K, T, F>(addresses: &BTreeMap<K, String>, ask: impl Fn(String) -> F) -> BTreeMap<K, T>
 where
     K: Ord + Copy + Send + 'static,

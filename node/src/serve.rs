@@ -7,6 +7,7 @@ mod check;
 mod chronicle;
 mod clients;
 mod deadline;
+mod fencing;
 mod folder;
 mod forming;
 mod huge_pages;
@@ -16,6 +17,7 @@ mod lifeline;
 mod lobby;
 mod meeting;
 mod notify;
+mod program;
 mod reload;
 mod security;
 mod smb;
@@ -54,6 +56,7 @@ pub(crate) fn run(serve: Serve) -> Result<(), Failure> {
         return output::line(config.to_toml().trim_end());
     }
     let runtime = tokio::runtime::Runtime::new().map_err(|error| Failure::Refused(format!("cannot start threads: {error}")))?;
+    program::start_launcher();
     let ended = runtime.block_on(async {
         tokio::spawn(huge_pages::off_until_large());
         // It ends before the runtime does, which it sends the last of its traces through.

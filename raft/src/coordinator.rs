@@ -3,11 +3,12 @@
 mod look;
 mod orders;
 mod start;
+mod succession;
 
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -73,6 +74,8 @@ struct Inner {
     peer: PeerEndpoint,
     /// Numbers the attachments, so that a later one cuts off an earlier one.
     attachments: AtomicU64,
+    /// False while the node is drained.
+    may_lead: AtomicBool,
     /// Held while orders are entered.
     ordering: tokio::sync::Mutex<()>,
     fatal: FatalSignal,
@@ -293,6 +296,7 @@ impl Coordinator {
     pub fn may_lead(&self, may: bool) -> BoxFuture<'_, Result<(), MembershipError>> {
         async move {
             self.inner.raft.runtime_config().elect(may);
+            self.inner.may_lead.store(may, Ordering::Relaxed);
             let leads = self.inner.leadership.borrow().mine.is_some();
             if may || !leads { Ok(()) } else { self.transfer_leadership(None).await }
         }

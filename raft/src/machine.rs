@@ -66,6 +66,8 @@ pub struct Machine {
     /// The catalog after its latest change.
     pub(crate) catalog: watch::Sender<lease::Catalog>,
     pub(crate) intents: watch::Sender<lease::IntentCounts>,
+    /// See [`lease::State::fencing_changes`].
+    pub(crate) fencing: watch::Sender<u64>,
     /// The last field, since who waits for its end waits for all that the state machine holds to be let go.
     progress: watch::Sender<Progress>,
 }

@@ -2,13 +2,14 @@
 
 use std::error::Error;
 
-const FILES: [&str; 6] = [
+const FILES: [&str; 7] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
     "proto/tenure/v1/intent.proto",
     "proto/tenure/v1/admin.proto",
     "proto/tenure/v1/catalog.proto",
+    "proto/tenure/v1/fence.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -33,6 +33,8 @@ pub use smb_service::{
     AUDIT_TARGET, Fault, Homes, LATENCY_BOUNDS_MICROS, LateClient, Permissions, ServerRules, ShareConfig, ShareSource, ShareSpec,
     Shares, Snapshotting, TrafficTotals, UnixRules, samba,
 };
+#[doc(hidden)]
+pub use smb_service::{Busy, FenceOrders, LateChange};
 pub use smb_wire::{crypto, inbound, wire};
 
 /// Files of a folder of the host, as SMB sees them.
@@ -43,6 +45,8 @@ pub mod files {
         Result, STREAMS_PER_FILE_MAX, SmbPath, Snapshot, SnapshotFolder, Space, Stat, StreamInfo, StreamPart, Times, Volume, fold,
         index_number, is_on_ceph, short_name,
     };
+    #[doc(hidden)]
+    pub use smb_files::{CephMount, Storage, Threads};
 }
 
 /// The address pool: addresses that go to another node with their clients.

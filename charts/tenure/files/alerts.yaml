@@ -188,6 +188,24 @@ groups:
         annotations:
           summary: Only one node of {{ $labels.job }} can take the address {{ $labels.address }}.
           description: If that node fails, clients that use the address reach nobody. `tenure doctor` says why the others cannot take it.
+      - alert: TenureFenceFails
+        expr: max by (namespace, job) (tenure_fences_failing) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: The leader of {{ $labels.job }} cannot fence a lost machine.
+          description: Clients wait for the files that it had open. `tenure status` names the cause, the files and the way out.
+      - alert: TenureFilesInQuarantine
+        expr: max by (namespace, job) (tenure_quarantine_age_seconds) > 20
+        labels: {severity: warning}
+        annotations:
+          summary: Files of {{ $labels.job }} have been waiting for {{ $value | humanizeDuration }} for a node's fence or its calls.
+          description: "`tenure status` names the node and the files."
+      - alert: TenureLateWrite
+        expr: increase(tenure_late_changes_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A write of {{ $labels.instance }} has landed late, and may have overwritten newer data.
+          description: "`tenure doctor` names the file and the range. Check the file, and set up a fence."
       - alert: TenureAuditLinesDropped
         expr: increase(tenure_audit_lines_dropped_total[15m]) > 0
         labels: {severity: warning}

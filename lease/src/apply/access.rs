@@ -8,7 +8,7 @@ use crate::command::{Access, ForeignAccess, Operation, Share};
 use crate::id::{FileKey, RequestId};
 use crate::limits::{NAME_BYTES_MAX, path_bytes_max};
 use crate::outcome::{Limit, Rejection};
-use crate::state::{Answer, Needs, Own, State, Waiting};
+use crate::state::{Answer, Needs, Own, Scope, State, Waiting};
 
 /// What an open of SMB would have to be allowed for this. A server whose NFS clients heed the share modes of SMB asks that of each access, for
 /// these clients have no open that would have asked before.
@@ -64,7 +64,8 @@ impl Step<'_> {
     pub(super) fn attempt_access(&mut self, id: RequestId, asked: &ForeignAccess, parked: bool) -> Result<Answer, Option<u64>> {
         let ForeignAccess { file, parent, operation } = asked;
         let behind = self.recall_promises(id.server, |state| state.subjects_of_operation(file, *parent, operation));
-        if self.recall_for(id, Needs::of_access(asked)) || behind.is_some() {
+        if self.recall_for(id, Needs::of_access(asked)) || behind.is_some() || self.state.is_quarantined(|| Scope::of_access(asked))
+        {
             // An access names neither the path nor the kind of its file, so it cannot make that file known.
             let spare = spare_line(file);
             let line = if self.state.file(file).is_some() { file } else { &spare };

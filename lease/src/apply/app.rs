@@ -20,6 +20,7 @@ impl Step<'_> {
             return Err(Rejection::FileForcedClosed);
         }
         for id in earlier {
+            self.quarantine_open(&open.file, id);
             self.close_open(&open.file, id, None);
             self.wake.insert(open.file.clone());
         }

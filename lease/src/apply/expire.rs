@@ -13,7 +13,10 @@ impl Step<'_> {
                 return;
             }
             match deadline {
-                Deadline::Server(server) => self.lose_life(server, true),
+                Deadline::Server(server) => {
+                    self.quarantine_incarnation(server);
+                    self.lose_life(server, true);
+                }
                 Deadline::Return(server, number) => self.forget_return(server, number),
                 Deadline::Custody(folder) => self.end_custody(folder),
                 Deadline::Promise(server, subject) => self.state.set_promise(server, subject, None),

@@ -11,7 +11,7 @@ use crate::levels::INTENTS_SINCE;
 use crate::limits::INTENT_AWAITED;
 use crate::outcome::{Outcome, Rejection};
 use crate::promise::Subject;
-use crate::state::{Answer, Granted, Keyed, Needs, Phase, State, Subjects, Waiting, directory};
+use crate::state::{Answer, Granted, Keyed, Needs, Phase, Scope, State, Subjects, Waiting, directory};
 
 impl Step<'_> {
     pub(super) fn carry_out_intent(&mut self, id: RequestId, command: &IntentCommand) -> Option<Answer> {
@@ -68,6 +68,9 @@ impl Step<'_> {
 
     /// Tries an intent, from the beginning each time. The error is what it waits for.
     pub(super) fn attempt_intent(&mut self, id: RequestId, intent: &Arc<Intent>, parked: bool) -> Result<Answer, Wait> {
+        if self.state.is_quarantined(|| Scope::of_intent(intent)) {
+            return Err(Wait::default());
+        }
         if let Some(number) = self.state.intent_before(intent) {
             return Err(Wait::for_intent(number));
         }

@@ -15,7 +15,7 @@ use crate::levels::FREE_USE_BESIDE_NFS_SINCE;
 use crate::limits::OPENS_PER_FILE_MAX;
 use crate::oplock::OplockLevel;
 use crate::outcome::{Limit, Outcome, Rejection};
-use crate::state::{Answer, File, Handle, HoldId, Keyed, Needs, OpenRecord, Session, State, Under, Waiting};
+use crate::state::{Answer, File, Handle, HoldId, Keyed, Needs, OpenRecord, Scope, Session, State, Under, Waiting};
 use crate::vocabulary::Opening;
 
 /// The key of the directory lease that what is done through this open does not break: only a lease context has one (LS-130).
@@ -69,6 +69,9 @@ impl Step<'_> {
         parked: bool,
     ) -> Result<Answer, Wait> {
         let open = opening.open;
+        if self.state.is_quarantined(|| Scope::of_open(open)) {
+            return self.wait_in_line(open, (client, parked), Wait::default());
+        }
         if let Some(number) = self.state.intent_before_open(open, parked) {
             return self.wait_in_line(open, (client, parked), Wait::for_intent(number));
         }

@@ -11,7 +11,7 @@ use crate::limits::{OPENS_BELOW_MAX, path_bytes_max};
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::promise::Subject;
 use crate::range::LockOwner;
-use crate::state::{Answer, Deleting, File, Keyed, Locks, Needs, State, Waiting};
+use crate::state::{Answer, Deleting, File, Keyed, Locks, Needs, Scope, State, Waiting};
 
 impl Step<'_> {
     /// Answers, or parks the operation and says so.
@@ -58,7 +58,8 @@ impl Step<'_> {
         let by = Taker::through(self.state.file(file).and_then(|record| record.open(open)), parked);
         let behind =
             self.recall_promises(id.server, |state| state.subjects_of_operation(file, state.folder_of(file, open), operation));
-        if self.recall_for(id, Needs::of_operation(file, operation)) || behind.is_some() {
+        let is_quarantined = self.state.is_quarantined(|| Scope::of_operation(file, operation));
+        if self.recall_for(id, Needs::of_operation(file, operation)) || behind.is_some() || is_quarantined {
             return self.state.room_in_line(file, by.client).err().filter(|_| !parked).map(Err).ok_or(behind);
         }
         match self.take(file, by, |state| state.demands_of(file, &state.actor(file, open)?, operation)) {

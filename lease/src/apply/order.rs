@@ -3,15 +3,14 @@
 use super::Step;
 use crate::effect::Effect;
 use crate::id::{FileKey, OpenId};
-use crate::levels::CATALOG_SINCE;
 use crate::order::Order;
 use crate::state::{Keyed, State};
 
 impl State {
-    /// Carries out an operator's order at the present log time. Below rule level 9 it does nothing.
+    /// Carries out an operator's order at the present log time. Below its [rule level](Order::rule_level) it does nothing.
     #[must_use]
     pub fn apply_order(&mut self, order: &Order) -> Vec<Effect> {
-        if self.rule_level() < CATALOG_SINCE {
+        if self.rule_level() < order.rule_level() {
             return Vec::new();
         }
         let mut step = Step::new(self);
@@ -23,6 +22,7 @@ impl State {
                     step.resume();
                 }
             }
+            Order::Fence(server, order) => step.fence(*server, order),
         }
         let effects = step.effects;
         self.contain_violations(effects)

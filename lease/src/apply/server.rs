@@ -33,6 +33,7 @@ impl Step<'_> {
         let mut addresses = Addresses::default();
         if known.is_some() {
             // Another process may still be at it, and use what it had: its opens are not given up by that.
+            self.quarantine_incarnation(id.server);
             self.lose_life(id.server, false);
             // The life that was lost may have been told something to the last.
             notices = self.state.server(id.server).map_or(notices, |server| server.notices);
@@ -100,6 +101,10 @@ impl Step<'_> {
     /// The life ends in order, with nothing left undone. That it did is all that is remembered of it.
     pub(super) fn stop_server(&mut self, id: RequestId) -> Outcome {
         self.end_creating(id.server);
+        // A server stops after its changes have returned. That says nothing of an earlier incarnation.
+        if !self.state.has_lost_incarnation(id.server) {
+            self.end_quarantine(id.server, |_, _| true);
+        }
         self.end_life(id.server, true);
         Outcome::Stopped
     }
@@ -107,6 +112,8 @@ impl Step<'_> {
     /// The server's process has ended, so its life is over as if its time to live had run out.
     pub(super) fn server_died(&mut self, server: ServerId, removed: &BTreeSet<IpAddr>) -> Outcome {
         self.forget_loans(server, removed);
+        // The watcher reports a death only after the last thread has ended, so all calls have returned.
+        self.end_quarantine(server, |_, _| true);
         self.lose_life(server, true);
         Outcome::Stopped
     }

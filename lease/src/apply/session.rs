@@ -49,6 +49,7 @@ impl Step<'_> {
             // A client that comes to another server may have left one that hangs.
             if self.session_of(id, previous).is_err() {
                 self.doubt(&[previous]);
+                self.quarantine_sessions(&[previous]);
             }
             if self.session_of(id, previous).is_ok() {
                 self.given_up.insert(previous);

@@ -2,6 +2,7 @@
 
 pub(super) mod addresses;
 pub(crate) mod answer;
+pub(super) mod fencing;
 mod foreign;
 pub(super) mod free;
 pub(super) mod handle;
@@ -26,6 +27,7 @@ use crate::state::{
     LockRecord, Locks, Meta, News, Notice, OpenRecord, Parked, Period, Promise, Replays, Returning, Server, Session, Standing,
     Under,
 };
+use crate::state::{FenceRecord, FenceSlot};
 use crate::time::LogTime;
 
 /// A part of the state that is one record.
@@ -36,6 +38,7 @@ pub(crate) enum RecordOf<'a> {
     /// One part of a record of the catalog, with its number.
     Catalog(CatalogKey, u64, &'a [u8]),
     Intent(u64, &'a Granted),
+    Fence((ServerId, FenceSlot), &'a FenceRecord),
     Period(Period, LogTime),
     Custody(Folder, &'a Custody),
     Server(ServerId, &'a Server),
@@ -62,7 +65,7 @@ impl<'a> RecordOf<'a> {
     /// Appends the key.
     pub(crate) fn write_key(&self, out: &mut Vec<u8>) {
         match self {
-            RecordOf::Meta(..) | RecordOf::Intent(..) => super::Group::Meta.write_prefix(out),
+            RecordOf::Meta(..) | RecordOf::Intent(..) | RecordOf::Fence(..) => super::Group::Meta.write_prefix(out),
             RecordOf::Share(share, _) => key::write_share(*share, out),
             RecordOf::Catalog(key, ..) => key.bucket().group().write_prefix(out),
             RecordOf::Custody(folder, _) => super::Group::Custody(*folder).write_prefix(out),
@@ -94,6 +97,7 @@ impl<'a> RecordOf<'a> {
             | RecordOf::File(_) => Place::Head,
             RecordOf::Catalog(key, number, _) => Place::Catalog(*key, *number),
             RecordOf::Intent(number, _) => Place::Intent(*number),
+            RecordOf::Fence((server, slot), _) => Place::Fence(*server, *slot),
             RecordOf::Answer(_, sequence, _) => Place::Answer(*sequence),
             RecordOf::Returning(_, number, _) => Place::Returning(*number),
             RecordOf::Promise(_, subject, _) => Place::Promise(*subject),
@@ -114,6 +118,7 @@ impl<'a> RecordOf<'a> {
             RecordOf::Share(_, part) => write(&settings::share(part), out),
             RecordOf::Catalog(_, _, part) => out.extend_from_slice(part),
             RecordOf::Intent(_, part) => write(&intent::encode(part), out),
+            RecordOf::Fence(_, part) => write(&fencing::encode(part), out),
             RecordOf::Custody(_, part) => write(&custody(part), out),
             RecordOf::Period(_, until) => write(&foreign::period(*until), out),
             RecordOf::Server(_, part) => write(&server(part), out),

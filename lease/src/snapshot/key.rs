@@ -6,12 +6,12 @@ use crate::catalog::CatalogKey;
 use crate::custody::Folder;
 use crate::id::{ClientGuid, FileId, FileKey, LeaseKey, NoticeNumber, OpenId, Sequence, ServerId, SessionId, ShareId, VolumeId};
 use crate::promise::Subject;
-use crate::state::{HoldId, Period};
+use crate::state::{FenceSlot, HoldId, Period};
 
 /// Records that are written and read together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Group {
-    /// Log time, counters, the settings that hold for all shares, and the intents.
+    /// Log time, counters, the settings that hold for all shares, the intents and the fences.
     Meta,
     /// A server and the answers it was given.
     Server(ServerId),
@@ -132,6 +132,8 @@ pub(super) enum Place {
     Catalog(CatalogKey, u64),
     /// An intent, among the records of [`Group::Meta`] (rule level 12).
     Intent(u64),
+    /// A record about a server's fence, among those of [`Group::Meta`] (rule level 13).
+    Fence(ServerId, FenceSlot),
     /// An answer of a server.
     Answer(Sequence),
     /// Free use that a server has yet to give up.
@@ -172,6 +174,14 @@ impl Place {
                 out.extend_from_slice(&number.to_be_bytes());
             }
             Place::Intent(number) => write_number(FIRST, *number, out),
+            Place::Fence(server, slot) => {
+                write_number(SECOND, server.get(), out);
+                match slot {
+                    FenceSlot::Phase => out.push(HEAD),
+                    FenceSlot::Mount(number) => write_number(FIRST, *number, out),
+                    FenceSlot::Quarantined(number) => write_number(SECOND, *number, out),
+                }
+            }
             Place::Answer(sequence) => write_number(FIRST, sequence.get(), out),
             Place::Returning(number) => write_number(SECOND, number.get(), out),
             Place::Promise(Subject { volume, id }) => {
@@ -260,11 +270,21 @@ impl Reader<'_> {
         }
     }
 
+    fn fence_slot(&mut self) -> Option<FenceSlot> {
+        match self.byte()? {
+            HEAD => Some(FenceSlot::Phase),
+            FIRST => self.number().map(FenceSlot::Mount),
+            SECOND => self.number().map(FenceSlot::Quarantined),
+            _ => None,
+        }
+    }
+
     fn place(&mut self, group: &Group) -> Option<Place> {
         match (self.byte()?, group) {
             (HEAD, _) => Some(Place::Head),
             (FIRST, Group::Share(_)) => Some(Place::Catalog(CatalogKey(u128::from_be_bytes(self.array()?)), self.number()?)),
             (FIRST, Group::Meta) => Some(Place::Intent(self.number()?)),
+            (SECOND, Group::Meta) => Some(Place::Fence(ServerId::new(self.number()?), self.fence_slot()?)),
             (FIRST, Group::Server(_)) => Some(Place::Answer(Sequence::new(self.number()?))),
             (SECOND, Group::Server(_)) => Some(Place::Returning(NoticeNumber::new(self.number()?))),
             (THIRD, Group::Server(_)) => {

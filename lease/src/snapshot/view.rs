@@ -8,6 +8,7 @@ use crate::catalog::{BucketId, Catalog};
 use crate::custody::Folder;
 use crate::id::ServerId;
 use crate::settings::Settings;
+use crate::state::FenceRecords;
 use crate::state::{Client, Custody, File, Granted, Keyed, Meta, Period, Server, Session, Table};
 use crate::time::LogTime;
 
@@ -21,6 +22,7 @@ pub struct View {
     pub(crate) periods: BTreeMap<Period, LogTime>,
     pub(crate) lent: Arc<BTreeMap<Folder, Custody>>,
     pub(crate) intents: Arc<BTreeMap<u64, Granted>>,
+    pub(crate) fencing: Arc<FenceRecords>,
     pub(crate) servers: BTreeMap<ServerId, Arc<Server>>,
     pub(crate) clients: Table<Client>,
     pub(crate) sessions: Table<Session>,
@@ -60,6 +62,7 @@ impl View {
             Group::Meta => {
                 visit(RecordOf::Meta(&self.meta, &self.settings));
                 self.intents.iter().for_each(|(number, granted)| visit(RecordOf::Intent(*number, granted)));
+                self.fencing.iter().for_each(|(key, record)| visit(RecordOf::Fence(*key, record)));
             }
             Group::Share(id) => {
                 self.settings.shares.get(id).into_iter().for_each(|share| visit(RecordOf::Share(*id, share)));

@@ -82,6 +82,7 @@ impl State {
             || !returned()
             || self.awaits_folder(file, parked)
             || self.awaits_promise(parked)
+            || self.awaits_fence(file, parked)
             || self.rule_level() >= FREE_USE_BESIDE_NFS_SINCE && self.nfs_lock_awaits_return(file, parked)
     }
 

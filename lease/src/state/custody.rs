@@ -10,6 +10,7 @@ use crate::levels::CUSTODY_SINCE;
 use crate::limits::{LENT_FOLDERS_MAX, OPENS_PER_CUSTODY};
 use crate::mutation::Mutation;
 use crate::snapshot::{Group, RecordOf};
+use crate::state::Scope;
 use crate::state::{Deadline, File, Keyed, OpenRecord, Parked, Role, State, Waiting};
 use crate::time::LogTime;
 
@@ -164,6 +165,7 @@ impl State {
             && !self.file(&key).is_some_and(guarded)
             && !self.has_role(&key, Role::Changing)
             && !self.has_role(&key, Role::Held)
+            && !self.is_quarantined(|| Scope::of_file(&key, Some(folder.id)))
             && !self.others_have_promises(folder.volume, server)
             && self.index.below_of(&key).rev().take(OPENS_LOOKED_AT).all(|(hash, open)| server_of(hash, open) == Some(server))
             && self.lines_needing(folder).next().is_none()
@@ -174,6 +176,7 @@ impl State {
         self.index.streams_of(file.clone()).all(|stream| self.file(&stream).is_none())
             && !self.awaits_return(file, None)
             && !self.has_role(file, Role::Held)
+            && !self.is_quarantined(|| Scope::of_file(file, None))
     }
 
     pub(crate) fn custody(&self, folder: Folder) -> Option<&Custody> {

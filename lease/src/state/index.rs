@@ -164,6 +164,8 @@ pub(crate) struct Index {
     pub(crate) parked_for_intent: BTreeSet<(u64, RequestId)>,
     /// The numbers of intents, by the files and folders that have a part in them.
     pub(crate) intents: BTreeSet<(u64, super::Role, u64)>,
+    /// The number of each record of the quarantine.
+    pub(crate) quarantined: BTreeMap<(super::Scope, ServerId), u64>,
     pub(crate) intents_asked: BTreeMap<RequestId, u64>,
     pub(crate) intents_per_server: BTreeMap<ServerId, usize>,
     /// The numbers of the intents that are in doubt.

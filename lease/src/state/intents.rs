@@ -11,7 +11,7 @@ use crate::id::{FileId, FileKey, RequestId, ServerId};
 use crate::intent::{Intent, NameChange};
 use crate::promise::Subject;
 use crate::snapshot::RecordOf;
-use crate::state::{Deadline, Index, Parked, State, Waiting};
+use crate::state::{Deadline, Index, Parked, Scope, State, Waiting};
 use crate::time::LogTime;
 
 /// New files that a node remembers as reported. The cluster makes fewer in the seconds for which a file counts as new.
@@ -162,8 +162,11 @@ impl State {
     }
 
     /// The intents that are in doubt, oldest first, each with its number for [`Resolve`](crate::IntentCommand::Resolve).
+    ///
+    /// An intent in quarantine is not among them, since its change can still land.
     pub fn doubts(&self) -> impl Iterator<Item = (u64, &Arc<Intent>)> {
-        self.index.doubts.iter().filter_map(|number| Some((*number, &self.intents.get(number)?.intent)))
+        let all = self.index.doubts.iter().filter_map(|number| Some((*number, &self.intents.get(number)?.intent)));
+        all.filter(|(_, intent)| !self.is_quarantined(|| Scope::of_intent(intent)))
     }
 
     /// See [`IntentCounts`].

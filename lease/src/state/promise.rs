@@ -94,6 +94,8 @@ impl State {
         self.rule_level() >= PROMISES_SINCE
             && has_room
             && !self.is_intended_by_other(subject, asking)
+            // The table cannot tell from a promise's subject which folder it is in.
+            && self.index.quarantined.is_empty()
             && !self.awaits_return(&subject.key(), None)
             // A server whose open has ended without its word may still write.
             && !self.awaits_other_life(&subject.file_key(), asking)

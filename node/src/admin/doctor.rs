@@ -9,9 +9,9 @@ use serde::Serialize;
 use tenure_sdk::Admin;
 
 use super::addresses::AddressReport;
-use super::doctor_shares;
 use super::status::ClusterReport;
 use super::survey::report;
+use super::{doctor_shares, fence_report};
 use crate::exit::Failure;
 use crate::nodes;
 use crate::output::{Report, table};
@@ -62,17 +62,19 @@ pub(crate) struct Diagnosis {
 pub(super) async fn examine(cluster: &Admin) -> Result<Diagnosis, Failure> {
     let (first, addresses) = nodes::members(cluster).await.map_err(Failure::unanswered)?;
     let patient = cluster.clone().within(ANSWER_WITHIN);
-    let (statuses, probes, described) = tokio::join!(
+    let (statuses, probes, described, fencing) = tokio::join!(
         nodes::statuses(&patient, &addresses),
         nodes::probes(&patient, &addresses),
-        nodes::shares(&patient, &addresses)
+        nodes::shares(&patient, &addresses),
+        nodes::fencing(&patient, &addresses)
     );
     // A node of an older version does not describe its shares.
     let described = described.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()?))).collect();
     let answers: BTreeMap<u64, pb::StatusResponse> =
         statuses.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()?))).collect();
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-    let mut findings = whole(&report(first, &answers));
+    let mut findings = whole(&report(first, &answers, &fencing));
+    findings.extend(fencing.values().flatten().flat_map(fence_report::of_node));
     findings.extend(doctor_shares::differences(&answers, &described));
     findings.extend(ignored_files(&patient, addresses.iter().filter(|(node, _)| answers.contains_key(node))).await);
     for (node, address) in &addresses {
@@ -134,6 +136,9 @@ fn whole(report: &ClusterReport) -> Vec<Finding> {
     let names: Vec<&str> = versions.iter().map(|version| version.as_str()).collect();
     let skew = if versions.len() > 1 { Verdict::Warning } else { Verdict::Ok };
     let mut findings = vec![about(verdict, "quorum", report.summary.clone()), about(skew, "versions", names.join(", "))];
+    for fence in &report.fences {
+        findings.push(about(if fence.problem.is_some() { Verdict::Bad } else { Verdict::Warning }, "fence", fence.to_string()));
+    }
     let pool = report.pool();
     findings.extend(pool.addresses.iter().map(|AddressReport { address, node, standby, .. }| match node {
         None => about(Verdict::Bad, "address", format!("no node has {address}")),

@@ -5,6 +5,7 @@ use std::time::Duration;
 use rpc::{ENDANGERS_DATA, Ready};
 use serde::Serialize;
 
+use super::fence_report::FenceReport;
 use crate::output::{Report, count, roughly, table};
 
 /// The cluster as one node sees it.
@@ -28,6 +29,8 @@ pub(crate) struct ClusterReport {
     pub(crate) survives_failures: Option<u64>,
     /// The members, in order of their ids.
     pub(crate) members: Vec<MemberReport>,
+    /// The nodes that files wait for, or that the leader fences.
+    pub(crate) fences: Vec<FenceReport>,
     /// What the table holds.
     pub(crate) table: TableReport,
     /// Log time, in milliseconds.
@@ -135,6 +138,7 @@ impl ClusterReport {
             && self.members.iter().all(|member| member.up)
             && self.without_share().is_empty()
             && self.with_defect().is_empty()
+            && self.fences.is_empty()
             && self.pool().unheld().is_empty()
     }
 
@@ -188,6 +192,7 @@ impl ClusterReport {
         } else if let (Some(leader), Some(survives)) = (&self.leader, self.survives_failures) {
             let health = match down.join(" and ") {
                 _ if self.is_healthy() => "Healthy".to_owned(),
+                none if none.is_empty() && !self.fences.is_empty() => "Degraded".to_owned(),
                 none if none.is_empty() && !self.with_defect().is_empty() => {
                     format!("Degraded, a share has a BAD mount on {}", self.with_defect().join(" and "))
                 }
@@ -198,6 +203,7 @@ impl ClusterReport {
                 down if seen.is_some() => format!("Degraded, {down} down"),
                 down => format!("Degraded, no answer here from {down}"),
             };
+            let health = self.fences.iter().fold(health, |health, fence| format!("{health}, {}", fence.headline()));
             let failures = match survives {
                 0 => "survives no failure".to_owned(),
                 number => format!("survives {}", count(number, "failure")),
@@ -270,7 +276,7 @@ impl Report for MembersReport {
 impl Report for ClusterReport {
     fn for_people(&self) -> String {
         let mut members = listed(&self.members);
-        let problems = self.share_problems();
+        let problems: Vec<String> = self.fences.iter().map(ToString::to_string).chain(self.share_problems()).collect();
         if !problems.is_empty() {
             members = format!("{members}\n\n{}", problems.join("\n"));
         }

@@ -31,6 +31,7 @@ fn report(leader: Option<&str>, members: Vec<MemberReport>) -> ClusterReport {
         failover: None,
         survives_failures: None,
         members,
+        fences: Vec::new(),
         table: TableReport { leases: 2, breaks_in_flight: 1, files: 1, ..TableReport::default() },
         log_time_ms: 1500,
     };

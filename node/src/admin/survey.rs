@@ -6,9 +6,10 @@ use std::time::Duration;
 use lease::ServerId;
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
-use tenure_sdk::Admin;
+use tenure_sdk::{Admin, AdminError};
 
 use super::addresses::MemberAddress;
+use super::fence_report::FenceReport;
 use super::status::{ClusterReport, FailoverReport, MemberReport, Reach, ShareReport, TableReport};
 use crate::exit::Failure;
 use crate::nodes;
@@ -27,13 +28,24 @@ pub(super) async fn ask(cluster: &Admin, timeout: Duration) -> Result<(ClusterRe
     let answers = nodes::statuses(&cluster.clone().within(UP_WITHIN.min(timeout)), &addresses).await;
     let answers: BTreeMap<u64, pb::StatusResponse> =
         answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).filter(|(id, answer)| answer.node == *id).collect();
-    Ok((report(first, &answers), answers))
+    // Only the leader knows why a fence has failed. One of an older version has none.
+    let leader = leader(&answers).and_then(|leader| Some((leader.node, addresses.get(&leader.node)?.clone())));
+    let fencing = nodes::fencing(&cluster.clone().within(UP_WITHIN.min(timeout)), &leader.into_iter().collect()).await;
+    Ok((report(first, &answers, &fencing), answers))
+}
+
+/// The node that says that it leads, in the newest term. A deposed leader that has not noticed yet is in an older one.
+fn leader(answers: &BTreeMap<u64, pb::StatusResponse>) -> Option<&pb::StatusResponse> {
+    answers.values().filter(|answer| answer.leader == Some(answer.node)).max_by_key(|answer| answer.term)
 }
 
 /// What the answers come to together.
-pub(super) fn report(first: pb::StatusResponse, answers: &BTreeMap<u64, pb::StatusResponse>) -> ClusterReport {
-    // Who says of himself that he leads, in the newest term; a deposed leader that has not noticed yet is in an older one.
-    let leader = answers.values().filter(|answer| answer.leader == Some(answer.node)).max_by_key(|answer| answer.term);
+pub(super) fn report(
+    first: pb::StatusResponse,
+    answers: &BTreeMap<u64, pb::StatusResponse>,
+    fencing: &BTreeMap<u64, Result<pb::DescribeFencingResponse, AdminError>>,
+) -> ClusterReport {
+    let leader = leader(answers);
     let known = leader.cloned().unwrap_or(first);
     let committed = answers.values().map(|answer| answer.committed_index).max().unwrap_or(known.committed_index);
     let members = known.members.iter().map(|member| member_report(member, answers.get(&member.node), committed)).collect();
@@ -48,6 +60,7 @@ pub(super) fn report(first: pb::StatusResponse, answers: &BTreeMap<u64, pb::Stat
         failover: known.failover.map(|failover| FailoverReport { took_ms: failover.took_ms, ago_ms: failover.ago_ms }),
         survives_failures: None,
         members,
+        fences: leader.and_then(|leader| fencing.get(&leader.node)?.as_ref().ok()).map(FenceReport::all).unwrap_or_default(),
         table: TableReport {
             leases: counts.leases,
             breaks_in_flight: counts.breaking,

@@ -26,10 +26,13 @@ pub(super) const HEARTBEAT: Duration = Duration::from_millis(50);
 pub(super) const ELECTION_MIN: Duration = Duration::from_millis(150);
 pub(super) const ELECTION_MAX: Duration = Duration::from_millis(250);
 pub(super) const REQUEST: Duration = Duration::from_secs(10);
+pub(super) const SILENCE: Duration = Duration::from_secs(5);
 pub(super) const MAILBOX_EFFECTS: NonZeroUsize = NonZeroUsize::new(16_384).expect("not zero");
 pub(super) const REQUESTS_IN_FLIGHT: NonZeroUsize = NonZeroUsize::new(65_536).expect("not zero");
 pub(super) const SERVERS_ATTACHED: NonZeroUsize = NonZeroUsize::new(1024).expect("not zero");
 
+/// The kernel counts the lifetime of a pool address in whole seconds, and a change of the catalog waits for a silent node for no longer.
+const SILENCES: std::ops::RangeInclusive<Duration> = Duration::from_secs(3)..=Duration::from_secs(5);
 /// A segment must hold at least a few of the largest entries, and a node must be able to create two of them.
 const SEGMENT_MIN: u64 = 4 << 20;
 const SEGMENT_MAX: u64 = 1 << 30;
@@ -75,6 +78,7 @@ impl Config {
             exposure::clients(config, &mut faults);
             super::nfs::check(config, &mut faults);
             super::snapshots::check(config, &mut faults);
+            super::fence::check(config, &mut faults);
         }
         (config, faults.0)
     }
@@ -128,6 +132,7 @@ impl Config {
             shares: faults.note(shares(file.share)).unwrap_or_default(),
             nfs,
             snapshots: file.snapshots,
+            fence: file.fence,
             smb: file.smb.zip(front).map(|(written, listen)| Smb::read(written, listen, node)),
             rule_level: file.rule_level.unwrap_or(RULE_LEVEL),
             scan_interval: period(file.scan_interval, SCAN_INTERVAL),
@@ -139,6 +144,7 @@ impl Config {
             election_min: period(file.timings.election_min, ELECTION_MIN),
             election_max: period(file.timings.election_max, ELECTION_MAX),
             request: period(file.timings.request, REQUEST),
+            silence: period(file.timings.silence, SILENCE),
             mailbox_effects: file.limits.mailbox_effects.unwrap_or(MAILBOX_EFFECTS),
             requests_in_flight: file.limits.requests_in_flight.unwrap_or(REQUESTS_IN_FLIGHT),
             servers_attached: file.limits.servers_attached.unwrap_or(SERVERS_ATTACHED),
@@ -292,6 +298,9 @@ fn timings(config: &Config, faults: &mut Faults) {
     ] {
         at_least(faults, (name, value), 1, ("the clock resolution", millisecond), "it cannot be zero");
     }
+    faults.unless(SILENCES.contains(&config.silence), || {
+        format!("timings.silence ({}) must be from 3s to 5s, such as \"3s\"", Period(config.silence))
+    });
     let (heartbeat, min, max) = (config.heartbeat, config.election_min, config.election_max);
     at_least(
         faults,

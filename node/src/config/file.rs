@@ -52,6 +52,7 @@ pub(crate) struct File {
     pub(super) nfs: Option<super::nfs::Written>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) snapshots: Option<super::SnapshotCommands>,
+    pub(super) fence: super::FenceCommands,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) share: Vec<Share>,
 }
@@ -64,6 +65,7 @@ pub(crate) struct Timings {
     pub(super) election_min: Option<Period>,
     pub(super) election_max: Option<Period>,
     pub(super) request: Option<Period>,
+    pub(super) silence: Option<Period>,
 }
 
 /// How much of a thing one node takes on.

@@ -36,15 +36,9 @@ impl SnapshotCommands {
         SnapshotCommands { create: zfs("snapshot"), remove: zfs("destroy"), timeout: TIMEOUT }
     }
 
-    /// An argument with these values for the placeholders. A value stays text, even if it looks like a placeholder.
+    /// An argument with these values for the placeholders.
     pub(crate) fn filled(argument: &str, values: [&str; 3]) -> String {
-        let mut parts = argument.split('{');
-        let first = parts.next().unwrap_or_default().to_owned();
-        parts.map(|part| format!("{{{part}")).fold(first, |done, part| {
-            let known =
-                PLACEHOLDERS.iter().zip(values).find_map(|(own, value)| Some(format!("{value}{}", part.strip_prefix(own)?)));
-            done + &known.unwrap_or(part)
-        })
+        super::filled(argument, &PLACEHOLDERS.into_iter().zip(values).collect::<Vec<_>>())
     }
 }
 

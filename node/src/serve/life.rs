@@ -3,24 +3,30 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use raft::store::DataDir;
 use raft::types::ClusterId;
 use raft::{Coordinator, Host};
-use rpc::{Listener, PeerOptions, PeerTransport, ServeError, ServeOptions, Tls, serve_with};
+use rpc::{Listener, NearTable, PeerOptions, PeerTransport, ServeError, ServeOptions, Tls, serve_with};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::catalog::CatalogNode;
 use super::chronicle::Chronicle;
+use super::fencing::FenceNode;
 use super::lifeline::Ends;
 use super::meeting::{belong, is_formed, meet};
 use super::security::{self, Security};
+use super::watcher::Watcher;
 use super::web::{self, Web};
 use super::{broken, deadline, folder, notify, reload, smb};
 use crate::config::{Config, Id};
 use crate::exit::Failure;
+
+/// How long a connection to another node may take with TLS. A busy machine needs more than an election timeout for the handshake, and would never get one.
+const HANDSHAKE_WITHIN: Duration = Duration::from_secs(2);
 
 /// The id of the cluster with this name.
 pub(crate) fn cluster_id(name: &str) -> ClusterId {
@@ -52,8 +58,9 @@ pub(super) async fn live(
     tokio::spawn(Arc::clone(&chronicle).follow(coordinator.clone(), options.readiness.clone(), options.activity.clone()));
     let (cluster_ways, parts) = ((options.clone(), security.others.clone()), front.as_ref().zip(served.as_ref()).map(smb::parts));
     let catalog = CatalogNode::start((config.clone(), file), coordinator.clone(), cluster_ways.clone(), parts).await?;
+    let fences = FenceNode::start(&config, coordinator.clone(), cluster_ways.clone(), Arc::clone(&catalog));
     if let Some(listener) = web {
-        tokio::spawn(web::serve(listener, Web::new(coordinator.clone(), cluster_ways, chronicle, Arc::clone(&catalog))));
+        tokio::spawn(web::serve(listener, Web::new(coordinator.clone(), cluster_ways, chronicle, Arc::clone(&fences))));
     }
     notify::listening();
     let mut forming = None;
@@ -74,7 +81,8 @@ pub(super) async fn live(
         forming = met;
     }
     let left = CancellationToken::new();
-    let mut serving = serve_grpc((members, operators), &coordinator, (&options, &catalog), &left);
+    let mut serving = serve_grpc((members, operators), &coordinator, (&options, &fences), &left);
+    let watcher = Watcher::start(&config, served.as_ref().map(|(_, pool)| pool.holdings()), NearTable::new(coordinator.clone()));
     let smb = smb::start(front.zip(served), (&config, &catalog), &security, &coordinator, (&options, left.clone())).await?;
     let ended = tokio::select! {
         Some(ended) = serving.join_next() => Err(Failure::Refused(match ended {
@@ -93,7 +101,7 @@ pub(super) async fn live(
     };
     let (why, end) = ended?;
     tokio::select! {
-        () = hand_over((coordinator, data), left, serving, smb, why) => end,
+        () = hand_over((coordinator, data), left, serving, (smb, watcher), why) => end,
         why = ends.next() => Err(Failure::Refused(format!("stopped immediately by a second stop request ({why})"))),
     }
 }
@@ -102,12 +110,12 @@ pub(super) async fn live(
 fn serve_grpc(
     (members, operators): (TcpListener, Option<TcpListener>),
     coordinator: &Coordinator,
-    (options, catalog): (&ServeOptions, &Arc<CatalogNode>),
+    (options, fences): (&ServeOptions, &Arc<FenceNode>),
     left: &CancellationToken,
 ) -> JoinSet<Result<(), ServeError>> {
     let members = (members, if operators.is_some() { Listener::Members } else { Listener::Only });
     let serve = |(socket, listener)| {
-        serve_with(catalog.routes(), socket, coordinator.clone(), ServeOptions { listener, ..options.clone() }, left.clone())
+        serve_with(fences.routes(), socket, coordinator.clone(), ServeOptions { listener, ..options.clone() }, left.clone())
     };
     std::iter::once(members).chain(operators.map(|operators| (operators, Listener::Operators))).map(serve).collect()
 }
@@ -175,7 +183,7 @@ async fn start(
         ..raft::Config::new(config.node, cluster)
     };
     let mut options = PeerOptions::new(cluster, config.node);
-    options.connect_timeout = config.election_min;
+    options.connect_timeout = if security.tls.is_some() { config.election_min.max(HANDSHAKE_WITHIN) } else { config.election_min };
     options.ways = peer_addresses.into_iter().map(|(id, address)| (id.0, address)).collect();
     options.dialer = security.tls.as_ref().map(Tls::dialer);
     let transport = Arc::new(PeerTransport::new(options));
@@ -192,7 +200,7 @@ async fn hand_over(
     (coordinator, data): (Coordinator, DataDir),
     left: CancellationToken,
     mut serving: JoinSet<Result<(), ServeError>>,
-    smb: Option<smb::Servers>,
+    (smb, watcher): (Option<smb::Servers>, Watcher),
     why: &str,
 ) {
     tracing::info!("stopping: {why}");
@@ -203,6 +211,7 @@ async fn hand_over(
     if let Some(servers) = smb {
         servers.stop().await;
     }
+    watcher.stop().await;
     coordinator.stop(true).await;
     left.cancel();
     // How serving ended does not matter any more.

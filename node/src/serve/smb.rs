@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::Settings;
 use raft::Coordinator;
 use rpc::ServeOptions;
 use smb::auth::{ServerNames, Users};
@@ -15,7 +14,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::catalog::{CatalogNode, Front, file_specs};
 use super::security::Security;
-use super::watcher::Watcher;
 use crate::config::Config;
 use crate::exit::Failure;
 use crate::kept;
@@ -82,20 +80,21 @@ impl rpc::NearNames for DomainNames {
     }
 }
 
-/// The longest and the shortest life of the server without a renewal.
-pub(super) const TTL: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(2));
+/// The shortest life of the server without a renewal.
+const TTL_MIN: Duration = Duration::from_secs(2);
 
 /// How long the cluster counts the server as alive without a renewal: at most half of the time that clients have to acknowledge a break. If the node dies, it is
 /// only then that a break which was told through it is told through another.
-fn ttl_for_breaks(settings: &Settings) -> Duration {
+fn ttl_for_breaks(config: &Config) -> Duration {
+    let settings = config.settings();
     let of_shares = settings.shares.values().filter_map(|share| share.break_timeout);
     let shortest = of_shares.fold(settings.break_timeout, Duration::min);
-    (shortest / 2).clamp(TTL.1, TTL.0)
+    (shortest / 2).clamp(TTL_MIN, config.silence)
 }
 
 /// The life of the server without a renewal. The kernel counts the lifetime of an address in whole seconds, which leaves nothing of a short life.
 pub(super) fn ttl(config: &Config) -> Duration {
-    if config.smb.as_ref().is_some_and(|smb| !smb.addresses.is_empty()) { TTL.0 } else { ttl_for_breaks(&config.settings()) }
+    if config.smb.as_ref().is_some_and(|smb| !smb.addresses.is_empty()) { config.silence } else { ttl_for_breaks(config) }
 }
 
 /// Starts the front end. The node lets go of it when `left` is cancelled.
@@ -114,14 +113,15 @@ pub(super) async fn start(
     let endpoints = std::iter::once(own.clone()).chain(others).chain(config.join.iter().cloned());
     let others = security.tls.as_ref().map(rpc::Tls::dialer);
     let dialer = rpc::near_dialer(own, coordinator.clone(), serving, left, others);
-    if !wanted.addresses.is_empty() && ttl_for_breaks(&config.settings()) < TTL.0 {
+    if !wanted.addresses.is_empty() && ttl_for_breaks(config) < config.silence {
         tracing::warn!(
             "a break can time out before the cluster notices that its node hangs: with smb.addresses, set each break_timeout to 10 s or more"
         );
     }
     let ttl = ttl(config);
-    let options = ServerOptions { dialer: Some(dialer), ttl, renew_every: ttl / 5, ..ServerOptions::new(wanted.server, endpoints) };
-    let watcher = Watcher::start(config, wanted.server, served.1.holdings(), cluster.0.clone());
+    // With a shorter life, the kernel keeps a pool address for only a second or two after each renewal.
+    let renew_every = if ttl == config.silence && ttl < Duration::from_secs(5) { ttl / 12 } else { ttl / 5 };
+    let options = ServerOptions { dialer: Some(dialer), ttl, renew_every, ..ServerOptions::new(wanted.server, endpoints) };
     let (pool, names, users) = (Arc::clone(&served.1), front.names.clone(), front.users.clone());
     let started = SmbServer::start_on_node(front, options, served, cluster).await;
     let started = started.map_err(|error| Failure::Refused(error.to_string()))?;
@@ -138,14 +138,13 @@ pub(super) async fn start(
     }
     let clients = super::clients::Clients { smb: started.clients(), nfs: nfs.as_ref().map(nfs::NfsServer::clients) };
     catalog.front().inspect(|front| drop(front.clients.set(clients)));
-    Ok(Some(Servers { smb: started, nfs, watcher }))
+    Ok(Some(Servers { smb: started, nfs }))
 }
 
 /// The running front ends of a node.
 pub(super) struct Servers {
     smb: SmbServer,
     nfs: Option<nfs::NfsServer>,
-    watcher: Watcher,
 }
 
 impl Servers {
@@ -153,6 +152,5 @@ impl Servers {
     pub(super) async fn stop(self) {
         self.smb.stop().await;
         drop(self.nfs);
-        self.watcher.stop().await;
     }
 }

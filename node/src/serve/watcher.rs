@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-use lease::{Incarnation, ServerId};
+use lease::Incarnation;
 use rpc::NearTable;
 use rustix::net::{
     AddressFamily, SendAncillaryBuffer, SendAncillaryMessage, SendFlags, SocketFlags, SocketType, sendmsg, socketpair,
@@ -59,8 +59,13 @@ pub(super) struct Watcher {
 }
 
 impl Watcher {
-    pub(super) fn start(config: &Config, server: ServerId, holdings: watch::Receiver<Holdings>, near: NearTable) -> Watcher {
-        let facts = Facts { node: config.node.get(), server: server.get(), tls: config.tls.clone(), ..Facts::default() };
+    /// A node without an SMB server has no `holdings`. The report of its death still saves an election timeout.
+    pub(super) fn start(config: &Config, holdings: Option<watch::Receiver<Holdings>>, near: NearTable) -> Watcher {
+        let (server, holdings) = (
+            config.smb.as_ref().map_or(0, |smb| smb.server.get()),
+            holdings.unwrap_or_else(|| watch::channel(Holdings::default()).1),
+        );
+        let facts = Facts { node: config.node.get(), server, tls: config.tls.clone(), ..Facts::default() };
         let stop = CancellationToken::new();
         Watcher { stop: stop.clone(), task: tokio::spawn(supervise(facts, holdings, near, stop)) }
     }
@@ -128,7 +133,9 @@ async fn inform(
             send(socket, &Message::Connected(*number), &[client.socket.as_fd()]).await?;
         }
         connected = clients.into_keys().collect();
-        timeout(LOOK_EVERY, holdings.changed()).await.unwrap_or(Ok(())).map_err(io::Error::other)?;
+        if timeout(LOOK_EVERY, holdings.changed()).await.is_ok_and(|changed| changed.is_err()) {
+            sleep(LOOK_EVERY).await;
+        }
     }
 }
 

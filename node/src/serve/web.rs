@@ -30,6 +30,7 @@ use tokio::sync::Semaphore;
 
 use super::catalog::CatalogNode;
 use super::chronicle::Chronicle;
+use super::fencing::FenceNode;
 use crate::admin::{ClusterReport, Overview, overview, survey};
 use crate::exit::Failure;
 use crate::file_path;
@@ -57,6 +58,7 @@ pub(super) struct Web {
     options: ServeOptions,
     chronicle: Arc<Chronicle>,
     catalog: Arc<CatalogNode>,
+    fences: Arc<FenceNode>,
     /// Asks the other nodes.
     cluster: Admin,
     /// What they have answered.
@@ -72,10 +74,10 @@ impl Web {
         coordinator: Coordinator,
         (options, cluster): (ServeOptions, Admin),
         chronicle: Arc<Chronicle>,
-        catalog: Arc<CatalogNode>,
+        fences: Arc<FenceNode>,
     ) -> Web {
         let (surveyed, overview, found) = (Seldom::every(EVERY), Seldom::every(EVERY), Seldom::every(EVERY));
-        Web { coordinator, options, chronicle, catalog, cluster, surveyed, overview, found }
+        Web { coordinator, options, chronicle, catalog: Arc::clone(&fences.catalog), fences, cluster, surveyed, overview, found }
     }
 
     /// None if no node answers, which the survey says too.

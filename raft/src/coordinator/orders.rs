@@ -2,7 +2,7 @@
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use lease::{CATALOG_SINCE, Catalog, Command, Order};
+use lease::{Catalog, Command, Order};
 use tokio::sync::watch;
 
 use super::Coordinator;
@@ -15,9 +15,15 @@ impl Coordinator {
         self.inner.machine.with(|machine| machine.catalog.subscribe()).boxed()
     }
 
+    /// Wakes whenever the [fences](lease::State::fencings) change in this node's table.
+    #[doc(hidden)]
+    pub fn fencing_changes(&self) -> BoxFuture<'_, Result<watch::Receiver<u64>, Unavailable>> {
+        self.inner.machine.with(|machine| machine.fencing.subscribe()).boxed()
+    }
+
     /// Enters orders in the log, with no other order between them, and waits until this node has applied them. Only the leader can.
     ///
-    /// Below rule level 9 it enters nothing, because a member could not read them.
+    /// It enters nothing if the cluster lacks the [rule level](Order::rule_level) of one, because a member could not read that.
     ///
     /// # Errors
     ///
@@ -27,7 +33,8 @@ impl Coordinator {
             let _alone = self.inner.ordering.lock().await;
             // An order has no log time, so a deadline that it sets counts from this entry.
             self.operator().enter(Command::Tick).await?;
-            if self.progress().borrow().rule_level < CATALOG_SINCE {
+            let rule_level = self.progress().borrow().rule_level;
+            if orders.iter().any(|order| rule_level < order.rule_level()) {
                 return Ok(());
             }
             for order in orders {

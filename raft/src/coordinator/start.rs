@@ -96,6 +96,7 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
         rules,
         peer,
         attachments: AtomicU64::new(1),
+        may_lead: true.into(),
         ordering: tokio::sync::Mutex::default(),
         fatal,
         stop,

@@ -122,6 +122,8 @@ impl Machine {
             let before = std::mem::replace(known, counts);
             before.rule_level != counts.rule_level || counts.in_doubt > 0 && before != counts
         });
+        let changes = self.state.fencing_changes();
+        self.fencing.send_if_modified(|known| std::mem::replace(known, changes) != changes);
         self.progress.send_replace(Progress {
             applied: self.applied,
             now: self.state.now(),

@@ -107,6 +107,7 @@ impl Machine {
             pace: crate::pace::Pace::default(),
             catalog: watch::Sender::default(),
             intents: watch::Sender::default(),
+            fencing: watch::Sender::default(),
             progress,
             kept,
             archive: archive.clone(),

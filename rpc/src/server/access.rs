@@ -27,7 +27,7 @@ pub enum Listener {
 /// Whether a call is served on a listener, to anybody.
 fn is_served(listener: Listener, service: &str, call: &str) -> bool {
     match (listener, service) {
-        (Listener::Members, "tenure.v1.AdminService") => looks(call) || is_of_nodes(call),
+        (Listener::Members, "tenure.v1.AdminService" | "tenure.v1.FenceService") => looks(call) || is_of_nodes(call),
         (Listener::Members, "tenure.v1.CatalogService" | "tenure.v1.FileServerService") => looks(call),
         (
             Listener::Operators,
@@ -37,9 +37,9 @@ fn is_served(listener: Listener, service: &str, call: &str) -> bool {
     }
 }
 
-/// True for the calls of the administration service that only nodes make.
+/// True for the calls of the operators' services that only nodes make.
 fn is_of_nodes(call: &str) -> bool {
-    matches!(call, "ProbeShare" | "ReportConnections" | "ReportDeath")
+    matches!(call, "ProbeShare" | "ReportConnections" | "ReportDeath" | "AwaitCalls")
 }
 
 /// Whether a call of an operator changes nothing.
@@ -61,6 +61,7 @@ fn looks(call: &str) -> bool {
             | "ReadCatalog"
             | "DescribeFileServer"
             | "ListSessions"
+            | "DescribeFencing"
     )
 }
 
@@ -73,7 +74,9 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.v1.CatalogService" if matches!(call, "ReadCatalog" | "ExportCatalog") => matches!(role, Role::Admin | Role::Viewer),
         "tenure.v1.CatalogService" => matches!(call, "ChangeCatalog" | "CreateToken") && role == Role::Admin,
         // The status page of a node shows the whole cluster.
-        "tenure.v1.FileServerService" if looks(call) => matches!(role, Role::Admin | Role::Viewer | Role::Node(_)),
+        "tenure.v1.FileServerService" | "tenure.v1.FenceService" if looks(call) => {
+            matches!(role, Role::Admin | Role::Viewer | Role::Node(_))
+        }
         "tenure.v1.FileServerService" => matches!(call, "CloseOpen" | "TakeSnapshot") && role == Role::Admin,
         // A node enters in the log whatever it wants; that of its SMB front end needs no certificate of its own.
         "tenure.v1.LeaseService" | "tenure.v1.IntentService" => matches!(role, Role::Server(_) | Role::Node(_)),
@@ -83,7 +86,8 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.v1.ShareService" if call == "DescribeShares" => matches!(role, Role::Admin | Role::Viewer),
         "tenure.v1.ShareService" => matches!(call, "CompareUsers" | "TakeProbeTurn") && matches!(role, Role::Node(_)),
         "tenure.v1.AdminService" if looks(call) => matches!(role, Role::Admin | Role::Viewer),
-        "tenure.v1.AdminService" if is_of_nodes(call) => matches!(role, Role::Node(_)),
+        "tenure.v1.AdminService" | "tenure.v1.FenceService" if is_of_nodes(call) => matches!(role, Role::Node(_)),
+        "tenure.v1.FenceService" => matches!(call, "TestFence" | "ConfirmFence") && role == Role::Admin,
         // Which nodes it may drain is looked at in the call.
         "tenure.v1.AdminService" if call == "DrainNode" => matches!(role, Role::Admin | Role::Node(_)),
         "tenure.v1.AdminService" => {

@@ -287,6 +287,7 @@ async fn reflection_lists_every_service() {
         "tenure.peer.v1.PeerService",
         "tenure.v1.AdminService",
         "tenure.v1.CatalogService",
+        "tenure.v1.FenceService",
         "tenure.v1.FileServerService",
         "tenure.v1.FileService",
         "tenure.v1.IntentService",

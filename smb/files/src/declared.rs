@@ -4,6 +4,7 @@ use std::os::fd::AsFd;
 
 use super::error::{Error, Result};
 use super::mount_table::{FileSystem, mounts_of};
+use super::storage::{CephMount, Storage};
 
 /// The translators of a GlusterFS mount, below its top.
 const GLUSTER_GRAPH: &str = ".meta/graphs/active/volfile";
@@ -30,20 +31,26 @@ pub struct Declared {
     pub coherent: bool,
     /// The mount drops its pages of a file soon after another one has written it. `ceph-fuse` does.
     pub(super) drops_old_pages: bool,
+    /// The storage behind the mount.
+    #[doc(hidden)]
+    pub storage: Storage,
 }
 
 impl Declared {
     /// Reads the settings of the mount that an open folder is on.
     pub(super) fn of(folder: impl AsFd) -> Result<Declared> {
-        let mounts = mounts_of(folder)?;
+        let mounts = mounts_of(&folder)?;
+        let unknown = Declared { storage: Storage::Other, ..Declared::default() };
         // A container may have only a folder of the mount, and then relies on probes.
-        let Some(mount) = mounts.iter().max_by_key(|mount| mount.shows_top) else { return Ok(Declared::default()) };
-        let mut declared = Declared { options: mount.options.clone(), ..Declared::default() };
+        let Some(mount) = mounts.iter().max_by_key(|mount| mount.shows_top) else { return Ok(unknown) };
+        let mut declared = Declared { options: mount.options.clone(), ..unknown };
         if mount.file_system == FileSystem::Ceph {
             (declared.lacks_inode_limit, declared.drops_old_pages, declared.coherent) = (true, true, !mount.is_fuse);
             declared.snapshot_folder =
                 mount.options.split(',').find_map(|option| option.strip_prefix("snapdirname=")).map(str::to_owned);
+            declared.storage = CephMount::of(&folder, mount)?.map_or(Storage::Other, Storage::Ceph);
         } else if mount.file_system == FileSystem::Gluster && mount.shows_top {
+            declared.storage = Storage::Gluster(Vec::new());
             match std::fs::read(mount.point.join(GLUSTER_GRAPH)).map_err(Error::from) {
                 Ok(graph) => declared.read_graph(&String::from_utf8_lossy(&graph)),
                 Err(Error::NotFound | Error::AccessDenied) => {}
@@ -58,6 +65,13 @@ impl Declared {
             match line.split_whitespace().collect::<Vec<_>>()[..] {
                 ["type", translator] => self.translators.push(translator.to_owned()),
                 ["option", "snapshot-directory", name] => self.snapshot_folder = Some(name.to_owned()),
+                ["option", "remote-host", host] => {
+                    if let Storage::Gluster(hosts) = &mut self.storage
+                        && !hosts.iter().any(|known| known == host)
+                    {
+                        hosts.push(host.to_owned());
+                    }
+                }
                 _ => {}
             }
         }

@@ -85,6 +85,7 @@ mod snapshots;
 mod sparse;
 mod spelling;
 mod stat;
+mod storage;
 mod stream_move;
 mod streams;
 mod symlinks;
@@ -129,6 +130,8 @@ pub use rename::Relocation;
 pub use short::short_name;
 pub use snapshots::{Resolve, Snapshot, SnapshotFolder, is_on_ceph};
 pub use stat::{Found, Kind, Lookup, Stat};
+#[doc(hidden)]
+pub use storage::{CephMount, Storage};
 pub use streams::{STREAMS_PER_FILE_MAX, StreamInfo};
 pub use threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
 pub use unix::{HostView, UnixChange, UnixRights};

@@ -22,6 +22,8 @@ pub(super) enum FileSystem {
 pub(super) struct MountEntry {
     pub(super) file_system: FileSystem,
     pub(super) is_fuse: bool,
+    /// As `major:minor`.
+    pub(super) device: String,
     pub(super) point: PathBuf,
     /// False for a bind mount of a folder.
     pub(super) shows_top: bool,
@@ -32,7 +34,11 @@ pub(super) struct MountEntry {
 /// The mounts of the file system that an open file is on.
 pub(super) fn mounts_of(file: impl AsFd) -> Result<Vec<MountEntry>> {
     let facts = identity::facts(file)?;
-    Ok(parse(&std::fs::read("/proc/self/mountinfo")?, &format!("{}:{}", facts.stx_dev_major, facts.stx_dev_minor)))
+    mounts_of_device(&format!("{}:{}", facts.stx_dev_major, facts.stx_dev_minor))
+}
+
+pub(super) fn mounts_of_device(device: &str) -> Result<Vec<MountEntry>> {
+    Ok(parse(&std::fs::read("/proc/self/mountinfo")?, device))
 }
 
 fn parse(table: &[u8], device: &str) -> Vec<MountEntry> {
@@ -49,6 +55,7 @@ fn parse(table: &[u8], device: &str) -> Vec<MountEntry> {
         (*own == device.as_bytes()).then(|| MountEntry {
             file_system,
             is_fuse: kind.starts_with(b"fuse"),
+            device: device.to_owned(),
             point: OsString::from_vec(unescaped(point)).into(),
             shows_top: *root == b"/",
             options: String::from_utf8_lossy(&unescaped(options)).into_owned(),

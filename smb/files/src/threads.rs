@@ -3,7 +3,7 @@
 //! A call to a file system that hangs cannot be interrupted, and keeps its thread. So these threads are neither the runtime's workers nor its blocking
 //! threads, which Raft needs, and each share may use only some of them.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -33,13 +33,17 @@ struct Queue {
     busy: usize,
     /// When a thread last finished a job, or when the first of them began.
     progress: Instant,
-    waiting: VecDeque<Job>,
+    waiting: VecDeque<(u64, Job)>,
+    /// When each job was submitted that has not ended, by its number.
+    submitted: BTreeMap<u64, Instant>,
+    last_number: u64,
 }
 
 impl Threads {
     /// At most `limit` threads.
     pub fn new(limit: usize) -> Threads {
-        Threads(Arc::new(Mutex::new(Queue { limit, busy: 0, progress: Instant::now(), waiting: VecDeque::new() })))
+        let (waiting, submitted) = Default::default();
+        Threads(Arc::new(Mutex::new(Queue { limit, busy: 0, progress: Instant::now(), waiting, submitted, last_number: 0 })))
     }
 
     /// Runs the work once a thread is free. If the future is dropped, work that has begun goes on, and other work does not begin.
@@ -78,8 +82,23 @@ impl Threads {
         if queue.busy == 0 { Duration::ZERO } else { queue.progress.elapsed() }
     }
 
+    /// When the oldest job was submitted that has not ended.
+    #[doc(hidden)]
+    pub fn oldest_job(&self) -> Option<Instant> {
+        self.0.lock().submitted.first_key_value().map(|(_, at)| *at)
+    }
+
+    /// True if no job is left, and no clone could bring another.
+    #[doc(hidden)]
+    pub fn is_abandoned(&self) -> bool {
+        Arc::strong_count(&self.0) == 1
+    }
+
     fn submit(&self, job: Job) {
         let mut queue = self.0.lock();
+        queue.last_number += 1;
+        let job = (queue.last_number, job);
+        queue.submitted.insert(job.0, Instant::now());
         let take_common = || COMMON_FREE.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |free| free.checked_sub(1)).is_ok();
         if queue.busy >= queue.limit || queue.busy >= RESERVED_THREADS && !take_common() {
             return queue.waiting.push_back(job);
@@ -89,17 +108,19 @@ impl Threads {
         }
         queue.busy += 1;
         drop(queue);
-        let (threads, mut first) = (self.clone(), Some(job));
+        let (threads, mut next) = (self.clone(), Some(job));
         thread_pool::start(Box::new(move || {
-            while let Some(job) = first.take().or_else(|| threads.next_job()) {
+            while let Some((number, job)) = next.take() {
                 job();
+                next = threads.next_job(number);
             }
         }));
     }
 
     /// Called after each job. With none, the thread goes back to the pool.
-    fn next_job(&self) -> Option<Job> {
+    fn next_job(&self, ended: u64) -> Option<(u64, Job)> {
         let mut queue = self.0.lock();
+        queue.submitted.remove(&ended);
         queue.progress = Instant::now();
         let next = queue.waiting.pop_front();
         if next.is_none() {

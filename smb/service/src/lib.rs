@@ -43,6 +43,8 @@ pub use open::{Copied, Details, Extent, FILE_BYTES_MAX, ListRequest, Open, Write
 pub use rules::{Homes, Permissions, ServerRules, ShareSpec, UnixRules};
 pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
 pub use share::{Connecting, NotConnected, Share};
+#[doc(hidden)]
+pub use shares::{Busy, FenceOrders, LateChange};
 pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
 pub use terms::*;
 pub use traffic::{Fault, LATENCY_BOUNDS_MICROS, Traffic, TrafficTotals};

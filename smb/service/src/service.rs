@@ -47,6 +47,8 @@ pub struct Service {
     pub(crate) near: Option<NearTable>,
     /// Changes of files that are under way, each until the table has heard that it is made.
     pub(crate) changes: TaskTracker,
+    /// When the table had registered it.
+    pub(crate) begun: Instant,
     seed: Option<NonZeroU64>,
     /// The counts of that copy's intents.
     intent_counts: Option<watch::Receiver<IntentCounts>>,
@@ -90,6 +92,7 @@ impl Service {
             table,
             near,
             changes,
+            begun: Instant::now(),
             seed,
             intent_counts,
             creating,
@@ -136,7 +139,12 @@ impl Service {
 
     /// True while the service may change files and its clients may cache. Asked right before each step that cannot be undone.
     pub fn allows(&self) -> bool {
-        !self.stops.load(Ordering::SeqCst) && self.table.fence().borrow().allows(Instant::now())
+        !self.stops.load(Ordering::SeqCst) && !self.is_lost()
+    }
+
+    /// True once the cluster may have given this incarnation's files to other nodes.
+    pub(crate) fn is_lost(&self) -> bool {
+        !self.table.fence().borrow().allows(Instant::now())
     }
 
     /// Tells the table which addresses of the pool this node can take. Returns the log index of the entry.

@@ -4,8 +4,10 @@
 //! `supervisor` probes one folder with them, and `verdict` decides.
 
 mod answer;
+mod calls;
 mod cluster;
 mod describe;
+mod fencing;
 mod find;
 mod folder;
 mod ids;
@@ -33,6 +35,9 @@ use smb_logon::auth::Users;
 use tenure_sdk::Admin;
 use tokio::sync::{Notify, watch};
 
+pub(crate) use self::calls::Call;
+pub use self::calls::LateChange;
+pub use self::fencing::{Busy, FenceOrders};
 use self::list::List;
 pub use self::list::ShareSource;
 pub use self::members::Member;
@@ -66,6 +71,7 @@ pub struct Shares {
     /// Changes whenever a share is withdrawn.
     withdrawals: watch::Sender<()>,
     running: OnceLock<Running>,
+    pub(crate) fencing: fencing::Fencing,
 }
 
 // Programs may rely on this. Each change of a share's state is one step.
@@ -88,6 +94,7 @@ pub struct Slot {
     state: watch::Sender<State>,
     probes: Threads,
     findings: Arc<Mutex<answer::Findings>>,
+    storage: Mutex<Option<files::Storage>>,
 }
 
 /// See [`pb::ShareStatus`].
@@ -109,10 +116,20 @@ struct State {
 impl Shares {
     /// None of them is served yet.
     pub fn new(configs: &[ShareConfig]) -> Shares {
-        let (list, removed, server_rules, source, members, members_wanted, withdrawals, running) = Default::default();
+        let (list, removed, server_rules, source, members, members_wanted, withdrawals, running, fencing) = Default::default();
         let no_folder_leases = !configs.is_empty() && configs.iter().all(|config| config.early_answers);
-        let shares =
-            Shares { list, removed, server_rules, source, no_folder_leases, members, members_wanted, withdrawals, running };
+        let shares = Shares {
+            list,
+            removed,
+            server_rules,
+            source,
+            no_folder_leases,
+            members,
+            members_wanted,
+            withdrawals,
+            running,
+            fencing,
+        };
         shares.replace(configs.iter().cloned().map(ShareSpec::from).collect());
         shares
     }
@@ -181,6 +198,7 @@ impl Slot {
             state: watch::Sender::new(State { undecided: true, problems, ..State::default() }),
             probes: Threads::new(PROBES_MAX),
             findings: Arc::default(),
+            storage: Mutex::default(),
         }
     }
 

@@ -11,10 +11,10 @@ use crate::id::{NoticeNumber, RequestId, Sequence, ServerId, ShareId};
 use crate::levels::RULE_LEVEL;
 use crate::promise::Subject;
 use crate::settings::{Settings, ShareSettings};
-use crate::snapshot::encode::{answer, intent};
+use crate::snapshot::encode::{answer, fencing, intent};
 use crate::snapshot::key::{self, Group, Place};
 use crate::snapshot::{Digest, Record, StateHash, wire};
-use crate::state::{Answer, Meta, Promise, Returning, State};
+use crate::state::{Answer, FenceSlot, Meta, Promise, Returning, State};
 
 /// A state being restored, and what waits for records that it belongs to.
 #[derive(Default)]
@@ -51,6 +51,12 @@ impl Rest {
                 let granted = intent::decode(value)?;
                 let is_known = granted.request.is_some_and(|request| state.index().intents_asked.contains_key(&request));
                 !is_known && state.set_intent(number, Some(granted)).is_none()
+            }
+            (Group::Meta, Place::Fence(server, slot)) => {
+                let (record, before) = (fencing::decode(slot, value)?, state.index().quarantined.len());
+                let is_new = state.set_fence_record((server, slot), Some(record)).is_none();
+                // No scope is in one server's quarantine twice.
+                is_new && state.index().quarantined.len() == before + usize::from(matches!(slot, FenceSlot::Quarantined(_)))
             }
             (Group::Share(id), Place::Head) => self.shares.insert(*id, share(value)?).is_none(),
             (Group::Share(_), Place::Catalog(key, part)) => {

@@ -104,7 +104,7 @@ impl CatalogNode {
     }
 
     /// Has the leader enter orders in the log.
-    pub(super) async fn enter(&self, orders: Vec<Order>) -> Result<(), String> {
+    pub(in crate::serve) async fn enter(&self, orders: Vec<Order>) -> Result<(), String> {
         let mut leaders = self.coordinator.leader();
         let (leader, member) = leaders.borrow_and_update().clone().ok_or("the cluster has no leader")?;
         if leader == self.config.node {

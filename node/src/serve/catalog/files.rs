@@ -170,7 +170,7 @@ impl CatalogNode {
         let ttl = super::super::smb::ttl(&self.config);
         if let Some(address) = address_of(record).filter(|_| record.kind == Kind::Address) {
             let own = [Some(self.config.listen), self.config.smb.as_ref().map(|smb| smb.listen)];
-            return match (own.iter().flatten().any(|own| own.ip() == address.ip), ttl < super::super::smb::TTL.0) {
+            return match (own.iter().flatten().any(|own| own.ip() == address.ip), ttl < self.config.silence) {
                 (true, _) => Err("a pool address must not be a machine's own address".to_owned()),
                 (_, true) => Err("a pool needs each break_timeout in the node's configuration to be 10s or more".to_owned()),
                 (false, false) => Ok(None),

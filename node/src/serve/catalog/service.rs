@@ -70,7 +70,7 @@ impl CatalogNode {
     }
 
     /// Runs an operator's command to its end even if the caller leaves, and tells the audit log of it.
-    async fn audited<T: Send + 'static, F: Future<Output = Result<T, Status>> + Send + 'static>(
+    pub(in crate::serve) async fn audited<T: Send + 'static, F: Future<Output = Result<T, Status>> + Send + 'static>(
         self: &Arc<Self>,
         (what, reason): (String, String),
         command: impl FnOnce(Arc<Self>) -> F + Send + 'static,

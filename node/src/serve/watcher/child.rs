@@ -9,7 +9,7 @@ use std::os::fd::OwnedFd;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use futures::future::select_ok;
+use futures::future::{join_all, select_ok};
 use rpc::proto::v1 as pb;
 use rustix::io::retry_on_intr;
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
@@ -77,9 +77,18 @@ fn listen() -> io::Result<(Facts, BTreeMap<u64, OwnedFd>)> {
 
 /// Tells all other nodes at once. Each forwards it to the leader, or to the next leader if the dead node led.
 async fn report(facts: &Facts, removed: Vec<String>) -> Result<(), Failure> {
-    let Some(incarnation) = facts.incarnation.filter(|_| !facts.others.is_empty()) else { return Ok(()) };
+    if facts.others.is_empty() {
+        return Ok(());
+    }
+    let incarnation = facts.incarnation.unwrap_or_default();
     let request = pb::ReportDeathRequest { node: facts.node, server: facts.server, incarnation, removed };
     let cluster = Admin::new(&facts.others, REPORT_WITHIN).through(certificates(facts.tls.as_deref())?.map(|tls| tls.dialer()));
-    select_ok(facts.others.iter().map(|other| cluster.report_death(other, request.clone()))).await?;
+    let reports = facts.others.iter().map(|other| cluster.report_death(other, request.clone()));
+    if incarnation == 0 {
+        // The report only hastens an election. Each node answers it at once, and each may be the one that has to stand.
+        join_all(reports).await;
+    } else {
+        select_ok(reports).await?;
+    }
     Ok(())
 }

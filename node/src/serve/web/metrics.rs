@@ -12,6 +12,7 @@ use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 use raft::{MemberStatus, Role, Status, Times};
 use rpc::Ready;
+use rpc::proto::v1::{DescribeFencingResponse, PendingFence};
 
 use super::Web;
 use super::share_metrics::ShareMetrics;
@@ -24,6 +25,7 @@ pub(super) async fn text(web: &Web) -> String {
     let mut registry = Registry::with_prefix("tenure");
     node(&mut registry, web);
     addresses(&mut registry, web);
+    fences(&mut registry, &web.fences.describe().await);
     if let Some(front) = web.catalog.front() {
         let clients = front.clients.get();
         gauge(
@@ -142,6 +144,30 @@ fn addresses(registry: &mut Registry, web: &Web) {
     }
     registry.register("address_held", "1 if this node holds the pool address", held);
     registry.register("address_usable", "1 if this node can take the pool address", usable);
+}
+
+/// The fences, and the changes that have landed late.
+fn fences(registry: &mut Registry, described: &DescribeFencingResponse) {
+    let DescribeFencingResponse { shares, pending, late_count, .. } = described;
+    let nodes = |counts: fn(&PendingFence) -> bool| pending.iter().filter(|fence| counts(fence)).count() as u64;
+    let unprotected = shares.iter().filter(|share| !share.protected).count() as u64;
+    gauge(registry, "shares_unfenced", "Shares on a remote mount of this node that no fence protects", unprotected);
+    gauge(registry, "fences_under_way", "Nodes that the leader is fencing", nodes(|fence| fence.under_way));
+    gauge(registry, "fences_failing", "Nodes that this leader has failed to fence", nodes(|fence| !fence.problem.is_empty()));
+    gauge(
+        registry,
+        "quarantined_files",
+        "Files that wait for a fence or a late call",
+        pending.iter().map(|fence| fence.files).sum(),
+    );
+    let waited = pending.iter().map(|fence| fence.waited_ms / 1000).max().unwrap_or_default();
+    gauge(registry, "quarantine_age_seconds", "How long the oldest of them has been waiting", waited);
+    counter(
+        registry,
+        "late_changes",
+        "Changes of this node that have landed after their file may have passed to another",
+        *late_count,
+    );
 }
 
 /// What it knows of the others.

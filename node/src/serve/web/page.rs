@@ -58,6 +58,9 @@ pub(super) async fn page(web: &Web, file: Option<&str>) -> String {
          <p id=\"silent\" class=\"bad\" role=\"status\" hidden>{node} does not answer: what you see is old.</p>\n\
          <div id=\"cluster\" data-live>\n<h1>{name}</h1>\n<p id=\"summary\" class=\"{mood}\">{summary}</p>\n"
     );
+    for fence in surveyed.iter().flat_map(|report| &report.fences) {
+        writeln!(page, "<p class=\"bad\">{}</p>", escaped(&fence.to_string())).expect("writing to a string");
+    }
     if let Some(overview) = &overview {
         super::files::file_server(&mut page, overview);
     }

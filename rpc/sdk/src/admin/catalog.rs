@@ -1,4 +1,4 @@
-//! Calls of `catalog.proto`.
+//! Calls of `catalog.proto` and `fence.proto`.
 
 use futures::FutureExt as _;
 use tokio::time::{Instant, sleep};
@@ -7,6 +7,7 @@ use super::{Admin, AdminError, Asked, RETRY_PAUSE};
 use crate::limits::CATALOG_MESSAGE_BYTES_MAX;
 use crate::proto::v1 as pb;
 use crate::proto::v1::catalog_service_client::CatalogServiceClient;
+use crate::proto::v1::fence_service_client::FenceServiceClient;
 use crate::proto::v1::file_server_service_client::FileServerServiceClient;
 use crate::proto::v1::member_service_client::MemberServiceClient;
 
@@ -60,6 +61,17 @@ impl Admin {
         take_own_snapshot(TakeOwnSnapshotRequest) -> TakeOwnSnapshotResponse;
         /// Waits for the writes of one node. Only nodes may call it.
         await_writes(AwaitWritesRequest) -> AwaitWritesResponse;
+    }
+
+    calls! { FenceServiceClient:
+        /// The protection of one node's shares, and the fences as it knows them.
+        describe_fencing(DescribeFencingRequest) -> DescribeFencingResponse;
+        /// Has the leader fence a node now.
+        test_fence(TestFenceRequest) -> TestFenceResponse;
+        /// Releases the files of a machine that is off.
+        confirm_fence(ConfirmFenceRequest) -> ConfirmFenceResponse;
+        /// Waits a moment for one node's calls to the storage. Only nodes may call it.
+        await_calls(AwaitCallsRequest) -> AwaitCallsResponse;
     }
 
     /// Makes a call at the best informed node, and again while no node can answer and this client's time lasts. The call has to be safe to repeat.

@@ -47,6 +47,10 @@ const TABLE: &str = "
     tenure.v1.CatalogService/CreateToken                   admin
     tenure.v1.CatalogService/ExportCatalog                 admin viewer
     tenure.v1.CatalogService/ReadCatalog                   admin viewer
+    tenure.v1.FenceService/AwaitCalls                      node
+    tenure.v1.FenceService/ConfirmFence                    admin
+    tenure.v1.FenceService/DescribeFencing                 node admin viewer
+    tenure.v1.FenceService/TestFence                       admin
     tenure.v1.FileServerService/CloseOpen                  admin
     tenure.v1.FileServerService/DescribeFileServer         node admin viewer
     tenure.v1.FileServerService/ListSessions               node admin viewer
@@ -130,7 +134,7 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
         let (service, verb) = call.split_once('/').expect("a service and a call");
         let looks = super::looks(verb) || super::is_of_nodes(verb);
         match service {
-            "tenure.v1.AdminService" | "tenure.v1.CatalogService" | "tenure.v1.FileServerService" => {
+            "tenure.v1.AdminService" | "tenure.v1.CatalogService" | "tenure.v1.FenceService" | "tenure.v1.FileServerService" => {
                 assert!(operators && members == looks, "{call}");
             }
             "tenure.v1.LeaseService" | "tenure.v1.IntentService" | "tenure.v1.MemberService" | "tenure.peer.v1.PeerService" => {

@@ -49,6 +49,10 @@ pub(super) fn note_connections(options: &ServeOptions, request: &pb::ReportConne
 pub(super) async fn note_death(coordinator: &Coordinator, events: &Events, request: &pb::ReportDeathRequest) -> Result<(), Status> {
     let node = convert::node_id("node", request.node)?;
     access::speaks_for_node(node)?;
+    coordinator.succeed(node).await;
+    if request.incarnation == 0 {
+        return Ok(());
+    }
     let (server, incarnation) = (convert::server_id(request.server)?, convert::incarnation(request.incarnation)?);
     let removed = convert::ip_addresses("removed", &request.removed)?;
     if coordinator.progress().borrow().rule_level < FAILOVER_SINCE {

@@ -68,6 +68,7 @@ impl Share {
         change: Change,
     ) -> Result<()> {
         let intent = if let By::Open(open) = by { intent.through(caller.session, open) } else { intent };
+        let path = Arc::clone(&intent.path);
         let syncs = matches!(by, By::Nfs) || self.config().continuously_available;
         let (service, until) = (Arc::clone(&caller.service), Instant::now() + EARLY_ANSWER_HOLDS);
         let hold = if let By::Open(open) = by
@@ -82,20 +83,23 @@ impl Share {
         } else {
             return Box::pin(unheld::change_names(caller, self, &intent, (change, syncs))).await;
         };
-        self.change_under(caller, hold, (change, syncs)).await
+        self.change_under(caller, (hold, path), (change, syncs)).await
     }
 
     /// The thread owns the hold and ends it, so the change is settled even if its client has gone.
     pub(super) async fn change_under(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
-        hold: Hold,
+        (hold, path): (Hold, Arc<str>),
         (change, syncs): (Change, bool),
     ) -> Result<()> {
         let (service, share, underway) = (Arc::clone(&caller.service), Arc::clone(self), caller.service.changes.token());
         let work = move || {
-            let permit = || service.allows() && hold.holds();
+            let (permit, begun) = (|| service.allows() && hold.holds(), Instant::now());
             let changed = if permit() { change(&share, &permit) } else { Err(files::Error::Unavailable) };
+            if changed.is_ok() && service.is_lost() && share.volume.mount().is_remote() {
+                service.shares.fencing.calls.report_late(&share.config().name, &path, None, begun.elapsed());
+            }
             hold.end(&changed);
             drop(underway);
             changed.and_then(|folders| if syncs { folders.sync() } else { Ok(()) })

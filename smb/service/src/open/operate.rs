@@ -5,12 +5,15 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use lease::{Folder, ForeignAccess, Operation, Rejection};
+use rustix::io::Errno;
 use smb_files::{self as files, Handle, Kind};
 
 use super::Open;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
+use crate::service::Service;
 use crate::share::Cost;
+use crate::shares::Call;
 use crate::terms::AccessMask;
 
 /// How long after the table was asked a file may be changed on the strength of its answer. A process that was stopped in between does not know it;
@@ -32,6 +35,10 @@ impl Open {
         {
             return Ok(since);
         }
+        self.ask_in_log(caller, operation).await
+    }
+
+    async fn ask_in_log(&self, caller: &mut Caller<'_>, operation: &Operation) -> Result<Instant> {
         let asked = Instant::now();
         if self.is_foreign {
             let access = ForeignAccess { file: self.key.clone(), parent: Some(self.handle.parent()), operation: operation.clone() };
@@ -57,7 +64,8 @@ impl Open {
         change: impl FnOnce(&Handle) -> files::Result<T> + Send + 'static,
     ) -> Result<T> {
         // No client caches the right to attributes. Only the folder hears of them, when they are set.
-        let asked = if *operation == Operation::SetAttributes { Instant::now() } else { self.ask(caller, operation).await? };
+        let is_free = *operation == Operation::SetAttributes && !caller.service.shares.has_quarantine();
+        let asked = if is_free { Instant::now() } else { self.ask(caller, operation).await? };
         self.make(caller, (operation, cost), asked, change).await
     }
 
@@ -104,15 +112,33 @@ impl Open {
             caller.audit_open(self, "write", None);
         }
         let archive = Archive::after(operation, self.handle.file_kind());
-        let mut holds = ANSWER_HOLDS;
+        let (mut holds, range) = (ANSWER_HOLDS, if let Operation::Write { range } = operation { *range } else { None });
         loop {
-            let service = Arc::clone(&caller.service);
+            let (service, share) = (Arc::clone(&caller.service), Arc::clone(&self.share));
+            let begin = || service.shares.fencing.calls.begin(&self.key, caller.session, asked);
+            let call = match share.volume.mount().is_remote().then(begin) {
+                // The client may have gone on through another node since the table's answer.
+                Some(None) => {
+                    asked = Box::pin(self.ask_in_log(caller, operation)).await?;
+                    continue;
+                }
+                call => call.flatten(),
+            };
             // Both are checked where nothing can come between them and the change but the host itself.
             let attempt = move |handle: &Handle| {
                 if asked.elapsed() > holds {
                     Ok(Attempt::TooLate(change))
-                } else if service.allows() {
-                    archive.set(handle, change(handle)).map(Attempt::Made)
+                } else if service.allows() && !(call.is_some() && share.is_withdrawn()) {
+                    let changed = change(handle);
+                    if changed.is_ok() && call.as_ref().is_some_and(|call| has_landed_late(call, &service, handle)) {
+                        service.shares.fencing.calls.report_late(
+                            &share.config().name,
+                            &handle.table_path(),
+                            range,
+                            asked.elapsed(),
+                        );
+                    }
+                    archive.set(handle, changed).map(Attempt::Made)
                 } else {
                     Ok(Attempt::Fenced)
                 }
@@ -124,7 +150,9 @@ impl Open {
                 Err(error) => {
                     // The audit log also records the first write after a failure.
                     self.has_audited_write.store(false, Ordering::Relaxed);
-                    return Ok(Err(error.into()));
+                    // The node may have reset the mount's connection itself. The client then repeats the change on another node.
+                    let is_cut_off = matches!(error, files::Error::Io(_)) && caller.service.shares.is_cut_off();
+                    return Ok(Err(if is_cut_off { Error::Unavailable } else { error.into() }));
                 }
             }
             // Twice as long, so that a node that is slow all the time comes to an end too; the fence holds whatever this is.
@@ -198,6 +226,12 @@ impl Open {
         let access = ForeignAccess { file: self.key.clone(), parent: Some(parent), operation: operation.clone() };
         Ok(caller.service.table.foreign_access(&access).await?)
     }
+}
+
+/// True if a change has reached the storage, and its file may have passed to another node before.
+fn has_landed_late(call: &Call, service: &Service, handle: &Handle) -> bool {
+    // An evicted mount of CephFS can still take a write into its cache. Only the sync shows that it goes no further.
+    (service.is_lost() || call.is_overtaken()) && handle.flush() != Err(Errno::SHUTDOWN.into())
 }
 
 /// The effect of an operation on its file's archive attribute.

@@ -39,6 +39,7 @@ impl Service {
 
     /// Ends the sessions that began on a connection. Their durable opens wait for their client.
     pub async fn disconnect(&self, connection: ConnectionId) {
+        self.await_changes_of(connection).await;
         if let Err(error) = self.table.disconnect(connection).await {
             // The SDK repeats it until the incarnation ends, and then the table knows anyway.
             tracing::debug!(%connection, %error, "the cluster has not confirmed a disconnect; the SDK retries");

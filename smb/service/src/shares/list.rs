@@ -147,7 +147,8 @@ impl Shares {
         self.look_up(|list| list.homes.as_ref())
     }
 
-    pub(crate) fn of_volume(&self, volume: VolumeId) -> Option<Arc<Slot>> {
+    #[doc(hidden)]
+    pub fn of_volume(&self, volume: VolumeId) -> Option<Arc<Slot>> {
         self.look_up(|list| list.by_volume.get(&volume))
     }
 

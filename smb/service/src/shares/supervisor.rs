@@ -1,6 +1,7 @@
 //! Compares the folder of one share with the other nodes, begins to serve it, and stops when it is not the right one any more.
 
 mod compare;
+mod serve;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -91,19 +92,9 @@ async fn run(shares: &Shares, slot: &Slot, cluster: &NodeCluster, others: &Admin
         ignored: None,
     };
     loop {
+        let suspensions = supervisor.await_end_of_fence().await;
         match in_turn(turns, || supervisor.begin(members.borrow_and_update().clone())).await {
-            Ok(Some((mut folder, share))) => {
-                let problems = loop {
-                    if let Err(problems) = in_turn(turns, || supervisor.check(&mut folder, &share)).await {
-                        break problems;
-                    }
-                    tokio::time::sleep(LOOK_EVERY).await;
-                };
-                supervisor.report(State { problems, ..State::default() });
-                supervisor.migrated = false;
-                share.withdraw();
-                shares.withdrawals.send_replace(());
-            }
+            Ok(Some((folder, share))) => supervisor.serve(folder, &share, suspensions, turns).await,
             Ok(None) => {}
             Err(error) => {
                 let problem = format!("its folder {} cannot be used: {error}", slot.config().path.display());

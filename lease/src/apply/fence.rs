@@ -1,0 +1,128 @@
+//! Puts the files into quarantine that a server loses without its own word, and carries out the orders of a fence.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::Step;
+use crate::command::Access;
+use crate::fencing::{FenceOrder, FencePhase};
+use crate::id::{FileKey, OpenId, ServerId, SessionId};
+use crate::promise::Subject;
+use crate::state::{FenceRecord, FenceSlot, File, Keyed, OpenRecord, Scope, Session};
+
+/// FILE_WRITE_EA, FILE_WRITE_ATTRIBUTES, WRITE_DAC and WRITE_OWNER (MS-SMB2 2.2.13.1.1).
+const WRITES_METADATA: u32 = 0x10 | Access::WRITE_ATTRIBUTES | 0x4_0000 | 0x8_0000;
+
+/// True if a server can change the file through this open. A lock of the nodes is an open with the right to delete.
+///
+/// Clients keep folders open with all rights. The names in a folder are guarded by its lock and by intents.
+fn can_change(file: &File, open: &OpenRecord) -> bool {
+    let changes = open.access.writes_data() || open.access.0 & (Access::DELETE | WRITES_METADATA) != 0;
+    changes && !file.directory() || open.delete_on_close
+}
+
+impl Step<'_> {
+    pub(super) fn fence(&mut self, server: ServerId, order: &FenceOrder) {
+        let (phase, fences) = self.state.fence_phase(server);
+        match order {
+            FenceOrder::Declare(mounts) if order.fits(server) => self.declare(server, mounts),
+            FenceOrder::Abandon(connection) => {
+                let sessions: Vec<SessionId> = self.state.index().sessions_of(server, Some(*connection)).collect();
+                self.quarantine_sessions(&sessions);
+            }
+            FenceOrder::Begin if phase != FencePhase::UnderWay => self.set_phase(server, FencePhase::UnderWay, fences + 1),
+            FenceOrder::Release { through, except } => {
+                let except: BTreeSet<Scope> = except.iter().map(|file| Scope::File(Subject::file(file))).collect();
+                self.end_quarantine(server, |number, scope| number <= *through && !except.contains(&scope));
+                if phase == FencePhase::UnderWay && except.is_empty() {
+                    self.set_phase(server, FencePhase::Armed, fences);
+                }
+            }
+            FenceOrder::Fenced if phase == FencePhase::UnderWay => {
+                self.end_quarantine(server, |_, _| true);
+                self.set_phase(server, FencePhase::Fenced, fences);
+            }
+            FenceOrder::Declare(_) | FenceOrder::Begin | FenceOrder::Fenced => {}
+        }
+        self.resume();
+    }
+
+    fn declare(&mut self, server: ServerId, mounts: &[Arc<[u8]>]) {
+        let (phase, fences) = self.state.fence_phase(server);
+        if phase == FencePhase::UnderWay || self.state.has_lost_incarnation(server) {
+            return;
+        }
+        let slots = self.state.fence_records_of(server).map(|(slot, _)| slot);
+        for slot in slots.filter(|slot| matches!(slot, FenceSlot::Mount(_))).collect::<Vec<_>>() {
+            self.state.set_fence_record((server, slot), None);
+        }
+        for (number, mount) in (0..).zip(mounts) {
+            self.state.set_fence_record((server, FenceSlot::Mount(number)), Some(FenceRecord::Mount(Arc::clone(mount))));
+        }
+        self.set_phase(server, FencePhase::Armed, fences);
+    }
+
+    fn set_phase(&mut self, server: ServerId, phase: FencePhase, fences: u64) {
+        self.state.set_fence_record((server, FenceSlot::Phase), Some(FenceRecord::Phase(phase, fences)));
+    }
+
+    /// A server's incarnation is about to end, and its calls may not have returned.
+    pub(super) fn quarantine_incarnation(&mut self, server: ServerId) {
+        let known = self.state.server(server).filter(|known| known.is_alive() && self.state.has_remote_mounts(server));
+        let Some(incarnation) = known.map(|known| known.incarnation) else { return };
+        let sessions: Vec<SessionId> = self.state.index().sessions_of(server, None).collect();
+        self.quarantine_sessions(&sessions);
+        let intents = self.state.intents().filter(|(request, _)| request.server == server);
+        let mut scopes: Vec<Scope> = intents.flat_map(|(_, intent)| Scope::of_intent(intent)).collect();
+        for (folder, _) in self.state.lent_folders().filter(|(_, holder)| *holder == server) {
+            scopes.extend([Scope::File, Scope::Entries].map(|scope| scope(Subject::file(&folder.key()))));
+        }
+        for scope in scopes.into_iter().chain([Scope::Incarnation(incarnation)]) {
+            self.quarantine(server, scope);
+        }
+    }
+
+    /// Sessions are about to end, and their servers may have calls under way for them.
+    pub(super) fn quarantine_sessions(&mut self, sessions: &[SessionId]) {
+        let is_remote =
+            |id: &&SessionId| self.state.session(**id).is_some_and(|known| self.state.has_remote_mounts(known.server()));
+        let opens = sessions.iter().filter(is_remote).flat_map(|session| self.state.index().opens_of(*session));
+        let opens = opens.filter_map(|(open, hash)| Some((open, self.state.file_of_open(open, hash)?.key().clone())));
+        let mut opens: Vec<_> = opens.collect();
+        opens.sort();
+        for (open, file) in opens {
+            self.quarantine_open(&file, open);
+        }
+    }
+
+    /// An open is about to end, and its server may have a call under way for it.
+    pub(super) fn quarantine_open(&mut self, file: &FileKey, open: OpenId) {
+        let session = self.state.file(file).and_then(|record| record.open(open).filter(|open| can_change(record, open))?.session);
+        let server = session.and_then(|session| self.state.session(session)).map(Session::server);
+        if let Some(server) = server.filter(|server| self.state.has_remote_mounts(*server)) {
+            self.quarantine(server, Scope::File(Subject::file(file)));
+        }
+    }
+
+    /// A scope that is in quarantine already gets a new number, since the server's answer for the old one is outdated.
+    fn quarantine(&mut self, server: ServerId, scope: Scope) {
+        if let Some(number) = self.state.index().quarantined.get(&(scope, server)).copied() {
+            self.state.set_fence_record((server, FenceSlot::Quarantined(number)), None);
+        }
+        let (number, now) = (self.state.meta().breaks + 1, self.state.now());
+        self.state.meta_mut().breaks = number;
+        self.state.set_fence_record((server, FenceSlot::Quarantined(number)), Some(FenceRecord::Quarantined(scope, now)));
+    }
+
+    /// Ends the chosen records of a server's quarantine, and wakes all parked requests.
+    pub(super) fn end_quarantine(&mut self, server: ServerId, ends: impl Fn(u64, Scope) -> bool) {
+        let is_ended = |(slot, record): &(FenceSlot, &FenceRecord)| matches!((slot, record), (FenceSlot::Quarantined(number), FenceRecord::Quarantined(scope, _)) if ends(*number, *scope));
+        let slots: Vec<FenceSlot> = self.state.fence_records_of(server).filter(is_ended).map(|(slot, _)| slot).collect();
+        if !slots.is_empty() {
+            self.wake.extend(self.state.index().parked.values().cloned());
+        }
+        for slot in slots {
+            self.state.set_fence_record((server, slot), None);
+        }
+    }
+}

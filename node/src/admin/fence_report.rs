@@ -1,0 +1,114 @@
+//! Fences in `tenure status`, `tenure doctor` and the status page.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use raft::types::NodeId;
+use rpc::proto::v1 as pb;
+use serde::Serialize;
+
+use super::doctor::{Finding, Verdict, finding};
+use crate::output::{count, printable, roughly};
+
+/// Shares that a line names.
+const NAMED_MAX: usize = 5;
+/// A node that answers releases its files sooner, as after each reconnect of a client.
+const WORTH_A_WORD: Duration = Duration::from_secs(1);
+
+/// A node that may still change files which it has lost.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub(crate) struct FenceReport {
+    /// The node, as `n2`.
+    pub(crate) node: String,
+    /// `waiting` for the node's calls, `under way`, or `failed`.
+    pub(crate) state: &'static str,
+    /// Why the last attempt has failed.
+    pub(crate) problem: Option<String>,
+    /// How long files have been waiting, in milliseconds.
+    pub(crate) waited_ms: u64,
+    /// Files and folders that wait.
+    pub(crate) files: u64,
+    /// Requests that wait for them.
+    pub(crate) requests: u64,
+    /// The paths of some of the files.
+    pub(crate) paths: Vec<String>,
+}
+
+impl FenceReport {
+    /// The fences that the leader describes.
+    pub(super) fn all(leader: &pb::DescribeFencingResponse) -> Vec<FenceReport> {
+        let pending =
+            leader.pending.iter().filter(|fence| fence.under_way || Duration::from_millis(fence.waited_ms) >= WORTH_A_WORD);
+        let report = |pb::PendingFence { node, under_way, waited_ms, files, requests, paths, problem }| {
+            let problem = Some(problem).filter(|problem: &String| !problem.is_empty());
+            let state = if problem.is_some() {
+                "failed"
+            } else if under_way {
+                "under way"
+            } else {
+                "waiting"
+            };
+            FenceReport { node: NodeId::new(node).to_string(), state, problem, waited_ms, files, requests, paths }
+        };
+        pending.cloned().map(report).collect()
+    }
+
+    /// The state in a few words.
+    pub(super) fn headline(&self) -> String {
+        match self.state {
+            "waiting" => format!("files wait for calls of {} to the storage", self.node),
+            "failed" => format!("the fence of {} has failed", self.node),
+            _ => format!("the fence of {} is under way", self.node),
+        }
+    }
+}
+
+impl fmt::Display for FenceReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (files, waited) = (count(self.files, "file"), roughly(Duration::from_millis(self.waited_ms)));
+        write!(f, "{}. Waiting for {waited}: {files} and {}", self.headline(), count(self.requests, "request"))?;
+        if !self.paths.is_empty() {
+            write!(f, ", as on '{}'", printable(&self.paths.join("', '")))?;
+        }
+        let Some(problem) = &self.problem else { return Ok(()) };
+        write!(f, ". The leader tries again: {problem}. Or turn the machine off, and then run: tenure fence confirm {}", self.node)
+    }
+}
+
+/// Whether a fence protects the shares of a node, and its changes that have landed late.
+pub(super) fn of_node(described: &pb::DescribeFencingResponse) -> Vec<Finding> {
+    let mut alike: BTreeMap<(bool, &str, &str), Vec<&str>> = BTreeMap::new();
+    for share in &described.shares {
+        alike.entry((share.protected, &share.how, &share.warning)).or_default().push(&share.name);
+    }
+    let mut findings = Vec::new();
+    let mut say = |verdict, check, found| findings.push(finding(verdict, described.node, check, found));
+    for ((protected, how, warning), names) in alike {
+        let more =
+            names.len().checked_sub(NAMED_MAX).filter(|more| *more > 0).map(|more| format!(" and {more} more")).unwrap_or_default();
+        let names = format!("'{}'{more}", names[..names.len().min(NAMED_MAX)].join("', '"));
+        match (protected, warning) {
+            (true, "") => say(Verdict::Ok, "fence", format!("a fence protects {names}: {how}")),
+            (true, _) => say(Verdict::Warning, "fence", format!("a fence protects {names}, but {warning}")),
+            (false, _) => say(
+                Verdict::Warning,
+                "fence",
+                format!("no fence protects {names}, so a write of a lost machine can land late: {how}"),
+            ),
+        }
+    }
+    for pb::LateChange { at, share, path, offset, length } in &described.late {
+        let what = if *length == 0 { "a change".to_owned() } else { format!("a write of {length} bytes at offset {offset}") };
+        let at = chrono::DateTime::from_timestamp((*at).cast_signed(), 0).unwrap_or_default();
+        say(
+            Verdict::Warning,
+            "late write",
+            format!("{what} has landed late in '{}' of '{share}', at {at}: check that file", printable(path)),
+        );
+    }
+    if let Some(more) = described.late_count.checked_sub(described.late.len() as u64).filter(|more| *more > 0) {
+        say(Verdict::Warning, "late write", format!("the node's log has {more} more"));
+    }
+    findings
+}

@@ -1,0 +1,113 @@
+//! Keeps the late writes of a lost machine from the storage (docs/fencing.md).
+//!
+//! | module | runs on | job |
+//! | --- | --- | --- |
+//! | `own` | each node | declares the node's mounts in the table, and stops using them during a fence |
+//! | `leader` | the leader | asks a node for its calls, fences it, and releases its files |
+//! | `cut_off` | each node | resets the connections of its GlusterFS mounts when it loses the cluster |
+//! | `write_back` | each node | syncs its mounts when a fence may be near |
+//! | `readmit` | each node | revives an evicted `ceph-fuse` |
+
+mod ceph;
+mod connections;
+mod cut_off;
+mod leader;
+mod mounts;
+mod own;
+mod readmit;
+mod service;
+mod write_back;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use lease::{FENCING_SINCE, FenceOrder, Fencing, LogTime, Order, ServerId};
+use parking_lot::Mutex;
+use raft::types::NodeId;
+use raft::{Consistency, Coordinator};
+use rpc::proto::v1 as pb;
+use rpc::{EventKind, Events, ServeOptions};
+use smb::Shares;
+use tenure_sdk::Admin;
+
+use self::ceph::Ceph;
+use super::catalog::CatalogNode;
+use crate::config::{Config, FenceCommands};
+
+/// Without a fence, the leader waits so long for a node that answers and has a call that hangs. Clients wait for a minute.
+const UNFENCED_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// The fences as one node takes part in them.
+#[derive(Debug)]
+pub(super) struct FenceNode {
+    pub(super) catalog: Arc<CatalogNode>,
+    commands: FenceCommands,
+    ceph: Ceph,
+    coordinator: Coordinator,
+    others: Admin,
+    events: Events,
+    /// The node's SMB server and its shares.
+    front: Option<(ServerId, Arc<Shares>)>,
+    /// The last attempt to fence each node, while this node led.
+    outcomes: Mutex<BTreeMap<NodeId, pb::FenceOutcome>>,
+}
+
+/// The fences in a node's table.
+#[derive(Debug, Default)]
+struct Table {
+    now: LogTime,
+    servers: BTreeMap<ServerId, Fencing>,
+    /// The servers whose incarnation goes on.
+    alive: BTreeSet<ServerId>,
+}
+
+impl FenceNode {
+    /// Starts the tasks, which run until the process ends.
+    pub(super) fn start(
+        config: &Config,
+        coordinator: Coordinator,
+        (options, others): (ServeOptions, Admin),
+        catalog: Arc<CatalogNode>,
+    ) -> Arc<FenceNode> {
+        let front = config.smb.as_ref().zip(catalog.front()).map(|(smb, front)| (smb.server, Arc::clone(&front.shares)));
+        let (commands, events, outcomes) = (config.fence.clone(), options.events, Mutex::default());
+        let node =
+            Arc::new(FenceNode { catalog, ceph: Ceph::new(&commands), commands, coordinator, others, events, front, outcomes });
+        tokio::spawn(Arc::clone(&node).lead());
+        if let Some((server, shares)) = node.front.clone() {
+            tokio::spawn(Arc::clone(&node).follow(server, Arc::clone(&shares)));
+            tokio::spawn(Arc::clone(&node).readmit(server, Arc::clone(&shares)));
+            tokio::spawn(write_back::watch(Arc::clone(&shares)));
+            tokio::spawn(cut_off::watch(shares));
+        }
+        node
+    }
+
+    fn has_rule_level(&self) -> bool {
+        self.coordinator.progress().borrow().rule_level >= FENCING_SINCE
+    }
+
+    async fn table(&self, consistency: Consistency) -> Result<Table, raft::Unavailable> {
+        let read = |state: &lease::State| {
+            let alive = state.servers().filter(|server| server.until.is_some()).map(|server| server.id).collect();
+            Table { now: state.now(), servers: state.fencings(), alive }
+        };
+        self.coordinator.read(consistency, read).await
+    }
+
+    /// Has the leader enter an order, whichever node that is.
+    async fn order(&self, server: ServerId, order: FenceOrder) -> Result<(), String> {
+        self.catalog.enter(vec![Order::Fence(server, order)]).await
+    }
+
+    /// Writes to the log and to the events.
+    fn tell(&self, text: String) {
+        tracing::warn!("{text}");
+        self.events.tell(EventKind::Server, text);
+    }
+}
+
+fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}

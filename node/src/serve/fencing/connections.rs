@@ -1,0 +1,85 @@
+//! The TCP connections of this machine that have unacknowledged data (proc_pid_net(5)), and their reset (sock_diag(7)).
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+
+use rustix::io::{read, write};
+use rustix::net::{AddressFamily, SocketFlags, SocketType, netlink, socket_with};
+
+const SOCK_DESTROY: u16 = 21;
+/// `NLM_F_REQUEST | NLM_F_ACK`.
+const FLAGS: u16 = 1 | 4;
+const REQUEST_BYTES: u32 = 72;
+const IPPROTO_TCP: u8 = 6;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Connection {
+    local: SocketAddr,
+    pub(super) peer: SocketAddr,
+}
+
+/// The unacknowledged bytes of each connection that has any. It blocks.
+pub(super) fn unacknowledged() -> io::Result<BTreeMap<Connection, u64>> {
+    // A kernel without IPv6 lacks the second table.
+    let tables =
+        [std::fs::read_to_string("/proc/self/net/tcp")?, std::fs::read_to_string("/proc/self/net/tcp6").unwrap_or_default()];
+    Ok(tables.iter().flat_map(|table| table.lines()).filter_map(parse).filter(|(_, bytes)| *bytes > 0).collect())
+}
+
+fn parse(line: &str) -> Option<(Connection, u64)> {
+    let mut fields = line.split_ascii_whitespace().skip(1);
+    let (local, peer, _state, queues) = (address(fields.next()?)?, address(fields.next()?)?, fields.next()?, fields.next()?);
+    Some((Connection { local, peer }, u64::from_str_radix(queues.split(':').next()?, 16).ok()?))
+}
+
+/// The kernel prints an address as words in the machine's byte order.
+fn address(field: &str) -> Option<SocketAddr> {
+    let (ip, port) = field.split_once(':')?;
+    let word = |at: usize| Some(u32::from_str_radix(ip.get(at..at + 8)?, 16).ok()?.to_ne_bytes());
+    let bytes = (0..ip.len()).step_by(8).map(word).collect::<Option<Vec<_>>>()?.concat();
+    let ip = <[u8; 4]>::try_from(&*bytes).map(IpAddr::from).or_else(|_| <[u8; 16]>::try_from(&*bytes).map(IpAddr::from)).ok()?;
+    Some(SocketAddr::new(ip, u16::from_str_radix(port, 16).ok()?))
+}
+
+impl Connection {
+    /// Throws the unsent data away, and fails the connection for its owner. It needs `CAP_NET_ADMIN` and `CONFIG_INET_DIAG_DESTROY`.
+    pub(super) fn reset(self) -> io::Result<()> {
+        let padded = |address: SocketAddr| match address.ip() {
+            IpAddr::V4(ip) => [&ip.octets()[..], &[0; 12]].concat(),
+            IpAddr::V6(ip) => ip.octets().to_vec(),
+        };
+        let family = if self.local.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
+        let header = [&REQUEST_BYTES.to_ne_bytes()[..], &SOCK_DESTROY.to_ne_bytes(), &FLAGS.to_ne_bytes(), &[0; 8]].concat();
+        // inet_diag_req_v2, in any state, on any interface and without a cookie.
+        let kind = [u8::try_from(family.as_raw()).map_err(io::Error::other)?, IPPROTO_TCP, 0, 0, 0xff, 0xff, 0xff, 0xff];
+        let ports = [self.local.port().to_be_bytes(), self.peer.port().to_be_bytes()].concat();
+        let request = [&header[..], &kind, &ports, &padded(self.local), &padded(self.peer), &[0; 4], &[0xff; 8]].concat();
+        let socket = socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, Some(netlink::SOCK_DIAG))?;
+        write(&socket, &request)?;
+        let mut answer = [0; 256];
+        read(&socket, &mut answer)?;
+        match i32::from_ne_bytes([answer[16], answer[17], answer[18], answer[19]]) {
+            0 => Ok(()),
+            code => Err(io::Error::from_raw_os_error(-code)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+    use std::net::{TcpListener, TcpStream};
+
+    use super::{Connection, unacknowledged};
+
+    #[test]
+    fn a_connection_whose_peer_takes_nothing_is_listed() {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let mut stream = TcpStream::connect(listener.local_addr().expect("an address")).expect("connected");
+        stream.set_nonblocking(true).expect("set");
+        while stream.write(&vec![0; 1 << 16]).is_ok() {}
+        let connection = Connection { local: stream.local_addr().expect("its end"), peer: stream.peer_addr().expect("the other") };
+        assert!(unacknowledged().expect("the kernel lists them").contains_key(&connection));
+    }
+}

@@ -1,0 +1,76 @@
+//! A node that loses the cluster fences itself from GlusterFS.
+//!
+//! A write that the mount has sent waits in the kernel's send queue, and TCP delivers it when the network returns. The node resets such connections
+//! before the cluster gives its files away. The mount then fails their calls, and reconnects by itself. Ceph's clients would send the calls again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use smb::Shares;
+use smb::files::Storage;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep};
+
+use super::connections::{self, Connection};
+
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// How often the node looks the bricks' hosts up. It cannot do that once it is cut off.
+const RESOLVE_EVERY: Duration = Duration::from_secs(60);
+/// The ports from which glusterd gives one to each brick, by default.
+const BRICK_PORTS: std::ops::RangeInclusive<u16> = 49152..=65535;
+
+/// Runs until the process ends.
+pub(super) async fn watch(shares: Arc<Shares>) {
+    let addresses = tokio::sync::watch::Sender::new(BTreeMap::new());
+    let (mut before, mut has_warned) = (BTreeMap::new(), false);
+    let reset = async {
+        loop {
+            sleep(LOOK_EVERY).await;
+            if addresses.borrow().is_empty() || !shares.is_cut_off() || shares.volumes_at_work().is_empty() {
+                before.clear();
+                continue;
+            }
+            let bricks: BTreeSet<IpAddr> = addresses.borrow().values().flatten().copied().collect();
+            let mut now = spawn_blocking(connections::unacknowledged).await.ok().and_then(Result::ok).unwrap_or_default();
+            now.retain(|Connection { peer, .. }, _| {
+                bricks.contains(&peer.ip().to_canonical()) && BRICK_PORTS.contains(&peer.port())
+            });
+            for (connection, bytes) in
+                now.iter().filter(|(connection, bytes)| before.get(*connection).is_some_and(|had| had <= *bytes))
+            {
+                let brick = connection.peer;
+                match connection.reset() {
+                    Ok(()) => {
+                        tracing::warn!(%brick, bytes, "the node is cut off, and has reset a connection to GlusterFS so that no write lands late");
+                    }
+                    Err(error) if !std::mem::replace(&mut has_warned, true) => {
+                        tracing::warn!(%brick, %error, "the node cannot reset a connection to GlusterFS, so a write may land late; that takes CAP_NET_ADMIN");
+                    }
+                    Err(_) => {}
+                }
+            }
+            before = now;
+        }
+    };
+    tokio::join!(reset, resolve(&shares, &addresses));
+}
+
+/// Keeps the addresses of the bricks' hosts. A host keeps its last ones if the lookup fails.
+async fn resolve(shares: &Shares, addresses: &tokio::sync::watch::Sender<BTreeMap<String, Vec<IpAddr>>>) {
+    let mut due: BTreeMap<String, Instant> = BTreeMap::new();
+    loop {
+        let hosts =
+            shares.iter().filter_map(|slot| if let Some(Storage::Gluster(hosts)) = slot.storage() { Some(hosts) } else { None });
+        for host in hosts.flatten().collect::<BTreeSet<String>>() {
+            if due.get(&host).is_none_or(|due| *due <= Instant::now()) {
+                due.insert(host.clone(), Instant::now() + RESOLVE_EVERY);
+                if let Ok(found) = tokio::net::lookup_host((host.clone(), 0)).await {
+                    addresses.send_modify(|known| drop(known.insert(host, found.map(|address| address.ip()).collect())));
+                }
+            }
+        }
+        sleep(Duration::from_secs(1)).await;
+    }
+}

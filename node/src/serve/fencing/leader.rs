@@ -1,0 +1,236 @@
+//! The leader ends each quarantine: it asks the node for its calls, and fences the machine if that does not help.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use lease::{FenceOrder, FencePhase, Fencing, Incarnation, Order, Quarantine, ServerId};
+use raft::types::NodeId;
+use raft::{Consistency, Role};
+use rpc::proto::v1 as pb;
+use tenure_sdk::convert;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep};
+
+use super::mounts::Mounts;
+use super::{FenceNode, UNFENCED_WAIT_MAX, millis};
+use crate::output::count;
+use crate::serve::program;
+
+/// How long a node may take to answer: one that Raft's messages do not reach, and any other. One that would lose its power gets the longer time.
+const ANSWER_WITHIN: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(3));
+/// The leader fences a node whose incarnation goes on, but whose call has hung or whose answer has been missing for so long.
+///
+/// By then the other nodes have found out whether the storage hangs for them too.
+const HANG_MAX: Duration = Duration::from_secs(13);
+/// In a test, the node has this time to close its files, so that its mounts write their data back.
+const WRITE_BACK_WITHIN: Duration = Duration::from_secs(2);
+const ASK_EVERY: Duration = Duration::from_millis(100);
+const RETRY_AFTER: Duration = Duration::from_secs(2);
+/// How often a leader that cannot run a fence offers its office to another node.
+const HAND_OVER_EVERY: Duration = Duration::from_secs(10);
+
+/// The leader's work on one server.
+struct Case {
+    node: Arc<FenceNode>,
+    server: ServerId,
+    /// The last attempt to fence has failed, so the node's own word counts again.
+    has_failed: bool,
+    hand_over_at: Instant,
+}
+
+fn is_pending(fencing: &Fencing) -> bool {
+    fencing.quarantine.is_some() || fencing.phase == FencePhase::UnderWay
+}
+
+impl FenceNode {
+    /// Runs until the process ends.
+    pub(super) async fn lead(self: Arc<Self>) {
+        let (Ok(mut changes), mut leaders) = (self.coordinator.fencing_changes().await, self.coordinator.leader()) else { return };
+        let mut cases: BTreeMap<ServerId, JoinHandle<()>> = BTreeMap::new();
+        loop {
+            cases.retain(|_, case| !case.is_finished());
+            if self.leads() {
+                let Ok(table) = self.table(Consistency::Stale).await else { return };
+                for (&server, _) in table.servers.iter().filter(|(_, fencing)| is_pending(fencing)) {
+                    let case = Case { node: Arc::clone(&self), server, has_failed: false, hand_over_at: Instant::now() };
+                    cases.entry(server).or_insert_with(|| tokio::spawn(case.run()));
+                }
+            }
+            tokio::select! {
+                woken = changes.changed() => if woken.is_err() { return },
+                woken = leaders.changed() => if woken.is_err() { return },
+                // A case may have been about to end when its next record came.
+                () = sleep(ASK_EVERY), if !cases.is_empty() => {}
+            }
+        }
+    }
+
+    fn leads(&self) -> bool {
+        self.coordinator.leader().borrow().as_ref().is_some_and(|(leader, _)| *leader == self.coordinator.node())
+    }
+}
+
+impl Case {
+    async fn run(mut self) {
+        while self.node.leads() {
+            let Ok(mut table) = self.node.table(Consistency::Stale).await else { return };
+            let Some(fencing) = table.servers.remove(&self.server).filter(is_pending) else { return };
+            let waited = fencing.quarantine.as_ref().map_or(Duration::ZERO, |quarantine| table.now.since(quarantine.since));
+            if let Err(why) = self.step(&fencing, waited, table.alive.contains(&self.server)).await {
+                tracing::debug!(%why, server = %self.server, "an order of a fence may not be in the log; the leader tries again");
+                sleep(ASK_EVERY).await;
+            }
+        }
+    }
+
+    /// Only the leader itself enters its orders. A node that has lost its office must not go on.
+    async fn enter(&self, order: FenceOrder) -> Result<(), raft::Unavailable> {
+        self.node.coordinator.enter_orders(vec![Order::Fence(self.server, order)]).await
+    }
+
+    async fn step(&mut self, fencing: &Fencing, waited: Duration, is_alive: bool) -> Result<(), raft::Unavailable> {
+        let Quarantine { newest: through, lost, files, .. } = fencing.quarantine.clone().unwrap_or_default();
+        let (mounts, is_under_way) = (Mounts::decode(&fencing.mounts).unwrap_or_default(), fencing.phase == FencePhase::UnderWay);
+        // An operator tests the fence, or an earlier leader's fence may be half done.
+        if is_under_way && !self.has_failed {
+            if fencing.quarantine.is_none() {
+                sleep(WRITE_BACK_WITHIN).await;
+            }
+            return self.fence(&mounts, fencing.fences).await;
+        }
+        let (wants_fence, gives_up) = match self.ask(&mounts, lost).await {
+            Some(calls) if !calls.any_file && calls.files.is_empty() => {
+                self.has_failed = false;
+                return self.enter(FenceOrder::Release { through, except: Vec::new() }).await;
+            }
+            Some(calls) => {
+                let except: Vec<_> = calls.files.iter().filter_map(|file| convert::file_key(Some(file)).ok()).collect();
+                if !calls.any_file && !is_under_way {
+                    self.enter(FenceOrder::Release { through, except }).await?;
+                    // The calls may be those of other clients, for files that are in no quarantine.
+                    if self.is_released(through).await? {
+                        return Ok(());
+                    }
+                }
+                // If the storage hangs for all, the nodes must not turn each other off.
+                let helps = calls.only_ceph && mounts.are_evictable() || mounts.has_command && calls.works_elsewhere;
+                let longest = Duration::from_millis(calls.longest_ms);
+                (helps && longest >= HANG_MAX, !mounts.have_fence() && longest >= UNFENCED_WAIT_MAX)
+            }
+            // A node that has begun a new incarnation is only slow.
+            None if lost.is_some() && !is_alive || waited >= HANG_MAX => (mounts.have_fence(), !mounts.have_fence()),
+            None => (false, false),
+        };
+        if wants_fence || is_under_way {
+            self.fence(&mounts, fencing.fences + u64::from(!is_under_way)).await
+        } else if gives_up {
+            let files = count(files as u64, "file");
+            self.node.tell(format!(
+                "no fence protects the storage of {}: the leader releases its {files}, and a write may land late",
+                mounts.node
+            ));
+            self.enter(FenceOrder::Release { through, except: Vec::new() }).await
+        } else {
+            sleep(if self.has_failed { RETRY_AFTER } else { ASK_EVERY }).await;
+            Ok(())
+        }
+    }
+
+    async fn is_released(&self, through: u64) -> Result<bool, raft::Unavailable> {
+        let left = self.node.table(Consistency::Stale).await?.servers.remove(&self.server).and_then(|fencing| fencing.quarantine);
+        Ok(left.is_none_or(|quarantine| quarantine.oldest > through))
+    }
+
+    /// None if the node does not answer.
+    async fn ask(&self, mounts: &Mounts, lost: Option<Incarnation>) -> Option<pb::AwaitCallsResponse> {
+        let (node, may_lose_power) = (mounts.node, mounts.has_command && !mounts.are_evictable());
+        let request = pb::AwaitCallsRequest { server: self.server.get(), lost_incarnation: lost.map(Incarnation::get) };
+        if node == self.node.coordinator.node() {
+            return Some(self.node.await_calls(request).await);
+        }
+        let member = self.node.coordinator.status().await.ok()?.members.into_iter().find(|member| member.node == node)?;
+        let within = if member.reachable == Some(false) && !may_lose_power { ANSWER_WITHIN.0 } else { ANSWER_WITHIN.1 };
+        self.node.others.clone().within(within).await_calls(&member.member.address, request).await.ok()
+    }
+
+    async fn fence(&mut self, mounts: &Mounts, number: u64) -> Result<(), raft::Unavailable> {
+        let (node, begun) = (mounts.node, Instant::now());
+        // The entry shows that a majority follows this leader. So two halves of a cluster never fence each other.
+        self.enter(FenceOrder::Begin).await?;
+        let done = self.run_fence(mounts).await;
+        if done.is_err() && !self.node.leads() {
+            return Ok(());
+        }
+        let (succeeded, text, took) = (done.is_ok(), done.unwrap_or_else(|why| why), begun.elapsed());
+        if succeeded {
+            self.enter(FenceOrder::Fenced).await?;
+            self.node.tell(format!("the leader has fenced {node} in {took:.1?}: {text}"));
+        } else if !self.has_failed {
+            self.node.tell(format!("the leader cannot fence {node}, and tries again: {text}"));
+        }
+        let outcome = pb::FenceOutcome { node: node.get(), number, succeeded, text, took_ms: millis(took) };
+        self.node.outcomes.lock().insert(node, outcome);
+        if std::mem::replace(&mut self.has_failed, !succeeded) && !succeeded {
+            sleep(RETRY_AFTER).await;
+        }
+        Ok(())
+    }
+
+    /// Evicts the node's mounts of CephFS, and runs the command if that is not enough. Says what it has done.
+    async fn run_fence(&mut self, mounts: &Mounts) -> Result<String, String> {
+        let sessions = mounts.ceph.iter().filter_map(|(mount, session)| Some((mount, session.as_ref()?)));
+        let evictions = join_all(sessions.map(|(mount, session)| self.node.ceph.evict(mount, session))).await;
+        let evicted = evictions.into_iter().collect::<Result<Vec<()>, String>>().map(|all| all.len() as u64);
+        let said = |number| format!("Ceph has evicted {}", count(number, "mount"));
+        match (evicted, mounts.has_command) {
+            (Ok(number), has_command) if number > 0 && (mounts.are_evictable() || !has_command) => Ok(said(number)),
+            (_, true) => self.run_command(mounts.node).await,
+            (Ok(_), false) => Err("it has no fence".to_owned()),
+            (Err(why), false) => {
+                // A node without a share of its own may lack the program or the key.
+                if self.node.front.is_none() {
+                    self.hand_over().await;
+                }
+                Err(why)
+            }
+        }
+    }
+
+    async fn run_command(&mut self, node: NodeId) -> Result<String, String> {
+        let own = self.node.coordinator.node();
+        let words = self.node.commands.command_for(node).map_err(|why| format!("on the leader {own}, {why}"));
+        match words.and_then(|words| if node == own { Err(format!("{own} does not turn itself off")) } else { Ok(words) }) {
+            Ok(_) if !self.has_majority_without(node).await => {
+                Err(format!("without {node}, no majority of the voters would be left"))
+            }
+            Ok(words) => {
+                let done = format!("{} has succeeded", words[0]);
+                program::run(words, (self.node.commands.timeout.0, "fence.timeout")).await.map(|_| done)
+            }
+            Err(why) => {
+                self.hand_over().await;
+                Err(why)
+            }
+        }
+    }
+
+    /// On an overloaded cluster, one leader after the other could otherwise turn all machines off.
+    async fn has_majority_without(&self, node: NodeId) -> bool {
+        let Ok(status) = self.node.coordinator.status().await else { return false };
+        let voters = || status.members.iter().filter(|member| member.role != Role::Learner);
+        let others = voters().filter(|voter| voter.node != node && (voter.node == status.node || voter.reachable == Some(true)));
+        others.count() > voters().count() / 2
+    }
+
+    /// Lets another node lead, which may be able to run the fence.
+    async fn hand_over(&mut self) {
+        if Instant::now() >= self.hand_over_at {
+            self.hand_over_at = Instant::now() + HAND_OVER_EVERY;
+            if let Err(error) = self.node.coordinator.transfer_leadership(None).await {
+                tracing::debug!(%error, "no other node takes over the fence");
+            }
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! The calls that this node has under way on remote mounts. Each of them can land late (docs/fencing.md).
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime};
+
+use lease::{ByteRange, FileKey, SessionId, VolumeId};
+use parking_lot::Mutex;
+use smb_files::Threads;
+
+/// Late changes that the node remembers for operators. The log has all of them.
+const LATE_KEPT: usize = 20;
+
+/// A change that has reached the storage after its file may have passed to another node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LateChange {
+    /// When the call returned.
+    pub at: SystemTime,
+    /// The name of the share.
+    pub share: String,
+    /// The file's path in the share.
+    pub path: String,
+    /// The bytes of a write. None for any other change.
+    pub range: Option<ByteRange>,
+}
+
+/// The calls of all incarnations of one node.
+#[derive(Debug, Default)]
+pub(crate) struct Calls(Mutex<Known>);
+
+#[derive(Debug, Default)]
+struct Known {
+    last_number: u64,
+    /// Changes through opens.
+    changes: BTreeMap<u64, Change>,
+    /// The table's answers from before this time allow no further change.
+    void_before: Option<Instant>,
+    /// The threads of each remote volume, also of those that the node no longer serves.
+    threads: Vec<(VolumeId, Threads)>,
+    late: VecDeque<LateChange>,
+    late_count: u64,
+}
+
+#[derive(Debug)]
+struct Change {
+    file: FileKey,
+    session: SessionId,
+    begun: Instant,
+    /// The leader has stopped waiting for it.
+    is_overtaken: bool,
+}
+
+/// A change through an open. It is under way until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Call {
+    calls: Arc<Calls>,
+    number: u64,
+}
+
+impl Call {
+    pub(crate) fn is_overtaken(&self) -> bool {
+        self.calls.0.lock().changes.get(&self.number).is_some_and(|change| change.is_overtaken)
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        self.calls.0.lock().changes.remove(&self.number);
+    }
+}
+
+impl Calls {
+    /// Notes a change that the table has allowed at the time `asked`. None if the service has to ask the table again.
+    pub(crate) fn begin(self: &Arc<Self>, file: &FileKey, session: SessionId, asked: Instant) -> Option<Call> {
+        let mut known = self.0.lock();
+        if known.void_before.is_some_and(|before| asked < before) {
+            return None;
+        }
+        known.last_number += 1;
+        let number = known.last_number;
+        known.changes.insert(number, Change { file: file.clone(), session, begun: Instant::now(), is_overtaken: false });
+        Some(Call { calls: Arc::clone(self), number })
+    }
+
+    /// From the returned time on, no change begins for a session that the table has ended before.
+    pub(super) fn void_answers(&self) -> Instant {
+        *self.0.lock().void_before.insert(Instant::now())
+    }
+
+    /// The file, the session and the start of each change that began before this time and has not returned.
+    pub(crate) fn changes_before(&self, time: Instant) -> Vec<(FileKey, SessionId, Instant)> {
+        let known = self.0.lock();
+        let earlier = known.changes.values().take_while(|change| change.begun <= time);
+        earlier.map(|change| (change.file.clone(), change.session, change.begun)).collect()
+    }
+
+    /// Each change that began before this time is reported as late when it returns.
+    pub(super) fn overtake(&self, time: Instant) {
+        self.0.lock().changes.values_mut().for_each(|change| change.is_overtaken |= change.begun <= time);
+    }
+
+    pub(super) fn add_volume(&self, volume: VolumeId, threads: Threads) {
+        let mut known = self.0.lock();
+        known.threads.retain(|(_, threads)| !threads.is_abandoned());
+        known.threads.push((volume, threads));
+    }
+
+    /// The volumes with any work from before this time, each with the start of its oldest.
+    pub(super) fn work_before(&self, time: Instant) -> Vec<(VolumeId, Instant)> {
+        let known = self.0.lock();
+        let oldest = known.threads.iter().filter_map(|(volume, threads)| Some((*volume, threads.oldest_job()?)));
+        oldest.filter(|(_, begun)| *begun <= time).collect()
+    }
+
+    pub(crate) fn report_late(&self, share: &str, path: &str, range: Option<ByteRange>, took: Duration) {
+        let (offset, length) = range.map(|range| (range.offset, range.length)).unzip();
+        tracing::error!(
+            share,
+            path,
+            offset,
+            length,
+            ?took,
+            "a change has landed late: its file may have passed to another node meanwhile, and may have lost newer data"
+        );
+        let mut known = self.0.lock();
+        known.late_count += 1;
+        known.late.push_front(LateChange { at: SystemTime::now(), share: share.to_owned(), path: path.to_owned(), range });
+        known.late.truncate(LATE_KEPT);
+    }
+
+    pub(super) fn late(&self) -> (u64, Vec<LateChange>) {
+        let known = self.0.lock();
+        (known.late_count, known.late.iter().cloned().collect())
+    }
+}

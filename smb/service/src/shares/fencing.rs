@@ -1,0 +1,174 @@
+//! The shares as a fence sees them: their storage, the calls under way, and their suspension (docs/fencing.md).
+
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use futures::future::BoxFuture;
+use lease::{ConnectionId, FileKey, Incarnation, VolumeId};
+use smb_files::Storage;
+use tokio::sync::watch;
+
+use super::calls::{Calls, LateChange};
+use super::{Shares, Slot};
+use crate::service::Service;
+
+/// How long the node waits for its calls before it names them. Healthy storage takes less.
+const RETURN_WITHIN: Duration = Duration::from_millis(100);
+/// A node that is cut off needs this time to reset the connections of its mounts. A healthy incarnation always has more left.
+const CUT_OFF_AHEAD: Duration = Duration::from_millis(1200);
+const LOOK_EVERY: Duration = Duration::from_millis(2);
+
+/// The part of a node that enters the orders of a fence in the log.
+pub trait FenceOrders: Debug + Send + Sync {
+    /// Has the table quarantine the files that a connection can change. False if the outcome is unknown.
+    fn abandon(&self, connection: ConnectionId) -> BoxFuture<'_, bool>;
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Fencing {
+    pub(crate) calls: Arc<Calls>,
+    pub(super) suspension: watch::Sender<Suspension>,
+    orders: OnceLock<Arc<dyn FenceOrders>>,
+    has_quarantine: AtomicBool,
+}
+
+/// While a fence is under way, the node serves no share on a remote mount. Afterwards it opens each anew, since the old descriptors are void.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Suspension {
+    pub(super) lasts: bool,
+    pub(super) count: u64,
+}
+
+/// The calls that keep files in quarantine.
+#[derive(Debug, Clone, Default)]
+pub struct Busy {
+    /// The files that the node is changing.
+    pub files: BTreeSet<FileKey>,
+    /// A lost incarnation has calls under way, and they may concern any of its files.
+    pub of_lost: bool,
+    /// The volumes of all those calls.
+    pub volumes: BTreeSet<VolumeId>,
+    /// How long the oldest has been under way.
+    pub longest: Duration,
+}
+
+impl Slot {
+    /// The storage on which the node has last served the share. None if it never has, and for a share inside another.
+    #[doc(hidden)]
+    pub fn storage(&self) -> Option<Storage> {
+        self.storage.lock().clone()
+    }
+}
+
+impl Shares {
+    /// Names the way to the log. Only the first call counts.
+    #[doc(hidden)]
+    pub fn set_fence_orders(&self, orders: Arc<dyn FenceOrders>) {
+        self.fencing.orders.get_or_init(|| orders);
+    }
+
+    /// Says whether the table has any file in quarantine.
+    #[doc(hidden)]
+    pub fn note_quarantine(&self, has_any: bool) {
+        self.fencing.has_quarantine.store(has_any, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_quarantine(&self) -> bool {
+        self.fencing.has_quarantine.load(Ordering::Relaxed)
+    }
+
+    /// Withdraws all shares on remote mounts, or lets the node open them again.
+    #[doc(hidden)]
+    pub fn suspend(&self, lasts: bool) {
+        self.fencing.suspension.send_if_modified(|now| {
+            now.count += u64::from(lasts && !now.lasts);
+            std::mem::replace(&mut now.lasts, lasts) != lasts
+        });
+    }
+
+    /// True while a fence keeps the node from its remote mounts.
+    #[doc(hidden)]
+    pub fn is_suspended(&self) -> bool {
+        self.fencing.suspension.borrow().lasts
+    }
+
+    fn service(&self) -> Option<Arc<Service>> {
+        self.running.get()?.service.borrow().clone()
+    }
+
+    /// True if the node has no contact with the cluster, which will soon give its files away or has done so.
+    #[doc(hidden)]
+    pub fn is_cut_off(&self) -> bool {
+        let lasts = |service: Arc<Service>| service.fence().borrow().allows(Instant::now() + CUT_OFF_AHEAD);
+        self.running.get().is_some() && !self.service().is_some_and(lasts)
+    }
+
+    /// The remote volumes for which the node has any work under way.
+    #[doc(hidden)]
+    pub fn volumes_at_work(&self) -> BTreeSet<VolumeId> {
+        self.fencing.calls.work_before(Instant::now()).into_iter().map(|(volume, _)| volume).collect()
+    }
+
+    /// True if another node has lately served one of these volumes without a hang.
+    #[doc(hidden)]
+    pub fn work_elsewhere(&self, volumes: &BTreeSet<VolumeId>) -> bool {
+        volumes.iter().any(|volume| self.is_served_elsewhere(*volume))
+    }
+
+    /// Waits a moment for the calls of ended sessions, and of the incarnations up to `lost`. Returns those that are left. No further one begins.
+    ///
+    /// A change that has been under way for `overtaken_after` is reported as late when it returns.
+    #[doc(hidden)]
+    pub async fn await_calls(&self, lost: Option<Incarnation>, overtaken_after: Duration) -> Busy {
+        let (calls, service) = (&self.fencing.calls, self.service());
+        let now = calls.void_answers();
+        // The work of a newer incarnation may itself wait for the quarantine.
+        let lost_before =
+            lost.map(|lost| service.filter(|service| service.incarnation() > lost).map_or(now, |service| service.begun));
+        loop {
+            let (changes, work) = (calls.changes_before(now), lost_before.map(|time| calls.work_before(time)).unwrap_or_default());
+            if changes.is_empty() && work.is_empty() || now.elapsed() >= RETURN_WITHIN {
+                let all: Vec<_> =
+                    changes.iter().map(|(file, _, begun)| (file.volume, *begun)).chain(work.iter().copied()).collect();
+                let longest = all.iter().map(|(_, begun)| now - *begun).max().unwrap_or_default();
+                if longest >= overtaken_after {
+                    calls.overtake(now);
+                }
+                let (files, volumes) = (changes.into_iter().map(|(file, ..)| file), all.into_iter().map(|(volume, _)| volume));
+                return Busy { files: files.collect(), of_lost: !work.is_empty(), volumes: volumes.collect(), longest };
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+
+    /// The number of changes that have landed late since the node's start, and the newest of them.
+    #[doc(hidden)]
+    pub fn late_changes(&self) -> (u64, Vec<LateChange>) {
+        self.fencing.calls.late()
+    }
+}
+
+impl Service {
+    /// Returns once no change of a connection's client can land after that client has gone on elsewhere.
+    pub(crate) async fn await_changes_of(&self, connection: ConnectionId) {
+        let (fencing, now) = (&self.shares.fencing, Instant::now());
+        let (Some(orders), Some(near)) = (fencing.orders.get(), &self.near) else { return };
+        let sessions: BTreeSet<_> = fencing.calls.changes_before(now).into_iter().map(|(_, session, _)| session).collect();
+        if sessions.is_empty() {
+            return;
+        }
+        let of_connection = move |state: &lease::State| -> Vec<_> {
+            sessions.into_iter().filter(|session| state.connection_of(*session).is_none_or(|own| own == connection)).collect()
+        };
+        let own = near.read(of_connection).await.map(|(_, own)| own).unwrap_or_default();
+        while self.allows() && fencing.calls.changes_before(now).iter().any(|(_, session, _)| own.contains(session)) {
+            if now.elapsed() >= RETURN_WITHIN && orders.abandon(connection).await {
+                return;
+            }
+            tokio::time::sleep(LOOK_EVERY.max(now.elapsed() / 8)).await;
+        }
+    }
+}

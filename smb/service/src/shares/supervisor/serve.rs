@@ -1,0 +1,48 @@
+//! Serves a share until its folder is no longer the right one, or until the cluster fences this node.
+
+use std::sync::Arc;
+
+use smb_files::Storage;
+use tokio::sync::Semaphore;
+
+use super::{Folder, LOOK_EVERY, State, Supervisor, in_turn};
+use crate::share::Share;
+
+const FENCED: &str = "the cluster fences this node from the storage";
+
+impl Supervisor<'_> {
+    /// Waits while a fence keeps the node from the share's mount. Returns the number of suspensions so far.
+    pub(super) async fn await_end_of_fence(&mut self) -> u64 {
+        let mut suspension = self.shares.fencing.suspension.subscribe();
+        if suspension.borrow().lasts && self.slot.storage() != Some(Storage::Local) {
+            self.report(State { problems: vec![FENCED.to_owned()], ..State::default() });
+            suspension.wait_for(|now| !now.lasts).await.ok();
+        }
+        suspension.borrow().count
+    }
+
+    /// The share is withdrawn when this returns.
+    pub(super) async fn serve(&mut self, mut folder: Folder, share: &Arc<Share>, suspensions: u64, turns: &Semaphore) {
+        let (is_remote, mut suspension) = (folder.abilities.remote, self.shares.fencing.suspension.subscribe());
+        if is_remote {
+            self.shares.fencing.calls.add_volume(share.volume.id(), share.volume.threads().clone());
+        }
+        let check = async {
+            loop {
+                *self.slot.storage.lock() = Some(folder.abilities.declared.storage.clone());
+                if let Err(problems) = in_turn(turns, || self.check(&mut folder, share)).await {
+                    return problems;
+                }
+                tokio::time::sleep(LOOK_EVERY).await;
+            }
+        };
+        let problems = tokio::select! {
+            problems = check => problems,
+            () = async { drop(suspension.wait_for(|now| now.count != suspensions).await) }, if is_remote => vec![FENCED.to_owned()],
+        };
+        self.report(State { problems, ..State::default() });
+        self.migrated = false;
+        share.withdraw();
+        self.shares.withdrawals.send_replace(());
+    }
+}
