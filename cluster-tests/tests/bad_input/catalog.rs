@@ -5,6 +5,7 @@ use cluster_tests::cluster::{Cluster, Options};
 use rpc::proto::v1;
 use rpc::proto::v1::catalog_service_client::CatalogServiceClient;
 use rpc::proto::v1::change_catalog_request::Change;
+use rpc::proto::v1::fence_service_client::FenceServiceClient;
 use rpc::proto::v1::file_server_service_client::FileServerServiceClient;
 use rpc::proto::v1::member_service_client::MemberServiceClient;
 use tonic::{Code, Status};
@@ -46,6 +47,10 @@ async fn a_request_without_sense_is_refused_and_leaves_the_catalog_alone() -> Re
         is_refused(catalog.read_catalog(read).await, Code::InvalidArgument, cause)?;
     }
     let close = v1::CloseOpenRequest { open: u64::MAX, reason: String::new() };
+    let mut fences = FenceServiceClient::connect(cluster.endpoint(0)).await?;
+    is_refused(fences.test_fence(v1::TestFenceRequest::default()).await, Code::InvalidArgument, "node")?;
+    let confirm = v1::ConfirmFenceRequest { node: u64::MAX, reason: String::new() };
+    is_refused(fences.confirm_fence(confirm).await, Code::FailedPrecondition, "fence")?;
     is_refused(FileServerServiceClient::connect(cluster.endpoint(0)).await?.close_open(close).await, Code::NotFound, "open")?;
     let orders = v1::EnterOrdersRequest { orders: vec![vec![0xff; 9]] };
     let entered = MemberServiceClient::connect(cluster.endpoint(0)).await?.enter_orders(orders).await;

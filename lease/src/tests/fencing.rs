@@ -48,7 +48,7 @@ impl World {
 
     fn session_of_user(&mut self, server: u64, previous: Option<SessionId>) -> SessionId {
         self.session(server, 9, 9);
-        let (client, connection, user) = (ClientGuid::from_u128(1), ConnectionId::new(1), Some("alice".into()));
+        let (client, connection, user) = (ClientGuid::from_u128(1), ConnectionId::new(7), Some("alice".into()));
         let started = self.outcome(server, Command::StartSession { client, connection, user, previous, id: None });
         let Ok(Outcome::SessionStarted { session }) = started else { panic!("{started:?}") };
         session
@@ -129,8 +129,8 @@ fn a_client_that_moves_waits_for_the_calls_of_its_old_server_file_by_file() {
 #[test]
 fn a_connection_that_ends_during_a_change_leaves_its_files_in_quarantine() {
     let (mut world, _, two) = started(FENCING_SINCE);
-    world.fence(FenceOrder::Abandon(ConnectionId::new(1)));
-    world.ask(1, Command::Disconnect { connection: ConnectionId::new(1) });
+    world.fence(FenceOrder::Abandon(ConnectionId::new(7)));
+    world.ask(1, Command::Disconnect { connection: ConnectionId::new(7) });
     assert!(is_parked(&world.ask(2, Command::Open(entry(two, 1)))));
 }
 
