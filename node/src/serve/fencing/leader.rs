@@ -124,6 +124,12 @@ impl Case {
             None => (false, false),
         };
         if wants_fence || is_under_way {
+            // While the leader waited for its answer, the node may have stopped in order or begun anew, or an operator may have confirmed the fence.
+            let mut table = self.node.table(Consistency::Stale).await?;
+            let is_same = |now: Fencing| is_pending(&now) && (now.phase, now.fences) == (fencing.phase, fencing.fences);
+            if !table.servers.remove(&self.server).is_some_and(is_same) || table.alive.contains(&self.server) != is_alive {
+                return Ok(());
+            }
             self.fence(&mounts, fencing.fences + u64::from(!is_under_way)).await
         } else if gives_up {
             let files = count(files as u64, "file");
