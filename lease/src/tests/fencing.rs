@@ -88,7 +88,8 @@ fn only_the_files_that_a_silent_server_could_change_wait_for_its_fence() {
 
 #[test]
 fn nothing_waits_below_the_rule_level_or_after_a_reported_death_or_a_stop() {
-    let ends: [(u32, fn(&mut World)); 3] = [
+    type End = fn(&mut World);
+    let ends: [(u32, End); 3] = [
         (FENCING_SINCE - 1, World::lose_server),
         (FENCING_SINCE, |world| drop(world.ask(1, Command::ServerDied { removed: [].into() }))),
         (FENCING_SINCE, |world| drop(world.ask(1, Command::StopServer))),
