@@ -34,7 +34,7 @@ pub(crate) enum FenceRecord {
     Quarantined(Scope, LogTime),
 }
 
-/// What a server may still change.
+/// The files that a server may still change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Scope {
     /// No request waits for this. It makes the leader fence a machine without open files too, whose mount may hold up those of others.

@@ -76,7 +76,7 @@ impl fmt::Display for FenceReport {
     }
 }
 
-/// Whether a fence protects the shares of a node, and its changes that have landed late.
+/// The findings of `doctor` for one node: the fence of each share, and the changes that have landed late.
 pub(super) fn of_node(described: &pb::DescribeFencingResponse) -> Vec<Finding> {
     let mut alike: BTreeMap<(bool, &str, &str), Vec<&str>> = BTreeMap::new();
     for share in &described.shares {

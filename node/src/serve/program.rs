@@ -25,7 +25,7 @@ type Job = Box<dyn FnOnce() + Send>;
 
 static LAUNCHER: OnceLock<mpsc::Sender<Job>> = OnceLock::new();
 
-/// Starts that thread. The runtime has to exist, since the thread wakes it through a descriptor.
+/// Starts the thread that launches all programs. The runtime has to exist, since the thread wakes it through a descriptor.
 pub(super) fn start_launcher() {
     let ((jobs, queue), (started, has_started)) = (mpsc::channel::<Job>(), mpsc::channel::<()>());
     let launch = move || {
