@@ -11,7 +11,7 @@ sys.path[0] = str(Path(__file__).resolve().parents[1])
 
 from harness.runner import CHECK_MAX, Checks, checks_in, main
 
-from history import disk, events, faults, fences, self_test, trial
+from history import disk, events, faults, fences, repeats, self_test, trial
 from history.lab import SHARES, STORAGES
 from history.report import report
 from history.workloads import WORKLOADS
@@ -31,7 +31,7 @@ def some_of(known: Iterable[str]) -> Callable[[str], list[str]]:
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="history", description=__doc__)
-    parser.add_argument("what", nargs="*", metavar="WHAT", help=f"self-test, disk, fences, or a storage to run on: {', '.join(STORAGES)}")
+    parser.add_argument("what", nargs="*", metavar="WHAT", help=f"self-test, disk, repeats, fences, or a storage to run on: {', '.join(STORAGES)}")
     parser.add_argument("--programs", type=Path, default=Path("target/debug"), help="the folder that cargo has built into")
     parser.add_argument("--seconds", type=int, default=60, help="how long faults strike on each storage")
     parser.add_argument("--shares", type=some_of(SHARES), default=list(SHARES), help=f"some of {','.join(SHARES)}")
@@ -44,8 +44,8 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--old", type=Path, metavar="PROGRAM", help="begin with this older tenure: upgrade, go back, and upgrade for good")
     parser.add_argument("--check", type=Path, metavar="FILE", help="only check a history.jsonl again")
     arguments = parser.parse_args()
-    if not arguments.check and not (arguments.what and set(arguments.what) <= {"self-test", "disk", "fences", *STORAGES}):
-        parser.error(f"name some of self-test, disk, fences, {', '.join(STORAGES)}, as in: history self-test local")
+    if not arguments.check and not (arguments.what and set(arguments.what) <= {"self-test", "disk", "repeats", "fences", *STORAGES}):
+        parser.error(f"name some of self-test, disk, repeats, fences, {', '.join(STORAGES)}, as in: history self-test local")
     if not arguments.shares or not arguments.workloads:
         parser.error("a run needs a share and a workload, as in: --shares plain --workloads names")
     if "local" in arguments.what and "pause-mount" in (arguments.faults or ()):
@@ -61,6 +61,8 @@ def all_checks(arguments: argparse.Namespace) -> Checks:
             yield "the rules accept right histories and reject wrong ones", self_test.check
         elif what == "disk":
             yield "an answered change of names is on the disk", disk.check
+        elif what == "repeats":
+            yield "an NFS client repeats its requests on the next node, and leaves nothing open", repeats.check
         elif what == "fences":
             yield from ((f"fences: {name}", check) for name, check in checks_in(fences))
         else:

@@ -129,6 +129,11 @@ impl OpenState {
     pub(crate) fn advance(&mut self) -> StateId {
         StateId { number: advance(&mut self.number), other: self.other }
     }
+
+    /// Its stateid after an OPEN that has added nothing. An unknown sequence number stays unknown, because the client may have a higher one.
+    pub(crate) fn open_again(&mut self) -> StateId {
+        if self.number.is_some() { self.advance() } else { StateId { number: 1, other: self.other } }
+    }
 }
 
 /// The next sequence number is never 0, which stands for the present one.
@@ -171,6 +176,17 @@ impl States {
         };
         self.part_last = self.part_last.max(name[15]);
         self.add(open.file.clone(), part).is_adopted = true;
+    }
+
+    /// True if an OPEN with these modes can use the opens that its owner has.
+    ///
+    /// After a failover an OPEN [gets a new stateid](Self::next_name), unless the owner's opens would refuse it. The client may be repeating
+    /// an OPEN whose reply was lost. If that failed, the client would never learn of its open, and the open's deny mode would block the file.
+    pub(crate) fn serves(&self, key: &OpenKey, (access, deny): (u32, u32)) -> bool {
+        self.opens.get(key).is_some_and(|state| {
+            let held = state.modes();
+            held == (held.0 | access, held.1 | deny) && (state.number.is_some() || (held.0 & deny) | (held.1 & access) != 0)
+        })
     }
 
     /// The stateid and the number for a further open of an owner in the table. `file` is none if the open makes it.

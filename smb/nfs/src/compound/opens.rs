@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lease::ByteRange;
+use lease::{ByteRange, Rejection};
 use smb_service::posix::{FileType, Inode, NewAttributes, OpenRequest};
 use smb_service::{AccessMask, Caller, CreateAction, Error, FileError, Open, PosixOpen, ShareAccess};
 
@@ -86,7 +86,7 @@ impl Compound {
                 (Some(found), Some(how)) if how.verifier.is_none() || found.file_type() != FileType::File => {
                     return Err(Status::EXIST);
                 }
-                (_, Some(how)) => {
+                (found, Some(how)) => {
                     before = Some(change_of(caller, &folder).await?);
                     let name_of_open = client.states.lock().next_name(client.id, &asked.owner, None);
                     let mut request = self.request(&client, name_of_open, wanted);
@@ -94,10 +94,20 @@ impl Compound {
                     let verifier =
                         how.verifier.map(|verifier| (u128::from(client.id.0 >> 8) << 64 | u128::from(verifier)).to_be_bytes());
                     (request.posix.mode, request.posix.verifier) = (new.mode, verifier);
-                    let made = folder.create(caller, &name, how.guarded, request).await?;
-                    let inode = made.open.inode_in(&folder.share).ok_or(Status::DELAY);
-                    created = Some((part(made.open, name_of_open.0, wanted), made.action == CreateAction::Created || how.guarded));
-                    inode?
+                    let is_held = |found: &Inode| client.states.lock().serves(&open_key(found.key(), &asked.owner), wanted);
+                    match (folder.create(caller, &name, how.guarded, request).await, found) {
+                        // The verifier fits, and the open of the client's first try is in the way.
+                        (Err(Error::Rejected(Rejection::SharingViolation)), Some(found)) if is_held(&found) => {
+                            created = Some((None, true));
+                            found
+                        }
+                        (made, _) => {
+                            let made = made?;
+                            let (inode, is_new) = (made.open.inode_in(&folder.share), made.action == CreateAction::Created);
+                            created = Some((Some(part(made.open, name_of_open.0, wanted)), is_new || how.guarded));
+                            inode.ok_or(Status::DELAY)?
+                        }
+                    }
                 }
             }
         } else {
@@ -106,7 +116,7 @@ impl Compound {
         };
         let is_new = created.as_ref().is_some_and(|(_, is_new)| *is_new);
         let part = match created {
-            Some((part, _)) => Some(part),
+            Some((part, _)) => part,
             None => match self.further_part(caller, &inode, &asked.owner, wanted).await {
                 Err(Status::NOENT) => return Ok(false),
                 part => part?,
@@ -123,7 +133,7 @@ impl Compound {
         }
         let id = match part {
             Some(part) => client.states.lock().add(inode.key(), part).advance(),
-            None => client.states.lock().opens.get_mut(&open_key(inode.key(), &asked.owner)).ok_or(Status::DELAY)?.advance(),
+            None => client.states.lock().opens.get_mut(&open_key(inode.key(), &asked.owner)).ok_or(Status::DELAY)?.open_again(),
         };
         self.enter(inode)?;
         self.tell_state(id)?;
@@ -157,10 +167,8 @@ impl Compound {
         if access & WRITE != 0 {
             inode.check_writable(&caller.token)?;
         }
-        let held = client.states.lock().opens.get(&key).filter(|state| state.number.is_some()).map(crate::state::OpenState::modes);
-        if held.is_some_and(|held| held == (held.0 | access, held.1 | deny))
-            && inode.rights(caller).await?.contains(Part::rights(access))
-        {
+        let is_held = client.states.lock().serves(&key, (access, deny));
+        if is_held && inode.rights(caller).await?.contains(Part::rights(access)) {
             return Ok(None);
         }
         let name = client.states.lock().next_name(client.id, owner, Some(&key.0));
