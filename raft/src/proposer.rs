@@ -1,5 +1,7 @@
 //! The leader's pen: stamps what was asked with log time, puts it into batches, and enters them in the log.
 
+mod entering;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,15 +11,13 @@ use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use lease::{Action, ActionEntry, Command, Request, Settings};
-use openraft::errors::{ClientWriteError, ForwardReason};
-use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
-use openraft::type_config::alias::OneshotReceiverOf;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use self::entering::Entering;
 use crate::clock::LogClock;
 use crate::codec::entry::{BatchWriter, Check};
 use crate::host::Monotonic;
@@ -27,7 +27,7 @@ use crate::progress::Progress;
 use crate::ticker::Ticker;
 use crate::times::Times;
 use crate::trace::Timer;
-use crate::types::{Batch, TypeConfig};
+use crate::types::TypeConfig;
 
 /// Hand-overs that may wait for the proposer; each is one stream message or one forward.
 const QUEUED_OFFERS_MAX: usize = 4096;
@@ -36,10 +36,6 @@ const QUEUED_OFFERS_MAX: usize = 4096;
 const WORTH_A_BATCH: usize = 64;
 /// How often the node's other tasks run before a batch is entered, at most.
 const COMPANY_ROUNDS_MAX: usize = 8;
-/// The pause before a batch is entered again that was not, since no majority had answered for a while.
-const AGAIN_AFTER: Duration = Duration::from_millis(10);
-/// How long it is entered again: after that whoever asked has repeated his request.
-const AGAIN_FOR: Duration = Duration::from_secs(1);
 
 /// What is to be entered in the log.
 #[derive(Debug)]
@@ -351,46 +347,6 @@ impl Desk {
         let check = progress.marker.filter(|check| check.index > self.checked)?;
         self.checked = check.index;
         Some(check)
-    }
-}
-
-/// A batch on its way into the log. Whose requests are in it learns the outcome by the local apply.
-struct Entering {
-    raft: Raft,
-    term: Term,
-    batch: Batch,
-    no_quorum: Arc<AtomicBool>,
-}
-
-/// Resolves when a batch is carried out, or will not be.
-type Done = OneshotReceiverOf<TypeConfig, ClientWriteResult<TypeConfig>>;
-
-impl Entering {
-    /// Hands it to consensus. `None` if that has ended.
-    async fn begin(&self) -> Option<Done> {
-        let (responder, done) = ProgressResponder::complete_only();
-        self.raft.write(self.batch.clone()).responder(responder).with_leader(self.term).await.ok()?;
-        Some(done)
-    }
-
-    /// What became of it. While no majority answers nothing is entered, and it is tried again: whoever asked would notice only much later that it
-    /// got lost.
-    async fn end(&self, mut done: Done) -> Option<ClientWriteResult<TypeConfig>> {
-        let begun = Instant::now();
-        loop {
-            let result = done.await.ok();
-            let no_quorum = match &result {
-                Some(Ok(_)) => false,
-                Some(Err(ClientWriteError::ForwardToLeader(forward))) => forward.reason == ForwardReason::LeaseExpired,
-                Some(Err(_)) | None => return result,
-            };
-            self.no_quorum.store(no_quorum, Ordering::Relaxed);
-            if !no_quorum || begun.elapsed() >= AGAIN_FOR {
-                return result;
-            }
-            tokio::time::sleep(AGAIN_AFTER).await;
-            done = self.begin().await?;
-        }
     }
 }
 
