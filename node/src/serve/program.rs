@@ -44,23 +44,37 @@ pub(super) fn start_launcher() {
 }
 
 /// Runs a program with its arguments, and returns its output. `key` is the setting that has the limit.
-pub(super) async fn run(words: Vec<String>, (limit, key): (Duration, &'static str)) -> Result<String, String> {
+pub(super) async fn run(words: Vec<String>, limit: (Duration, &'static str)) -> Result<String, String> {
+    launch(words, limit, false).await
+}
+
+/// Like [`run`], but the node kills the program when the caller drops this future.
+pub(super) async fn run_while_awaited(words: Vec<String>, limit: (Duration, &'static str)) -> Result<String, String> {
+    launch(words, limit, true).await
+}
+
+async fn launch(words: Vec<String>, (limit, key): (Duration, &'static str), kills_on_drop: bool) -> Result<String, String> {
     let (done, result) = oneshot::channel();
+    let job = move || {
+        let ended = run_here(&words, limit, key, &|| kills_on_drop && done.is_closed());
+        drop(done.send(ended));
+    };
     if let Some(launcher) = LAUNCHER.get() {
-        launcher.send(Box::new(move || drop(done.send(run_here(&words, limit, key))))).ok();
+        launcher.send(Box::new(job)).ok();
     } else {
-        drop(done);
+        drop(job);
     }
     result.await.map_err(|_| "the node cannot start a thread for the program".to_owned())?
 }
 
-fn run_here(words: &[String], limit: Duration, key: &str) -> Result<String, String> {
+fn run_here(words: &[String], limit: Duration, key: &str, is_cancelled: &dyn Fn() -> bool) -> Result<String, String> {
     let (program, arguments) = words.split_first().ok_or("no program is named")?;
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
     let mut child = command.spawn().map_err(|error| format!("cannot start {program}: {error}"))?;
     let (mut output, mut errors) = (Vec::new(), Vec::new());
-    let failure = match wait(&mut child, limit, (&mut output, &mut errors)) {
+    let deadline = Instant::now() + limit;
+    let failure = match wait(&mut child, &|| Instant::now() >= deadline || is_cancelled(), (&mut output, &mut errors)) {
         Ok(Some(status)) if status.success() => return Ok(String::from_utf8_lossy(&output).into_owned()),
         Ok(Some(status)) => {
             return Err(format!("{program} has failed ({status}): {}", printable(String::from_utf8_lossy(&errors).trim())));
@@ -77,15 +91,18 @@ fn run_here(words: &[String], limit: Duration, key: &str) -> Result<String, Stri
     ))
 }
 
-/// None if the time is over. A program that it has left running may keep the pipes open, so only its own end counts.
-fn wait(child: &mut Child, limit: Duration, (output, errors): (&mut Vec<u8>, &mut Vec<u8>)) -> io::Result<Option<ExitStatus>> {
+/// None if the wait `is_over` first. A program that it has left running may keep the pipes open, so only its own end counts.
+fn wait(
+    child: &mut Child,
+    is_over: &dyn Fn() -> bool,
+    (output, errors): (&mut Vec<u8>, &mut Vec<u8>),
+) -> io::Result<Option<ExitStatus>> {
     let (mut stdout, mut stderr) = child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
     rustix::io::ioctl_fionbio(&stdout, true).and_then(|()| rustix::io::ioctl_fionbio(&stderr, true))?;
-    let deadline = Instant::now() + limit;
     loop {
         let status = child.try_wait()?;
         let is_idle = drain(&mut stdout, output, KEPT_BYTES.0)? + drain(&mut stderr, errors, KEPT_BYTES.1)? == 0;
-        if status.is_some() || Instant::now() >= deadline {
+        if status.is_some() || is_over() {
             return Ok(status);
         } else if is_idle {
             thread::sleep(LOOK_EVERY);

@@ -50,7 +50,7 @@ impl Ceph {
         }
         let _turn = self.runs.acquire().await;
         let words = self.program.iter().cloned().chain(arguments.iter().map(|word| (*word).to_owned()));
-        program::run(words.collect(), (self.timeout, "fence.timeout")).await
+        program::run_while_awaited(words.collect(), (self.timeout, "fence.timeout")).await
     }
 
     async fn list<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<Vec<T>, String> {

@@ -67,6 +67,16 @@ impl FenceNode {
         }
     }
 
+    /// Returns once an operator has confirmed this fence, or this node no longer leads.
+    async fn until_relieved_of(&self, server: ServerId, number: u64) {
+        let goes_on = |fencing: &Fencing| (fencing.phase, fencing.fences) == (FencePhase::UnderWay, number);
+        while self.leads()
+            && self.table(Consistency::Stale).await.is_ok_and(|table| table.servers.get(&server).is_some_and(goes_on))
+        {
+            sleep(ASK_EVERY).await;
+        }
+    }
+
     fn leads(&self) -> bool {
         self.coordinator.leader().borrow().as_ref().is_some_and(|(leader, _)| *leader == self.coordinator.node())
     }
@@ -165,7 +175,13 @@ impl Case {
         let (node, begun) = (mounts.node, Instant::now());
         // The entry shows that a majority follows this leader. So two halves of a cluster never fence each other.
         self.enter(FenceOrder::Begin).await?;
-        let done = self.run_fence(mounts).await;
+        let (leader, server) = (Arc::clone(&self.node), self.server);
+        let done = tokio::select! {
+            biased;
+            done = self.run_fence(mounts) => done,
+            // That kills the fence's program, which could otherwise hit a machine that has come back.
+            () = leader.until_relieved_of(server, number) => return Ok(()),
+        };
         if done.is_err() && !self.node.leads() {
             return Ok(());
         }
@@ -213,7 +229,7 @@ impl Case {
             }
             Ok(words) => {
                 let done = format!("{} has succeeded", words[0]);
-                program::run(words, (self.node.commands.timeout.0, "fence.timeout")).await.map(|_| done)
+                program::run_while_awaited(words, (self.node.commands.timeout.0, "fence.timeout")).await.map(|_| done)
             }
             Err(why) => {
                 self.hand_over().await;

@@ -90,6 +90,7 @@ impl FenceNode {
     /// The mounts of the shares. It begins the search for the sessions that are due.
     fn mounts_of(self: &Arc<Self>, shares: &Shares, own: &Fencing, search: &mut Search) -> Mounts {
         let (node, declared) = (self.coordinator.node(), Mounts::decode(&own.mounts).unwrap_or_default());
+        shares.note_evictable(|mount| declared.session_of(mount).is_some());
         let (mut ceph, mut has_other, mut has_unknown) = (BTreeMap::new(), false, false);
         for slot in shares.iter().filter(|slot| slot.config().inside.is_none()) {
             match slot.storage() {

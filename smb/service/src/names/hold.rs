@@ -98,7 +98,7 @@ impl Share {
             let (permit, begun) = (|| service.allows() && hold.holds(), Instant::now());
             let changed = if permit() { change(&share, &permit) } else { Err(files::Error::Unavailable) };
             if changed.is_ok() && service.is_lost() && share.volume.mount().is_remote() {
-                service.shares.fencing.calls.report_late(&share.config().name, &path, None, begun.elapsed());
+                service.shares.fencing.calls.report_late(&share.config(), &path, None, begun.elapsed());
             }
             hold.end(&changed);
             drop(underway);

@@ -131,12 +131,7 @@ impl Open {
                 } else if service.allows() && !(call.is_some() && share.is_withdrawn()) {
                     let changed = change(handle);
                     if changed.is_ok() && call.as_ref().is_some_and(|call| has_landed_late(call, &service, handle)) {
-                        service.shares.fencing.calls.report_late(
-                            &share.config().name,
-                            &handle.table_path(),
-                            range,
-                            asked.elapsed(),
-                        );
+                        service.shares.fencing.calls.report_late(&share.config(), &handle.table_path(), range, asked.elapsed());
                     }
                     archive.set(handle, changed).map(Attempt::Made)
                 } else {

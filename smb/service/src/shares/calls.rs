@@ -1,12 +1,14 @@
 //! The calls that this node has under way on remote mounts. Each of them can land late (docs/fencing.md).
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use lease::{ByteRange, FileKey, SessionId, VolumeId};
 use parking_lot::Mutex;
 use smb_files::Threads;
+
+use crate::config::ShareConfig;
 
 /// Late changes that the node remembers for operators. The log has all of them.
 const LATE_KEPT: usize = 20;
@@ -37,6 +39,8 @@ struct Known {
     void_before: Option<Instant>,
     /// The threads of each remote volume, also of those that the node no longer serves.
     threads: Vec<(VolumeId, Threads)>,
+    /// The volumes whose mounts the leader evicts before their files pass to another node.
+    evictable: BTreeSet<VolumeId>,
     late: VecDeque<LateChange>,
     late_count: u64,
 }
@@ -112,7 +116,16 @@ impl Calls {
         oldest.filter(|(_, begun)| *begun <= time).collect()
     }
 
-    pub(crate) fn report_late(&self, share: &str, path: &str, range: Option<ByteRange>, took: Duration) {
+    pub(super) fn set_evictable(&self, volumes: BTreeSet<VolumeId>) {
+        self.0.lock().evictable = volumes;
+    }
+
+    /// Reports a change that has returned late. On an evictable mount it has landed in time, because an eviction would have failed it.
+    pub(crate) fn report_late(&self, share: &ShareConfig, path: &str, range: Option<ByteRange>, took: Duration) {
+        if self.0.lock().evictable.contains(&share.volume) {
+            return;
+        }
+        let share = share.name.as_str();
         let (offset, length) = range.map(|range| (range.offset, range.length)).unzip();
         tracing::error!(
             share,

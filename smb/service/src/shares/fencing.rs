@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use lease::{ConnectionId, FileKey, Incarnation, VolumeId};
-use smb_files::Storage;
+use smb_files::{CephMount, Storage};
 use tokio::sync::watch;
 
 use super::calls::{Calls, LateChange};
@@ -74,6 +74,13 @@ impl Shares {
     #[doc(hidden)]
     pub fn note_quarantine(&self, has_any: bool) {
         self.fencing.has_quarantine.store(has_any, Ordering::Relaxed);
+    }
+
+    /// Says which mounts the leader can evict.
+    #[doc(hidden)]
+    pub fn note_evictable(&self, is_evictable: impl Fn(&CephMount) -> bool) {
+        let slots = self.iter().filter(|slot| matches!(slot.storage(), Some(Storage::Ceph(mount)) if is_evictable(&mount)));
+        self.fencing.calls.set_evictable(slots.map(|slot| slot.config().volume).collect());
     }
 
     pub(crate) fn has_quarantine(&self) -> bool {
