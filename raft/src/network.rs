@@ -32,6 +32,8 @@ type Responses = BoxStream<'static, Result<Bytes, TransportError>>;
 
 /// How long a node may take to grant a vote: its disk may be busy. The candidate may have asked again by then, or follow another leader.
 const VOTE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The leader waits for at most so many intervals for the answer to a heartbeat.
+const HEARTBEAT_INTERVALS_MAX: u32 = 4;
 /// Chunks of a snapshot that are read ahead of the network.
 const SNAPSHOT_CHUNKS_AHEAD: usize = 4;
 
@@ -75,6 +77,7 @@ impl Links {
             append_timeout: self.append_timeout,
             snapshot_timeout: self.snapshot_timeout,
             snapshot_pause: SNAPSHOT_PAUSE_MIN,
+            heartbeat_intervals: 1,
             left_behind: Arc::clone(&self.left_behind),
             pace: self.pace.clone(),
         }
@@ -112,6 +115,10 @@ pub(crate) struct Link {
     append_timeout: Duration,
     snapshot_timeout: Duration,
     snapshot_pause: Duration,
+    /// How many intervals the next heartbeat may take. openraft allows one, so it would hear nothing from a busy follower that needs longer.
+    ///
+    /// A heartbeat that is lost delays the next one by that time, so the number rises only after a timeout.
+    heartbeat_intervals: u32,
     left_behind: Arc<AtomicU64>,
     pace: Pace,
 }
@@ -202,9 +209,12 @@ impl RaftNetworkV2<TypeConfig> for Link {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
         let last = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
-        let result: StreamAppendResult<TypeConfig> =
-            self.call(Verb::Heartbeat, RPCTypes::AppendEntries, &rpc, option.hard_ttl()).await?;
-        Ok(match result {
+        let (interval, begun) = (option.hard_ttl(), tokio::time::Instant::now());
+        let calling = self.call(Verb::Heartbeat, RPCTypes::AppendEntries, &rpc, interval * self.heartbeat_intervals);
+        let result: Result<StreamAppendResult<TypeConfig>, _> = unhurried(calling).await;
+        self.heartbeat_intervals =
+            if begun.elapsed() < interval { 1 } else { (self.heartbeat_intervals * 2).min(HEARTBEAT_INTERVALS_MAX) };
+        Ok(match result? {
             Ok(matched) if matched == last => AppendEntriesResponse::Success,
             Ok(matched) => AppendEntriesResponse::PartialSuccess(matched),
             Err(StreamAppendError::Conflict(_)) => AppendEntriesResponse::Conflict,

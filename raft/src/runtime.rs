@@ -1,4 +1,4 @@
-//! The runtime of consensus: tokio, with more time for votes.
+//! The runtime of consensus: tokio, with more time for votes and for slow heartbeats.
 //!
 //! A node grants a vote when that is on its disk. openraft waits for it as long as the shortest election timeout, whatever the disk does. While disks are busy for
 //! longer, no vote would come in time, and a cluster that has lost its leader would have none until they are idle again.

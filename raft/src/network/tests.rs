@@ -19,9 +19,13 @@ impl Transport for Connection {
         _member: &Member,
         _verb: Verb,
         _message: Bytes,
-        _timeout: Duration,
+        timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        Box::pin(std::future::ready(Err(TransportError::Timeout)))
+        let answer = async {
+            tokio::time::sleep(ANSWERS_AFTER).await;
+            StreamAppendResult::<TypeConfig>::Ok(None).encode()
+        };
+        Box::pin(async move { tokio::time::timeout(timeout, answer).await.map_err(|_| TransportError::Timeout) })
     }
 
     fn append(&self, _to: NodeId, _member: &Member, requests: Requests) -> BoxFuture<'static, Result<Responses, TransportError>> {
@@ -50,6 +54,7 @@ fn request() -> AppendEntriesRequest<TypeConfig> {
 }
 
 const SECOND: Duration = Duration::from_secs(1);
+const ANSWERS_AFTER: Duration = Duration::from_millis(130);
 
 /// A link over a connection that gives these responses; and the requests that the connection was given.
 async fn link(responses: Responses) -> (Link, Arc<Mutex<Option<Requests>>>) {
@@ -103,4 +108,16 @@ async fn a_follower_that_only_falls_behind_is_given_up_for_a_snapshot() {
     let results = link.stream_append(asked.boxed(), RPCOption::new(SECOND)).await.expect("it is opened");
     let results: Vec<_> = results.collect().await;
     assert!(matches!(results[..], [Ok(_), Err(_)]), "{results:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_leader_hears_a_follower_that_answers_later_than_the_next_heartbeat_is_due() {
+    use openraft_rt::AsyncRuntime as _;
+    let ((mut link, _requests), interval) = (link(futures::stream::pending().boxed()).await, Duration::from_millis(50));
+    let mut answered = Vec::new();
+    for _ in 0..5 {
+        let heartbeat = crate::runtime::Runtime::timeout(interval, link.append_entries(request(), RPCOption::new(interval)));
+        answered.push(matches!(heartbeat.await, Ok(Ok(AppendEntriesResponse::Success))));
+    }
+    assert_eq!(answered, [false, false, true, true, true]);
 }
