@@ -211,6 +211,10 @@ impl Probe {
             }
         };
         let old_stays = if cache == Cache::Daemon { is_listed(folder, &old)? } else { is_found(&old)? };
+        // A cache would show the old name. GlusterFS shows neither while it has no connection to the file's brick.
+        if cache == Cache::Daemon && !old_stays && !is_listed(folder, &new)? {
+            return Err(Error::Unavailable);
+        }
         Ok(is_found(&new)? && !old_stays && is_listed(folder, &new)?)
     }
 

@@ -1,6 +1,6 @@
-//! The TCP connections of this machine that have unacknowledged data (proc_pid_net(5)), and their reset (sock_diag(7)).
+//! The TCP connections of this machine (proc_pid_net(5)), and their reset (sock_diag(7)).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 
@@ -12,6 +12,7 @@ const SOCK_DESTROY: u16 = 21;
 const FLAGS: u16 = 1 | 4;
 const REQUEST_BYTES: u32 = 72;
 const IPPROTO_TCP: u8 = 6;
+const ESTABLISHED: &str = "01";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Connection {
@@ -21,16 +22,26 @@ pub(super) struct Connection {
 
 /// The unacknowledged bytes of each connection that has any. It blocks.
 pub(super) fn unacknowledged() -> io::Result<BTreeMap<Connection, u64>> {
+    Ok(all()?.into_iter().filter(|(.., bytes)| *bytes > 0).map(|(connection, _, bytes)| (connection, bytes)).collect())
+}
+
+/// The peers of the established connections. It blocks.
+pub(super) fn peers() -> io::Result<BTreeSet<SocketAddr>> {
+    Ok(all()?.into_iter().filter(|(_, is_established, _)| *is_established).map(|(connection, ..)| connection.peer).collect())
+}
+
+/// Each connection, whether it is established, and its unacknowledged bytes.
+fn all() -> io::Result<Vec<(Connection, bool, u64)>> {
     // A kernel without IPv6 lacks the second table.
     let tables =
         [std::fs::read_to_string("/proc/self/net/tcp")?, std::fs::read_to_string("/proc/self/net/tcp6").unwrap_or_default()];
-    Ok(tables.iter().flat_map(|table| table.lines()).filter_map(parse).filter(|(_, bytes)| *bytes > 0).collect())
+    Ok(tables.iter().flat_map(|table| table.lines()).filter_map(parse).collect())
 }
 
-fn parse(line: &str) -> Option<(Connection, u64)> {
+fn parse(line: &str) -> Option<(Connection, bool, u64)> {
     let mut fields = line.split_ascii_whitespace().skip(1);
-    let (local, peer, _state, queues) = (address(fields.next()?)?, address(fields.next()?)?, fields.next()?, fields.next()?);
-    Some((Connection { local, peer }, u64::from_str_radix(queues.split(':').next()?, 16).ok()?))
+    let (local, peer, state, queues) = (address(fields.next()?)?, address(fields.next()?)?, fields.next()?, fields.next()?);
+    Some((Connection { local, peer }, state == ESTABLISHED, u64::from_str_radix(queues.split(':').next()?, 16).ok()?))
 }
 
 /// The kernel prints an address as words in the machine's byte order.
@@ -71,7 +82,7 @@ mod tests {
     use std::io::Write as _;
     use std::net::{TcpListener, TcpStream};
 
-    use super::{Connection, unacknowledged};
+    use super::{Connection, peers, unacknowledged};
 
     #[test]
     fn a_connection_whose_peer_takes_nothing_is_listed() {
@@ -81,5 +92,6 @@ mod tests {
         while stream.write(&vec![0; 1 << 16]).is_ok() {}
         let connection = Connection { local: stream.local_addr().expect("its end"), peer: stream.peer_addr().expect("the other") };
         assert!(unacknowledged().expect("the kernel lists them").contains_key(&connection));
+        assert!(peers().expect("the kernel lists them").contains(&connection.peer));
     }
 }

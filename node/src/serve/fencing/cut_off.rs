@@ -4,7 +4,7 @@
 //! before the cluster gives its files away. The mount then fails their calls, and reconnects by itself. Ceph's clients would send the calls again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,16 +18,47 @@ use super::connections::{self, Connection};
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// How often the node looks the bricks' hosts up. It cannot do that once it is cut off.
 const RESOLVE_EVERY: Duration = Duration::from_secs(60);
+/// The mount tries to reconnect every 3 s. A brick that it has not reached by this time is down, or has another port.
+const RECONNECTS_WITHIN: Duration = Duration::from_secs(10);
 /// The ports from which glusterd gives one to each brick, by default.
 const BRICK_PORTS: std::ops::RangeInclusive<u16> = 49152..=65535;
+
+/// The bricks whose connections the node has reset. It serves no remote share until its mount has them again.
+struct LostBricks {
+    peers: BTreeSet<SocketAddr>,
+    /// When the node was last cut off.
+    cut_off_at: Instant,
+}
+
+impl LostBricks {
+    fn add(&mut self, shares: &Shares, brick: SocketAddr) {
+        self.peers.insert(brick);
+        self.cut_off_at = Instant::now();
+        shares.suspend_for_reset(true);
+    }
+
+    /// The shares come back one look after the last brick, which leaves the mount time for its handshake.
+    async fn look(&mut self, shares: &Shares) {
+        if self.peers.is_empty() {
+            return shares.suspend_for_reset(false);
+        }
+        if shares.is_cut_off() {
+            self.cut_off_at = Instant::now();
+        }
+        let connected = spawn_blocking(connections::peers).await.ok().and_then(Result::ok).unwrap_or_default();
+        self.peers.retain(|brick| !connected.contains(brick) && self.cut_off_at.elapsed() < RECONNECTS_WITHIN);
+    }
+}
 
 /// Runs until the process ends.
 pub(super) async fn watch(shares: Arc<Shares>) {
     let addresses = tokio::sync::watch::Sender::new(BTreeMap::new());
     let (mut before, mut has_warned) = (BTreeMap::new(), false);
     let reset = async {
+        let mut lost = LostBricks { peers: BTreeSet::new(), cut_off_at: Instant::now() };
         loop {
             sleep(LOOK_EVERY).await;
+            lost.look(&shares).await;
             if addresses.borrow().is_empty() || !shares.is_cut_off() || shares.volumes_at_work().is_empty() {
                 before.clear();
                 continue;
@@ -43,6 +74,7 @@ pub(super) async fn watch(shares: Arc<Shares>) {
                 let brick = connection.peer;
                 match connection.reset() {
                     Ok(()) => {
+                        lost.add(&shares, brick);
                         tracing::warn!(%brick, bytes, "the node is cut off, and has reset a connection to GlusterFS so that no write lands late");
                     }
                     Err(error) if !std::mem::replace(&mut has_warned, true) => {

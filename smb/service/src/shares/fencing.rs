@@ -38,8 +38,26 @@ pub(crate) struct Fencing {
 /// While a fence is under way, the node serves no share on a remote mount. Afterwards it opens each anew, since the old descriptors are void.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Suspension {
-    pub(super) lasts: bool,
+    by_fence: bool,
+    /// The node has reset a connection of its mount. Without a brick, GlusterFS leaves that brick's files out of listings, and reports no error.
+    by_reset: bool,
     pub(super) count: u64,
+}
+
+impl Suspension {
+    pub(super) fn lasts(self) -> bool {
+        self.by_fence || self.by_reset
+    }
+
+    /// The words for operators.
+    pub(super) fn cause(self) -> String {
+        if self.by_reset {
+            "its mount has not reconnected to GlusterFS yet"
+        } else {
+            "the cluster fences this node from the storage"
+        }
+        .to_owned()
+    }
 }
 
 /// The calls that keep files in quarantine.
@@ -90,16 +108,27 @@ impl Shares {
     /// Withdraws all shares on remote mounts, or lets the node open them again.
     #[doc(hidden)]
     pub fn suspend(&self, lasts: bool) {
+        self.set_suspension(|now| &mut now.by_fence, lasts);
+    }
+
+    /// Does the same while a mount lacks a connection that the node has reset.
+    #[doc(hidden)]
+    pub fn suspend_for_reset(&self, lasts: bool) {
+        self.set_suspension(|now| &mut now.by_reset, lasts);
+    }
+
+    fn set_suspension(&self, cause: fn(&mut Suspension) -> &mut bool, lasts: bool) {
         self.fencing.suspension.send_if_modified(|now| {
-            now.count += u64::from(lasts && !now.lasts);
-            std::mem::replace(&mut now.lasts, lasts) != lasts
+            let has_changed = std::mem::replace(cause(now), lasts) != lasts;
+            now.count += u64::from(has_changed && lasts);
+            has_changed
         });
     }
 
     /// True while a fence keeps the node from its remote mounts.
     #[doc(hidden)]
     pub fn is_suspended(&self) -> bool {
-        self.fencing.suspension.borrow().lasts
+        self.fencing.suspension.borrow().by_fence
     }
 
     fn service(&self) -> Option<Arc<Service>> {

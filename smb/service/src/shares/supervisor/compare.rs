@@ -60,6 +60,7 @@ impl Supervisor<'_> {
         if folder.probes.get(&member.name).is_some_and(|probes| !remote || probes.are_enough()) {
             return Ok(Some(true));
         }
+        let before = *self.shares.fencing.suspension.borrow();
         let probe = match self.prepare_probe().await {
             Err(files::Error::DiskFull) => return Ok(None),
             probe => probe.map_err(|error| error.to_string())?,
@@ -77,6 +78,10 @@ impl Supervisor<'_> {
         });
         let (judged, quick, probe) = judged.await.map_err(|error| error.to_string())?;
         answer.map_err(|error| error.to_string())?;
+        // The node would remember the outage as a defect of the mount, and would never serve the share again.
+        if folder.abilities.remote && (before.lasts() || before != *self.shares.fencing.suspension.borrow()) {
+            return Err("the mount was cut off during the probe".to_owned());
+        }
         let Some((caches, defects)) = judged else { return Ok(Some(false)) };
         folder.caches = Caches { data: folder.caches.data.max(caches.data), names: folder.caches.names.max(caches.names) };
         // Every probe sees other inode numbers, and their cause may be the member's mount. So the node does not remember that defect.

@@ -8,15 +8,14 @@ use tokio::sync::Semaphore;
 use super::{Folder, LOOK_EVERY, State, Supervisor, in_turn};
 use crate::share::Share;
 
-const FENCED: &str = "the cluster fences this node from the storage";
-
 impl Supervisor<'_> {
     /// Waits while a fence keeps the node from the share's mount. Returns the number of suspensions so far.
     pub(super) async fn await_end_of_fence(&mut self) -> u64 {
         let mut suspension = self.shares.fencing.suspension.subscribe();
-        if suspension.borrow().lasts && self.slot.storage() != Some(Storage::Local) {
-            self.report(State { problems: vec![FENCED.to_owned()], ..State::default() });
-            suspension.wait_for(|now| !now.lasts).await.ok();
+        let now = *suspension.borrow();
+        if now.lasts() && self.slot.storage() != Some(Storage::Local) {
+            self.report(State { problems: vec![now.cause()], ..State::default() });
+            suspension.wait_for(|now| !now.lasts()).await.ok();
         }
         suspension.borrow().count
     }
@@ -38,7 +37,7 @@ impl Supervisor<'_> {
         };
         let problems = tokio::select! {
             problems = check => problems,
-            () = async { drop(suspension.wait_for(|now| now.count != suspensions).await) }, if is_remote => vec![FENCED.to_owned()],
+            Ok(cause) = async { suspension.wait_for(|now| now.count != suspensions).await.map(|now| now.cause()) }, if is_remote => vec![cause],
         };
         self.report(State { problems, ..State::default() });
         self.migrated = false;
