@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 
 import loads
-from ctdb import samba
+from harness.ctdb import samba
 from harness.host import folder, run, start, until
 from loads import DEEP, LARGE_MIB
 from nodes import NOBODY, UNIX, Nodes

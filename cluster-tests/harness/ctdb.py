@@ -1,4 +1,4 @@
-"""The peer of the benchmark: three of Debian's Samba servers with CTDB, each on its own mount."""
+"""The peer of the benchmarks: three of Debian's Samba servers with CTDB, each on its own mount."""
 
 import contextlib
 import itertools
@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from harness.host import PATIENCE, folder, start, until
+from harness.mounts import HERE, Machines
 
 CLUSTERS = itertools.count(200)
 SAMBA_FOLDERS = ("lock directory", "state directory", "cache directory", "private dir", "pid directory", "ncalrpc dir")
@@ -18,8 +19,7 @@ ctdbd socket = {home}/run/ctdbd.socket
 netbios name = peer
 disable netbios = yes
 load printers = no
-interfaces = {host}/8
-bind interfaces only = yes
+{interfaces}
 map to guest = bad user
 guest account = root
 username map = {home}/names
@@ -37,43 +37,58 @@ fileid:algorithm = fsname
 
 def through_ctdb(home: Path) -> tuple[str, ...]:
     """The start of a command that finds the files of CTDB in this folder."""
-    return ("env", "CTDB_TEST_MODE=yes", "CTDB_TEST_HELPER_BINDIR=/usr/libexec/ctdb", f"CTDB_BASE={home}", f"PATH={os.environ['PATH']}:/usr/libexec/ctdb")
+    places = (f"CTDB_BASE={home}", f"CTDB_SCRIPT_VARDIR={home}/var", f"PATH={os.environ['PATH']}:/usr/libexec/ctdb")
+    return ("env", "CTDB_TEST_MODE=yes", "CTDB_TEST_HELPER_BINDIR=/usr/libexec/ctdb", *places)
 
 
-def configure(home: Path, host: str, hosts: list[str], path: Path, more: str) -> None:
+def configure(home: Path, host: str, hosts: list[str], path: Path, more: str, pool: list[str]) -> None:
+    """CTDB moves the addresses of `pool` between the nodes' interfaces eth0."""
     folders = {key: home / key.split()[0] for key in SAMBA_FOLDERS}
     databases = {kind: home / f"db-{kind}" for kind in ("volatile", "persistent", "state")}
     for own in (*folders.values(), *databases.values(), *(home / name for name in ("run", "var", "events/legacy", "events/notification"))):
         own.mkdir(parents=True)
     (home / "nodes").write_text("".join(f"{other}\n" for other in hosts))
     (home / "names").write_text("root = alice\n")
+    if pool:
+        (home / "public_addresses").write_text("".join(f"{address}/24 eth0\n" for address in pool))
+        (home / "functions").symlink_to("/etc/ctdb/functions")
+        (home / "events/legacy/10.interface.script").symlink_to("/usr/share/ctdb/events/legacy/10.interface.script")
     (home / "ctdb.conf").write_text(
-        f"[cluster]\ncluster lock = {home.parent}/cluster.lock\nnode address = {host}\n[failover]\ndisabled = true\n[legacy]\nrealtime scheduling = false\n"
+        f"[cluster]\ncluster lock = {home.parent}/cluster.lock\nnode address = {host}\n[failover]\ndisabled = {str(not pool).lower()}\n[legacy]\nrealtime scheduling = false\n"
         + "[database]\n"
         + "".join(f"{kind} database directory = {own}\n" for kind, own in databases.items())
     )
     settings = "\n".join(f"{key} = {own}" for key, own in folders.items())
-    (home / "smb.conf").write_text(SAMBA.format(home=home, host=host, folders=settings, path=path, more=more))
+    interfaces = "" if pool else f"interfaces = {host}/8\nbind interfaces only = yes"
+    (home / "smb.conf").write_text(SAMBA.format(home=home, interfaces=interfaces, folders=settings, path=path, more=more))
 
 
 def succeeds(*command: str | Path, typed: str = "") -> bool:
     return subprocess.run(command, input=typed, text=True, capture_output=True, timeout=PATIENCE, check=False).returncode == 0
 
 
-@contextlib.contextmanager
-def samba(paths: list[Path], more: str = "") -> Iterator[list[str]]:
-    """Serves `share` to guests and to alice, with further lines of its configuration. Returns the addresses."""
-    own, number = folder("samba"), next(CLUSTERS)
-    hosts = [f"127.0.{number}.{node + 1}" for node in range(len(paths))]
+def serve(hosts: list[str], paths: list[Path], more: str, machines: Machines, pool: list[str]) -> tuple[list[Path], list[subprocess.Popen[bytes]]]:
+    """Starts a cluster that serves `share` to guests and to alice. Returns the nodes' folders, and the processes."""
+    own = folder("samba")
     homes = [own / host for host in hosts]
     for home, host, path in zip(homes, hosts, paths, strict=True):
-        configure(home, host, hosts, path, more)
-    running = [start(home / "log", *through_ctdb(home), "ctdbd", "--interactive") for home in homes]
+        configure(home, host, hosts, path, more, pool)
+    nodes = [(home, (*machine, *through_ctdb(home))) for home, machine in zip(homes, itertools.cycle(machines))]
+    running = [start(home / "log", *there, "ctdbd", "--interactive") for home, there in nodes]
+    until("the nodes of CTDB are healthy", lambda: succeeds(*through_ctdb(homes[0]), "ctdb", "nodestatus", "all"))
+    assert succeeds(*through_ctdb(homes[0]), "smbpasswd", "-c", homes[0] / "smb.conf", "-s", "-a", "root", typed="secret\nsecret\n")
+    running += [start(home / "log", *there, "smbd", "--foreground", "--debug-stdout", "-s", home / "smb.conf") for home, there in nodes]
+    until("Samba serves", lambda: all(succeeds("smbclient", f"//{host}/share", "-U", "%", "-c", "pwd") for host in (*hosts, *pool)))
+    return homes, running
+
+
+@contextlib.contextmanager
+def samba(paths: list[Path], more: str = "") -> Iterator[list[str]]:
+    """A cluster on loopback, with further lines of its share's configuration. Returns the addresses."""
+    number = next(CLUSTERS)
+    hosts = [f"127.0.{number}.{node + 1}" for node in range(len(paths))]
+    _, running = serve(hosts, paths, more, HERE, [])
     try:
-        until("the nodes of CTDB are healthy", lambda: succeeds(*through_ctdb(homes[0]), "ctdb", "nodestatus", "all"))
-        assert succeeds(*through_ctdb(homes[0]), "smbpasswd", "-c", homes[0] / "smb.conf", "-s", "-a", "root", typed="secret\nsecret\n")
-        running += [start(home / "log", *through_ctdb(home), "smbd", "--foreground", "--debug-stdout", "-s", home / "smb.conf") for home in homes]
-        until("Samba serves", lambda: all(succeeds("smbclient", f"//{host}/share", "-U", "%", "-c", "pwd") for host in hosts))
         yield hosts
     finally:
         for process in reversed(running):

@@ -10,7 +10,7 @@ from pathlib import Path
 from harness.host import equal, folder, run
 
 from history.client import Client
-from history.events import History
+from history.events import History, Wrong
 from history.lab import SHARES, Lab
 from history.loops import Loops, Step
 from history.nfs import Nfs
@@ -62,7 +62,7 @@ async def lost_changes(lab: Lab, image: Path, point: Path) -> list[str]:
                     with mounted(copy) as after:
                         if contents(after / host.relative_to(point)) != contents(host):
                             lost.append(f"{client}: {change}")
-        equal(world.history.events, [])
+        equal(world.history.of(Wrong), [])
     return lost
 
 

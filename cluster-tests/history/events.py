@@ -27,6 +27,8 @@ class Write(Event):
     refused: bool = False
     # The client has sent the request more than once.
     repeated: bool = False
+    # It makes a file. A node removes that again if the request fails, so others may see it come and go (docs/names.md).
+    creates: bool = False
 
 
 @dataclass
@@ -79,6 +81,14 @@ class KeptOpen(Event):
     key: str
     value: int
     client: str
+
+
+@dataclass
+class NotAvailable(Event):
+    """An SMB client was told FILE_NOT_AVAILABLE at this address."""
+
+    host: str
+    request: str
 
 
 @dataclass

@@ -14,6 +14,7 @@ from network.machines import NODES, Cluster, ip, on
 SHARES = {"plain": (), "available": ("continuously_available=true",), "early": ("early_answers=true",)}
 HOSTS = [f"10.0.0.{node}" for node in NODES]
 POOL = [f"10.0.0.{50 + node}" for node in NODES]
+LOSSES = ("kill", "cable", "pause", "pause-mount")
 ALICE = (21, 1, 2, 3, 1001)
 # The NT hash of "secret".
 SECRET = "878d8014606cda29677a44efa1353fc7"
@@ -67,6 +68,10 @@ class Lab(Cluster):
         yield
         run(*on(node), "nft", "delete table ip cut")
         self.settle()
+
+    def loss(self, kind: str, node: int) -> contextlib.AbstractContextManager[None]:
+        """One of `LOSSES`, which lasts for the block."""
+        return self.paused_mount(node) if kind == "pause-mount" else self.fault({"cable": "network", "pause": "hang"}.get(kind, kind), node)
 
     def await_fences(self, how: str) -> None:
         """Waits until `doctor` says this of each node's fence."""

@@ -56,20 +56,23 @@ class Loops:
     def begin(self, step: Step) -> asyncio.Task[bool]:
         return self.tasks.create_task(self.attempt(step))
 
-    async def in_turn(self, step: Step) -> bool:
+    async def take_step(self, loop: Loop) -> None:
+        owed = loop in self.owing
+        if await self.attempt(loop.step) and owed:
+            self.owing.discard(loop)
+
+    async def in_turn(self, loop: Loop) -> None:
         async with self.turns:
             if self.stops:
-                return False
-            task, begun = self.begin(step), now()
+                return
+            task, begun = self.tasks.create_task(self.take_step(loop)), now()
             while not task.done() and now() - begun < (TURN_SECONDS_IN_FAULT if self.has_fault else TURN_SECONDS):
                 await asyncio.wait([task], timeout=0.5)
-        return await task
+        await task
 
     async def repeat(self, loop: Loop) -> None:
         while not self.stops:
-            owed = loop in self.owing
-            if await (self.attempt if loop.pause == ALWAYS else self.in_turn)(loop.step) and owed:
-                self.owing.discard(loop)
+            await (self.take_step if loop.pause == ALWAYS else self.in_turn)(loop)
             end = now() + random.uniform(*loop.pause) * (1 if loop.pause == LONG else self.pace)
             await asyncio.sleep(0.01)
             while (left := end - now()) > 0 and not self.stops and loop not in self.owing:
@@ -80,8 +83,13 @@ class Loops:
             self.tasks.create_task(self.repeat(loop))
 
     async def each_gets_through(self) -> None:
-        """Waits until each loop has made a whole step. So no workload can pass by doing nothing."""
-        self.owing, deadline = set(self.all), now() + 2 * PATIENCE
+        """Waits until each loop has made a whole step. So no workload can pass by doing nothing.
+
+        On slow storage the queue alone takes minutes, so the time counts from the last loop that has got through.
+        """
+        self.owing, left, deadline = set(self.all), 0, 0.0
         while self.owing:
+            if len(self.owing) != left:
+                left, deadline = len(self.owing), now() + 2 * PATIENCE
             assert now() < deadline, f"these clients make no progress, without a fault: {sorted({loop.name for loop in self.owing})}"
             await asyncio.sleep(0.1)

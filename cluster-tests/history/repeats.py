@@ -6,7 +6,7 @@ import itertools
 from harness.host import equal
 from network.machines import NODES
 
-from history.events import History
+from history.events import History, Wrong
 from history.lab import HOSTS, POOL, STORAGES, Lab
 from history.nfs import Nfs
 from history.nfs_wire import Reader
@@ -44,7 +44,7 @@ async def repeat_all(client: Repeating) -> None:
         async with await other.open(path, write=True, alone=True) as file:
             await file.lock()
             equal(await file.read(0, 4), b"text")
-    equal(history.events, [])
+    equal(history.of(Wrong), [])
 
 
 def check() -> None:

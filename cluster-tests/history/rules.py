@@ -57,6 +57,7 @@ def of_one_value(writes: list[Write], reads: list[Read]) -> Iterator[Wrong]:
     tried = [write for write in writes if not write.refused]
     begins, values = [write.at for write in tried], {0, *(write.value for write in tried)}
     doubted = {write.value for write in tried if write.end is None or write.repeated}
+    provisional = {write.value for write in tried if write.creates} & doubted
     steps: list[tuple[float, int, Write | Read]] = [(write.end, 0, write) for write in tried if write.end is not None]
     steps += [step for read in reads for step in ((read.begun, 1, read), (read.at, 2, read))]
     answered = seen = 0
@@ -82,7 +83,7 @@ def of_one_value(writes: list[Write], reads: list[Read]) -> Iterator[Wrong]:
                 yield Wrong(f"{rule} ({kind})", f"{text}, after {low} was answered", at=at)
             elif value < shown:
                 yield Wrong(f"reads go back ({kind})", f"{text}, after another client had seen {shown}", at=at)
-            else:
+            elif value not in provisional:
                 seen = max(seen, value)
 
 

@@ -34,6 +34,7 @@ def hold(begun: float, until: float) -> Hold:
 
 RIGHT: list[list[Event]] = [
     [write(1, 1, 3), read(0, 2, 4), write(2, 4, None), read(1, 5, 6, parity=True), read(2, 7, 8)],
+    [Write("data:k", 1, "c", 9, repeated=True, creates=True, at=1), read(1, 2, 3, parity=True), read(0, 4, 5, parity=True)],
     [hold(1, 2), hold(3, 4), Append("k", 0, "a"), Final("k", ["a"]), Claim("job:a", "c"), Claim("job:b", "c")],
     [write(1, 1, 3), KeptOpen("data:k", 0, "c", at=2), KeptOpen("data:k", 1, "c", at=4)],
     [Fault("pause", 1, 1, at=3), Wrong(rules.OWN_LEASE_BROKEN, "", at=2)],
@@ -47,6 +48,7 @@ WRONG: list[tuple[str, list[Event]]] = [
     ("answered change undone by an older request (data)", [write(1, 1, None), write(2, 3, 4), read(1, 5, 6)]),
     ("value that nobody wrote (data)", [write(1, 1, None, refused=True), read(1, 3, 4)]),
     ("value that nobody wrote (data)", [read(1, 1, 2, parity=True)]),
+    ("reads go back (data)", [Write("data:k", 1, "c", 9, creates=True, at=1), read(1, 2, 3, parity=True), read(0, 4, 5, parity=True)]),
     ("reads go back (data)", [write(1, 1, 9), read(1, 2, 3), read(0, 4, 5)]),
     ("two holders (lock)", [hold(1, 3), hold(2, 4)]),
     ("answered append lost", [Append("k", 0, "a"), Final("k", ["b"])]),

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from history import smb_wire as wire
 from history.client import Client, File, Refused, Unknown, allowing
-from history.events import History, Wrong
+from history.events import History, NotAvailable, Wrong
 from history.smb_wire import (
     DELETE_ON_CLOSE,
     FOLDER,
@@ -86,6 +86,8 @@ class Smb(Client):
         status, answer = await connection.ask(command, body, self.patience, replay)
         if status in SESSION_GONE:
             connection.end()
+        if status == "FILE_NOT_AVAILABLE":
+            self.history.add(NotAvailable(self.host, " ".join(request)))
         if status in (*SESSION_GONE, "FILE_NOT_AVAILABLE", "CANCELLED"):
             raise Unknown(status)
         if status != "OK":

@@ -10,7 +10,7 @@ from functools import partial
 from harness.host import PATIENCE
 from network.machines import NODES
 
-from history import faults, upgrade
+from history import faults, rules, upgrade
 from history.client import IN_USE, Unknown, allowing
 from history.events import Fault, History, Upgraded, Wrong, now
 from history.lab import STORAGES, Lab
@@ -22,6 +22,8 @@ from history.world import World
 FAULT_SECONDS = (0.3, 0.6, 1, 2, 4, 6, 8)
 # The seconds for which some clients make no pause, before a fault and after its start. A node that stops in order closes its connections late.
 RUSH_BEFORE, RUSH_AFTER = 0.3, 2
+# A long run checks its history after so many seconds, and ends early if a rule is broken.
+CHECK_EVERY = 120
 
 
 @dataclass
@@ -75,8 +77,12 @@ class Trial:
 
     async def strike(self) -> None:
         """Deals the kinds of faults like cards, so that a run has each of them before it has one twice."""
-        end, deck = now() + self.plan.seconds, list[str]()
+        end, check_at, deck = now() + self.plan.seconds, now() + CHECK_EVERY, list[str]()
         while now() < end:
+            if now() > check_at:
+                if rules.broken(self.history)[0]:
+                    return
+                check_at = now() + CHECK_EVERY
             await asyncio.sleep(self.dice.uniform(2, 5))
             if deck := deck or self.dice.sample(self.plan.faults, len(self.plan.faults)):
                 kind, node, seconds = deck.pop(), self.dice.choice(NODES), self.dice.choice(FAULT_SECONDS)

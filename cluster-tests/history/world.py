@@ -69,9 +69,9 @@ class World:
         self.history.add(Read(key, int(value), str(client), begun, parity=isinstance(value, bool)))
 
     @contextlib.contextmanager
-    def writing(self, client: Client, *changes: tuple[str, int]) -> Iterator[None]:
+    def writing(self, client: Client, *changes: tuple[str, int], creates: bool = False) -> Iterator[None]:
         """Records the keys and values that the block changes."""
-        repeats, writes = client.repeats, [self.history.add(Write(key, value, str(client))) for key, value in changes]
+        repeats, writes = client.repeats, [self.history.add(Write(key, value, str(client), creates=creates)) for key, value in changes]
         try:
             yield
         except Refused as refusal:

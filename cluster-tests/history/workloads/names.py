@@ -39,7 +39,7 @@ class Owner:
     @contextlib.contextmanager
     def moving(self, own: Round, old: str, new: str) -> Iterator[None]:
         paths, own.possible = [path for path in (old, new) if path], [old, new]
-        with self.world.writing(self.client, *((self.world.key("name", path), own.versions[path] + 1) for path in paths)):
+        with self.world.writing(self.client, *((self.world.key("name", path), own.versions[path] + 1) for path in paths), creates=not old):
             yield
         own.possible = [new]
         for path in paths:
