@@ -36,6 +36,9 @@ NEED_TRANSACTIONS = (OPEN_FILE_REPLACED, DOCUMENT_MISSING, SAVE_REFUSED, LOST_IN
 ORDERLY = ("stop", "drain", "upgrade", "catalog")
 # A client may notice the effect of a fault so many seconds after the cluster has recovered.
 AFTERMATH = 6
+# After these faults a node can be fenced, or reset its mount's connections. Its CLOSE then reports that writes may be lost.
+CUT_OFF = ("cable", "partition", "one-way", "pause", "pause-mount")
+FAILED_CLOSES = [f"error that the manual does not name (close: {status})" for status in ("UNEXPECTED_IO_ERROR", "IO")]
 # A client may report a race so many seconds after it, because it waits for a break first.
 REPORTED_WITHIN = 20
 
@@ -134,6 +137,8 @@ def is_excused(wrong: Wrong, faults: list[Fault], upgraded: list[Upgraded]) -> b
     if wrong.rule == OWN_LEASE_BROKEN:
         # A write that lands after its client has moved has to break all leases. The latest fault has moved the client.
         return any(fault.older or fault.kind not in ORDERLY for fault in faults_near(faults, wrong.at)[-1:])
+    if wrong.rule in FAILED_CLOSES:
+        return any(fault.kind in CUT_OFF for fault in faults_near(faults, wrong.at))
     return wrong.rule in NEED_TRANSACTIONS and any(wrong.at < end.at + REPORTED_WITHIN for end in upgraded)
 
 

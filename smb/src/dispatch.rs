@@ -111,8 +111,9 @@ async fn answer(context: &mut Context, message: &[u8]) -> Vec<u8> {
         let span = tracing::trace_span!(target: TRACE_TARGET, "command", name = ?context.header.command);
         handler::answer(context, message, &mut out).instrument(span).await
     };
-    let answered = answered.await;
+    let mut answered = answered.await;
     if let Some(share) = share {
+        answered = answered.map_err(|status| context.as_outage(&share, status));
         context.record(&share, answered.unwrap_or_else(|status| status), begun.elapsed());
     }
     context.respond(answered, out)

@@ -207,7 +207,8 @@ impl Compound {
         let token = export.as_ref().map_or_else(|| Arc::new(Token::anonymous()), |export| Arc::clone(&export.token));
         let session = client.session().ok_or(Status::BADSESSION)?;
         let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
-        let done = match operation {
+        let is_close = matches!(operation, Operation::File(OnFile::Close(_)));
+        let mut done = match operation {
             Operation::Sequence(_) => Err(Status::SEQUENCE_POS),
             Operation::Place(place) => Box::pin(self.at_place(caller, place)).await,
             Operation::File(operation) => Box::pin(self.on_file(caller, operation)).await,
@@ -220,6 +221,13 @@ impl Compound {
             Operation::BackChannelControl => Ok(()),
             Operation::Setup(_) | Operation::Unsupported => Err(Status::NOTSUPP),
         };
+        // A fence has caused the error, so the client can repeat the request. A failed COMMIT has changed the write verifier.
+        if done == Err(Status::IO)
+            && !is_close
+            && export.as_ref().is_some_and(|export| self.life.service.is_cut_off_from(&export.share))
+        {
+            done = Err(Status::DELAY);
+        }
         let status = done.err().unwrap_or(Status::OK);
         export.inspect(|export| self.audit(&export.share.config().name, waiter.audited, status));
         if status == Status::BADSESSION {

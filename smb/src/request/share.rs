@@ -40,6 +40,13 @@ impl Context {
         if admitted && (sealed || !config.encrypt) { Ok(()) } else { Err(NtStatus::ACCESS_DENIED) }
     }
 
+    /// Has the client try again after an error that a fence has caused. FLUSH and CLOSE keep theirs, because answered writes may be lost.
+    pub(crate) fn as_outage(&self, share: &Share, status: NtStatus) -> NtStatus {
+        let can_be_repeated =
+            status == NtStatus::UNEXPECTED_IO_ERROR && !matches!(self.header.command, Command::Flush | Command::Close);
+        if can_be_repeated && self.life.service.is_cut_off_from(share) { NtStatus::FILE_NOT_AVAILABLE } else { status }
+    }
+
     /// Counts the answered request, and writes its lines of the audit log.
     pub(crate) fn record(&mut self, share: &Share, status: NtStatus, took: Duration) {
         let (command, fault) = (self.header.command, fault(status));

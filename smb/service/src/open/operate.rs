@@ -145,9 +145,7 @@ impl Open {
                 Err(error) => {
                     // The audit log also records the first write after a failure.
                     self.has_audited_write.store(false, Ordering::Relaxed);
-                    // The node may have reset the mount's connection itself. The client then repeats the change on another node.
-                    let is_cut_off = matches!(error, files::Error::Io(_)) && caller.service.shares.is_cut_off();
-                    return Ok(Err(if is_cut_off { Error::Unavailable } else { error.into() }));
+                    return Ok(Err(error.into()));
                 }
             }
             // Twice as long, so that a node that is slow all the time comes to an end too; the fence holds whatever this is.

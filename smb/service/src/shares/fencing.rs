@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use super::calls::{Calls, LateChange};
 use super::{Shares, Slot};
 use crate::service::Service;
+use crate::share::Share;
 
 /// How long the node waits for its calls before it names them. Healthy storage takes less.
 const RETURN_WITHIN: Duration = Duration::from_millis(100);
@@ -188,6 +189,13 @@ impl Shares {
 }
 
 impl Service {
+    /// True if a fence, or the node's own reset of its connections, may have failed a call to this share. Another node can then do the request.
+    #[doc(hidden)]
+    pub fn is_cut_off_from(&self, share: &Share) -> bool {
+        let is_suspended = self.shares.fencing.suspension.borrow().lasts();
+        share.volume.mount().is_remote() && (is_suspended || share.is_withdrawn() || self.is_lost() || self.shares.is_cut_off())
+    }
+
     /// Returns once no change of a connection's client can land after that client has gone on elsewhere.
     pub(crate) async fn await_changes_of(&self, connection: ConnectionId) {
         let (fencing, now) = (&self.shares.fencing, Instant::now());
