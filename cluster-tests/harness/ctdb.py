@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import os
+import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -19,6 +20,7 @@ ctdbd socket = {home}/run/ctdbd.socket
 netbios name = peer
 disable netbios = yes
 load printers = no
+enable core files = no
 {interfaces}
 map to guest = bad user
 guest account = root
@@ -37,8 +39,13 @@ fileid:algorithm = fsname
 
 def through_ctdb(home: Path) -> tuple[str, ...]:
     """The start of a command that finds the files of CTDB in this folder."""
-    places = (f"CTDB_BASE={home}", f"CTDB_SCRIPT_VARDIR={home}/var", f"PATH={os.environ['PATH']}:/usr/libexec/ctdb")
-    return ("env", "CTDB_TEST_MODE=yes", "CTDB_TEST_HELPER_BINDIR=/usr/libexec/ctdb", *places)
+    return ("env", "CTDB_TEST_MODE=yes", "CTDB_TEST_HELPER_BINDIR=/usr/libexec/ctdb", f"CTDB_BASE={home}", f"PATH={os.environ['PATH']}:/usr/libexec/ctdb")
+
+
+def as_installed(home: Path) -> tuple[str, ...]:
+    """The same without the test mode, in which CTDB cannot move addresses. The folder is mounted over the package's own."""
+    binds = f"mkdir -p /run/ctdb && mount --bind {home} /etc/ctdb && mount --bind {home}/run /run/ctdb && mount --bind {home}/var /var/lib/ctdb"
+    return ("unshare", "--mount", "sh", "-c", f'{binds} && exec "$@"', "sh")
 
 
 def configure(home: Path, host: str, hosts: list[str], path: Path, more: str, pool: list[str]) -> None:
@@ -51,7 +58,7 @@ def configure(home: Path, host: str, hosts: list[str], path: Path, more: str, po
     (home / "names").write_text("root = alice\n")
     if pool:
         (home / "public_addresses").write_text("".join(f"{address}/24 eth0\n" for address in pool))
-        (home / "functions").symlink_to("/etc/ctdb/functions")
+        shutil.copy("/etc/ctdb/functions", home)
         (home / "events/legacy/10.interface.script").symlink_to("/usr/share/ctdb/events/legacy/10.interface.script")
     (home / "ctdb.conf").write_text(
         f"[cluster]\ncluster lock = {home.parent}/cluster.lock\nnode address = {host}\n[failover]\ndisabled = {str(not pool).lower()}\n[legacy]\nrealtime scheduling = false\n"
@@ -73,7 +80,7 @@ def serve(hosts: list[str], paths: list[Path], more: str, machines: Machines, po
     homes = [own / host for host in hosts]
     for home, host, path in zip(homes, hosts, paths, strict=True):
         configure(home, host, hosts, path, more, pool)
-    nodes = [(home, (*machine, *through_ctdb(home))) for home, machine in zip(homes, itertools.cycle(machines))]
+    nodes = [(home, (*machine, *(as_installed if pool else through_ctdb)(home))) for home, machine in zip(homes, itertools.cycle(machines))]
     running = [start(home / "log", *there, "ctdbd", "--interactive") for home, there in nodes]
     until("the nodes of CTDB are healthy", lambda: succeeds(*through_ctdb(homes[0]), "ctdb", "nodestatus", "all"))
     assert succeeds(*through_ctdb(homes[0]), "smbpasswd", "-c", homes[0] / "smb.conf", "-s", "-a", "root", typed="secret\nsecret\n")

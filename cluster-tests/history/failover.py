@@ -1,4 +1,4 @@
-"""Times each kind of loss on Tenure, and then on Samba with CTDB on the same machines and mounts. It prints the rows of docs/fencing.md."""
+"""Times each kind of loss on Tenure, and then on Samba with CTDB on the same machines and mounts. It prints the rows of docs/addresses.md."""
 
 import contextlib
 import math
@@ -24,10 +24,13 @@ Waits = dict[str, float]
 
 def waits(writers: Writers, loss: contextlib.AbstractContextManager[None]) -> Waits:
     """The longest wait of a writer, and of the bystander."""
-    with writers, loss:
-        has_moved = writers.move_within(WAIT_MAX)
-        if has_moved:
-            writers.go_on_elsewhere()
+    with loss:
+        if has_moved := writers.move_within(WAIT_MAX):
+            # A client that still waits after a minute more has a figure too.
+            with contextlib.suppress(TimeoutError):
+                writers.go_on_elsewhere()
+        if not writers.running.done():
+            writers.abandon()
     return writers.longest if has_moved else writers.longest | {"writer": math.inf}
 
 
@@ -77,7 +80,7 @@ def on_samba(lab: Lab, kind: str) -> Waits:
 
 def median(rounds: list[Waits], who: str) -> str:
     seconds = statistics.median(one[who] for one in rounds)
-    return f"over {WAIT_MAX} s" if seconds == math.inf else f"{seconds:.1f} s"
+    return f"over {WAIT_MAX} s" if seconds >= WAIT_MAX else f"{seconds:.1f} s"
 
 
 def measure(storage: str, rounds: int) -> None:

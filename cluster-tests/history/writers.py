@@ -40,6 +40,12 @@ class Writers(contextlib.AbstractContextManager["Writers"]):
         self.stops = True
         self.running.result(PATIENCE)
 
+    def abandon(self) -> None:
+        """Ends the clients in the middle of their requests."""
+        assert self.task
+        self.task.get_loop().call_soon_threadsafe(self.task.cancel)
+        self.running.exception(PATIENCE)
+
     def until(self, what: str, holds: Callable[[], object]) -> None:
         until(what, lambda: self.running.done() and self.running.result() or holds())
 
@@ -52,8 +58,10 @@ class Writers(contextlib.AbstractContextManager["Writers"]):
     @contextlib.contextmanager
     def timed(self, who: str) -> Iterator[None]:
         begun = time.monotonic()
-        yield
-        self.longest[who] = max(self.longest[who], time.monotonic() - begun)
+        try:
+            yield
+        finally:
+            self.longest[who] = max(self.longest[who], time.monotonic() - begun)
 
     async def write(self, number: int) -> None:
         client, count = Smb("writer", self.share, [self.address], self.history, patience=PATIENCE), 0
@@ -81,6 +89,7 @@ class Writers(contextlib.AbstractContextManager["Writers"]):
             await asyncio.sleep(0.2)
 
     async def run(self) -> None:
+        self.task = asyncio.current_task()
         bystander = Smb("bystander", self.share, [HOSTS[self.node % 3]], self.history, patience=PATIENCE)
         for name in (self.top, f"{self.top}-own"):
             await bystander.make_folder(name)
