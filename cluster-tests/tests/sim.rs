@@ -47,7 +47,7 @@ fn nfs_clients_keep_their_opens_and_locks_for_their_lease_time() {
 
 #[test]
 fn a_rename_is_one_transaction_wherever_its_server_dies() {
-    let summary = check(&Plan { seeds: vec![0, 1, 2, 3], seconds: 5, twice: false, grpc: true, nfs: true, mutation: None });
+    let summary = check(&Plan { seeds: vec![4, 5, 6, 7], seconds: 5, twice: false, grpc: true, nfs: true, mutation: None });
     assert!(summary.marks.missing(DEMANDED_OF_INTENTS).is_empty(), "{summary:?}");
 }
 
