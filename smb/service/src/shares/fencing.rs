@@ -20,6 +20,8 @@ use crate::share::Share;
 const RETURN_WITHIN: Duration = Duration::from_millis(100);
 /// A node that is cut off needs this time to reset the connections of its mounts. A healthy incarnation always has more left.
 const CUT_OFF_AHEAD: Duration = Duration::from_millis(1200);
+/// A busy mount of GlusterFS uses a brick only some time after it has connected to it.
+const BRICK_USED_WITHIN: Duration = Duration::from_secs(15);
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 
 /// The part of a node that enters the orders of a fence in the log.
@@ -42,12 +44,19 @@ pub(super) struct Suspension {
     by_fence: bool,
     /// The node has reset a connection of its mount. Without a brick, GlusterFS leaves that brick's files out of listings, and reports no error.
     by_reset: bool,
+    /// When the last suspension for a reset has ended.
+    reconnected: Option<Instant>,
     pub(super) count: u64,
 }
 
 impl Suspension {
     pub(super) fn lasts(self) -> bool {
         self.by_fence || self.by_reset
+    }
+
+    /// True if the mount may still lack a brick, although it has all its connections again.
+    pub(super) fn may_lack_a_brick(self) -> bool {
+        self.reconnected.is_some_and(|time| time.elapsed() < BRICK_USED_WITHIN)
     }
 
     /// The words for operators.
@@ -120,7 +129,11 @@ impl Shares {
 
     fn set_suspension(&self, cause: fn(&mut Suspension) -> &mut bool, lasts: bool) {
         self.fencing.suspension.send_if_modified(|now| {
+            let was_reset = now.by_reset;
             let has_changed = std::mem::replace(cause(now), lasts) != lasts;
+            if was_reset && !now.by_reset {
+                now.reconnected = Some(Instant::now());
+            }
             now.count += u64::from(has_changed && lasts);
             has_changed
         });

@@ -61,6 +61,7 @@ impl Supervisor<'_> {
             return Ok(Some(true));
         }
         let before = *self.shares.fencing.suspension.borrow();
+        let may_lack_a_brick = before.may_lack_a_brick();
         let probe = match self.prepare_probe().await {
             Err(files::Error::DiskFull) => return Ok(None),
             probe => probe.map_err(|error| error.to_string())?,
@@ -83,6 +84,9 @@ impl Supervisor<'_> {
             return Err("the mount was cut off during the probe".to_owned());
         }
         let Some((caches, defects)) = judged else { return Ok(Some(false)) };
+        if may_lack_a_brick && !defects.is_empty() {
+            return Err("the mount may have lacked a brick during the probe".to_owned());
+        }
         folder.caches = Caches { data: folder.caches.data.max(caches.data), names: folder.caches.names.max(caches.names) };
         // Every probe sees other inode numbers, and their cause may be the member's mount. So the node does not remember that defect.
         self.slot.findings().defects.extend(defects.iter().filter(|defect| **defect != Defect::InodesDiffer));
