@@ -43,7 +43,7 @@ def through_ctdb(home: Path) -> tuple[str, ...]:
 
 
 def as_installed(home: Path) -> tuple[str, ...]:
-    """The same without the test mode, in which CTDB cannot move addresses. The folder is mounted over the package's own."""
+    """The start of a command that sees this folder in place of the package's own. In its test mode CTDB cannot move addresses."""
     binds = f"mkdir -p /run/ctdb && mount --bind {home} /etc/ctdb && mount --bind {home}/run /run/ctdb && mount --bind {home}/var /var/lib/ctdb"
     return ("unshare", "--mount", "sh", "-c", f'{binds} && exec "$@"', "sh")
 

@@ -14,9 +14,9 @@ use crate::leadership::Term;
 use crate::machine::Raft;
 use crate::types::{Batch, TypeConfig};
 
-/// The pause before a batch is entered again that was not, since no majority had answered for a while.
+/// The leader's pause before it repeats a batch that Raft has refused for lack of a majority.
 const AGAIN_AFTER: Duration = Duration::from_millis(10);
-/// How long it is entered again: after that whoever asked has repeated his request.
+/// The leader repeats a batch for this long. By then the SMB servers have repeated their requests.
 const AGAIN_FOR: Duration = Duration::from_secs(1);
 
 /// A batch on its way into the log. The senders of its requests learn the outcome when their own node applies it.
@@ -31,15 +31,15 @@ pub(super) struct Entering {
 type Done = OneshotReceiverOf<TypeConfig, ClientWriteResult<TypeConfig>>;
 
 impl Entering {
-    /// Hands it to consensus. `None` if that has ended.
+    /// Hands the batch to Raft. `None` if Raft has stopped.
     pub(super) async fn begin(&self) -> Option<Done> {
         let (responder, done) = ProgressResponder::complete_only();
         self.raft.write(self.batch.clone()).responder(responder).with_leader(self.term).await.ok()?;
         Some(done)
     }
 
-    /// What became of it. While no majority answers nothing is entered, and it is tried again: whoever asked would notice only much later that it
-    /// got lost.
+    /// Waits for the batch's outcome. Raft refuses a batch while no majority answers, so the leader repeats it. An SMB server would notice
+    /// the loss of its request only much later.
     pub(super) async fn end(&self, mut done: Done) -> Option<ClientWriteResult<TypeConfig>> {
         let begun = Instant::now();
         loop {

@@ -20,7 +20,7 @@ use crate::share::Share;
 const RETURN_WITHIN: Duration = Duration::from_millis(100);
 /// A node that is cut off needs this time to reset the connections of its mounts. A healthy incarnation always has more left.
 const CUT_OFF_AHEAD: Duration = Duration::from_millis(1200);
-/// A busy mount of GlusterFS uses a brick only some time after it has connected to it.
+/// A probe has found a false defect right after a busy GlusterFS mount had reconnected. The node ignores defects for this time, which is a guess.
 const BRICK_USED_WITHIN: Duration = Duration::from_secs(15);
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 
@@ -121,7 +121,7 @@ impl Shares {
         self.set_suspension(|now| &mut now.by_fence, lasts);
     }
 
-    /// Does the same while a mount lacks a connection that the node has reset.
+    /// Withdraws all shares on remote mounts while a mount lacks a connection that the node has reset.
     #[doc(hidden)]
     pub fn suspend_for_reset(&self, lasts: bool) {
         self.set_suspension(|now| &mut now.by_reset, lasts);
