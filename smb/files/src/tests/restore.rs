@@ -109,3 +109,42 @@ fn the_stored_form_of_an_id() {
     setxattr(&file, "user.tenure.file", &stored, XattrFlags::empty()).expect("set");
     assert_eq!(open(&Share::of(directory).a, "f").expect("opened").id().to_string(), "000102030405060708090a0b0c0d0e0f");
 }
+
+/// The attribute of the hidden folder that lists the share's generations.
+fn generations(host: &Path) -> Vec<u8> {
+    let mut bytes = [0; 200];
+    let length = getxattr(host.join(".tenure"), "user.tenure.generations", &mut bytes[..]).expect("read");
+    bytes[..length].to_vec()
+}
+
+/// A node that sees another change time of the anchor than the nodes before it.
+fn node_with_another_view(host: &Path) -> Volume {
+    let anchor = std::fs::File::open(host.join(".tenure/anchor")).expect("opened");
+    let changed = || crate::identity::nanoseconds(facts(&anchor).expect("facts").stx_ctime);
+    let before = changed();
+    while changed() == before {
+        rustix::fs::fchmod(&anchor, rustix::fs::Mode::RUSR | rustix::fs::Mode::WUSR).expect("changed");
+    }
+    Volume::open(host, VolumeId::new(1)).expect("a volume")
+}
+
+#[test]
+fn nodes_that_begin_a_share_at_once_agree_on_its_ids() {
+    let share = Share::new();
+    let before = create(&share.a, "before").id();
+    // The second node has read the attribute before the first has written it.
+    rustix::fs::removexattr(share.host().join(".tenure"), "user.tenure.generations").expect("removed");
+    let second = node_with_another_view(share.host());
+    let after = create(&share.a, "after").id();
+    assert_eq!(["before", "after"].map(|name| open(&second, name).expect("opened").id()), [before, after]);
+}
+
+#[test]
+fn a_slow_node_that_writes_an_older_list_of_generations_changes_no_id() {
+    let share = Share::new();
+    let older = generations(share.host());
+    let id = create(&node_with_another_view(share.host()), "f").id();
+    setxattr(share.host().join(".tenure"), "user.tenure.generations", &older, XattrFlags::empty()).expect("set");
+    assert_eq!(open(&share.a, "f").expect("opened").id(), id);
+    assert_eq!(open(&node_with_another_view(share.host()), "f").expect("opened").id(), id);
+}
