@@ -76,5 +76,5 @@ def all_checks(arguments: argparse.Namespace) -> Checks:
 ARGUMENTS = parse()
 if ARGUMENTS.check:
     sys.exit(bool(report(events.load(ARGUMENTS.check))))
-fences.ROUNDS = ARGUMENTS.rounds
+fences.ROUNDS, fences.FAULTS = ARGUMENTS.rounds, ARGUMENTS.faults or fences.FAULTS
 sys.exit(main(all_checks(ARGUMENTS), ARGUMENTS.only, ARGUMENTS.programs, CHECK_MAX * ARGUMENTS.rounds + ARGUMENTS.seconds))

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import statistics
+import time
 from functools import partial
 from typing import Any
 
@@ -18,6 +19,8 @@ from history.writers import Writers
 SHARE = "available"
 # How often each fault strikes.
 ROUNDS = 1
+# The faults that strike on CephFS.
+FAULTS = list(LOSSES)
 
 
 def writers_on(lab: Lab, node: int) -> Writers:
@@ -46,12 +49,26 @@ def no_file_is_damaged(lab: Lab, fault: str) -> None:
     print(f"        {fault}, median of {ROUNDS}: {', '.join(times)}", flush=True)
 
 
+def stalled_mount_is_evicted_when_all_nodes_hang(lab: Lab) -> None:
+    """A chmod of the share's folder waits for a capability of the paused mount, and every other mount waits for the chmod."""
+    before = {node: len(lab.log(node)) for node in NODES}
+    with writers_on(lab, 2) as writers, lab.paused_mount(2):
+        begun, top = time.monotonic(), lab.points[0] / SHARE
+        top.chmod(top.stat().st_mode)
+        waited = time.monotonic() - begun
+        writers.go_on_elsewhere()
+    print(f"        a paused mount that blocks all others: chmod {waited:.1f} s, writer {writers.longest['writer']:.1f} s", flush=True)
+    equal((writers.damaged(), [node for node in NODES if "has asked for its fence" in lab.log(node)[before[node] :]]), ([], [2]))
+
+
 def check_ceph_evicts_a_lost_mount_and_the_node_comes_back() -> None:
     with Lab(STORAGES["ceph"]) as lab:
         lab.serve([SHARE])
         lab.await_fences("Ceph evicts client.")
-        for fault in LOSSES:
+        for fault in (fault for fault in LOSSES if fault in FAULTS):
             no_file_is_damaged(lab, fault)
+        if "pause-mount" in FAULTS:
+            stalled_mount_is_evicted_when_all_nodes_hang(lab)
         with writers_on(lab, 2) as writers:
             assert "Ceph has evicted 1 mount" in lab.tenure("fence", "test", "n2", "--yes").stdout
             writers.go_on_elsewhere()

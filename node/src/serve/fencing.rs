@@ -6,6 +6,7 @@
 //! | `leader` | the leader | asks a node for its calls, fences it, and releases its files |
 //! | `cut_off` | each node | resets the connections of its GlusterFS mounts when it loses the cluster |
 //! | `write_back` | each node | syncs its mounts when a fence may be near |
+//! | `stalled` | each node | asks for its own fence when its `ceph-fuse` has stalled |
 //! | `readmit` | each node | revives an evicted `ceph-fuse` |
 
 mod ceph;
@@ -16,6 +17,7 @@ mod mounts;
 mod own;
 mod readmit;
 mod service;
+mod stalled;
 mod write_back;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,6 +80,7 @@ impl FenceNode {
         if let Some((server, shares)) = node.front.clone() {
             tokio::spawn(Arc::clone(&node).follow(server, Arc::clone(&shares)));
             tokio::spawn(Arc::clone(&node).readmit(server, Arc::clone(&shares)));
+            tokio::spawn(Arc::clone(&node).watch_for_stall(server, Arc::clone(&shares)));
             tokio::spawn(write_back::watch(Arc::clone(&shares)));
             tokio::spawn(cut_off::watch(shares));
         }

@@ -271,7 +271,8 @@ impl NearShares for Shares {
     }
 
     fn all_work(&self) -> bool {
-        self.iter().all(|slot| slot.is_working())
+        // Before its first incarnation, the node may not know the catalog's shares yet.
+        self.service().is_some() && self.iter().all(|slot| slot.is_working())
     }
 
     fn probe(&self, request: pb::ProbeShareRequest) -> BoxFuture<'_, Result<pb::ProbeShareResponse, String>> {

@@ -13,6 +13,8 @@ use super::mounts::CephSession;
 use crate::config::FenceCommands;
 use crate::serve::program;
 
+/// The ports of Ceph's OSDs and metadata servers, by default.
+pub(super) const CEPH_PORTS: std::ops::RangeInclusive<u16> = 6800..=7568;
 /// Programs that run at a time. A node may have a mount for each of hundreds of shares.
 const RUNS_MAX: usize = 8;
 

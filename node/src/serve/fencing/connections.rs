@@ -16,32 +16,46 @@ const ESTABLISHED: &str = "01";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Connection {
-    local: SocketAddr,
+    pub(super) local: SocketAddr,
     pub(super) peer: SocketAddr,
+}
+
+/// One line of the kernel's table.
+struct Row {
+    connection: Connection,
+    is_established: bool,
+    unacknowledged: u64,
+    unread: u64,
 }
 
 /// The unacknowledged bytes of each connection that has any. It blocks.
 pub(super) fn unacknowledged() -> io::Result<BTreeMap<Connection, u64>> {
-    Ok(all()?.into_iter().filter(|(.., bytes)| *bytes > 0).map(|(connection, _, bytes)| (connection, bytes)).collect())
+    Ok(all()?.into_iter().filter(|row| row.unacknowledged > 0).map(|row| (row.connection, row.unacknowledged)).collect())
+}
+
+/// The bytes that have arrived and that their process has not read, for each connection that has any. It blocks.
+pub(super) fn unread() -> io::Result<BTreeMap<Connection, u64>> {
+    Ok(all()?.into_iter().filter(|row| row.unread > 0).map(|row| (row.connection, row.unread)).collect())
 }
 
 /// The peers of the established connections. It blocks.
 pub(super) fn peers() -> io::Result<BTreeSet<SocketAddr>> {
-    Ok(all()?.into_iter().filter(|(_, is_established, _)| *is_established).map(|(connection, ..)| connection.peer).collect())
+    Ok(all()?.into_iter().filter(|row| row.is_established).map(|row| row.connection.peer).collect())
 }
 
-/// Each connection, whether it is established, and its unacknowledged bytes.
-fn all() -> io::Result<Vec<(Connection, bool, u64)>> {
+fn all() -> io::Result<Vec<Row>> {
     // A kernel without IPv6 lacks the second table.
     let tables =
         [std::fs::read_to_string("/proc/self/net/tcp")?, std::fs::read_to_string("/proc/self/net/tcp6").unwrap_or_default()];
     Ok(tables.iter().flat_map(|table| table.lines()).filter_map(parse).collect())
 }
 
-fn parse(line: &str) -> Option<(Connection, bool, u64)> {
+fn parse(line: &str) -> Option<Row> {
     let mut fields = line.split_ascii_whitespace().skip(1);
     let (local, peer, state, queues) = (address(fields.next()?)?, address(fields.next()?)?, fields.next()?, fields.next()?);
-    Some((Connection { local, peer }, state == ESTABLISHED, u64::from_str_radix(queues.split(':').next()?, 16).ok()?))
+    let (sent, received) = queues.split_once(':')?;
+    let (unacknowledged, unread) = (u64::from_str_radix(sent, 16).ok()?, u64::from_str_radix(received, 16).ok()?);
+    Some(Row { connection: Connection { local, peer }, is_established: state == ESTABLISHED, unacknowledged, unread })
 }
 
 /// The kernel prints an address as words in the machine's byte order.
@@ -82,7 +96,7 @@ mod tests {
     use std::io::Write as _;
     use std::net::{TcpListener, TcpStream};
 
-    use super::{Connection, peers, unacknowledged};
+    use super::{Connection, peers, unacknowledged, unread};
 
     #[test]
     fn a_connection_whose_peer_takes_nothing_is_listed() {
@@ -93,5 +107,8 @@ mod tests {
         let connection = Connection { local: stream.local_addr().expect("its end"), peer: stream.peer_addr().expect("the other") };
         assert!(unacknowledged().expect("the kernel lists them").contains_key(&connection));
         assert!(peers().expect("the kernel lists them").contains(&connection.peer));
+        let unread = unread().expect("the kernel lists them");
+        assert!(unread.contains_key(&Connection { local: connection.peer, peer: connection.local }));
+        assert!(!unread.contains_key(&connection));
     }
 }

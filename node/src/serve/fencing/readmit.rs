@@ -12,12 +12,11 @@ use smb::Shares;
 use smb::files::{CephMount, Storage, Threads};
 use tokio::time::{sleep, timeout};
 
+use super::ceph::CEPH_PORTS;
 use super::mounts::{CephSession, Mounts};
 use super::{FenceNode, connections};
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// The ports of Ceph's OSDs and metadata servers, by default.
-const CEPH_PORTS: std::ops::RangeInclusive<u16> = 6800..=7568;
 /// Mounts that may hang before the node looks at no further one.
 const THREADS_MAX: usize = 16;
 

@@ -2,12 +2,21 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use parking_lot::MutexGuard;
 use rpc::proto::v1 as pb;
 use smb_files::{self as files, Changed, Declared, Defect, Mount, Probe, ProbeTurns, TURNS};
 
 use super::{PROBES_MAX, Slot};
+
+/// A step of a probe that takes longer may have waited for the eviction of the other mount, which loses what that mount has written.
+const OUTAGE_MIN: Duration = Duration::from_secs(2);
+
+/// The defects that a step of a probe has found. Fails if they may come from an outage, so that the next probe decides.
+pub(super) fn without_outage(defects: Vec<Defect>, begun: Instant) -> files::Result<Vec<Defect>> {
+    if defects.is_empty() || begun.elapsed() < OUTAGE_MIN { Ok(defects) } else { Err(files::Error::Unavailable) }
+}
 
 /// The results of all probes of the mount that a share's path leads to, whichever node began them.
 #[derive(Debug, Default)]
@@ -57,13 +66,13 @@ impl Slot {
         let (path, findings) = (self.config().path.clone(), Arc::clone(&self.findings));
         // Descriptors are closed on that thread and outside the lock, since close(2) can wait for the file system.
         self.for_probe(move || {
-            let lock = || findings.lock();
+            let (lock, begun) = (|| findings.lock(), Instant::now());
             let kept = {
                 let turns = &mut lock().turns;
                 turns.iter().position(|(number, _)| *number == probe).and_then(|index| turns.remove(index))
             };
             let turns = kept.map_or_else(|| Probe::join_turns(&path, probe), |(_, turns)| Ok(turns))?;
-            let defects = turns.take(&mount, turn)?;
+            let defects = without_outage(turns.take(&mount, turn)?, begun)?;
             let coherent = defects.is_empty();
             lock().defects.extend(defects);
             if coherent && turn + 2 < TURNS {
@@ -83,5 +92,19 @@ impl Slot {
             return Err("the node's file system does not answer".to_owned());
         }
         self.probes.run(work).await.map_err(|error| error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_quick_step_of_a_probe_proves_a_defect() {
+        let (now, stale) = (Instant::now(), vec![Defect::StaleData]);
+        let long_ago = now.checked_sub(OUTAGE_MIN).expect("the machine has run for that long");
+        assert_eq!(without_outage(stale.clone(), now + OUTAGE_MIN), Ok(stale.clone()));
+        assert_eq!(without_outage(stale, long_ago), Err(files::Error::Unavailable));
+        assert_eq!(without_outage(Vec::new(), long_ago), Ok(Vec::new()));
     }
 }

@@ -89,6 +89,13 @@ impl Slot {
     pub fn storage(&self) -> Option<Storage> {
         self.storage.lock().clone()
     }
+
+    /// True if the share is served, but its file system does not answer.
+    #[doc(hidden)]
+    pub fn hangs(&self) -> bool {
+        let state = self.state.borrow();
+        state.served.is_some() && state.hangs
+    }
 }
 
 impl Shares {
@@ -145,7 +152,7 @@ impl Shares {
         self.fencing.suspension.borrow().by_fence
     }
 
-    fn service(&self) -> Option<Arc<Service>> {
+    pub(super) fn service(&self) -> Option<Arc<Service>> {
         self.running.get()?.service.borrow().clone()
     }
 

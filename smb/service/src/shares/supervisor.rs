@@ -37,6 +37,8 @@ const SETTLES_WITHIN: Duration = Duration::from_secs(4);
 const LOOKS_AT_ONCE: usize = 4;
 /// A look that takes longer lets the next share have its turn, so that a share that hangs delays no other.
 const TURN_MAX: Duration = Duration::from_millis(100);
+/// Removals of a share's probes that run at a time.
+const REMOVERS_MAX: usize = 4;
 
 struct Supervisor<'a> {
     shares: &'a Shares,
@@ -45,6 +47,8 @@ struct Supervisor<'a> {
     others: Admin,
     /// Not one of the clients' threads, so that a long queue is not taken for a file system that hangs.
     thread: Threads,
+    /// They remove the files of probes.
+    removers: Threads,
     /// The problems that the log has last named.
     logged: Vec<String>,
     begun: Instant,
@@ -86,6 +90,7 @@ async fn run(shares: &Shares, slot: &Slot, cluster: &NodeCluster, others: &Admin
         cluster,
         others,
         thread,
+        removers: Threads::new(REMOVERS_MAX),
         logged: Vec::new(),
         begun: Instant::now(),
         migrated: false,

@@ -7,6 +7,7 @@ use rpc::proto::v1 as pb;
 use smb_files::{self as files, Caches, Changed, Defect, DropOnThreads, Probe, ProbeTurns, TURNS};
 
 use super::Supervisor;
+use crate::shares::answer::without_outage;
 use crate::shares::folder::{Folder, Probes};
 use crate::shares::ids;
 use crate::shares::members::Member;
@@ -14,6 +15,8 @@ use crate::shares::verdict::Relation;
 
 /// A cache may run out by itself during a probe that takes longer, so such a probe does not count.
 const QUICK: Duration = Duration::from_millis(300);
+/// How long the supervisor waits for the removal of a probe's files. On GlusterFS a lost node can keep a lock on them for good.
+const REMOVED_WITHIN: Duration = Duration::from_secs(1);
 
 impl Supervisor<'_> {
     /// Finds out how each member's folder relates to this node's, with a probe unless enough are made.
@@ -72,12 +75,18 @@ impl Supervisor<'_> {
         let pb::ProbeShareResponse { found, written, inode, lock_refused, remote } = answer.clone().unwrap_or_default();
         let mount = Arc::clone(&folder.mount);
         let in_turns = found && (remote || folder.abilities.remote);
-        // Unless turns follow, the probe's files are removed on that thread.
         let judged = self.on_file_system(move || {
-            let judged = found.then(|| probe.judge(&mount, Changed { written, inode, lock_refused, remote })).transpose()?;
-            Ok((judged, begun.elapsed() < QUICK, in_turns.then_some(probe)))
+            let judged = found.then(|| probe.judge(&mount, Changed { written, inode, lock_refused, remote })).transpose();
+            Ok((judged, begun.elapsed() < QUICK, probe))
         });
         let (judged, quick, probe) = judged.await.map_err(|error| error.to_string())?;
+        let probe = if in_turns {
+            Some(probe)
+        } else {
+            self.remove(probe).await;
+            None
+        };
+        let judged = judged.map_err(|error| error.to_string())?;
         answer.map_err(|error| error.to_string())?;
         // The node would remember the outage as a defect of the mount, and would never serve the share again.
         if folder.abilities.remote && (before.lasts() || before != *self.shares.fencing.suspension.borrow()) {
@@ -87,6 +96,7 @@ impl Supervisor<'_> {
         if may_lack_a_brick && !defects.is_empty() {
             return Err("the mount may have lacked a brick during the probe".to_owned());
         }
+        let defects = without_outage(defects, begun).map_err(|error| error.to_string())?;
         folder.caches = Caches { data: folder.caches.data.max(caches.data), names: folder.caches.names.max(caches.names) };
         // Every probe sees other inode numbers, and their cause may be the member's mount. So the node does not remember that defect.
         self.slot.findings().defects.extend(defects.iter().filter(|defect| **defect != Defect::InodesDiffer));
@@ -104,12 +114,15 @@ impl Supervisor<'_> {
     /// Takes turns with a member that has answered the probe, and notes the defects that this node sees. The member notes its own.
     async fn take_turns(&self, folder: &Folder, member: &Member, probe: DropOnThreads<Probe>) -> files::Result<()> {
         let (share, number) = (self.slot.config().share.get(), probe.number());
+        let (turns, probe) = self.on_file_system(move || Ok((probe.begin_turns(), probe))).await?;
         // The files are closed before the probe removes them.
-        let mut files: (ProbeTurns, DropOnThreads<Probe>) = self.on_file_system(move || Ok((probe.begin_turns()?, probe))).await?;
+        let mut files: DropOnThreads<(ProbeTurns, _)> = DropOnThreads::new((turns?, probe), &self.removers);
+        let mut begun = Instant::now();
         for turn in (0..TURNS).step_by(2) {
             let (mount, defects);
             mount = Arc::clone(&folder.mount);
-            (defects, files) = self.on_file_system(move || Ok((files.0.take(&mount, turn)?, files))).await?;
+            (defects, files) = self.on_file_system(move || Ok((files.0.take(&mount, turn), files))).await?;
+            let defects = without_outage(defects?, std::mem::replace(&mut begun, Instant::now()))?;
             self.slot.findings().defects.extend(&defects);
             if !defects.is_empty() || turn + 1 == TURNS {
                 break;
@@ -121,7 +134,8 @@ impl Supervisor<'_> {
                 break;
             }
         }
-        self.remove(files).await
+        self.remove(files).await;
+        Ok(())
     }
 
     /// Says so if a member serves this folder under a name and an id that this node does not have.
@@ -134,7 +148,7 @@ impl Supervisor<'_> {
                 };
                 let request = pb::ProbeShareRequest { share: theirs.id, probe: probe.number(), remote: false };
                 let answer = self.others.probe_share(&member.address, request).await;
-                self.remove(probe).await?;
+                self.remove(probe).await;
                 if answer.is_ok_and(|answer| answer.found) {
                     return Ok(Some(ids::folder_is_taken(&member.name, theirs)));
                 }
@@ -143,17 +157,14 @@ impl Supervisor<'_> {
         Ok(None)
     }
 
-    /// The probe's files are removed on the supervisor's thread even if the node stops meanwhile.
+    /// The probe's files are removed even if the node stops meanwhile.
     async fn prepare_probe(&self) -> files::Result<DropOnThreads<Probe>> {
-        Ok(DropOnThreads::new(self.on_path(Probe::prepare).await?, &self.thread))
+        Ok(DropOnThreads::new(self.on_path(Probe::prepare).await?, &self.removers))
     }
 
-    /// Drops the files of a probe on a thread that may wait for the file system.
-    async fn remove(&self, files: impl Send + 'static) -> files::Result<()> {
-        self.on_file_system(move || {
-            drop(files);
-            Ok(())
-        })
-        .await
+    /// Removes the files of a probe. A removal that hangs does not count as a share that hangs, because no client needs those files.
+    async fn remove<T: Send>(&self, files: DropOnThreads<T>) {
+        // A job that has not begun by then is dropped, and its files with it.
+        tokio::time::timeout(REMOVED_WITHIN, self.removers.run(move || drop(files))).await.ok();
     }
 }
