@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import stat
 import statistics
 import time
 from functools import partial
@@ -54,8 +55,11 @@ def stalled_mount_is_evicted_when_all_nodes_hang(lab: Lab) -> None:
     before = {node: len(lab.log(node)) for node in NODES}
     with writers_on(lab, 2) as writers, lab.paused_mount(2):
         begun, top = time.monotonic(), lab.points[0] / SHARE
-        top.chmod(top.stat().st_mode)
+        # Ceph's client answers a chmod to the same mode by itself.
+        mode = top.stat().st_mode
+        top.chmod(mode ^ stat.S_IROTH)
         waited = time.monotonic() - begun
+        top.chmod(mode)
         writers.go_on_elsewhere()
     print(f"        a paused mount that blocks all others: chmod {waited:.1f} s, writer {writers.longest['writer']:.1f} s", flush=True)
     equal((writers.damaged(), [node for node in NODES if "has asked for its fence" in lab.log(node)[before[node] :]]), ([], [2]))

@@ -116,6 +116,17 @@ impl Deref for Opening<'_> {
 }
 
 impl Open {
+    /// Takes the CreateOptions of an SMB client, without the bits that SMB reserves and that the table uses for itself.
+    ///
+    /// ```
+    /// let open = lease::Open::default().with_options_of_client(0xe000_0040);
+    /// assert_eq!(open.options, 0x40);
+    /// ```
+    #[must_use]
+    pub fn with_options_of_client(self, options: u32) -> Open {
+        Open { options: options & !(LASTING | LONG_TIMEOUT | POSIX_RENAME), ..self }
+    }
+
     /// Makes this the request for a lasting open of an NFSv4 client, from rule level [`LASTING_SINCE`](crate::LASTING_SINCE).
     ///
     /// Such an open caches nothing, and blocks no rename by a [`ForeignAccess`](crate::ForeignAccess). It outlives its session for the

@@ -4,6 +4,7 @@ mod addresses;
 mod avahi;
 mod bundle;
 pub(crate) mod catalog;
+pub(crate) mod certificates;
 mod clients;
 mod contended;
 mod doctor;
@@ -23,7 +24,7 @@ pub(crate) mod records;
 mod servers;
 mod sessions;
 mod share_snapshot;
-mod snapshot;
+pub(crate) mod snapshot;
 mod status;
 mod survey;
 mod top;
@@ -239,7 +240,7 @@ pub(crate) async fn member(verb: &Member) -> Result<(), Failure> {
         Member::List(remote) => list_members(remote).await,
         Member::Add(asked) => print(&members::add(&cluster(&asked.remote)?, asked).await?, asked.remote.output),
         Member::Promote(one) => print(&members::promote(&cluster(&one.remote)?, one.node).await?, one.remote.output),
-        Member::Remove(one) => print(&members::remove(&cluster(&one.remote)?, one.node).await?, one.remote.output),
+        Member::Remove(one) => print(&members::remove(&one.remote, one.node).await?, one.remote.output),
     }
 }
 

@@ -1,15 +1,18 @@
 //! A small certificate authority, for `tenure cert`, `tenure init` and the nodes that renew their certificates.
 
 use std::fs::DirBuilder;
+use std::num::NonZeroU32;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PublicKeyData, SanType,
 };
 use rpc::tls::{Role, is_trust_domain};
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 use time::{Duration, OffsetDateTime};
 
 use crate::config::CLUSTER_BYTES_MAX;
@@ -31,6 +34,28 @@ pub(crate) struct Authority {
     pub(crate) cluster: String,
     pub(crate) certificate: String,
     pub(crate) key: String,
+    /// Set in a cluster that `tenure restore` has made.
+    #[serde(default)]
+    pub(crate) restore_id: Option<NonZeroU32>,
+}
+
+const PEM_BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+
+/// The first certificate of a text in PEM.
+pub(crate) fn der(pem: &str) -> Vec<u8> {
+    let body = pem.split_once(PEM_BEGIN).and_then(|(_, rest)| rest.split('-').next()).unwrap_or_default();
+    BASE64_STANDARD.decode(body.split_whitespace().collect::<String>()).unwrap_or_default()
+}
+
+/// Cuts a text in PEM before each certificate.
+pub(crate) fn pem_blocks(text: &str) -> impl Iterator<Item = &str> {
+    let starts = || text.match_indices(PEM_BEGIN).map(|(start, _)| start);
+    std::iter::once(0).chain(starts()).zip(starts().chain([text.len()])).map(|(start, end)| &text[start..end])
+}
+
+/// The id of a key or of an authority's certificate, for operators and in the catalog: the first half of its SHA-256.
+pub(crate) fn id_of(der: &[u8]) -> String {
+    crate::catalog::hex(&Sha256::digest(der)[..16])
 }
 
 /// The name, the text and the mode of a file.
@@ -54,7 +79,21 @@ impl Authority {
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let key = KeyPair::generate()?;
-        Ok(Authority { cluster: cluster.to_owned(), certificate: params.self_signed(&key)?.pem(), key: key.serialize_pem() })
+        Ok(Authority {
+            cluster: cluster.to_owned(),
+            certificate: params.self_signed(&key)?.pem(),
+            key: key.serialize_pem(),
+            restore_id: None,
+        })
+    }
+
+    pub(crate) fn id(&self) -> String {
+        id_of(&der(&self.certificate))
+    }
+
+    /// The URI that tells the certificates of a restored cluster from those of its lost machines.
+    pub(crate) fn mark(&self) -> Option<String> {
+        self.restore_id.map(|id| format!("spiffe://{}/restore/{id}", self.cluster))
     }
 
     /// A certificate for the holder of this key, in PEM.
@@ -66,7 +105,7 @@ impl Authority {
     ) -> Result<String, rcgen::Error> {
         let issuer = Issuer::from_ca_cert_pem(&self.certificate, KeyPair::from_pem(&self.key)?)?;
         let names: Vec<String> = roles.iter().map(ToString::to_string).collect();
-        let ids: Vec<String> = roles.iter().map(|role| role.id(&self.cluster)).collect();
+        let ids: Vec<String> = roles.iter().map(|role| role.id(&self.cluster)).chain(self.mark()).collect();
         let mut params = params(&names.join(" "), &ids, lasts.try_into().map_err(|_| rcgen::Error::Time)?)?;
         if roles.iter().any(|role| matches!(role, Role::Node(_))) {
             params.subject_alt_names.push(SanType::DnsName(DNS_NAME.try_into()?));

@@ -3,11 +3,13 @@
 //! The lease table stores them as bytes ([`lease::Catalog`]). `serve/catalog` makes changes through the log, and has the node follow them.
 
 mod accounts;
+pub(crate) mod certificates;
 mod difference;
 pub(crate) mod document;
 mod draft;
 mod edit;
 mod keys;
+mod members;
 mod nesting;
 mod permissions;
 mod record;
@@ -23,9 +25,12 @@ pub(crate) use draft::Draft;
 pub(crate) use keys::{Kind, Type};
 pub(crate) use nesting::folder_of;
 pub(crate) use record::Record;
-pub(crate) use shares::{address_of, overlap, server_rules, share_record, share_spec};
-pub(crate) use snapshots::{Schedule, meets, needs_macs_level, snapshot_folder};
+pub(crate) use shares::{address_of, needed_level, overlap, server_rules, share_record, share_spec};
+pub(crate) use snapshots::{Schedule, meets, snapshot_folder};
 pub(crate) use values::{dialect, from_hex, hex, network};
+
+/// Nodes that know this rule level heed revoked certificates and rate limits.
+pub(crate) const GUARDS_SINCE: u32 = lease::FENCING_SINCE;
 
 /// Why a change was refused, as a sentence for operators. It never has a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

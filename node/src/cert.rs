@@ -15,6 +15,7 @@ pub(crate) fn run(verb: &Cert) -> Result<(), Failure> {
     match verb {
         Cert::Init(asked) => init(asked),
         Cert::Issue(asked) => issue(asked),
+        Cert::InCluster(verb) => crate::ask(crate::admin::certificates::run(verb)),
     }
 }
 
@@ -40,7 +41,8 @@ fn init(asked: &CertInit) -> Result<(), Failure> {
 fn issue(asked: &CertIssue) -> Result<(), Failure> {
     let certificate = asked.authority.join("ca.crt");
     let cluster = trust_domain(&certificate).map_err(|error| Failure::Usage(error.to_string()))?;
-    let authority = Authority { cluster, certificate: read(&certificate)?, key: read(&asked.authority.join("ca.key"))? };
+    let authority =
+        Authority { cluster, certificate: read(&certificate)?, key: read(&asked.authority.join("ca.key"))?, restore_id: None };
     let files = authority.issue(&asked.roles, Duration::from_secs(u64::from(asked.days) * 24 * 60 * 60));
     let files = files.map_err(|error| Failure::Usage(format!("{}: {error}", asked.authority.display())))?;
     authority::write(&asked.out, &[])?;

@@ -26,7 +26,7 @@ use value::{caching, client, endpoint, file_name, key, server};
 pub(crate) use catalog::{
     AddressAdd, Apply, Changing, Convert, DomainSet, Export, ExportTo, Group, Import, Share, ShareAvahi, SomeShares, setting,
 };
-pub(crate) use cert::{Cert, CertInit, CertIssue};
+pub(crate) use cert::{Cert, CertInCluster, CertInit, CertIssue, CertRevoke, CertRotate};
 pub(crate) use chaos::{Chaos, Fault, ShareKind};
 pub(crate) use cluster::{Address, AddressMove, Break, Bundle, Node, NodeOne, Server, StatusArgs, Upgrade, Watch};
 pub(crate) use domain::{Domain, DomainCheck};
@@ -34,7 +34,7 @@ pub(crate) use fence::{Fence, FenceOne};
 pub(crate) use files::{File, FileClose, FileWho, Session};
 pub(crate) use operator::{Client, ClientEvict, ClientList, Consent, LeaseBreak};
 pub(crate) use serve::Serve;
-pub(crate) use setup::{Init, Join, Machine};
+pub(crate) use setup::{DEFAULT_STATE, Init, Join, Machine, Restore};
 pub(crate) use snapshot::{Snapshot, SnapshotRestore, SnapshotSave};
 pub(crate) use user::{User, UserFile};
 
@@ -64,6 +64,8 @@ pub(crate) enum Verb {
     Init(Init),
     /// Set this machine up as a further node of the cluster that has made the token
     Join(Join),
+    /// Set this machine up as the first node of a lost cluster, from a saved table, and print a token for the next one
+    Restore(Restore),
     /// Print a token with which one more machine can join, within an hour
     Token(Remote),
     /// Run a node
@@ -142,7 +144,7 @@ pub(crate) enum Verb {
     /// Save the lease table, or restore it into a new cluster
     #[command(subcommand)]
     Snapshot(Snapshot),
-    /// Make certificates
+    /// Make, list and revoke certificates, or replace the authority
     #[command(subcommand)]
     Cert(Cert),
     /// Set up and check Kerberos logons

@@ -1,5 +1,6 @@
 //! The configuration of a node: read from a file, overridden by environment and flags, and checked as a whole before anything runs.
 
+mod backup;
 mod check;
 mod error;
 mod exposure;
@@ -51,6 +52,8 @@ pub(crate) use units::{Capacity, Period, Size, truth};
 pub(crate) struct Config {
     /// Name of the cluster, from which its id is derived.
     pub(crate) cluster: String,
+    /// Tells a restored cluster from the earlier ones of its name.
+    pub(crate) restore_id: Option<NonZeroU32>,
     /// This node.
     pub(crate) node: NodeId,
     /// Where it listens.
@@ -87,6 +90,8 @@ pub(crate) struct Config {
     pub(crate) snapshots: Option<SnapshotCommands>,
     /// The programs that fence other machines.
     pub(crate) fence: FenceCommands,
+    /// Where and how often it saves the table.
+    pub(crate) backup: backup::Backup,
     /// The newest level of the lease rules that the cluster may follow while this node is a member.
     pub(crate) rule_level: NonZeroU32,
     /// How often the break scanner looks.
@@ -160,6 +165,7 @@ impl Config {
         let members = [1, 2, 3].map(|n| (node(n), format!("10.0.0.{n}:7101")));
         Config {
             cluster: "nas-east".to_owned(),
+            restore_id: NonZeroU32::new(271_828),
             node: node(1),
             listen: SocketAddr::from(([10, 0, 0, 1], 7101)),
             advertise: "10.0.0.1:7101".to_owned(),
@@ -178,6 +184,7 @@ impl Config {
             nfs: Some(nfs::Nfs::example()),
             snapshots: Some(SnapshotCommands::example()),
             fence: FenceCommands::example(),
+            backup: backup::Backup::example(),
             rule_level: check::RULE_LEVEL,
             scan_interval: check::SCAN_INTERVAL,
             checkpoint_interval: check::CHECKPOINT_INTERVAL,
@@ -202,6 +209,7 @@ impl Config {
     pub(crate) fn to_file(&self) -> File {
         File {
             cluster: Some(self.cluster.clone()),
+            restore_id: self.restore_id,
             node: Some(Id(self.node)),
             listen: Some(self.listen.into()),
             advertise: Some(self.advertise.clone()),
@@ -247,6 +255,7 @@ impl Config {
             nfs: self.nfs.map(nfs::Nfs::written),
             snapshots: self.snapshots.clone(),
             fence: self.fence.clone(),
+            backup: self.backup.clone(),
             share: self.shares.iter().map(|(id, share)| Share::written(*id, share)).collect(),
         }
     }

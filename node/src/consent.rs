@@ -14,10 +14,20 @@ pub(crate) fn confirmed(consent: &Consent, what: &str) -> Result<(), Failure> {
     if consent.yes {
         return Ok(());
     }
-    let input = std::io::stdin();
-    if !input.is_terminal() || !std::io::stderr().is_terminal() {
+    if !has_terminal() {
         return Err(Failure::Usage(format!("{what} There is no terminal to ask for confirmation: pass --yes to confirm")));
     }
+    ask(what)
+}
+
+/// True if a person can be asked.
+pub(crate) fn has_terminal() -> bool {
+    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
+}
+
+/// Says what will happen, and fails unless the person at the terminal agrees.
+pub(crate) fn ask(what: &str) -> Result<(), Failure> {
+    let input = std::io::stdin();
     let mut answer = String::new();
     let asked = write!(std::io::stderr().lock(), "{what} Go on? [y/N] ").and_then(|()| input.lock().read_line(&mut answer));
     asked.map_err(|error| Failure::Refused(format!("cannot ask for confirmation: {error}")))?;

@@ -46,7 +46,7 @@ fn main() -> ExitCode {
     let ended = if matches!(cli.verb, Verb::Serve(_) | Verb::WatchParent { .. } | Verb::PauseParent { .. }) {
         run_unattended(cli.verb)
     } else {
-        run(cli.verb).inspect_err(|failure| eprintln!("tenure: {failure}"))
+        run(cli.verb).inspect_err(|failure| eprintln!("tenure: {}", output::printable_lines(&failure.to_string())))
     };
     ended.map_or_else(|failure| failure.code(), |()| ExitCode::SUCCESS)
 }
@@ -76,6 +76,7 @@ fn run(verb: Verb) -> Result<(), Failure> {
         Verb::Chaos(chaos) => chaos::run(&chaos),
         Verb::Init(asked) => setup::init(&asked),
         Verb::Join(asked) => ask(setup::join(&asked)),
+        Verb::Restore(asked) => ask(setup::restore(&asked)),
         Verb::Token(remote) => ask(admin::token(&remote)),
         Verb::Share(verb) => ask(admin::share(verb)),
         Verb::Group(verb) => ask(admin::group(verb)),

@@ -19,7 +19,7 @@ pub(crate) trait Report: Serialize {
 /// Prints a report on standard output. A reader that has gone away, like `head`, is no failure.
 pub(crate) fn print(report: &impl Report, format: Format) -> Result<(), Failure> {
     let text = match format {
-        Format::Table => report.for_people(),
+        Format::Table => printable_lines(&report.for_people()),
         Format::Json => serde_json::to_string_pretty(report).expect("a report can be written as JSON"),
     };
     line(&text)
@@ -55,6 +55,11 @@ pub(crate) fn table(columns: &[&str], rows: impl IntoIterator<Item = Vec<String>
 /// Escapes control characters, with which a name that a user has chosen could steer the terminal.
 pub(crate) fn printable(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
+}
+
+/// The same for a text of several lines.
+pub(crate) fn printable_lines(text: &str) -> String {
+    text.split('\n').map(printable).collect::<Vec<_>>().join("\n")
 }
 
 /// A number and its noun: `1 lease`, `2 leases`.

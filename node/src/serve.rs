@@ -1,6 +1,7 @@
 //! `tenure serve`: one node, from its configuration to its end.
 
 mod absence;
+mod backup;
 mod broken;
 mod catalog;
 mod check;

@@ -1,4 +1,6 @@
-//! `tenure init` and `tenure join`: the certificates and the configuration of this machine's node.
+//! `tenure init`, `tenure join` and `tenure restore`: the certificates and the configuration of this machine's node.
+
+mod restore;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::os::unix::fs::MetadataExt as _;
@@ -13,6 +15,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 use toml::Value;
 
+pub(crate) use self::restore::restore;
 use crate::authority::{self, Authority, CertificateFile, OPERATOR_FOLDER};
 use crate::cli::{Init, Join, Machine};
 use crate::config::{DEFAULT_FILE, LocalNode};
@@ -37,7 +40,7 @@ struct SetUp {
     node: String,
     listen: SocketAddr,
     config: PathBuf,
-    /// Only from `tenure init`.
+    /// Only for a cluster's first node.
     #[serde(skip_serializing_if = "Option::is_none")]
     token: Option<String>,
 }
@@ -78,7 +81,7 @@ pub(crate) fn init(asked: &Init) -> Result<(), Failure> {
         authority.issue(&[Role::Node(node)], lifetime)?.into_iter().chain([(FOUNDING_FILE, founding, 0o600)]).collect();
     authority::write(&state.join("tls").join(OPERATOR_FOLDER), &authority.issue(&[Role::Admin], lifetime)?)?;
     let members = format!("members = {{ {node} = {} }}", Value::from(listen.to_string()));
-    let done = write(machine, &state, (&asked.cluster, node, listen), &members, &files)?;
+    let done = write(machine, &state, (&asked.cluster, node, listen), &members, &files, |text| text)?;
     output::print(&SetUp { token: Some(token.text()), ..done }, machine.output)
 }
 
@@ -106,11 +109,12 @@ pub(crate) async fn join(asked: &Join) -> Result<(), Failure> {
         }
         sleep(RETRY_PAUSE).await;
     };
-    let Admission { cluster, node, authority, certificate, members } = admission;
+    let Admission { cluster, node, authority, certificate, members, restore_id } = admission;
     // The node puts an operator's certificate there once it is a member.
     authority::write(&state.join("tls").join(OPERATOR_FOLDER), &[])?;
-    let (join, files) = (format!("join = {}", Value::from(members)), authority::files(authority, &key, certificate));
-    output::print(&write(machine, &state, (&cluster, NodeId::new(node), listen), &join, &files)?, machine.output)
+    let restored = restore_id.map(|id| format!("\nrestore_id = {id}")).unwrap_or_default();
+    let (join, files) = (format!("join = {}{restored}", Value::from(members)), authority::files(authority, &key, certificate));
+    output::print(&write(machine, &state, (&cluster, NodeId::new(node), listen), &join, &files, |text| text)?, machine.output)
 }
 
 /// Shows the token to the cluster. The node is to listen on the address from which this machine reaches the cluster, unless the operator names one.
@@ -157,9 +161,6 @@ fn own_address() -> Result<IpAddr, Failure> {
 /// Checks that the machine has no node yet and can have this one, before a token is used up. Returns the folder of the node's state.
 fn prepare(machine: &Machine, listen: SocketAddr) -> Result<PathBuf, Failure> {
     let Machine { config, state, .. } = machine;
-    let cannot = |path: &Path, error: std::io::Error| {
-        Failure::Refused(format!("cannot write to {}: {error}; run the command as root", path.display()))
-    };
     let (local, own) = (LocalNode::read(config), [state.join("tls"), state.join("data"), state.join("identity")]);
     let is_configured = local.is_configured || config.exists() && local.fault.is_some();
     if let Some(there) = own.iter().find(|path| path.exists()).or(is_configured.then_some(config)) {
@@ -170,6 +171,15 @@ fn prepare(machine: &Machine, listen: SocketAddr) -> Result<PathBuf, Failure> {
             state.display()
         )));
     }
+    make_room((config, state), listen)
+}
+
+fn cannot(path: &Path, error: &std::io::Error) -> Failure {
+    Failure::Refused(format!("cannot write to {}: {error}; run the command as root", path.display()))
+}
+
+/// Checks that a node could listen here, and makes the folders of its configuration and of its state. Returns the second.
+fn make_room((config, state): (&Path, &Path), listen: SocketAddr) -> Result<PathBuf, Failure> {
     if listen.ip().is_unspecified() {
         return Err(Failure::Usage(format!(
             "--listen {listen} names no address at which other nodes reach this one, as 10.0.0.1:7101 does"
@@ -177,20 +187,21 @@ fn prepare(machine: &Machine, listen: SocketAddr) -> Result<PathBuf, Failure> {
     }
     std::net::TcpListener::bind(listen)
         .map_err(|error| Failure::Refused(format!("a node cannot listen on {listen}: {error}; name another with --listen")))?;
-    let folder = std::path::absolute(config).map_err(|error| cannot(config, error))?;
+    let folder = std::path::absolute(config).map_err(|error| cannot(config, &error))?;
     for folder in [folder.parent().unwrap_or(&folder), state] {
-        std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder)).map_err(|error| cannot(folder, error))?;
+        std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder)).map_err(|error| cannot(folder, &error))?;
     }
-    std::path::absolute(state).map_err(|error| cannot(state, error))
+    std::path::absolute(state).map_err(|error| cannot(state, &error))
 }
 
-/// Writes the certificates, and then the configuration. `membership` is its line that names the other nodes.
+/// Writes the certificates, and then the configuration. `membership` has its lines that name the other nodes, and `complete` can add to its text.
 fn write(
     machine: &Machine,
     state: &Path,
     (cluster, node, listen): (&str, NodeId, SocketAddr),
     membership: &str,
     files: &[CertificateFile],
+    complete: impl FnOnce(String) -> String,
 ) -> Result<SetUp, Failure> {
     let (tls, config) = (state.join("tls"), machine.config.clone());
     authority::write(&tls, files)?;
@@ -216,7 +227,7 @@ fn write(
             std::fs::create_dir_all(Path::new(DROP_IN).parent().unwrap_or(Path::new("/")))?;
             crate::kept::replace(Path::new(DROP_IN), include_bytes!("../package/cluster.conf"), 0o644)?;
         }
-        crate::kept::replace(&config, text.as_bytes(), 0o644)
+        crate::kept::replace(&config, complete(text).as_bytes(), 0o644)
     };
     finish().map_err(|error| Failure::Refused(format!("cannot write the node's configuration {}: {error}", config.display())))?;
     Ok(SetUp { cluster: cluster.to_owned(), node: node.to_string(), listen, config, token: None })

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine as _};
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::authority::Authority;
+use crate::authority::{Authority, der};
 use crate::catalog::{Kind, Record, hex};
 
 /// How long a token works.
@@ -63,16 +63,14 @@ pub(crate) struct Admission {
     pub(crate) certificate: String,
     /// The addresses of the members.
     pub(crate) members: Vec<String>,
+    /// The key `restore_id` of the configuration.
+    #[serde(default)]
+    pub(crate) restore_id: Option<std::num::NonZeroU32>,
 }
 
 impl Token {
     pub(crate) fn new(authority: &Authority, address: String) -> Token {
-        let base64: String = authority.certificate.lines().filter(|line| !line.starts_with('-')).collect();
-        Token {
-            secret: rand::random(),
-            authority: Sha256::digest(BASE64_STANDARD.decode(base64).unwrap_or_default()).into(),
-            address,
-        }
+        Token { secret: rand::random(), authority: Sha256::digest(der(&authority.certificate)).into(), address }
     }
 
     /// Reads a token, also one that a mail program has broken into lines.

@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-const FILES: [&str; 7] = [
+const FILES: [&str; 9] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
@@ -10,6 +10,8 @@ const FILES: [&str; 7] = [
     "proto/tenure/v1/admin.proto",
     "proto/tenure/v1/catalog.proto",
     "proto/tenure/v1/fence.proto",
+    "proto/tenure/v1/certificate.proto",
+    "proto/tenure/v1/rate.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -1,10 +1,11 @@
 //! Which connections there are, by where they come from.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use smb_service::budget::host;
 
 use crate::limits::{Limits, Refusal};
 
@@ -52,14 +53,6 @@ impl Drop for Admitted {
                 taken.remove(&self.host);
             }
         }
-    }
-}
-
-/// What counts as one host: an address of IPv4 in whatever form, or the first half of one of IPv6.
-fn host(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
-        canonical @ IpAddr::V4(_) => canonical,
     }
 }
 

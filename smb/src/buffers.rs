@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
+use smb_service::budget::Memory;
 
 /// Smaller buffers than this come from the allocator, which has memory for them at hand. In bytes.
 const LARGE: usize = 64 << 10;
@@ -47,18 +48,16 @@ impl Buffers {
         }
     }
 
-    /// Makes a buffer that can be shared. It is given back when its last clone goes.
-    pub(crate) fn share(self: &Arc<Self>, buffer: Vec<u8>) -> Bytes {
-        if buffer.capacity() < LARGE {
-            return buffer.into();
-        }
-        Bytes::from_owner(Lent { buffer, home: Arc::clone(self) })
+    /// Makes a buffer that can be shared. It is given back when its last clone goes, and its memory counts until then.
+    pub(crate) fn share(self: &Arc<Self>, buffer: Vec<u8>, memory: Memory) -> Bytes {
+        Bytes::from_owner(Lent { buffer, home: Arc::clone(self), _memory: memory })
     }
 }
 
 struct Lent {
     buffer: Vec<u8>,
     home: Arc<Buffers>,
+    _memory: Memory,
 }
 
 impl AsRef<[u8]> for Lent {
@@ -77,7 +76,7 @@ impl Drop for Lent {
 mod tests {
     use std::sync::Arc;
 
-    use super::{Buffers, KEPT_MAX, LARGE};
+    use super::{Buffers, KEPT_MAX, LARGE, Memory};
 
     #[test]
     fn large_buffers_are_used_again_and_only_so_many_are_kept() {
@@ -85,7 +84,7 @@ mod tests {
         let mut buffer = buffers.take(2 * LARGE);
         buffer.extend_from_slice(b"what a client wrote");
         let place = buffer.as_ptr();
-        let shared = buffers.share(buffer);
+        let shared = buffers.share(buffer, Memory::default());
         let part = shared.slice(5..);
         drop(shared);
         assert!(buffers.kept().is_empty(), "a part of it is in use");

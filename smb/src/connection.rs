@@ -6,13 +6,15 @@ mod write;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::IoSlice;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use lease::{ClientGuid, ConnectionId, SessionId};
 use parking_lot::{Mutex, MutexGuard};
 use smb_logon::auth::Acceptor;
+use smb_service::budget::{Memory, MemoryAccount};
+use smb_service::{Origin, Protocol};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -47,7 +49,8 @@ pub(crate) struct Connection {
     pub(crate) local: IpAddr,
     /// The client's own, for the log.
     pub(crate) peer: String,
-    pub(crate) peer_ip: Option<IpAddr>,
+    pub(crate) origin: Origin,
+    pub(crate) memory: MemoryAccount,
     /// The server requires signatures. That stays as NEGOTIATE has announced it.
     pub(crate) signing_required: bool,
     /// Room for the named pipes that are opened through it.
@@ -107,8 +110,11 @@ pub(crate) struct Outgoing {
     frame: Vec<u8>,
     /// How much of it was sent already.
     sent: usize,
-    _held: Option<Reserved>,
+    _held: Held,
 }
+
+/// The connection's room and the node's memory that a response takes.
+pub(crate) type Held = (Option<Reserved>, Memory);
 
 impl Outgoing {
     fn unsent(&self) -> &[u8] {
@@ -125,6 +131,8 @@ impl Connection {
         sender: Arc<Sender>,
     ) -> (Connection, mpsc::Receiver<Outgoing>) {
         let (limits, (outgoing, queue)) = (&config.limits, mpsc::channel(OUTGOING_MAX));
+        // A socket that has lost its peer already matches no share's networks.
+        let origin = Origin::new(Protocol::Smb, peer.parse::<SocketAddr>().map_or(Ipv6Addr::UNSPECIFIED.into(), |peer| peer.ip()));
         let connection = Connection {
             id,
             config: Arc::clone(config),
@@ -132,7 +140,8 @@ impl Connection {
             buffers: Arc::clone(buffers),
             local,
             peer: peer.to_owned(),
-            peer_ip: peer.parse::<std::net::SocketAddr>().ok().map(|peer| peer.ip().to_canonical()),
+            memory: MemoryAccount::new(Arc::clone(&origin.client)),
+            origin,
             signing_required: config.requires_signing(),
             pipes: Arc::new(tokio::sync::Semaphore::new(crate::dcerpc::PIPES_PER_CONNECTION_MAX)),
             negotiated: OnceLock::new(),
@@ -225,7 +234,7 @@ impl Connection {
     pub(crate) fn send_notification(&self, message: &[u8]) -> bool {
         // Behind others it is sent with them: two breaks of one entry reach the client together.
         let sent = frame::prefix(message.len())
-            .is_ok_and(|prefix| self.queue_behind(&mut self.queued(), ([&prefix, message].concat(), 0), None).is_ok());
+            .is_ok_and(|prefix| self.queue_behind(&mut self.queued(), ([&prefix, message].concat(), 0), Held::default()).is_ok());
         if sent && self.unacknowledged.load(Ordering::Relaxed) {
             self.end_later();
         }
@@ -248,7 +257,7 @@ impl Connection {
     }
 
     /// Sends a message: at once, as far as the socket takes it and nothing waits for that, and the rest behind what waits.
-    pub(crate) fn send_frame(&self, message: Vec<u8>, held: Option<Reserved>) -> Result<(), Undelivered> {
+    pub(crate) fn send_frame(&self, message: Vec<u8>, held: Held) -> Result<(), Undelivered> {
         let prefix = frame::prefix(message.len()).map_err(|_| Undelivered)?;
         let mut queued = self.queued();
         let mut sent = 0;
@@ -279,7 +288,7 @@ impl Connection {
     }
 
     /// Puts a frame, of which so many bytes were sent already, behind what waits for the socket. A client that has not read so many ends here.
-    fn queue_behind(&self, queued: &mut usize, (frame, sent): (Vec<u8>, usize), held: Option<Reserved>) -> Result<(), Undelivered> {
+    fn queue_behind(&self, queued: &mut usize, (frame, sent): (Vec<u8>, usize), held: Held) -> Result<(), Undelivered> {
         let sent = self.outgoing.try_send(Outgoing { frame, sent, _held: held });
         *queued += usize::from(sent.is_ok());
         if let Err(error) = &sent {

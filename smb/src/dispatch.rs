@@ -16,13 +16,17 @@ use tracing::Instrument as _;
 
 use self::socket::Ending;
 pub(crate) use self::socket::serve;
-use crate::connection::{Connection, Reserved};
+use crate::connection::{Connection, Held, Reserved};
 use crate::handler;
 use crate::inbound::{Arrival, Requests};
 use crate::life::Life;
+use crate::limits::Refusal;
 use crate::request::{Compound, Context, check_signature, sealing_session, session_of};
 use crate::wire::header::HEADER_LENGTH;
 use crate::wire::{Command, Header, Target};
+
+/// The length of a frame has 24 bits (MS-SMB2 2.1).
+const FRAME_BYTES_MAX: usize = 1 << 24;
 
 /// Requests that have begun: the header of each, where in the frame it lies, and what ends it early.
 type Begun = Vec<(Header, Range<usize>, CancellationToken)>;
@@ -39,6 +43,8 @@ async fn receive(
         Arrival::Requests(arrived) => arrived,
     };
     connection.room.take_more(&mut held, arrived.paid()).await;
+    // A credit pays for the request or for its response, whichever is longer.
+    let memory = connection.memory.for_response(arrived.paid().saturating_sub(arrived.frame.len()).min(FRAME_BYTES_MAX)).await;
     let Requests { frame, sealed, elements } = arrived;
     let mut requests = Begun::new();
     for (header, range) in elements {
@@ -63,11 +69,15 @@ async fn receive(
             }
         }
         connection.note_begun(&mut underway);
-        let (mut compound, count) = (Compound::new(sealed, underway), requests.len());
+        let (mut compound, count) = (Compound::new(sealed, underway, memory), requests.len());
         for (number, (header, range, cancel)) in requests.into_iter().enumerate() {
             let mut context = Context::new((&life, &connection), (header, frame.clone(), cancel), compound, number + 1 == count);
             let response = answer(&mut context, &frame[range]).await;
             compound = context.finish(response, count == 1);
+            if count > 1 && compound.is_too_long() {
+                connection.refuse(Refusal::Protocol, "the responses to a compound do not fit into one frame");
+                return connection.end();
+            }
         }
         compound.send(&connection);
     });
@@ -83,7 +93,7 @@ async fn receive(
 fn receive_smb1(life: &Life, connection: &Connection, frame: &[u8]) -> Result<(), Ending> {
     let message = handler::negotiate::answer_smb1(life, connection, frame).map_err(Ending::protocol)?.ok_or(Ending::OnlySmb1)?;
     connection.grant_credits(1);
-    connection.send_frame(message, None).ok();
+    connection.send_frame(message, Held::default()).ok();
     Ok(())
 }
 

@@ -34,7 +34,7 @@ pub use smb_service::{
     Shares, Snapshotting, TrafficTotals, UnixRules, samba,
 };
 #[doc(hidden)]
-pub use smb_service::{Busy, FenceOrders, LateChange};
+pub use smb_service::{Busy, FenceOrders, LateChange, Rates, budget::memory_in_use, budget::memory_waits};
 pub use smb_wire::{crypto, inbound, wire};
 
 /// Files of a folder of the host, as SMB sees them.
@@ -46,7 +46,7 @@ pub mod files {
         index_number, is_on_ceph, short_name,
     };
     #[doc(hidden)]
-    pub use smb_files::{CephMount, Storage, Threads};
+    pub use smb_files::{CephMount, MountTable, Storage, Threads};
 }
 
 /// The address pool: addresses that go to another node with their clients.

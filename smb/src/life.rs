@@ -180,6 +180,11 @@ impl Life {
         self.unacknowledged.forget(Subject::Oplock(open));
     }
 
+    /// True while the server waits for the answer to a break of this open's lease or oplock.
+    pub(crate) fn is_breaking(&self, client: ClientGuid, open: &Open) -> bool {
+        self.unacknowledged.has(open.lease.map_or(Subject::Oplock(open.id), |key| Subject::Lease(client, key)))
+    }
+
     /// Notes that an open is closed: no answer to a break of its oplock is waited for any more, nor to one of its lease if no other open is under
     /// that.
     pub(crate) fn forget_breaks(&self, client: ClientGuid, open: &Open) {

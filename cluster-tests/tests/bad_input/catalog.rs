@@ -4,6 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 use cluster_tests::cluster::{Cluster, Options};
 use rpc::proto::v1;
 use rpc::proto::v1::catalog_service_client::CatalogServiceClient;
+use rpc::proto::v1::certificate_service_client::CertificateServiceClient;
 use rpc::proto::v1::change_catalog_request::Change;
 use rpc::proto::v1::fence_service_client::FenceServiceClient;
 use rpc::proto::v1::file_server_service_client::FileServerServiceClient;
@@ -52,6 +53,16 @@ async fn a_request_without_sense_is_refused_and_leaves_the_catalog_alone() -> Re
     let confirm = v1::ConfirmFenceRequest { node: u64::MAX, reason: String::new() };
     is_refused(fences.confirm_fence(confirm).await, Code::FailedPrecondition, "fence")?;
     is_refused(FileServerServiceClient::connect(cluster.endpoint(0)).await?.close_open(close).await, Code::NotFound, "open")?;
+    let mut certificates = CertificateServiceClient::connect(cluster.endpoint(0)).await?;
+    for (id, node, code, cause) in [
+        ("", 0, Code::InvalidArgument, "id"),
+        ("z", 0, Code::InvalidArgument, "id"),
+        ("", 7, Code::FailedPrecondition, "plain text"),
+    ] {
+        let revoke = v1::RevokeCertificateRequest { id: id.to_owned(), node, ..Default::default() };
+        is_refused(certificates.revoke_certificate(revoke).await, code, cause)?;
+    }
+    is_refused(certificates.rotate_authority(v1::RotateAuthorityRequest::default()).await, Code::FailedPrecondition, "plain text")?;
     let orders = v1::EnterOrdersRequest { orders: vec![vec![0xff; 9]] };
     let entered = MemberServiceClient::connect(cluster.endpoint(0)).await?.enter_orders(orders).await;
     is_refused(entered, Code::InvalidArgument, "orders")?;

@@ -15,6 +15,7 @@ use super::{cluster, records};
 use crate::catalog::{Kind, document, quoted};
 use crate::cli::{AddressAdd, Apply, Changing, DomainSet, Export, ExportTo, Format, Group, Import, Remote, Share, setting};
 use crate::config::LocalNode;
+use crate::consent;
 use crate::exit::Failure;
 use crate::output::{self, Report, count, printable};
 
@@ -68,6 +69,18 @@ impl Report for Changed {
 }
 
 impl Changed {
+    /// A sentence that names the users and shares which go. None if there are none.
+    fn removals(&self) -> Option<String> {
+        const NAMED_MAX: usize = 20;
+        let goes =
+            |one: &&Difference| one.change == "removed" && [Kind::Share, Kind::User].iter().any(|kind| kind.name() == one.kind);
+        let all: Vec<String> =
+            self.differences.iter().filter(goes).map(|one| format!("{} {}", one.kind, quoted(&one.name))).collect();
+        let more = if all.len() > NAMED_MAX { " and more, which --dry-run shows" } else { "" };
+        (!all.is_empty())
+            .then(|| format!("This removes {}{more}, and disconnects their clients.", all[..all.len().min(NAMED_MAX)].join(", ")))
+    }
+
     /// Fails if a node may still serve without the change.
     pub(crate) fn end(&self) -> Result<(), Failure> {
         if self.lagging.is_empty() {
@@ -181,6 +194,10 @@ pub(crate) async fn apply(asked: &Apply) -> Result<(), Failure> {
     let text = rpc::text::decode(read(&asked.file)?)
         .map_err(|error| Failure::Usage(format!("cannot read {}: {error}", asked.file.display())))?;
     let has_secret = text.lines().any(|line| !line.trim_start().starts_with('#') && document::may_set_secret(line));
+    if !asked.yes && !asked.how.dry_run && consent::has_terminal() {
+        let trial = Changing { dry_run: true, remote: asked.how.remote.clone() };
+        change(Change::Document(text.clone()), &trial, has_secret).await?.removals().as_deref().map_or(Ok(()), consent::ask)?;
+    }
     run(Change::Document(text), &asked.how, has_secret).await
 }
 

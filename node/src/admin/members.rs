@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use raft::types::NodeId;
+use rpc::proto::v1 as pb;
 use serde::Serialize;
 use tenure_sdk::Admin;
 use tokio::time::{Instant, sleep};
 
-use crate::cli::{MemberAdd, Transfer};
-use crate::config::Id;
+use crate::cli::{MemberAdd, Remote, Transfer};
+use crate::config::{Id, LocalNode};
 use crate::exit::Failure;
 use crate::output::Report;
 
@@ -50,9 +51,20 @@ pub(super) async fn promote(cluster: &Admin, node: Id) -> Result<Done, Failure> 
 }
 
 /// See `tenure member remove`.
-pub(super) async fn remove(cluster: &Admin, node: Id) -> Result<Done, Failure> {
+pub(super) async fn remove(remote: &Remote, node: Id) -> Result<Done, Failure> {
+    let cluster = super::cluster(remote)?;
     cluster.remove(node.0).await?;
-    let message = format!("{node} was removed: stop it, and never use the id {node} again");
+    let mut message = format!("{node} was removed: stop it, and never use the id {node} again");
+    if super::with_defaults_of(&LocalNode::of_machine(), remote, false).tls.is_some() {
+        let request = pb::RevokeCertificateRequest { node: node.0.get(), ..Default::default() };
+        let revoked = match super::certificates::revoke(&cluster, request).await {
+            Ok(()) => ". Its certificates are revoked".to_owned(),
+            Err(why) => format!(
+                ". Its certificates may still be valid ({why}): check with tenure cert list, and run tenure cert revoke {node}"
+            ),
+        };
+        message += &revoked;
+    }
     Ok(Done { change: "removed", node: node.to_string(), message })
 }
 

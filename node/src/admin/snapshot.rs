@@ -109,7 +109,7 @@ pub(super) fn verify(path: &Path) -> Result<SnapshotReport, Failure> {
     open(path).map(|backup| SnapshotReport::new(path, &backup))
 }
 
-fn open(path: &Path) -> Result<Backup, Failure> {
+pub(crate) fn open(path: &Path) -> Result<Backup, Failure> {
     Backup::open(path).map_err(|error| Failure::Refused(format!("{}: {error}", path.display())))
 }
 
@@ -163,11 +163,22 @@ pub(super) async fn restore(asked: SnapshotRestore) -> Result<Restored, Failure>
     }
     let backup = open(&file)?;
     let snapshot = SnapshotReport::new(&file, &backup);
-    let cluster: ClusterId = cluster_id(&config.cluster);
+    let cluster: ClusterId = cluster_id(&config.cluster, config.restore_id);
     let identity = raft::store::Identity { cluster, node: config.node };
     let member = Member { address: config.advertise.clone() };
+    restore_into(backup, &config.data, identity, member).await?;
+    Ok(Restored { snapshot, node: config.node.to_string(), data: config.data.display().to_string() })
+}
+
+/// Makes an empty folder the data folder of a cluster's only member.
+pub(crate) async fn restore_into(
+    backup: Backup,
+    data: &Path,
+    identity: raft::store::Identity,
+    member: Member,
+) -> Result<(), Failure> {
     let wait = backup.servers_last();
-    let mut restoring = backup.restore(&config.data, identity, member);
+    let mut restoring = backup.restore(data, identity, member);
     // A saved table that cannot be restored is refused at once, and then there is nothing to wait for.
     let begun = futures::poll!(&mut restoring);
     let restored = if let Poll::Ready(restored) = begun {
@@ -179,6 +190,5 @@ pub(super) async fn restore(asked: SnapshotRestore) -> Result<Restored, Failure>
     restored.map_err(|error| match error {
         BackupError::SameCluster | BackupError::NotEmpty(_) => Failure::Usage(error.to_string()),
         BackupError::Unusable(_) | BackupError::Open(_) | BackupError::Write(_) => Failure::Refused(error.to_string()),
-    })?;
-    Ok(Restored { snapshot, node: config.node.to_string(), data: config.data.display().to_string() })
+    })
 }

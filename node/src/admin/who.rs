@@ -249,7 +249,7 @@ impl Report for FileReport {
             let who = [&open.open, user, &self.caching_of(open), may, &open.share, &session, free, &open.client];
             who.map(str::to_owned).into()
         });
-        let mut text = format!("{} ({kind}{})\n", self.name, self.file);
+        let mut text = format!("{} ({kind}{})\n", crate::output::printable(&self.name), crate::output::printable(&self.file));
         text += &table(&["OPEN", "USER", "CACHES", "ACCESS", "SHARES", "SESSION", "FREE USE", "CLIENT"], opens);
         if !self.locks.is_empty() {
             text = format!("{text}\n\n{}", locks::table_of(&self.locks));

@@ -23,30 +23,6 @@ impl Draft {
         self.get(Kind::User, name).or_else(|| self.get(Kind::Group, name))
     }
 
-    pub(super) fn set_members(&mut self, group: &str, how: How, names: &[String]) -> Result<(), Refusal> {
-        let mut users = Vec::new();
-        if how == How::Replace {
-            let staying: BTreeSet<String> = names.iter().map(|name| case::fold(name)).collect();
-            users.extend(
-                self.members(group)
-                    .into_iter()
-                    .filter(|user| !staying.contains(&case::fold(&user.name)))
-                    .map(|user| (user, How::Take)),
-            );
-        }
-        for name in names {
-            let unknown = || Refusal::Conflict(format!("group {}: the catalog has no user {}", quoted(group), quoted(name)));
-            users.push((self.get(Kind::User, name).ok_or_else(unknown)?, if how == How::Take { How::Take } else { How::Add }));
-        }
-        for (mut user, how) in users {
-            if user.list("groups").iter().any(|known| case::same(known, group)) != (how == How::Add) {
-                user.set_list("groups", changed_list("groups", user.list("groups"), how, vec![group.to_owned()]));
-                self.put(user);
-            }
-        }
-        Ok(())
-    }
-
     /// The users in a group, which is named as its record has it.
     pub(crate) fn members(&self, group: &str) -> Vec<Record> {
         let mut users = self.all_with(Kind::User, group);
@@ -212,6 +188,11 @@ impl Directory for Accounts {
         let user = Record::find(&self.catalog, Kind::User, name)?;
         let groups = group_sids(&self.catalog, &user);
         Some(DirectoryUser::new(user.name.clone(), from_hex(user.text("password_hash")?)?, user.parsed("sid")?, groups))
+    }
+
+    fn identity(&self, name: &str) -> Option<smb::Token> {
+        let user = Record::find(&self.catalog, Kind::User, name)?;
+        Some(smb::Token::of_user(user.parsed("sid")?, &group_sids(&self.catalog, &user)))
     }
 
     fn account(&self, query: &Query) -> Option<(String, Sid, bool)> {

@@ -9,11 +9,15 @@ const SHOWN_MAX: usize = 1000;
 /// Characters of one value in a difference.
 const VALUE_CHARS_MAX: usize = 400;
 
-/// The first differences, in the order of an export, and the number of all.
+/// The first differences, in the order of an export, and the number of all. If there are more, removals come first.
 pub(crate) fn differences(draft: &Draft) -> (Vec<pb::CatalogDifference>, u64) {
     let mut all: Vec<_> = draft.changed().filter_map(|(before, after)| difference(before.as_ref(), after)).collect();
     let count = all.len() as u64;
     all.sort_by(|one, other| (one.0, &one.1.name).cmp(&(other.0, &other.1.name)));
+    if all.len() > SHOWN_MAX {
+        // An operator must not miss that users or shares go.
+        all.sort_by_key(|(_, difference)| (difference.change != "removed", !["share", "user"].contains(&difference.kind.as_str())));
+    }
     (all.into_iter().take(SHOWN_MAX).map(|(_, difference)| difference).collect(), count)
 }
 

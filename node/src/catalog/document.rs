@@ -1,6 +1,8 @@
 //! The catalog as TOML, for `tenure export` and `tenure apply`.
 
-use std::collections::BTreeSet;
+mod pieces;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use lease::{Catalog, case};
@@ -81,8 +83,23 @@ pub(crate) fn read(text: &str) -> Result<Document, Refusal> {
         return Err(Refusal::Invalid(format!("the file has more than {} MiB", BYTES_MAX >> 20)));
     }
     let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
-    let table: toml::Table = text.parse().map_err(|error| no_toml(&text, &error))?;
     let mut document = Document { kinds: BTreeSet::new(), is_partial: false, records: Vec::new() };
+    let mut counts = BTreeMap::new();
+    for piece in pieces::split(&text)? {
+        let table = text[piece.clone()].parse().map_err(|error| no_toml(&text, piece.start, &error))?;
+        add_table(&mut document, table, &mut counts)?;
+    }
+    if document.kinds.is_empty() {
+        return Err(Refusal::Invalid(format!("the file has no record; {EXAMPLE}")));
+    }
+    if document.is_partial {
+        document.kinds.clear();
+    }
+    Ok(document)
+}
+
+/// Adds one piece of the text. `counts` has the number of records of each kind so far.
+fn add_table(document: &mut Document, table: toml::Table, counts: &mut BTreeMap<Kind, usize>) -> Result<(), Refusal> {
     for (key, value) in table {
         if key.eq_ignore_ascii_case(COMPLETE) {
             for name in texts(value).unwrap_or_default().iter().flat_map(|names| names.split([',', ';'])) {
@@ -96,18 +113,20 @@ pub(crate) fn read(text: &str) -> Result<Document, Refusal> {
         }
         let kind = Kind::named(&key).map_err(|refusal| Refusal::Invalid(format!("{refusal}; {EXAMPLE}")))?;
         document.kinds.insert(kind);
-        for (place, item) in (1..).zip(if let Value::Array(items) = value { items } else { vec![value] }) {
+        for item in if let Value::Array(items) = value { items } else { vec![value] } {
+            let place = *counts.entry(kind).and_modify(|count| *count += 1).or_insert(1);
+            let limit = if kind.is_single() { 1 } else { kind.limit() };
+            if place > limit {
+                let name = kind.name();
+                return Err(Refusal::Conflict(format!(
+                    "the file has more records of the kind {name}, and a cluster has at most {limit}"
+                )));
+            }
             let wrong = |why| Refusal::Invalid(format!("{} number {place} of the file {why}; {EXAMPLE}", kind.name()));
             document.records.push((kind, record(kind, item).map_err(wrong)?));
         }
     }
-    if document.kinds.is_empty() {
-        return Err(Refusal::Invalid(format!("the file has no record; {EXAMPLE}")));
-    }
-    if document.is_partial {
-        document.kinds.clear();
-    }
-    Ok(document)
+    Ok(())
 }
 
 fn record(kind: Kind, item: Value) -> Result<pb::CatalogRecord, String> {
@@ -134,6 +153,7 @@ fn record(kind: Kind, item: Value) -> Result<pb::CatalogRecord, String> {
             record.settings.push(pb::CatalogSetting { key, values });
         }
     }
+    record.settings.shrink_to_fit();
     if record.name.is_empty() && !kind.is_single() { Err("has no name".to_owned()) } else { Ok(record) }
 }
 
@@ -147,8 +167,9 @@ fn texts(value: Value) -> Option<Vec<String>> {
     }
 }
 
-fn no_toml(text: &str, error: &toml::de::Error) -> Refusal {
-    let before = text.get(..error.span().map_or(0, |span| span.start)).unwrap_or_default();
+/// `start` is the offset of the piece that has the error.
+fn no_toml(text: &str, start: usize, error: &toml::de::Error) -> Refusal {
+    let before = text.get(..start + error.span().map_or(0, |span| span.start)).unwrap_or_default();
     let number = before.matches('\n').count();
     let line = text.lines().nth(number).unwrap_or_default();
     let advice = match line {

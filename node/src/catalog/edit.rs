@@ -7,6 +7,7 @@ use rpc::proto::v1 as pb;
 
 use super::accounts::NOBODY;
 use super::document::Document;
+use super::members::Members;
 use super::{Draft, Kind, Record, Refusal, Type, quoted, values};
 
 /// How a setting changes a list.
@@ -16,9 +17,6 @@ pub(super) enum How {
     Add,
     Take,
 }
-
-/// The members that a command gives a group. The draft sets them once it has all users.
-type Members = Vec<(String, How, Vec<String>)>;
 
 /// A name without spaces at its ends, and without the byte order mark that a script passes on from the first line of a list.
 fn trimmed(name: &str) -> &str {
@@ -81,10 +79,12 @@ impl Draft {
         }
         self.forget(&gone, &document.kinds);
         // The keys `groups` of the users count too.
-        let only_adds = document.kinds.contains(&Kind::User);
-        members
-            .into_iter()
-            .try_for_each(|(group, how, names)| self.set_members(&group, if only_adds { How::Add } else { how }, &names))
+        if document.kinds.contains(&Kind::User) {
+            for (_, how, _) in &mut members {
+                *how = How::Add;
+            }
+        }
+        self.set_members(&members)
     }
 
     fn existing(&self, kind: Kind, name: &str) -> Result<Record, Refusal> {
@@ -94,7 +94,8 @@ impl Draft {
     }
 
     fn write(&mut self, record: Record, settings: &[pb::CatalogSetting]) -> Result<(), Refusal> {
-        self.write_keys(record, settings)?.into_iter().try_for_each(|(group, how, names)| self.set_members(&group, how, &names))
+        let members = self.write_keys(record, settings)?;
+        self.set_members(&members)
     }
 
     fn write_keys(&mut self, mut record: Record, settings: &[pb::CatalogSetting]) -> Result<Members, Refusal> {

@@ -22,6 +22,10 @@ pub(crate) enum Kind {
     Newcomer = 7,
     /// The last interval for which a share has had its scheduled snapshot. It is named by the share's id.
     Schedule = 8,
+    /// The keys of a member's certificates, and the authority that it follows. It is named by the node's id.
+    Machine = 9,
+    /// A revoked key, authority or role of a node.
+    Revoked = 10,
     User = CatalogKey::FIRST_SECRET_KIND,
     Domain = CatalogKey::FIRST_SECRET_KIND + 1,
     /// The certificate authority that `tenure init` has made.
@@ -35,6 +39,7 @@ pub(crate) enum Kind {
 pub(crate) enum Type {
     /// With its default.
     Flag(bool),
+    /// A number from 1 on.
     Id,
     /// A uid or a gid.
     UnixId,
@@ -116,6 +121,8 @@ const OF_SHARE: &[(&str, Type)] = &[
     ("snapshot_every", Type::Interval),
     ("snapshot_keep", Type::Count),
     ("size", Type::Capacity),
+    ("max_iops", Type::Id),
+    ("max_bandwidth", Type::Capacity),
     ("time_machine", OFF),
     ("mac_modes", OFF),
     ("mac_streams", Type::Flag(true)),
@@ -166,6 +173,8 @@ impl Kind {
             Kind::Cluster => "cluster",
             Kind::Newcomer => "newcomer",
             Kind::Schedule => "schedule",
+            Kind::Machine => "machine",
+            Kind::Revoked => "revoked",
             Kind::User => "user",
             Kind::Domain => "domain",
             Kind::Authority => "authority",
@@ -197,9 +206,11 @@ impl Kind {
             Kind::Share => SHARES_MAX,
             Kind::Address => ADDRESSES_MAX,
             Kind::User => 200_000,
-            Kind::Group => 20_000,
+            Kind::Group | Kind::Revoked => 20_000,
             Kind::Token | Kind::Newcomer => 1_000,
-            Kind::Server | Kind::Sid | Kind::Cluster | Kind::Schedule | Kind::Domain | Kind::Authority => usize::MAX,
+            Kind::Server | Kind::Sid | Kind::Cluster | Kind::Schedule | Kind::Machine | Kind::Domain | Kind::Authority => {
+                usize::MAX
+            }
         }
     }
 
@@ -212,7 +223,14 @@ impl Kind {
             Kind::Address => OF_ADDRESS,
             Kind::Server => OF_SERVER,
             Kind::Domain => OF_DOMAIN,
-            Kind::Sid | Kind::Cluster | Kind::Newcomer | Kind::Schedule | Kind::Authority | Kind::Token => &[],
+            Kind::Sid
+            | Kind::Cluster
+            | Kind::Newcomer
+            | Kind::Schedule
+            | Kind::Machine
+            | Kind::Revoked
+            | Kind::Authority
+            | Kind::Token => &[],
         }
     }
 

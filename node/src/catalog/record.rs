@@ -1,6 +1,5 @@
 //! One record of the catalog.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use lease::{Catalog, CatalogKey};
@@ -14,7 +13,8 @@ use super::{Kind, Type, quoted};
 pub(crate) struct Record {
     pub(crate) kind: Kind,
     pub(crate) name: String,
-    values: BTreeMap<String, Vec<String>>,
+    /// Sorted by key. A map would take ten times the memory, and a change can have 200,000 records.
+    values: Vec<(String, Vec<String>)>,
 }
 
 /// As `share 'projects'`.
@@ -33,7 +33,7 @@ impl fmt::Debug for Record {
 
 impl Record {
     pub(crate) fn new(kind: Kind, name: impl Into<String>) -> Record {
-        Record { kind, name: name.into(), values: BTreeMap::new() }
+        Record { kind, name: name.into(), values: Vec::new() }
     }
 
     /// The record with this name, in any case.
@@ -57,11 +57,10 @@ impl Record {
 
     /// Takes a message from a node, without checking it.
     pub(crate) fn of_message(kind: Kind, message: pb::CatalogRecord) -> Record {
-        Record {
-            kind,
-            name: message.name,
-            values: message.settings.into_iter().map(|setting| (setting.key, setting.values)).collect(),
-        }
+        let mut values: Vec<_> = message.settings.into_iter().map(|setting| (setting.key, setting.values)).collect();
+        values.sort_by(|one, other| one.0.cmp(&other.0));
+        values.dedup_by(|one, other| one.0 == other.0);
+        Record { kind, name: message.name, values }
     }
 
     /// The whole record, with its secrets.
@@ -73,7 +72,7 @@ impl Record {
     /// Only the keys that operators may see.
     pub(crate) fn without_secrets(mut self) -> Record {
         let keys = self.kind.keys();
-        self.values.retain(|name, _| keys.iter().any(|(key, of_type)| key == name && !of_type.is_secret()));
+        self.values.retain(|(name, _)| keys.iter().any(|(key, of_type)| key == name && !of_type.is_secret()));
         self
     }
 
@@ -91,7 +90,7 @@ impl Record {
     }
 
     pub(crate) fn list(&self, key: &str) -> &[String] {
-        self.values.get(key).map_or(&[], Vec::as_slice)
+        self.values.iter().find(|(known, _)| known == key).map_or(&[], |(_, values)| values)
     }
 
     pub(crate) fn text(&self, key: &str) -> Option<&str> {
@@ -108,10 +107,14 @@ impl Record {
 
     /// Sets a key. No values set its default.
     pub(crate) fn set_list(&mut self, key: &str, values: Vec<String>) {
-        if values.is_empty() {
-            self.values.remove(key);
-        } else {
-            self.values.insert(key.to_owned(), values);
+        match (self.values.binary_search_by(|(known, _)| known.as_str().cmp(key)), values.is_empty()) {
+            (Ok(place), true) => drop(self.values.remove(place)),
+            (Ok(place), false) => self.values[place].1 = values,
+            (Err(_), true) => {}
+            (Err(place), false) => {
+                self.values.reserve_exact(1);
+                self.values.insert(place, (key.to_owned(), values));
+            }
         }
     }
 

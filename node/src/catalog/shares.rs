@@ -9,7 +9,7 @@ use smb::{DIALECT_NAMES, ServerRules, ShareConfig, ShareSpec, Sid};
 
 use super::nesting::{folder_of, place};
 use super::{Draft, Kind, Record, Refusal, quoted, values};
-use crate::config::{NamedShare, Period};
+use crate::config::{Capacity, NamedShare, Period};
 
 /// The keys that name users and groups.
 pub(super) const LISTS: [&str; 6] = ["allow", "read", "deny", "write", "deny_write", "admins"];
@@ -111,6 +111,12 @@ impl Draft {
     }
 }
 
+/// A key of the share that nodes below a rule level would ignore, with that level.
+pub(crate) fn needed_level(share: &Record) -> Option<(&'static str, u32)> {
+    let of_rates = ["max_iops", "max_bandwidth"].into_iter().find(|key| share.text(key).is_some());
+    of_rates.map(|key| (key, super::GUARDS_SINCE)).or_else(|| Some((super::snapshots::needs_macs_level(share)?, lease::MACS_SINCE)))
+}
+
 /// Refuses the key `nfs` beside one that NFS could not keep.
 fn check_nfs(share: &Record) -> Result<(), Refusal> {
     let is_personal =
@@ -180,6 +186,9 @@ pub(crate) fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec>
     super::snapshots::read(share, &mut spec);
     spec.hosts = share.list("hosts").iter().filter_map(|network| network.parse().ok()).collect();
     spec.nfs = share.list("nfs").iter().filter_map(|network| network.parse().ok()).collect();
+    (spec.max_iops, spec.max_bandwidth) = (share.parsed("max_iops"), share.parsed("max_bandwidth").map(|Capacity(bytes)| bytes));
+    let foreign = |pair: &String| pair.rsplit_once('=').and_then(|(name, sid)| Some((name.to_owned(), sid.parse().ok()?)));
+    spec.foreign_names = share.list("resolved").iter().filter_map(foreign).collect();
     spec.nfs_root_squash = share.flag("nfs_root_squash");
     (spec.encrypt, spec.audit, spec.browseable) = (share.flag("encrypt"), share.flag("audit"), share.flag("browseable"));
     share.text("comment").unwrap_or_default().clone_into(&mut spec.comment);

@@ -36,7 +36,7 @@ pub(crate) fn meets(folder: &SnapshotFolder, path: &Path, share: &Path) -> bool 
 }
 
 /// A key of the share that nodes below [`lease::MACS_SINCE`] would ignore.
-pub(crate) fn needs_macs_level(share: &Record) -> Option<&'static str> {
+pub(super) fn needs_macs_level(share: &Record) -> Option<&'static str> {
     OF_VOLUME.into_iter().chain(["size", "time_machine", "mac_modes", "mac_streams"]).find(|key| share.text(key).is_some())
 }
 

@@ -45,6 +45,8 @@ pub(super) fn named(kind: Kind, name: &str) -> Result<Record, String> {
         | Kind::Cluster
         | Kind::Newcomer
         | Kind::Schedule
+        | Kind::Machine
+        | Kind::Revoked
         | Kind::Domain
         | Kind::Authority
         | Kind::Token => None,
@@ -149,7 +151,7 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
         }
         Type::Interval => interval(text).ok_or_else(|| wrong("a time from 10s to 31d, such as 1h or daily")),
         Type::Count => count(text).ok_or_else(|| wrong(&format!("a number from 1 to {KEPT_MAX}"))),
-        Type::Capacity => capacity(text).ok_or_else(|| wrong("a size with its unit, such as 500GiB or 2TB")),
+        Type::Capacity => capacity(key, text).map_err(wrong),
         Type::Sid => text
             .to_ascii_uppercase()
             .parse::<Sid>()
@@ -189,8 +191,15 @@ fn count(text: &str) -> Option<String> {
     text.parse::<u16>().ok().filter(|count| (1..=KEPT_MAX).contains(count)).map(|count| count.to_string())
 }
 
-fn capacity(text: &str) -> Option<String> {
-    text.parse::<Capacity>().ok().filter(|size| size.0 >= 1024).map(|size| size.to_string())
+/// Reads a size, or the bytes in a second. The error is a right example.
+fn capacity(key: &str, text: &str) -> Result<String, &'static str> {
+    let (text, example) = match key {
+        "max_bandwidth" => {
+            (text.trim_end_matches("/s").trim_end_matches("/S").trim(), "bytes in a second with their unit, such as 100MiB")
+        }
+        _ => (text, "a size with its unit, such as 500GiB or 2TB"),
+    };
+    text.parse::<Capacity>().ok().filter(|size| size.0 >= 1024).map(|size| size.to_string()).ok_or(example)
 }
 
 fn is_host_name(text: &str) -> bool {

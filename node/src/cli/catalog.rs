@@ -197,6 +197,9 @@ pub(crate) struct Apply {
     /// TOML as tenure export prints it, or - for standard input
     #[arg(value_name = "FILE")]
     pub(crate) file: PathBuf,
+    /// Do not ask before users or shares are removed; without a terminal the command never asks
+    #[arg(long, short)]
+    pub(crate) yes: bool,
     #[command(flatten)]
     pub(crate) how: Changing,
 }

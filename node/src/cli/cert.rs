@@ -1,4 +1,4 @@
-//! Certificates for those who have no authority of their own.
+//! Makes, lists and revokes certificates.
 
 use std::path::PathBuf;
 
@@ -6,6 +6,8 @@ use clap::{Args, Subcommand};
 use rpc::tls::Role;
 
 use super::value::role;
+use super::{Consent, Remote};
+use crate::config::Period;
 
 /// See [`Verb::Cert`](super::Verb::Cert).
 #[derive(Debug, Subcommand)]
@@ -14,6 +16,46 @@ pub(crate) enum Cert {
     Init(CertInit),
     /// Make a certificate for nodes, SMB servers or operators
     Issue(CertIssue),
+    #[command(flatten)]
+    InCluster(CertInCluster),
+}
+
+/// The commands of [`Cert`] that ask a running cluster.
+#[derive(Debug, Subcommand)]
+pub(crate) enum CertInCluster {
+    /// List the cluster's authority, the certificates of its machines, and the revoked ones
+    List(Remote),
+    /// Revoke a certificate, and end its connections
+    Revoke(CertRevoke),
+    /// Replace the cluster's authority and all certificates that it has signed, while the nodes serve
+    Rotate(CertRotate),
+}
+
+/// See [`CertInCluster::Revoke`].
+#[derive(Debug, Args)]
+pub(crate) struct CertRevoke {
+    /// An id from tenure cert list, a certificate's file or folder, or a removed node such as n3
+    #[arg(value_name = "CERTIFICATE")]
+    pub(crate) certificate: String,
+    #[command(flatten)]
+    pub(crate) consent: Consent,
+    #[command(flatten)]
+    pub(crate) remote: Remote,
+}
+
+/// See [`CertInCluster::Rotate`].
+#[derive(Debug, Args)]
+pub(crate) struct CertRotate {
+    /// Only add the new authority to each node's ca.crt, so that you can copy that to your own SMB servers and viewers first
+    #[arg(long)]
+    pub(crate) prepare: bool,
+    /// How long to wait for all members; they go on afterwards
+    #[arg(long, value_name = "TIME", default_value = "60s")]
+    pub(crate) wait: Period,
+    #[command(flatten)]
+    pub(crate) consent: Consent,
+    #[command(flatten)]
+    pub(crate) remote: Remote,
 }
 
 /// See [`Cert::Init`].

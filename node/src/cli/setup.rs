@@ -34,6 +34,18 @@ pub(crate) struct Join {
     pub(crate) machine: Machine,
 }
 
+/// See [`Verb::Restore`](super::Verb::Restore).
+#[derive(Debug, Args)]
+pub(crate) struct Restore {
+    /// A table that a node or tenure snapshot save has saved
+    #[arg(value_name = "FILE")]
+    pub(crate) file: PathBuf,
+    #[command(flatten)]
+    pub(crate) machine: Machine,
+}
+
+pub(crate) const DEFAULT_STATE: &str = "/var/lib/tenure";
+
 /// Where the new node listens, and where it keeps its files.
 #[derive(Debug, Args)]
 pub(crate) struct Machine {
@@ -50,7 +62,7 @@ pub(crate) struct Machine {
     #[arg(long, short, env = "TENURE_CONFIG", value_name = "FILE", default_value = DEFAULT_FILE)]
     pub(crate) config: PathBuf,
     /// The folder for the node's log and certificates
-    #[arg(long, value_name = "DIR", default_value = "/var/lib/tenure")]
+    #[arg(long, value_name = "DIR", default_value = DEFAULT_STATE)]
     pub(crate) state: PathBuf,
     /// Text for people, or JSON for scripts
     #[arg(long, short, value_name = "FORMAT", default_value = "table", ignore_case = true)]

@@ -79,6 +79,7 @@ impl Config {
             super::nfs::check(config, &mut faults);
             super::snapshots::check(config, &mut faults);
             super::fence::check(config, &mut faults);
+            super::backup::check(config, &mut faults);
         }
         (config, faults.0)
     }
@@ -133,6 +134,8 @@ impl Config {
             nfs,
             snapshots: file.snapshots,
             fence: file.fence,
+            backup: file.backup,
+            restore_id: file.restore_id,
             smb: file.smb.zip(front).map(|(written, listen)| Smb::read(written, listen, node)),
             rule_level: file.rule_level.unwrap_or(RULE_LEVEL),
             scan_interval: period(file.scan_interval, SCAN_INTERVAL),

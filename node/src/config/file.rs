@@ -18,6 +18,7 @@ use super::units::{Period, Size};
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct File {
     pub(super) cluster: Option<String>,
+    pub(super) restore_id: Option<NonZeroU32>,
     pub(super) node: Option<Id>,
     pub(super) listen: Option<Place>,
     pub(super) advertise: Option<String>,
@@ -53,6 +54,7 @@ pub(crate) struct File {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) snapshots: Option<super::SnapshotCommands>,
     pub(super) fence: super::FenceCommands,
+    pub(super) backup: super::backup::Backup,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) share: Vec<Share>,
 }

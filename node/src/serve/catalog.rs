@@ -1,11 +1,14 @@
 //! The catalog in a running node: changes through the log, the SMB server that follows them, and the machines that join with a token.
 
 mod activity;
+mod certificates;
 mod change;
 mod enrol;
 mod files;
 mod follow;
 mod members;
+mod rates;
+mod renewal;
 mod schedule;
 mod service;
 mod snapshots;
@@ -53,6 +56,10 @@ pub(super) struct CatalogNode {
     /// The folders of the shares without symbolic links, by id.
     real_paths: Mutex<BTreeMap<u64, PathBuf>>,
     activity: Mutex<activity::Activity>,
+    /// The catalog by which the node judges certificates.
+    restricted: Mutex<Catalog>,
+    /// What this node has used of the shares' rate limits in the last second.
+    rates: Mutex<Vec<rpc::proto::v1::ShareRates>>,
     /// For each share by its id, a lock that is held while this node takes a snapshot of it.
     snapshotting: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<()>>>>,
 }
@@ -85,7 +92,7 @@ impl CatalogNode {
     ) -> Result<Arc<CatalogNode>, Failure> {
         let applied =
             coordinator.catalog().await.map_err(|error| Failure::Refused(format!("the node stopped during startup: {error}")))?;
-        let (followed, changing, real_paths, activity, snapshotting) = Default::default();
+        let (followed, changing, real_paths, activity, restricted, rates, snapshotting) = Default::default();
         let node = CatalogNode {
             config,
             config_file,
@@ -98,6 +105,8 @@ impl CatalogNode {
             changing,
             real_paths,
             activity,
+            restricted,
+            rates,
             snapshotting,
         };
         let node = Arc::new(node);
@@ -109,7 +118,10 @@ impl CatalogNode {
                 let node = Arc::clone(&node);
                 tls.receive_newcomers(Arc::new(move |request| Box::pin(Arc::clone(&node).receive(request))));
             }
+            node.restrict();
+            tokio::spawn(Arc::clone(&node).follow_restrictions());
             tokio::spawn(Arc::clone(&node).follow());
+            tokio::spawn(Arc::clone(&node).share_rates());
             tokio::spawn(Arc::clone(&node).keep_up());
             tokio::spawn(Arc::clone(&node).keep_schedules());
         }

@@ -125,7 +125,7 @@ impl Findings {
             self.faults.push(format!("data ({}) {missing}{why}", data.display()));
             return;
         }
-        let expected = Identity { cluster: life::cluster_id(&config.cluster), node: config.node };
+        let expected = Identity { cluster: life::cluster_id(&config.cluster, config.restore_id), node: config.node };
         let wrong = match DataDir::identity(data) {
             Ok(Some(found)) if found != expected => Some(OpenError::Foreign { path: data.to_owned(), found, expected }),
             Ok(_) => None,

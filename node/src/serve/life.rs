@@ -1,6 +1,7 @@
 //! The life of a node: open, form or join, serve, hand over, stop.
 
 use std::net::SocketAddr;
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,8 +29,9 @@ use crate::exit::Failure;
 /// How long a connection to another node may take with TLS. A busy machine needs more than an election timeout for the handshake, and would never get one.
 const HANDSHAKE_WITHIN: Duration = Duration::from_secs(2);
 
-/// The id of the cluster with this name.
-pub(crate) fn cluster_id(name: &str) -> ClusterId {
+/// The id of the cluster with this name. Each restore gives it another, so that Raft keeps the old nodes and the new ones apart.
+pub(crate) fn cluster_id(name: &str, restore_id: Option<NonZeroU32>) -> ClusterId {
+    let name = restore_id.map_or_else(|| name.to_owned(), |id| format!("{name}\0{id}"));
     ClusterId::from_bytes(xxhash_rust::xxh3::xxh3_128(name.as_bytes()).to_be_bytes())
 }
 
@@ -41,7 +43,7 @@ pub(super) async fn live(
 ) -> Result<(), Failure> {
     let mut ends = Ends::listen(lifeline)?;
     deadline::watch()?;
-    let cluster = cluster_id(&config.cluster);
+    let cluster = cluster_id(&config.cluster, config.restore_id);
     let security = security::load(&config)?;
     let front = smb::read(&config)?;
     reload::on_hangup(security.tls.clone(), front.as_ref().map(|front| front.users.clone()))?;
@@ -60,8 +62,13 @@ pub(super) async fn live(
     let catalog = CatalogNode::start((config.clone(), file), coordinator.clone(), cluster_ways.clone(), parts).await?;
     let fences = FenceNode::start(&config, coordinator.clone(), cluster_ways.clone(), Arc::clone(&catalog));
     if let Some(listener) = web {
-        tokio::spawn(web::serve(listener, Web::new(coordinator.clone(), cluster_ways, chronicle, Arc::clone(&fences))));
+        tokio::spawn(web::serve(
+            listener,
+            Web::new(coordinator.clone(), cluster_ways, chronicle, Arc::clone(&fences)),
+            config.http_plaintext,
+        ));
     }
+    tokio::spawn(super::backup::keep(config.clone(), coordinator.clone(), options.events.clone()));
     notify::listening();
     let mut forming = None;
     if !formed {

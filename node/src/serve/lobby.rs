@@ -172,7 +172,16 @@ impl AdminService for Lobby {
 
 /// Asks each of these nodes who it is, all at once. Who does not answer is not in the result.
 pub(super) async fn ask<K: Ord + Copy + Send + 'static>(cluster: &Admin, others: &BTreeMap<K, String>) -> BTreeMap<K, Said> {
+    ask_or_be_refused(cluster, others).await.0
+}
+
+/// The same. It also returns why each of the others has not answered.
+pub(super) async fn ask_or_be_refused<K: Ord + Copy + Send + 'static>(
+    cluster: &Admin,
+    others: &BTreeMap<K, String>,
+) -> (BTreeMap<K, Said>, BTreeMap<K, String>) {
     let answers = nodes::statuses(&cluster.clone().within(ANSWER_WITHIN), others).await;
+    let refusals = answers.iter().filter_map(|(id, answer)| Some((*id, answer.as_ref().err()?.to_string()))).collect();
     let said = |answer: pb::StatusResponse| Said {
         node: NodeId::new(answer.node),
         cluster: answer.cluster,
@@ -182,5 +191,5 @@ pub(super) async fn ask<K: Ord + Copy + Send + 'static>(cluster: &Admin, others:
         members: answer.members.iter().map(|member| NodeId::new(member.node)).collect(),
         applied: answer.applied_index,
     };
-    answers.into_iter().filter_map(|(id, answer)| Some((id, said(answer.ok()?)))).collect()
+    (answers.into_iter().filter_map(|(id, answer)| Some((id, said(answer.ok()?)))).collect(), refusals)
 }

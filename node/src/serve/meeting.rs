@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::folder::ReadyNote;
 use super::forming::Forming;
 use super::joining::Joining;
-use super::lobby::{Lobby, ask};
+use super::lobby::{Lobby, ask, ask_or_be_refused};
 use super::security::Security;
 use crate::config::Config;
 use crate::exit::Failure;
@@ -174,7 +174,15 @@ async fn removed(coordinator: &Coordinator, config: &Config, cluster: ClusterId,
         let Ok(status) = coordinator.status().await else { continue };
         let members = status.members.into_iter().filter(|member| member.node != config.node);
         let members: BTreeMap<NodeId, String> = members.map(|member| (member.node, member.member.address)).collect();
-        for (node, said) in ask(others, &members).await {
+        let (answers, refusals) = ask_or_be_refused(others, &members).await;
+        if let Some((node, _)) = refusals.iter().find(|(_, why)| why.contains(rpc::tls::REVOKED)) {
+            return Failure::Usage(format!(
+                "{} is no longer a member of cluster '{}' ({node} at {} has revoked its certificate): it was removed, or the cluster was \
+                 restored without it. Its id is never used again",
+                config.node, config.cluster, members[node]
+            ));
+        }
+        for (node, said) in answers {
             if let Err(failure) = joining.is_member(&members[&node], &said, status.applied.unwrap_or_default()) {
                 return failure;
             }

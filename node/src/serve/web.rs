@@ -11,9 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{Query, State};
-use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS};
+use axum::extract::{Query, Request, State};
+use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS};
 use axum::http::{HeaderName, StatusCode};
+use axum::middleware::Next;
 use axum::response::{Html, IntoResponse};
 use axum::routing::get;
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -116,8 +117,26 @@ impl Web {
     }
 }
 
-/// Serves until the process ends.
-pub(super) async fn serve(listener: TcpListener, web: Web) {
+/// True if only this machine can mean itself by this value of `Host`. Any other name may be a web site's that resolves to loopback (DNS rebinding).
+fn is_own_host(host: &str) -> bool {
+    let Ok(authority) = host.parse::<axum::http::uri::Authority>() else { return false };
+    let name = authority.host().trim_matches(['[', ']']).trim_end_matches('.').to_ascii_lowercase();
+    let is_of_machine = name.as_bytes().eq_ignore_ascii_case(rustix::system::uname().nodename().to_bytes());
+    is_of_machine || name == "localhost" || name.parse::<std::net::IpAddr>().is_ok()
+}
+
+/// A browser always sends `Host`, and some probes do not.
+async fn refuse_foreign_host(request: Request, next: Next) -> axum::response::Response {
+    let is_probe = ["/livez", "/readyz", "/readyz/shares"].contains(&request.uri().path());
+    if is_probe || request.headers().get_all(HOST).iter().all(|host| host.to_str().is_ok_and(is_own_host)) {
+        return next.run(request).await;
+    }
+    let advice = "Ask for this page as localhost or by its address. Behind a proxy that passes another Host on, set http.plaintext = true.\n";
+    (StatusCode::MISDIRECTED_REQUEST, advice).into_response()
+}
+
+/// Serves until the process ends. Unless the page `is_public`, it relies on loopback.
+pub(super) async fn serve(listener: TcpListener, web: Web, is_public: bool) {
     let routes = Router::new()
         .route("/", get(show))
         .route("/page.css", get(([(CONTENT_TYPE, "text/css; charset=utf-8")], [crate::html::STYLE, page::STYLE].concat())))
@@ -128,6 +147,7 @@ pub(super) async fn serve(listener: TcpListener, web: Web) {
         .route("/metrics", get(measure))
         .fallback((StatusCode::NOT_FOUND, "Not found. The paths are /, /livez, /readyz and /metrics.\n"))
         .with_state(Arc::new(web));
+    let routes = if is_public { routes } else { routes.layer(axum::middleware::from_fn(refuse_foreign_host)) };
     // Browsers must not use up the descriptors that the node keeps for the cluster.
     let affordable = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit / 32).ok());
     let places = Arc::new(Semaphore::new(affordable.unwrap_or(CONNECTIONS_MAX).clamp(1, CONNECTIONS_MAX)));

@@ -15,7 +15,7 @@ use openraft::storage::RaftLogStorage;
 use super::archive::{Archive, load};
 use super::records::Unusable;
 use crate::store::{DataDir, Identity, LogConfig, LogStore, OpenError, SnapshotFile, SnapshotStore, StoreError};
-use crate::types::{ClusterId, Member, SnapshotMeta, StoredMembership, Vote};
+use crate::types::{ClusterId, Member, NodeId, SnapshotMeta, StoredMembership, Vote};
 
 /// What a file system puts into an empty folder by itself.
 const LOST_AND_FOUND: &str = "lost+found";
@@ -91,6 +91,20 @@ impl Backup {
     /// The lease table.
     pub fn state(&self) -> &State {
         &self.state
+    }
+
+    /// The members that the cluster had.
+    #[doc(hidden)]
+    pub fn members(&self) -> Vec<(NodeId, Member)> {
+        self.meta().last_membership.nodes().map(|(node, member)| (*node, member.clone())).collect()
+    }
+
+    /// Changes the table before it is restored. Nobody is attached who could be told of an effect.
+    #[doc(hidden)]
+    pub fn apply_orders(&mut self, orders: &[lease::Order]) {
+        for order in orders {
+            drop(self.state.apply_order(order));
+        }
     }
 
     /// For how long an SMB server of the old cluster may have gone on after the table was saved: [`restore`](Backup::restore) waits as long.

@@ -83,7 +83,8 @@ impl Attachment {
 
     /// Sends a request. Returns its sequence, or an error number.
     pub(crate) fn send(&self, request: &[u8]) -> Result<u64, c_int> {
-        let command = pb::Request::decode(request).ok().and_then(|request| request.command).ok_or(libc::EINVAL)?;
+        let mut command = pb::Request::decode(request).ok().and_then(|request| request.command).ok_or(libc::EINVAL)?;
+        clear_reserved_options(&mut command);
         self.server.ask(command).map(Sequence::get).map_err(|error| match error {
             CallError::Invalid(_) | CallError::Rejected(_) => libc::EINVAL,
             CallError::Unavailable(_) => libc::EAGAIN,
@@ -153,5 +154,27 @@ impl Attachment {
         self.runtime.block_on(self.server.clone().stop());
         // A name that nobody resolves may keep a thread for long.
         self.runtime.shutdown_background();
+    }
+}
+
+/// Clears the bits of an SMB client's CreateOptions that the table uses for itself. An open with a delegation is of an NFS client, which sends none.
+fn clear_reserved_options(command: &mut pb::request::Command) {
+    if let pb::request::Command::Open(open) = command
+        && open.delegation == 0
+    {
+        open.options = lease::Open::default().with_options_of_client(open.options).options;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{clear_reserved_options, pb};
+
+    #[test]
+    fn an_smb_client_cannot_set_the_options_of_the_table() {
+        let open = |options| pb::request::Command::Open(pb::Open { options, ..pb::Open::default() });
+        let mut command = open(0xe000_0040);
+        clear_reserved_options(&mut command);
+        assert_eq!(command, open(0x40));
     }
 }

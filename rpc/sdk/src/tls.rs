@@ -8,6 +8,7 @@ mod authority;
 mod credentials;
 mod key;
 mod newcomer;
+mod policy;
 mod role;
 
 use std::fmt;
@@ -29,6 +30,8 @@ use crate::dialer::{Connection, Dialer};
 use credentials::Credentials;
 pub use credentials::trust_domain;
 pub use newcomer::{Reception, ask_as_newcomer};
+#[doc(hidden)]
+pub use policy::{Peer, Policy, REVOKED};
 pub use role::{Role, is_trust_domain};
 
 /// How often it is looked whether the files have changed.
@@ -66,6 +69,7 @@ pub struct Tls {
     /// Notified when the files are to be looked at now.
     asked: Arc<Notify>,
     reception: Arc<OnceLock<Reception>>,
+    policy: Arc<watch::Sender<Option<Policy>>>,
 }
 
 impl fmt::Debug for Tls {
@@ -81,7 +85,13 @@ impl Tls {
     /// [`TlsError`]
     pub fn load(folder: &Path) -> Result<Tls, TlsError> {
         let current = Arc::new(watch::Sender::new(Arc::new(Credentials::read(folder)?)));
-        Ok(Tls { folder: folder.into(), current, asked: Arc::default(), reception: Arc::default() })
+        Ok(Tls {
+            folder: folder.into(),
+            current,
+            asked: Arc::default(),
+            reception: Arc::default(),
+            policy: Arc::new(watch::Sender::new(None)),
+        })
     }
 
     /// Reads the files again whenever they have changed, for as long as this is polled. What makes no sense is logged, and the old ones
@@ -96,14 +106,8 @@ impl Tls {
                 // An operator who asks for a look wants to read again in the log what is wrong.
                 () = self.asked.notified() => refused = None,
             }
-            let before = self.now();
-            match Credentials::read(&self.folder).and_then(|read| read.replaces(&before, who, &self.folder)) {
-                Ok(read) if read.files != before.files => {
-                    tracing::info!(folder = %self.folder.display(), "the certificates have changed and are used from now on");
-                    refused = None;
-                    self.current.send_replace(Arc::new(read));
-                }
-                Ok(_) => refused = None,
+            match self.reload(who) {
+                Ok(()) => refused = None,
                 Err(error) => {
                     let error = error.to_string();
                     if refused.as_ref() != Some(&error) {
@@ -124,6 +128,46 @@ impl Tls {
                 warned = Some(expires);
             }
         }
+    }
+
+    /// Reads the files now. New connections use them once this has returned.
+    #[doc(hidden)]
+    pub fn reload(&self, who: Role) -> Result<(), TlsError> {
+        let mut result = Ok(());
+        // Under the lock, so that an earlier read cannot replace a later one.
+        self.current.send_if_modified(|now| {
+            match Credentials::read(&self.folder).and_then(|read| read.replaces(now, who, &self.folder)) {
+                Ok(read) if read.files == now.files => false,
+                Ok(read) => {
+                    tracing::info!(folder = %self.folder.display(), "the certificates have changed and are used from now on");
+                    *now = Arc::new(read);
+                    true
+                }
+                Err(error) => {
+                    result = Err(error);
+                    false
+                }
+            }
+        });
+        result
+    }
+
+    /// Judges all certificates by this policy from now on, also those of open connections.
+    #[doc(hidden)]
+    pub fn set_policy(&self, policy: Policy) {
+        self.policy.send_replace(Some(policy));
+    }
+
+    /// The own certificate.
+    #[doc(hidden)]
+    pub fn own(&self) -> Peer {
+        self.now().own().clone()
+    }
+
+    /// The trusted authorities in DER, in the order of their file.
+    #[doc(hidden)]
+    pub fn authorities(&self) -> Vec<Vec<u8>> {
+        self.now().authorities.iter().map(|authority| authority.to_vec()).collect()
     }
 
     /// Has [`follow`](Tls::follow) look at the files at once.
@@ -170,16 +214,17 @@ impl Tls {
         // The name is neither sent nor compared.
         let name = ServerName::try_from("tenure").expect("it is a name");
         let stream = TlsConnector::from(Arc::clone(&own.client)).connect(name, stream).await?;
-        let there = own.roles_of(stream.get_ref().1.peer_certificates());
+        let peer = own.peer(stream.get_ref().1.peer_certificates());
+        let (stream, there) = policy::judge(Box::new(stream), peer, self.policy.subscribe());
         let expected = |role: &Role| matches!(role, Role::Node(id) if node.is_none_or(|node| *id == node));
-        if !there.iter().any(expected) {
+        if !there.iter().flatten().any(expected) {
             let who = node.map_or_else(|| "a node".to_owned(), |node| node.to_string());
             return Err(io::Error::new(
                 io::ErrorKind::PermissionDenied,
                 format!("{address} does not prove that it is {who} of this cluster"),
             ));
         }
-        Ok(Box::new(stream))
+        Ok(stream)
     }
 
     /// Answers [newcomers](ask_as_newcomer) from now on. Only the first call counts.
@@ -189,6 +234,12 @@ impl Tls {
 
     /// Takes a connection, whose other end proves who it is. That of a newcomer is answered here, and then counts as aborted.
     pub async fn accept(&self, stream: TcpStream) -> io::Result<(Connection, Vec<Role>)> {
+        self.accept_and_judge(stream).await.map(|(connection, roles)| (connection, roles.unwrap_or_default()))
+    }
+
+    /// The same. It gives no roles at all for a revoked certificate, whose connection lasts only long enough to say so.
+    #[doc(hidden)]
+    pub async fn accept_and_judge(&self, stream: TcpStream) -> io::Result<(Connection, Option<Vec<Role>>)> {
         let own = self.now();
         let begun = LazyConfigAcceptor::new(rustls::server::Acceptor::default(), stream).await?;
         let is_newcomer = begun.client_hello().alpn().is_some_and(|mut names| names.any(|name| name == newcomer::PROTOCOL));
@@ -197,8 +248,8 @@ impl Tls {
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
         let stream = begun.into_stream(Arc::clone(&own.server)).await?;
-        let roles = own.roles_of(stream.get_ref().1.peer_certificates());
-        Ok((Box::new(stream), roles))
+        let peer = own.peer(stream.get_ref().1.peer_certificates());
+        Ok(policy::judge(Box::new(stream), peer, self.policy.subscribe()))
     }
 }
 

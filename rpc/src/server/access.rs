@@ -28,10 +28,16 @@ pub enum Listener {
 fn is_served(listener: Listener, service: &str, call: &str) -> bool {
     match (listener, service) {
         (Listener::Members, "tenure.v1.AdminService" | "tenure.v1.FenceService") => looks(call) || is_of_nodes(call),
-        (Listener::Members, "tenure.v1.CatalogService" | "tenure.v1.FileServerService") => looks(call),
+        (Listener::Members, "tenure.v1.CatalogService" | "tenure.v1.CertificateService" | "tenure.v1.FileServerService") => {
+            looks(call)
+        }
         (
             Listener::Operators,
-            "tenure.v1.LeaseService" | "tenure.v1.IntentService" | "tenure.v1.MemberService" | "tenure.peer.v1.PeerService",
+            "tenure.v1.LeaseService"
+            | "tenure.v1.IntentService"
+            | "tenure.v1.MemberService"
+            | "tenure.v1.RateService"
+            | "tenure.peer.v1.PeerService",
         ) => false,
         (Listener::Only | Listener::Members | Listener::Operators, _) => true,
     }
@@ -62,6 +68,7 @@ fn looks(call: &str) -> bool {
             | "DescribeFileServer"
             | "ListSessions"
             | "DescribeFencing"
+            | "ListCertificates"
     )
 }
 
@@ -69,7 +76,9 @@ fn looks(call: &str) -> bool {
 fn allows(role: Role, service: &str, call: &str) -> bool {
     match service {
         "grpc.health.v1.Health" | "grpc.reflection.v1.ServerReflection" => true,
-        "tenure.peer.v1.PeerService" | "tenure.v1.MemberService" => matches!(role, Role::Node(_)),
+        "tenure.peer.v1.PeerService" | "tenure.v1.MemberService" | "tenure.v1.RateService" => matches!(role, Role::Node(_)),
+        "tenure.v1.CertificateService" if looks(call) => matches!(role, Role::Admin | Role::Viewer),
+        "tenure.v1.CertificateService" => matches!(call, "RevokeCertificate" | "RotateAuthority") && role == Role::Admin,
         // ExportCatalog looks at the role again before it shows secrets.
         "tenure.v1.CatalogService" if matches!(call, "ReadCatalog" | "ExportCatalog") => matches!(role, Role::Admin | Role::Viewer),
         "tenure.v1.CatalogService" => matches!(call, "ChangeCatalog" | "CreateToken") && role == Role::Admin,
@@ -158,8 +167,10 @@ fn speaks(may: impl Fn(Role) -> bool, what: impl Fn() -> String) -> Result<(), S
 
 fn refused(roles: &[Role], what: &str) -> Status {
     let roles: Vec<String> = roles.iter().map(ToString::to_string).collect();
-    let who = if roles.is_empty() { "nobody in this cluster".to_owned() } else { roles.join(", ") };
-    Status::permission_denied(format!("the certificate of the caller says {who}, who may not {what}"))
+    if roles.is_empty() {
+        return Status::permission_denied(crate::tls::REVOKED);
+    }
+    Status::permission_denied(format!("the certificate of the caller says {}, who may not {what}", roles.join(", ")))
 }
 
 /// Lets through what may be called.

@@ -96,9 +96,14 @@ fn prepare(stream: &TcpStream) -> io::Result<()> {
 /// Finds out who it is; none if he does not prove it.
 async fn introduce(tls: Option<Tls>, stream: TcpStream, address: SocketAddr) -> Option<(Connection, Caller)> {
     let Some(tls) = tls else { return Some((Box::new(stream), Caller { address: Some(address), roles: None })) };
-    let refused = match tokio::time::timeout(HANDSHAKE_WITHIN, tls.accept(stream)).await {
-        Ok(Ok((_, roles))) if roles.is_empty() => "the peer's certificate names no role in this cluster".to_owned(),
-        Ok(Ok((connection, roles))) => return Some((connection, Caller { address: Some(address), roles: Some(roles.into()) })),
+    let refused = match tokio::time::timeout(HANDSHAKE_WITHIN, tls.accept_and_judge(stream)).await {
+        Ok(Ok((_, Some(roles)))) if roles.is_empty() => {
+            "the peer's certificate names no role in this cluster, or none that its authority may give".to_owned()
+        }
+        // Each call with a revoked certificate is refused, and so its holder learns why.
+        Ok(Ok((connection, roles))) => {
+            return Some((connection, Caller { address: Some(address), roles: Some(roles.unwrap_or_default().into()) }));
+        }
         // The node has refused nothing. A peer that stops or gives up does this, and so does a check of the port.
         Ok(Err(error)) if matches!(error.kind(), UnexpectedEof | ConnectionReset | ConnectionAborted | BrokenPipe) => {
             tracing::debug!(from = %address, %error, "a caller has left during the TLS handshake");

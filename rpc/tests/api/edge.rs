@@ -287,12 +287,14 @@ async fn reflection_lists_every_service() {
         "tenure.peer.v1.PeerService",
         "tenure.v1.AdminService",
         "tenure.v1.CatalogService",
+        "tenure.v1.CertificateService",
         "tenure.v1.FenceService",
         "tenure.v1.FileServerService",
         "tenure.v1.FileService",
         "tenure.v1.IntentService",
         "tenure.v1.LeaseService",
         "tenure.v1.MemberService",
+        "tenure.v1.RateService",
         "tenure.v1.ShareService",
     ];
     assert_eq!(names, expected);

@@ -236,21 +236,29 @@ impl Volume {
     }
 
     /// The security descriptor that is kept with an open file or folder, or its encoded [`UnixRights`](super::UnixRights).
-    pub(super) fn descriptor(&self, file: impl AsFd, id: FileId, kind: Kind) -> Result<Vec<u8>> {
-        let read = |is_synced| {
-            if self.is_unix() {
-                Ok(self.unix_rights(&file, id, is_synced)?.encode())
-            } else {
-                self.extra(&file, id, Extra::SecurityDescriptor)
+    pub(super) fn descriptor(&self, file: impl AsFd, id: FileId, kind: Kind, late_errors: &LateErrors) -> Result<Vec<u8>> {
+        let item = self.cached(id, kind);
+        let read = || {
+            if let Some(item) = &item {
+                self.sync_once(&file, item)?;
             }
+            if !self.is_unix() {
+                return self.extra(&file, id, Extra::SecurityDescriptor);
+            }
+            // GlusterFS' daemon keeps the mode and the ACL for a second after another node has changed them.
+            let is_in_daemon = self.mount().caches().data == Cache::Daemon;
+            if is_in_daemon {
+                self.refresh(&file, item.as_deref(), Cache::Daemon, late_errors)?;
+            }
+            Ok(self.unix_rights(&file, id, is_in_daemon || item.is_some())?.encode())
         };
-        let Some(item) = self.cached(id, kind) else { return read(false) };
+        let Some(item) = &item else { return read() };
         if let Some((descriptor, _)) = &item.facts().descriptor {
             return Ok(descriptor.clone());
         }
         let store =
             |facts: &mut Facts, bytes: &Vec<u8>| facts.descriptor = Room::for_bytes(bytes.len()).map(|room| (bytes.clone(), room));
-        item.fill(|| self.sync_once(&file, &item).and_then(|()| read(true)), store)
+        item.fill(read, store)
     }
 
     /// NFS drops the extended attributes that it has cached when it sees that the file has changed.

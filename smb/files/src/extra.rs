@@ -52,7 +52,7 @@ impl Handle {
     /// What is kept with the file; empty if nothing is. A stream has what its file has.
     pub fn extra(&self, extra: Extra) -> Result<Vec<u8>> {
         match extra {
-            Extra::SecurityDescriptor => self.volume.descriptor(&self.file, self.id, self.kind),
+            Extra::SecurityDescriptor => self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors),
             Extra::ExtendedAttributes | Extra::Maker => self.volume.extra(&self.file, self.id, extra),
         }
     }

@@ -116,6 +116,8 @@ pub use journal::{Follower, Journal, RECORD_BYTES_MAX};
 pub use late_errors::SyncMark;
 pub use listing::{Entry, LISTING_NAMES_MAX, Listing};
 pub use mount::{Cache, Caches, Mount};
+#[doc(hidden)]
+pub use mount_table::MountTable;
 pub use name::{NAME_BYTES_MAX, Name, fold};
 #[doc(hidden)]
 pub use named::{Announce, ChangedFolders, Link, Named, Permit};

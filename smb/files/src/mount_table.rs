@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::os::fd::AsFd;
 use std::os::unix::ffi::OsStringExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::error::Result;
 use super::identity;
@@ -39,6 +39,48 @@ pub(super) fn mounts_of(file: impl AsFd) -> Result<Vec<MountEntry>> {
 
 pub(super) fn mounts_of_device(device: &str) -> Result<Vec<MountEntry>> {
     Ok(parse(&std::fs::read("/proc/self/mountinfo")?, device))
+}
+
+/// All mounts of the process. It tells where two paths lead to the same files through a bind mount.
+#[derive(Debug, Default)]
+pub struct MountTable(Vec<(Vec<u8>, PathBuf, PathBuf)>);
+
+impl MountTable {
+    /// Reads the kernel's list.
+    pub fn read() -> std::io::Result<MountTable> {
+        std::fs::read("/proc/self/mountinfo").map(|table| MountTable::parse(&table))
+    }
+
+    /// Keeps each mount's device, the folder of that device which it shows, and its place.
+    fn parse(table: &[u8]) -> MountTable {
+        let path = |field: &[u8]| PathBuf::from(OsString::from_vec(unescaped(field)));
+        let entry = |line: &[u8]| {
+            let mut fields = line.split(|byte| *byte == b' ').skip(2);
+            Some((fields.next()?.to_vec(), path(fields.next()?), path(fields.next()?)))
+        };
+        MountTable(table.split(|byte| *byte == b'\n').filter_map(entry).collect())
+    }
+
+    /// The folders that a path and the mounts below it show, each as its device and its path on that device.
+    fn places(&self, path: &Path) -> Vec<(&[u8], PathBuf)> {
+        let above = self
+            .0
+            .iter()
+            .filter_map(|(device, root, point)| Some((point, (&device[..], root.join(path.strip_prefix(point).ok()?)))));
+        let own = above.max_by_key(|(point, _)| point.as_os_str().len()).map(|(_, place)| place);
+        let below = self.0.iter().filter(|(.., point)| point.starts_with(path) && point != path);
+        own.into_iter().chain(below.map(|(device, root, _)| (&device[..], root.clone()))).collect()
+    }
+
+    /// True if a file can be reached below both of these paths, which have no symbolic links.
+    pub fn overlap(&self, one: &Path, other: &Path) -> bool {
+        let others = self.places(other);
+        self.places(one).iter().any(|(device, path)| {
+            others
+                .iter()
+                .any(|(other_device, other)| device == other_device && (path.starts_with(other) || other.starts_with(path)))
+        })
+    }
 }
 
 fn parse(table: &[u8], device: &str) -> Vec<MountEntry> {
@@ -78,7 +120,18 @@ fn unescaped(field: &[u8]) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use super::{FileSystem, parse};
+    use super::{FileSystem, MountTable, Path, parse};
+
+    #[test]
+    fn a_bind_mount_does_not_hide_where_it_leads() {
+        let table = MountTable::parse(
+            b"21 1 8:1 / / rw - ext4 /dev/sda1 rw\n22 21 8:1 /var/lib /srv/a rw - ext4 /dev/sda1 rw\n\
+              23 21 8:1 /var/lib/tenure/tls /srv/b/keys rw - ext4 /dev/sda1 rw\n24 21 8:2 /var/lib /srv/c rw - ext4 /dev/sda2 rw\n",
+        );
+        let shares = ["/srv/a", "/srv/a/tenure/tls/operator", "/srv/b", "/srv/a/other", "/srv/c", "/srv/d"];
+        let overlaps = shares.map(|share| table.overlap(Path::new(share), Path::new("/var/lib/tenure/tls")));
+        assert_eq!(overlaps, [true, true, true, false, false, false]);
+    }
 
     #[test]
     fn the_mounts_of_one_device_are_found_with_type_and_place() {

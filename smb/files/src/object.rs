@@ -271,7 +271,7 @@ impl Handle {
 
     /// The security descriptors of the folders above this one, and its own.
     pub fn with_above(&self) -> Result<Vec<Vec<u8>>> {
-        Ok([&self.above[..], &[self.volume.descriptor(&self.file, self.id, self.kind)?]].concat())
+        Ok([&self.above[..], &[self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors)?]].concat())
     }
 
     /// The number of links as the host has it. That of a folder counts its subfolders.

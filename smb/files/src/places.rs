@@ -97,14 +97,10 @@ impl Volume {
 
     /// Opens a file, folder or special file whose place has been recorded. [`Error::NotFound`] if it is gone.
     pub fn open_by_id(&self, id: FileId) -> Result<Object> {
-        let root = self.root()?.id;
-        for from_disk in [false, true] {
-            if let Some(path) = self.recorded_path(id, root, from_disk)?
-                && let Some(found) = if_there(self.open_exact(&path))?.filter(|found| found.id() == id)
-            {
-                return Ok(found);
-            }
+        if let Some(found) = if_there(self.open_recorded(id))? {
+            return Ok(found);
         }
+        let root = self.root()?.id;
         // A read-only mount has no records. Most ids begin with the inode number.
         let guess = id.to_bytes().first_chunk().map(|bytes| u64::from_le_bytes(*bytes)).filter(|_| self.is_read_only());
         let place = self.read_place(id)?;
@@ -113,6 +109,20 @@ impl Volume {
         let (path, found) = self.search(id, inode, near.unwrap_or_default())?.ok_or(Error::NotFound)?;
         self.record_path(&path)?;
         Ok(found)
+    }
+
+    /// The same without a search. [`Error::NotFound`] if the file is not at its recorded place.
+    #[doc(hidden)]
+    pub fn open_recorded(&self, id: FileId) -> Result<Object> {
+        let root = self.root()?.id;
+        for from_disk in [false, true] {
+            if let Some(path) = self.recorded_path(id, root, from_disk)?
+                && let Some(found) = if_there(self.open_exact(&path))?.filter(|found| found.id() == id)
+            {
+                return Ok(found);
+            }
+        }
+        Err(Error::NotFound)
     }
 
     /// Records the places of a file and of all folders above it.

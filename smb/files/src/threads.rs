@@ -3,16 +3,20 @@
 //! A call to a file system that hangs cannot be interrupted, and keeps its thread. So these threads are neither the runtime's workers nor its blocking
 //! threads, which Raft needs, and each share may use only some of them.
 
-use std::collections::{BTreeMap, VecDeque};
+mod lanes;
+
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use lease::SessionId;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
+use self::lanes::Lanes;
 use super::thread_pool::{self, Job};
 
 /// Threads that the clients of one share use at a time. Further work waits in a queue.
@@ -33,7 +37,7 @@ struct Queue {
     busy: usize,
     /// When a thread last finished a job, or when the first of them began.
     progress: Instant,
-    waiting: VecDeque<(u64, Job)>,
+    lanes: Lanes<(u64, Job)>,
     /// When each job was submitted that has not ended, by its number.
     submitted: BTreeMap<u64, Instant>,
     last_number: u64,
@@ -42,8 +46,9 @@ struct Queue {
 impl Threads {
     /// At most `limit` threads.
     pub fn new(limit: usize) -> Threads {
-        let (waiting, submitted) = Default::default();
-        Threads(Arc::new(Mutex::new(Queue { limit, busy: 0, progress: Instant::now(), waiting, submitted, last_number: 0 })))
+        // One session leaves a quarter of the threads, so that another's request need not wait for the end of its jobs.
+        let (lanes, submitted) = (Lanes::new(limit - limit / 4), BTreeMap::new());
+        Threads(Arc::new(Mutex::new(Queue { limit, busy: 0, progress: Instant::now(), lanes, submitted, last_number: 0 })))
     }
 
     /// Runs the work once a thread is free. If the future is dropped, work that has begun goes on, and other work does not begin.
@@ -51,23 +56,39 @@ impl Threads {
     /// # Panics
     /// If the work does.
     pub fn run<T: Send + 'static, W: FnOnce() -> T + Send + 'static>(&self, work: W) -> impl Future<Output = T> + use<T, W> {
+        self.run_for(None, work)
+    }
+
+    /// Runs the work of a session in that session's turn.
+    ///
+    /// # Panics
+    /// If the work does.
+    #[doc(hidden)]
+    pub fn run_for<T: Send + 'static, W: FnOnce() -> T + Send + 'static>(
+        &self,
+        session: Option<SessionId>,
+        work: W,
+    ) -> impl Future<Output = T> + use<T, W> {
         let (done, result) = oneshot::channel();
-        self.submit(Box::new(move || {
-            if !done.is_closed() {
-                done.send(catch_unwind(AssertUnwindSafe(work))).ok();
-            }
-        }));
+        self.submit(
+            session,
+            Box::new(move || {
+                if !done.is_closed() {
+                    done.send(catch_unwind(AssertUnwindSafe(work))).ok();
+                }
+            }),
+        );
         async { result.await.expect("each job runs").unwrap_or_else(|panic| resume_unwind(panic)) }
     }
 
     /// Runs work for which nobody waits. A thread outside the runtime runs it itself.
     pub fn run_detached(&self, work: impl FnOnce() + Send + 'static) {
-        if Handle::try_current().is_ok() { self.submit(Box::new(work)) } else { work() }
+        if Handle::try_current().is_ok() { self.submit(None, Box::new(work)) } else { work() }
     }
 
     /// Runs work on another thread. The caller does it itself if none is free, so that such work cannot pile up.
     pub(super) fn run_beside(&self, work: impl FnOnce() + Send + 'static) {
-        if self.are_all_busy() { work() } else { self.submit(Box::new(work)) }
+        if self.are_all_busy() { work() } else { self.submit(None, Box::new(work)) }
     }
 
     /// True if further work would have to wait.
@@ -94,35 +115,37 @@ impl Threads {
         Arc::strong_count(&self.0) == 1
     }
 
-    fn submit(&self, job: Job) {
+    fn submit(&self, session: Option<SessionId>, job: Job) {
         let mut queue = self.0.lock();
         queue.last_number += 1;
         let job = (queue.last_number, job);
         queue.submitted.insert(job.0, Instant::now());
         let take_common = || COMMON_FREE.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |free| free.checked_sub(1)).is_ok();
-        if queue.busy >= queue.limit || queue.busy >= RESERVED_THREADS && !take_common() {
-            return queue.waiting.push_back(job);
+        if queue.busy >= queue.limit || queue.lanes.is_full(session) || queue.busy >= RESERVED_THREADS && !take_common() {
+            return queue.lanes.push(session, job);
         }
+        queue.lanes.begin(session);
         if queue.busy == 0 {
             queue.progress = Instant::now();
         }
         queue.busy += 1;
         drop(queue);
-        let (threads, mut next) = (self.clone(), Some(job));
+        let (threads, mut next) = (self.clone(), Some((session, job)));
         thread_pool::start(Box::new(move || {
-            while let Some((number, job)) = next.take() {
+            while let Some((session, (number, job))) = next.take() {
                 job();
-                next = threads.next_job(number);
+                next = threads.next_job(session, number);
             }
         }));
     }
 
     /// Called after each job. With none, the thread goes back to the pool.
-    fn next_job(&self, ended: u64) -> Option<(u64, Job)> {
+    fn next_job(&self, session: Option<SessionId>, ended: u64) -> Option<(Option<SessionId>, (u64, Job))> {
         let mut queue = self.0.lock();
         queue.submitted.remove(&ended);
         queue.progress = Instant::now();
-        let next = queue.waiting.pop_front();
+        queue.lanes.end(session);
+        let next = queue.lanes.begin_next();
         if next.is_none() {
             queue.busy -= 1;
             COMMON_FREE.fetch_add(usize::from(queue.busy >= RESERVED_THREADS), Ordering::Relaxed);

@@ -9,7 +9,7 @@ use super::acl::{Acl, AclTag};
 use super::error::{Error, Result};
 use super::extra::Extra;
 use super::handle::Handle;
-use super::mount::Caches;
+use super::mount::{Cache, Caches};
 use super::samba::ntacl;
 use super::volume::Volume;
 use super::{identity, xattr};
@@ -209,6 +209,9 @@ impl Handle {
     }
 
     fn change_rights(&self, is_synced: bool, change: impl FnOnce(UnixRights) -> Result<UnixChange>) -> Result<()> {
+        if self.volume.mount().caches().data == Cache::Daemon {
+            self.volume.refresh(&self.file, None, Cache::Daemon, &self.late_errors)?;
+        }
         let change = change(self.volume.unix_rights(&self.file, self.id, is_synced)?)?;
         let changed = self.apply(&change, &identity::facts(&self.file)?, false);
         self.volume.forget_attributes(self.id);

@@ -21,11 +21,13 @@ pub const CREATOR_GROUP: [u8; 12] = known(3, 1);
 /// In a list: the owner, who then has no rights but those of the list.
 pub const OWNER_RIGHTS: [u8; 12] = known(3, 4);
 /// Whoever comes over a network.
-pub(crate) const NETWORK: [u8; 12] = known(NT_AUTHORITY, 2);
+#[doc(hidden)]
+pub const NETWORK: [u8; 12] = known(NT_AUTHORITY, 2);
 /// Who has not said who he is.
 pub const ANONYMOUS: [u8; 12] = known(NT_AUTHORITY, 7);
 /// Who has.
-pub(crate) const AUTHENTICATED_USERS: [u8; 12] = known(NT_AUTHORITY, 11);
+#[doc(hidden)]
+pub const AUTHENTICATED_USERS: [u8; 12] = known(NT_AUTHORITY, 11);
 /// BUILTIN\Administrators.
 pub const ADMINISTRATORS: [u8; 16] = builtin(544);
 /// BUILTIN\Users.

@@ -13,12 +13,14 @@ pub struct Token {
     uid: Option<u32>,
     /// The first is the primary group.
     gids: Vec<u32>,
+    /// The user who has logged the session on, if its client has made it anonymous since.
+    logon: Option<Box<Token>>,
 }
 
 impl Token {
     /// Who has not said who he is. He is not part of "everyone", as on Windows.
     pub fn anonymous() -> Token {
-        Token { user: Sid::from_bytes(&ANONYMOUS), groups: [NETWORK.to_vec()].into(), uid: None, gids: Vec::new() }
+        Token { user: Sid::from_bytes(&ANONYMOUS), groups: [NETWORK.to_vec()].into(), uid: None, gids: Vec::new(), logon: None }
     }
 
     /// A user of the file or of the domain, with these groups.
@@ -26,12 +28,25 @@ impl Token {
         let known = [&EVERYONE[..], &AUTHENTICATED_USERS, &NETWORK, &USERS];
         let ids: Vec<UnixId> = [&user].into_iter().chain(groups).filter_map(|sid| UnixId::of(sid.as_bytes())).collect();
         let groups = known.into_iter().chain(groups.iter().map(Sid::as_bytes)).map(<[u8]>::to_vec).collect();
-        Token { user, groups, uid: None, gids: Vec::new() }.with_ids(&ids)
+        Token { user, groups, uid: None, gids: Vec::new(), logon: None }.with_ids(&ids)
     }
 
     /// A guest on a share with Unix permissions: `nobody`, who is part of "everyone", as under smbd.
     pub fn of_guest() -> Token {
         Token::anonymous().with_group(&Sid::from_bytes(&EVERYONE)).with_ids(&[UnixId::User(NOBODY), UnixId::Group(NOBODY)])
+    }
+
+    /// The token of a user's session that its client has made anonymous. A share's lists go on binding that user.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn made_anonymous(self) -> Token {
+        if self.is_anonymous() { self } else { Token { logon: Some(Box::new(self)), ..Token::anonymous() } }
+    }
+
+    /// This token, and that of the user who has logged its session on, if that differs.
+    #[doc(hidden)]
+    pub fn with_logon(&self) -> impl Iterator<Item = &Token> {
+        std::iter::once(self).chain(self.logon.as_deref())
     }
 
     /// The token with one more group.

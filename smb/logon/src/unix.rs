@@ -2,7 +2,9 @@
 
 use std::ffi::CString;
 
-use nix::unistd::{Group, User, getgrouplist};
+#[doc(hidden)]
+pub use nix::Error as HostError;
+use nix::unistd::{Group, Uid, User, getgrouplist};
 
 use crate::Sid;
 
@@ -47,4 +49,10 @@ pub fn ids_on_host(name: &str) -> nix::Result<Option<Vec<UnixId>>> {
 /// The gid that the host's name service gives a group. It blocks.
 pub fn gid_on_host(name: &str) -> nix::Result<Option<u32>> {
     Ok(Group::from_name(name)?.map(|group| group.gid.as_raw()))
+}
+
+/// The name that the host's name service gives a uid. It blocks.
+#[doc(hidden)]
+pub fn name_on_host(uid: u32) -> nix::Result<Option<String>> {
+    Ok(User::from_uid(Uid::from_raw(uid))?.map(|user| user.name))
 }

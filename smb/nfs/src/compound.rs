@@ -1,5 +1,6 @@
 //! Carries out the operations of one COMPOUND in order, up to the first that fails (RFC 8881, 16.2). Each module below has one kind of them.
 
+mod audit;
 mod data;
 mod listing;
 mod locks;
@@ -17,13 +18,14 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use smb_logon::Token;
-use smb_service::{Audited, Caller, Waiter};
+use smb_service::budget::{Memory, MemoryAccount};
+use smb_service::{Audited, Caller, Origin, Protocol, Waiter};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::listing::Listings;
 use self::places::Current;
 use crate::client::Client;
-use crate::decode::{Head, OP_ILLEGAL, OP_SETATTR, OnFile, Operation, Sequence};
+use crate::decode::{Head, OP_ILLEGAL, OP_SETATTR, OnFile, Operation, Place, Sequence};
 use crate::life::Life;
 use crate::onc::{self, Call, Credential, HEAD_BYTES};
 use crate::session::{Session, SessionId, Turn};
@@ -38,6 +40,8 @@ const WAIT_MAX: Duration = Duration::from_secs(10);
 pub(crate) struct Peer {
     pub(crate) client: SocketAddr,
     server: IpAddr,
+    origin: Origin,
+    pub(crate) memory: MemoryAccount,
     /// The address moves, so no request should wait for other clients any more.
     pub(crate) hurry: CancellationToken,
     /// The sessions that the client has used on this connection.
@@ -46,7 +50,9 @@ pub(crate) struct Peer {
 
 impl Peer {
     pub(crate) fn new(client: SocketAddr, server: IpAddr) -> Peer {
-        Peer { client, server, hurry: CancellationToken::new(), sessions: Mutex::default() }
+        let origin = Origin::new(Protocol::Nfs, client.ip());
+        let memory = MemoryAccount::new(Arc::clone(&origin.client));
+        Peer { client, server, origin, memory, hurry: CancellationToken::new(), sessions: Mutex::default() }
     }
 
     /// Says why the server must not talk to this client at all.
@@ -62,11 +68,16 @@ impl Peer {
 /// The server's side of one operation while the file service carries it out.
 #[derive(Debug)]
 struct Patience {
+    peer: Arc<Peer>,
     cancel: CancellationToken,
     audited: Vec<Audited>,
 }
 
 impl Waiter for Patience {
+    fn origin(&self) -> Option<&Origin> {
+        Some(&self.peer.origin)
+    }
+
     fn cancellation(&self) -> CancellationToken {
         self.cancel.clone()
     }
@@ -88,14 +99,22 @@ struct Compound {
     cancel: CancellationToken,
     /// The reply so far.
     out: Vec<u8>,
+    /// The node's memory for the reply, from the first operation that can make it long.
+    memory: Option<Memory>,
 }
 
-/// Returns the reply, with room for its record mark. `length` is that of the whole request.
-pub(crate) async fn run(life: Arc<Life>, peer: Arc<Peer>, call: Call, (mut from, length): (Reader, usize)) -> Vec<u8> {
-    let Ok(head) = Head::decode(&mut from) else { return onc::garbage(call.xid) };
+/// Returns the reply, with room for its record mark, and the memory that counts until it is sent. `length` is that of the whole request.
+pub(crate) async fn run(
+    life: Arc<Life>,
+    peer: Arc<Peer>,
+    call: Call,
+    (mut from, length): (Reader, usize),
+) -> (Vec<u8>, Option<Memory>) {
+    let Ok(head) = Head::decode(&mut from) else { return (onc::garbage(call.xid), None) };
     let (begun, cancel) = (Instant::now(), peer.hurry.child_token());
     let (credential, out) = (call.credential, onc::success(call.xid));
-    let mut compound = Compound { life, peer, credential, session: None, current: None, saved: None, cancel: cancel.clone(), out };
+    let mut compound =
+        Compound { life, peer, credential, session: None, current: None, saved: None, cancel: cancel.clone(), out, memory: None };
     let hurry = async {
         tokio::time::sleep(WAIT_MAX).await;
         cancel.cancel();
@@ -114,7 +133,7 @@ pub(crate) async fn run(life: Arc<Life>, peer: Arc<Peer>, call: Call, (mut from,
         session.slots.finish(request.slot, fits.then(|| Bytes::copy_from_slice(&compound.out[HEAD_BYTES..])));
         session.client.renew();
     }
-    compound.out
+    (compound.out, compound.memory)
 }
 
 impl Compound {
@@ -203,7 +222,9 @@ impl Compound {
             return Box::pin(self.set_up(setup, is_last)).await;
         }
         let (client, export) = (self.client()?, self.current.as_ref().and_then(|current| current.export.clone()));
-        let mut waiter = Patience { cancel: self.cancel.clone(), audited: Vec::new() };
+        self.await_memory(&operation, is_last).await?;
+        let asked = audit::Asked::of(&operation);
+        let mut waiter = Patience { peer: Arc::clone(&self.peer), cancel: self.cancel.clone(), audited: Vec::new() };
         let token = export.as_ref().map_or_else(|| Arc::new(Token::anonymous()), |export| Arc::clone(&export.token));
         let session = client.session().ok_or(Status::BADSESSION)?;
         let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
@@ -229,7 +250,7 @@ impl Compound {
             done = Err(Status::DELAY);
         }
         let status = done.err().unwrap_or(Status::OK);
-        export.inspect(|export| self.audit(&export.share.config().name, waiter.audited, status));
+        export.inspect(|export| self.audit(&export.share, (&asked, waiter.audited), status));
         if status == Status::BADSESSION {
             // The table has ended the client's session. Only SEQUENCE may say that, so the client has to repeat the request first.
             self.life.detach(&client).await;
@@ -238,12 +259,18 @@ impl Compound {
         done
     }
 
-    fn audit(&self, share: &str, audited: Vec<Audited>, status: Status) {
-        let is_refused = status.fault() == Some(smb_service::Fault::Denied);
-        for audited in audited.into_iter().filter(|audited| is_refused || audited.action != Audited::OPEN) {
-            let (user, result) = (format!("uid {}", self.credential.uid), if status == Status::OK { "ok" } else { status.name() });
-            audited.log(share, (&user, &self.peer.client.to_string()), result);
+    /// Waits until the node has memory for the reply, if this operation can make it long.
+    async fn await_memory(&mut self, operation: &Operation, is_last: bool) -> Result<()> {
+        let (Operation::File(OnFile::Read { count: bytes, .. }) | Operation::Place(Place::ReadDir { bytes_max: bytes, .. })) =
+            operation
+        else {
+            return Ok(());
+        };
+        if self.memory.is_none() {
+            let bytes = if is_last { self.room().min(*bytes as usize) } else { self.room() };
+            self.memory = Some(self.cancel.run_until_cancelled(self.peer.memory.for_response(bytes)).await.ok_or(Status::DELAY)?);
         }
+        Ok(())
     }
 
     async fn on_file(&mut self, caller: &mut Caller<'_>, operation: OnFile) -> Result<()> {

@@ -70,7 +70,11 @@ async fn answer_all(
         if refusal.is_some() { (STRANGER_BYTES_MAX, PATIENCE) } else { (RECORD_BYTES_MAX as usize, life.config.lease_time * 2) };
     loop {
         let turn = Arc::clone(under_way).acquire_owned().await.map_err(io::Error::other)?;
-        let record = timeout(silence_max, read_record(&mut read, most)).await??;
+        let mark = timeout(silence_max, read.read_u32()).await??;
+        // A record in several fragments does not tell its length.
+        let expected = if mark & LAST_FRAGMENT == 0 { most } else { most.min((mark & !LAST_FRAGMENT) as usize) };
+        let memory = peer.memory.for_request(expected).await;
+        let record = timeout(silence_max, read_record(&mut read, mark, most)).await??;
         let (length, mut reader) = (record.len(), Reader::new(record));
         let call = Call::decode(&mut reader).ok_or(io::ErrorKind::InvalidData)?;
         if let (Ok(call), Some(why)) = (&call, refusal) {
@@ -80,22 +84,23 @@ async fn answer_all(
         let (write, life, peer, stop) = (Arc::clone(write), Arc::clone(life), Arc::clone(peer), stop.clone());
         // The task outlives the connection, so that the client finds the reply in its slot.
         tokio::spawn(async move {
-            let reply = match call {
+            let (reply, of_reply) = match call {
                 Ok(call) => Box::pin(compound::run(life, peer, call, (reader, length))).await,
-                Err(reply) => reply,
+                Err(reply) => (reply, None),
             };
+            drop(memory);
             if send(&write, reply).await.is_err() {
                 stop.cancel();
             }
-            drop(turn);
+            drop((turn, of_reply));
         });
     }
 }
 
-async fn read_record(read: &mut BufReader<OwnedReadHalf>, most: usize) -> io::Result<Bytes> {
+/// Reads a record whose first fragment has this mark.
+async fn read_record(read: &mut BufReader<OwnedReadHalf>, mut mark: u32, most: usize) -> io::Result<Bytes> {
     let mut record = Vec::new();
     loop {
-        let mark = read.read_u32().await?;
         let end = record.len() + (mark & !LAST_FRAGMENT) as usize;
         if end > most {
             return Err(io::Error::other(format!("the client has sent a record of more than {most} bytes")));
@@ -109,6 +114,7 @@ async fn read_record(read: &mut BufReader<OwnedReadHalf>, most: usize) -> io::Re
         if mark & LAST_FRAGMENT != 0 {
             return Ok(record.into());
         }
+        mark = read.read_u32().await?;
     }
 }
 

@@ -25,9 +25,16 @@ impl Audited {
     pub const OPEN: &str = "open";
 
     /// Writes the line. Each name is a quoted field, so that no name can forge another line or field.
-    pub fn log(&self, share: &str, (user, address): (&str, &str), result: &str) {
+    pub fn log(&self, (share, home): (&str, Option<&str>), (user, address): (&str, &str), result: &str) {
         let Audited { action, path, to } = self;
-        tracing::info!(target: AUDIT_TARGET, action, user, address, share, path = path.as_str(), to = to.as_deref(), result);
+        tracing::info!(target: AUDIT_TARGET, action, user, address, share, home, path = path.as_str(), to = to.as_deref(), result);
+    }
+}
+
+impl Share {
+    /// The folder that the client sees, if that depends on a user. The audit log's paths begin there.
+    pub fn home(&self) -> Option<String> {
+        self.config().top.iter().any(|name| name.contains("%U") || name.contains("%D")).then(|| self.top().to_string())
     }
 }
 

@@ -1,81 +1,207 @@
-//! Counts the file descriptors that clients keep in use, so that they leave some to the cluster.
+//! The node's budgets of descriptors and of memory, and each client's part of them (docs/limits.md).
 //!
-//! A node that cannot open the next segment of its log has to stop, and one that cannot accept a connection loses its peers. The count is one for the
-//! whole process, as the limit is.
+//! A budget is one for the whole process, as its limit is. A client is one IPv4 address, or one IPv6 network of 64 bits.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+mod descriptors;
+mod memory;
 
-use rustix::process::{Resource, getrlimit};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv6Addr};
+use std::pin::pin;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 
-/// A request that opens a file has a folder, a file and a stream open at most.
-pub(crate) const OF_CREATE: u64 = 3;
-/// A connection to a pool address has a second descriptor for the watcher.
-pub const OF_CONNECTION: u64 = 2;
-/// A share has its root and the folders in `.tenure` open, and the change journal of each node.
-pub(crate) const OF_SHARE: u64 = 8;
-/// The least and the most that clients leave free. In between it is a quarter of the limit.
-const RESERVE: (u64, u64) = (128, 8192);
+use parking_lot::Mutex;
+use tokio::sync::Notify;
 
-static USED: AtomicU64 = AtomicU64::new(0);
-static REFUSALS: AtomicU64 = AtomicU64::new(0);
+pub use self::descriptors::{Descriptors, OF_CONNECTION, descriptor_refusals};
+pub(crate) use self::descriptors::{OF_CREATE, OF_SHARE, note_refusal};
+pub(crate) use self::memory::memory_limit;
+pub use self::memory::{Memory, MemoryAccount, memory_in_use, memory_waits};
+use crate::posix::Searches;
 
-/// Descriptors that count as used until this is dropped.
+/// A waiting client looks at the budget this often even if nothing is freed, because its limit may have risen.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+static LEDGERS: [Ledger; 3] =
+    [const { Ledger { used: AtomicU64::new(0), waiting: AtomicUsize::new(0), freed: Notify::const_new() } }; 3];
+static CLIENTS: Mutex<BTreeMap<IpAddr, Weak<Client>>> = Mutex::new(BTreeMap::new());
+
+/// Requests and responses each have half of the memory. A request keeps its part while it waits for its response's, so one pool could deadlock.
+#[derive(Debug, Clone, Copy)]
+enum Budget {
+    Descriptors,
+    Requests,
+    Responses,
+}
+
+struct Ledger {
+    used: AtomicU64,
+    waiting: AtomicUsize,
+    freed: Notify,
+}
+
+/// What all connections of one machine have in common, in both protocols.
 #[derive(Debug)]
-pub struct Descriptors(u64);
+pub struct Client {
+    host: IpAddr,
+    held: [AtomicU64; 3],
+    /// Only the first of the client's waiting requests looks at a budget.
+    turns: [tokio::sync::Mutex<()>; 3],
+    pub(crate) searches: Searches,
+}
 
-impl Descriptors {
-    /// Counts descriptors that a client is about to use. None if they would reach into the reserve.
-    pub fn take(count: u64, client: &dyn std::fmt::Display) -> Option<Descriptors> {
-        Descriptors::try_take(count).or_else(|| {
-            note_refusal(client);
-            None
+/// What counts as one host: an address of IPv4 in whatever form, or the first half of one of IPv6.
+pub fn host(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
+        canonical @ IpAddr::V4(_) => canonical,
+    }
+}
+
+impl Client {
+    /// The client that has this address.
+    pub fn at(address: IpAddr) -> Arc<Client> {
+        let (host, mut clients) = (host(address), CLIENTS.lock());
+        clients.get(&host).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let (held, turns, searches) = Default::default();
+            let client = Arc::new(Client { host, held, turns, searches });
+            clients.insert(host, Arc::downgrade(&client));
+            client
         })
     }
-
-    /// The same for a caller that notes the refusal itself.
-    pub(crate) fn try_take(count: u64) -> Option<Descriptors> {
-        let fits = |used| Some(used + count).filter(|used| *used <= for_clients(limit()));
-        USED.fetch_update(Ordering::Relaxed, Ordering::Relaxed, fits).ok().map(|_| Descriptors(count))
-    }
-
-    /// Counts descriptors that are open already.
-    pub fn in_use(count: u64) -> Descriptors {
-        USED.fetch_add(count, Ordering::Relaxed);
-        Descriptors(count)
-    }
 }
 
-impl Drop for Descriptors {
+impl Drop for Client {
     fn drop(&mut self) {
-        USED.fetch_sub(self.0, Ordering::Relaxed);
+        let mut clients = CLIENTS.lock();
+        if clients.get(&self.host).is_some_and(|known| known.strong_count() == 0) {
+            clients.remove(&self.host);
+        }
     }
 }
 
-/// It is read each time, because prlimit(1) can change it.
-fn limit() -> u64 {
-    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
+/// True if a client may hold `own` of a budget, of which all clients together then use `used`.
+///
+/// The last eighth is kept for clients that hold little. Any other may hold three times what it leaves of the rest, so clients that want all they can
+/// get come to equal parts.
+fn is_fair(total: u64, used: u64, own: u64) -> bool {
+    let left = (total - total / 8).saturating_sub(used);
+    used <= total && (own <= (total / 128).max(16) || own <= left.saturating_mul(3))
 }
 
-pub(crate) fn note_refusal(client: &dyn std::fmt::Display) {
-    let (count, limit) = (REFUSALS.fetch_add(1, Ordering::Relaxed) + 1, limit());
-    if count.is_power_of_two() {
-        tracing::warn!(%client, limit, count, "a client was refused at the limit of open files; raise LimitNOFILE or ulimit -Hn");
+/// An amount that counts as used until this is dropped.
+#[derive(Debug)]
+struct Charge {
+    budget: Budget,
+    amount: u64,
+    client: OnceLock<Arc<Client>>,
+}
+
+impl Charge {
+    fn assign(&self, client: &Arc<Client>) {
+        if self.client.set(Arc::clone(client)).is_ok() {
+            client.held[self.budget as usize].fetch_add(self.amount, Ordering::Relaxed);
+        }
     }
 }
 
-fn for_clients(limit: u64) -> u64 {
-    limit - (limit / 4).clamp(RESERVE.0, RESERVE.1).min(limit - limit / 4)
+impl Drop for Charge {
+    fn drop(&mut self) {
+        let ledger = self.budget.ledger();
+        self.client.get().inspect(|client| _ = client.held[self.budget as usize].fetch_sub(self.amount, Ordering::Relaxed));
+        ledger.used.fetch_sub(self.amount, Ordering::SeqCst);
+        if ledger.waiting.load(Ordering::SeqCst) > 0 {
+            ledger.freed.notify_waiters();
+        }
+    }
 }
 
-/// The number of opens and connections that the SMB servers of this process have refused at its limit of open files.
-pub fn descriptor_refusals() -> u64 {
-    REFUSALS.load(Ordering::Relaxed)
+/// Counts a client as waiting until this is dropped.
+struct Waiting(&'static Ledger);
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        self.0.waiting.fetch_sub(1, Ordering::SeqCst);
+    }
+}
+
+impl Budget {
+    fn ledger(self) -> &'static Ledger {
+        &LEDGERS[self as usize]
+    }
+
+    fn total(self) -> u64 {
+        match self {
+            Budget::Descriptors => descriptors::for_clients(descriptors::limit()),
+            Budget::Requests | Budget::Responses => memory::for_clients(memory_limit()) / 2,
+        }
+    }
+
+    /// Counts an amount that is in use already.
+    fn force(self, amount: u64) -> Charge {
+        self.ledger().used.fetch_add(amount, Ordering::SeqCst);
+        Charge { budget: self, amount, client: OnceLock::new() }
+    }
+
+    fn try_take(self, amount: u64, client: Option<&Arc<Client>>) -> Option<Charge> {
+        let (total, own) = (self.total(), client.map_or(0, |client| client.held[self as usize].load(Ordering::Relaxed) + amount));
+        let fits = |used| Some(used + amount).filter(|used| is_fair(total, *used, own));
+        self.ledger().used.fetch_update(Ordering::SeqCst, Ordering::SeqCst, fits).ok()?;
+        let charge = Charge { budget: self, amount, client: OnceLock::new() };
+        client.inspect(|client| charge.assign(client));
+        Some(charge)
+    }
+
+    /// Waits until the client may have so much more. Its requests are served in order.
+    async fn take(self, amount: u64, client: &Arc<Client>) -> Charge {
+        let (_turn, ledger) = (client.turns[self as usize].lock().await, self.ledger());
+        ledger.waiting.fetch_add(1, Ordering::SeqCst);
+        let _waiting = Waiting(ledger);
+        loop {
+            let freed = pin!(ledger.freed.notified());
+            if let Some(charge) = self.try_take(amount, Some(client)) {
+                return charge;
+            }
+            tokio::time::timeout(LOOK_EVERY, freed).await.ok();
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::is_fair;
+
+    const TOTAL: u64 = 10_000;
+
+    /// Lets each client in turn take all that it may. Returns the sum of all.
+    fn grab(clients: &mut [u64]) -> u64 {
+        for number in 0..clients.len() {
+            while is_fair(TOTAL, clients.iter().sum::<u64>() + 1, clients[number] + 1) {
+                clients[number] += 1;
+            }
+        }
+        clients.iter().sum()
+    }
+
     #[test]
-    fn clients_leave_a_reserve_at_every_limit() {
-        assert_eq!([0, 128, 256, 1024, 4096, 1 << 20].map(super::for_clients), [0, 32, 128, 768, 3072, (1 << 20) - 8192]);
+    fn greedy_clients_leave_room_for_a_modest_one() {
+        assert_eq!(grab(&mut [0]), 6562);
+        assert!(is_fair(TOTAL, grab(&mut [0; 16]) + 50, 50));
+        assert_eq!(grab(&mut [0; 200]), TOTAL);
+    }
+
+    #[test]
+    fn clients_that_give_back_and_take_again_come_to_equal_parts() {
+        let mut clients = [0; 3];
+        grab(&mut clients);
+        for _ in 0..10_000 {
+            clients = clients.map(|own| own - 1);
+            for number in [0, 1, 2, 0, 1, 2] {
+                clients[number] += u64::from(is_fair(TOTAL, clients.iter().sum::<u64>() + 1, clients[number] + 1));
+            }
+        }
+        assert!(clients.iter().all(|own| (2500..2750).contains(own)), "{clients:?}");
     }
 }

@@ -12,9 +12,10 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::audit::Audited;
-use crate::budget::{self, Descriptors};
+use crate::budget::{self, Client, Descriptors};
 use crate::error::{Error, Result};
 use crate::open::Open;
+use crate::rules::Origin;
 use crate::service::Service;
 use crate::share::{Cost, Share};
 
@@ -40,6 +41,14 @@ pub struct TooManyWaiting;
 
 /// The front end's side of a request. The service reports its progress here, since protocols differ in what they tell a waiting client.
 pub trait Waiter: Debug + Send + Sync {
+    /// The client's connection. None for the node's own work, which no share keeps out.
+    fn origin(&self) -> Option<&Origin>;
+
+    /// True while the client has to answer a break of this open's lease or oplock.
+    fn is_breaking(&self, _open: &Open) -> bool {
+        false
+    }
+
     /// The address of the client, for the log.
     fn client(&self) -> Option<&str> {
         None
@@ -93,9 +102,29 @@ pub trait Waiter: Debug + Send + Sync {
 #[derive(Debug, Clone, Copy)]
 pub struct SilentWaiter;
 
-impl Waiter for SilentWaiter {}
+impl Waiter for SilentWaiter {
+    fn origin(&self) -> Option<&Origin> {
+        None
+    }
+}
 
 impl Caller<'_> {
+    /// Fails unless the share's present keys let this request in.
+    pub(crate) fn enter(&self, share: &Share) -> Result<()> {
+        let is_let_in = self.waiter.origin().is_none_or(|origin| share.config().lets_in(&self.token, origin));
+        if is_let_in { Ok(()) } else { Err(smb_files::Error::AccessDenied.into()) }
+    }
+
+    /// The machine whose part of the budgets the request uses.
+    pub(crate) fn client(&self) -> Option<&Arc<Client>> {
+        self.waiter.origin().map(|origin| &origin.client)
+    }
+
+    /// Counts the descriptors of an open that the client is about to get as that client's.
+    pub(crate) fn hold(&self, open: &Open) {
+        self.client().inspect(|client| open.descriptors.assign(client));
+    }
+
     /// [`Share::run`] for this client.
     pub(crate) async fn run<T: Send + 'static>(
         &mut self,
@@ -103,7 +132,7 @@ impl Caller<'_> {
         cost: Cost,
         work: impl FnOnce() -> smb_files::Result<T> + Send + 'static,
     ) -> smb_files::Result<T> {
-        self.wait_for_storage(share.run(cost, work)).await
+        self.wait_for_storage(share.run_for(Some(self.session), cost, work)).await
     }
 
     /// Runs work that opens a file. Its descriptors count from when it begins, so that the queue of a hung share uses up none.
@@ -113,12 +142,31 @@ impl Caller<'_> {
         cost: Cost,
         work: impl FnOnce() -> Result<T> + Send + 'static,
     ) -> Result<(T, Descriptors)> {
-        let counted = move || Ok(Descriptors::try_take(budget::OF_CREATE).map(|descriptors| (work(), descriptors)));
-        let Some((opened, descriptors)) = self.run(share, cost, counted).await? else {
-            budget::note_refusal(&self.waiter.client().unwrap_or("unknown"));
-            return Err(smb_files::Error::Exhausted.into());
+        let client = self.client().cloned();
+        let counted = move || match Descriptors::try_take(budget::OF_CREATE, client.as_ref()) {
+            Some(descriptors) => Ok(Ok((work(), descriptors))),
+            None => Ok(Err(work)),
+        };
+        let (opened, descriptors) = match self.run(share, cost, counted).await? {
+            Ok(done) => done,
+            Err(work) => {
+                let descriptors = Box::pin(self.await_descriptors()).await?;
+                (Box::pin(self.run(share, cost, move || Ok(work()))).await?, descriptors)
+            }
         };
         Ok((opened?, descriptors))
+    }
+
+    /// Waits a moment until the client may open one more file.
+    pub(crate) async fn await_descriptors(&mut self) -> Result<Descriptors> {
+        let descriptors = match self.client().cloned() {
+            Some(client) => self.wait_for_storage(Descriptors::take_soon(budget::OF_CREATE, &client)).await,
+            None => Descriptors::try_take(budget::OF_CREATE, None),
+        };
+        descriptors.ok_or_else(|| {
+            budget::note_refusal(&self.waiter.client().unwrap_or("unknown"));
+            smb_files::Error::Exhausted.into()
+        })
     }
 
     pub(crate) async fn wait_for_storage<T>(&mut self, work: impl Future<Output = T>) -> T {

@@ -62,6 +62,7 @@ impl Share {
     /// Opens or creates a file, a folder or a named stream.
     pub async fn open(self: &Arc<Self>, caller: &mut Caller<'_>, mut wanted: Wanted) -> Result<Created> {
         let audited = self.config().audit.then(|| (wanted.path.clone(), wanted.options.contains(CreateOptions::DELETE_ON_CLOSE)));
+        caller.enter(self)?;
         wanted.path = self.spelled(caller, wanted.path).await?;
         self.volume.keep_places(caller.service.shares.is_exported(self.volume.id()));
         let of_link = link::may_be_meant(self, &wanted).then(|| wanted.clone());
@@ -74,6 +75,7 @@ impl Share {
             (Err(Error::File(files::Error::AccessDenied)), Some(wanted)) => Box::pin(link::open(caller, self, wanted)).await,
             (opened, _) => opened,
         };
+        let opened = opened.inspect(|created| caller.hold(&created.open));
         if let Some((path, deletes)) = audited {
             let made = opened.as_ref().is_ok_and(|created| created.action == CreateAction::Created);
             for (action, applies) in [(Audited::OPEN, opened.is_err()), ("create", made), ("delete", deletes && opened.is_ok())] {

@@ -24,6 +24,7 @@ mod names;
 mod notify;
 mod open;
 pub mod posix;
+mod rate;
 mod rules;
 pub mod samba;
 mod security;
@@ -40,7 +41,8 @@ pub use create::{Created, PosixOpen, Reconnecting, Wanted};
 pub use error::{Error, Result};
 pub use notify::{Notification, Watch};
 pub use open::{Copied, Details, Extent, FILE_BYTES_MAX, ListRequest, Open, WriteAt};
-pub use rules::{Homes, Permissions, ServerRules, ShareSpec, UnixRules};
+pub use rate::Rates;
+pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, UnixRules};
 pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
 pub use share::{Connecting, NotConnected, Share};
 #[doc(hidden)]

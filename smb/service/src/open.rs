@@ -88,7 +88,7 @@ pub struct Open {
     /// What it wants to hear of its directory.
     watch: OnceCell<Arc<Watch>>,
     /// One for the file, and one for a named stream.
-    _descriptors: Descriptors,
+    pub(crate) descriptors: Descriptors,
 }
 
 impl Open {
@@ -121,7 +121,7 @@ impl Open {
             used,
             listing,
             watch,
-            _descriptors: descriptors,
+            descriptors,
         }
     }
 
@@ -151,6 +151,7 @@ impl Open {
 
     /// The times of the snapshots that may have its file, in seconds since 1970 and newest first.
     pub async fn snapshot_times(&self, caller: &mut Caller<'_>) -> Result<Vec<i64>> {
+        caller.enter(&self.share)?;
         let (volume, path, resolve) = (self.share.live().volume.clone(), self.live_path(), caller.service.shares.resolver());
         Ok(caller.run(&self.share, Cost::Long, move || volume.snapshot_times(&path, &resolve)).await?)
     }
@@ -170,6 +171,7 @@ impl Open {
         if self.is_version() {
             return Err(FileError::WriteProtected.into());
         }
+        caller.enter(&self.share)?;
         if self.share.is_read_only_for(&caller.token) { Err(FileError::AccessDenied.into()) } else { Ok(()) }
     }
 

@@ -11,6 +11,7 @@ mod attributes;
 mod lasting;
 mod names;
 mod new;
+mod search;
 
 use std::sync::Arc;
 
@@ -20,8 +21,9 @@ use smb_logon::Token;
 
 pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
 pub use self::lasting::{Holdings, OpenRequest};
+pub(crate) use self::search::Searches;
 use crate::caller::Caller;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::names::Entry;
 use crate::open::Open;
 use crate::share::{Cost, Share};
@@ -50,7 +52,10 @@ impl Share {
 
     /// The file with this id. Fails with [`FileError::NotFound`] if it is gone, or lies outside the share.
     pub async fn inode(self: &Arc<Self>, caller: &mut Caller<'_>, id: FileId) -> Result<Inode> {
-        self.find_inode(caller, move |share| share.volume.open_by_id(id)).await
+        match self.find_inode(caller, move |share| share.volume.open_recorded(id)).await {
+            Err(Error::File(FileError::NotFound)) => Box::pin(self.search_inode(caller, id)).await,
+            found => found,
+        }
     }
 
     async fn find_inode(
@@ -58,6 +63,7 @@ impl Share {
         caller: &mut Caller<'_>,
         find: impl FnOnce(&Share) -> files::Result<Object> + Send + 'static,
     ) -> Result<Inode> {
+        caller.enter(self)?;
         self.volume.keep_places(caller.service.shares.is_exported(self.volume.id()));
         let share = Arc::clone(self);
         // A search can take seconds, so it must not run on a thread of the runtime.
@@ -150,6 +156,7 @@ impl Inode {
         cost: Cost,
         work: impl FnOnce(&Inode, &Token) -> Result<T> + Send + 'static,
     ) -> Result<T> {
+        caller.enter(&self.share)?;
         let (inode, token) = (self.clone(), Arc::clone(&caller.token));
         caller.run(&self.share, cost, move || Ok(work(&inode, &token))).await?
     }

@@ -1,5 +1,6 @@
 //! The settings that can change while a share is served, and who may use it.
 
+mod origin;
 mod unix;
 
 use std::net::IpAddr;
@@ -10,6 +11,7 @@ use lease::ShareId;
 use smb_files::{HostView, Pattern, SnapshotFolder};
 use smb_logon::{Sid, Token};
 
+pub use self::origin::{Origin, Protocol};
 pub use self::unix::{Permissions, UnixRules};
 use crate::config::ShareConfig;
 use crate::terms::AccessMask;
@@ -57,6 +59,13 @@ pub struct ShareSpec {
     pub snapshots: Option<SnapshotFolder>,
     /// The size that clients see, in bytes.
     pub size: Option<u64>,
+    /// The reads and writes that all its clients may make in a second, on all nodes together.
+    pub max_iops: Option<u64>,
+    /// The bytes that they may read and write in a second.
+    pub max_bandwidth: Option<u64>,
+    /// The names in its lists that are not in the catalog, with their SIDs. The host may know their Unix ids.
+    #[doc(hidden)]
+    pub foreign_names: Vec<(String, Sid)>,
     /// Macs can keep their backups on it.
     pub time_machine: bool,
     /// Macs read and set Unix modes.
@@ -121,6 +130,9 @@ impl From<ShareConfig> for ShareSpec {
             nfs_root_squash: true,
             snapshots: None,
             size: None,
+            max_iops: None,
+            max_bandwidth: None,
+            foreign_names: Vec::new(),
             time_machine: false,
             mac_modes: false,
             mac_streams: true,
@@ -158,12 +170,14 @@ impl ShareSpec {
 
     /// True if the lists let this user in.
     pub fn lists_admit(&self, token: &Token) -> bool {
-        !names(&self.deny, token) && self.allow.as_ref().is_none_or(|allow| names(allow, token) || names(&self.read, token))
+        token.with_logon().all(|token| {
+            !names(&self.deny, token) && self.allow.as_ref().is_none_or(|allow| names(allow, token) || names(&self.read, token))
+        })
     }
 
     /// True if this user may connect to the share.
     pub fn admits(&self, token: &Token) -> bool {
-        (self.anonymous || !token.is_anonymous()) && self.lists_admit(token)
+        (self.anonymous || token.with_logon().any(|token| !token.is_anonymous())) && self.lists_admit(token)
     }
 
     /// True if a client with this address may use the share.
@@ -178,8 +192,12 @@ impl ShareSpec {
 
     /// True if this user may change nothing on the share.
     pub fn is_read_only_for(&self, token: &Token) -> bool {
-        let lists_forbid = names(&self.read, token) || names(&self.deny_write, token) || !self.lists_admit(token);
-        self.read_only || lists_forbid || self.write.as_ref().is_some_and(|write| !names(write, token))
+        let is_listed = |token| {
+            names(&self.read, token)
+                || names(&self.deny_write, token)
+                || self.write.as_ref().is_some_and(|write| !names(write, token))
+        };
+        self.read_only || !self.lists_admit(token) || token.with_logon().any(is_listed)
     }
 
     /// The most that this user may do on the share (MS-SMB2 2.2.10, MaximalAccess).

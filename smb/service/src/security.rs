@@ -15,6 +15,7 @@ mod inherit;
 mod list;
 mod mac;
 mod mode;
+mod nfs_user;
 mod posix;
 #[cfg(test)]
 mod tests;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use lease::SessionId;
 use parking_lot::RwLock;
 use smb_files::{self as files, Abilities, InlineCall, Journal, Setting, SmbPath, Volume};
 use smb_logon::Token;
@@ -18,12 +19,15 @@ pub(crate) use self::view::View;
 pub use self::view::{Connecting, NotConnected};
 use crate::budget::{self, Descriptors};
 use crate::notify::Changes;
+use crate::rate::Limiter;
 use crate::rules::ShareSpec;
 use crate::terms::AccessMask;
 use crate::traffic::Traffic;
 
 /// Names that listings hold at a time in all: of 255 characters each they have half a gigabyte.
 const LISTED_MAX: usize = 1 << 20;
+/// The bytes of the node's memory limit for each of those names.
+const MEMORY_PER_LISTED: u64 = 4096;
 
 /// The settings and counters of a share. The node keeps them while it lists the share, served or not.
 #[derive(Debug)]
@@ -32,6 +36,7 @@ pub(crate) struct Registration {
     /// Cancelled when the share has left the list, or needs to be opened anew.
     pub(crate) removed: CancellationToken,
     pub(crate) traffic: Traffic,
+    pub(crate) limiter: Limiter,
 }
 
 /// A share that is served.
@@ -50,7 +55,7 @@ pub struct Share {
     /// The share whose volume it uses, if it has none of its own.
     base: Option<Arc<Share>>,
     pub(crate) view: View,
-    _descriptors: Descriptors,
+    pub(crate) descriptors: Descriptors,
 }
 
 /// How long a piece of file work takes on a healthy local disk.
@@ -100,10 +105,11 @@ impl Share {
                 Changes::default()
             }
         };
-        let (listed, descriptors) = (Arc::new(Semaphore::new(LISTED_MAX)), Descriptors::in_use(budget::OF_SHARE));
+        let names = usize::try_from(budget::memory_limit() / MEMORY_PER_LISTED).map_or(LISTED_MAX, |names| names.min(LISTED_MAX));
+        let (listed, descriptors) = (Arc::new(Semaphore::new(names)), Descriptors::in_use(budget::OF_SHARE));
         let (changes, (writing, bundles, withdrawn, base, view)) = (Arc::new(changes), Default::default());
         volume.set_snapshot_folder(config.snapshots.as_ref());
-        Share { registration, volume, changes, listed, writing, bundles, withdrawn, base, view, _descriptors: descriptors }
+        Share { registration, volume, changes, listed, writing, bundles, withdrawn, base, view, descriptors }
     }
 
     /// Its settings at this moment.
@@ -131,20 +137,34 @@ impl Share {
         &self.registration.traffic
     }
 
+    pub(crate) fn limiter(&self) -> &Limiter {
+        &self.registration.limiter
+    }
+
     /// Runs file work on the share's own threads. Short work on a local disk that answers quickly stays on this thread.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         cost: Cost,
         work: impl FnOnce() -> files::Result<T> + Send + 'static,
     ) -> files::Result<T> {
+        self.run_for(None, cost, work).await
+    }
+
+    /// The same for a session. The share's threads serve the sessions in turns.
+    pub(crate) async fn run_for<T: Send + 'static>(
+        &self,
+        session: Option<SessionId>,
+        cost: Cost,
+        work: impl FnOnce() -> files::Result<T> + Send + 'static,
+    ) -> files::Result<T> {
         if cost == Cost::Long {
-            return self.volume.threads().run(work).await;
+            return self.volume.threads().run_for(session, work).await;
         }
         if let Some(_inline) = InlineCall::begin(&self.volume) {
             return self.volume.time(work);
         }
         let volume = self.volume.clone();
-        self.volume.threads().run(move || volume.time(work)).await
+        self.volume.threads().run_for(session, move || volume.time(work)).await
     }
 
     /// How long the file system has had work without finishing any.

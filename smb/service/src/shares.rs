@@ -194,7 +194,7 @@ impl Slot {
         let problems = vec!["the node has not looked at its folder yet".to_owned()];
         let (spec, removed, traffic) = (Arc::new(spec).into(), tokio_util::sync::CancellationToken::new(), Traffic::default());
         Slot {
-            registration: Arc::new(Registration { spec, removed, traffic }),
+            registration: Arc::new(Registration { spec, removed, traffic, limiter: crate::rate::Limiter::default() }),
             state: watch::Sender::new(State { undecided: true, problems, ..State::default() }),
             probes: Threads::new(PROBES_MAX),
             findings: Arc::default(),
@@ -210,6 +210,18 @@ impl Slot {
     /// The counters of its requests.
     pub fn traffic(&self) -> &Traffic {
         &self.registration.traffic
+    }
+
+    /// The reads and writes that its rate limits have let through on this node.
+    #[doc(hidden)]
+    pub fn limited(&self) -> crate::Rates {
+        self.registration.limiter.passed()
+    }
+
+    /// Says what each other node has lately used of its rate limits, in a second.
+    #[doc(hidden)]
+    pub fn note_rates_elsewhere(&self, others: Vec<crate::Rates>) {
+        self.registration.limiter.note_others(others);
     }
 
     /// The space of its file system, if the node knows it.

@@ -195,11 +195,12 @@ async fn next_frame(life: &Life, connection: &Connection, read: &mut Incoming) -
     // The client can do nothing about how long this takes, but for reading what it is sent.
     let asked = Instant::now();
     let held = connection.room.take(length).await;
+    let memory = connection.memory.for_request(length).await;
     let until = until + asked.elapsed();
     let buffers = &life.buffers;
     let mut frame = buffers.take(length);
     timeout_at(until, read_message(read, &mut frame, length)).await.map_err(|_| Ending::Half)??;
-    Ok((buffers.share(frame), held))
+    Ok((buffers.share(frame, memory), held))
 }
 
 /// Reads so many bytes into an empty buffer.

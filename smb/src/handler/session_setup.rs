@@ -67,7 +67,8 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
             end(&context.life, id).await?;
             return Err(NtStatus::ACCESS_DENIED);
         }
-        session.set_token(security_context);
+        let is_anonymous = security_context.is_anonymous();
+        session.set_token(if is_anonymous { Token::clone(&session.token()).made_anonymous() } else { security_context });
         session.note_logon(&setup.acceptor);
         if let Some(channel) = session.channel(connection.id).filter(|_| !session.is_anonymous()) {
             context.sign(channel.signer);

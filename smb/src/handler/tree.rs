@@ -38,7 +38,9 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
         let connected = connect_to_disk(context, &session, &slot, home).await;
         if slot.config().audit {
             let result = connected.as_ref().err().copied().unwrap_or(NtStatus::SUCCESS);
-            context.log_audited(&slot.config().name, &Audited { action: "connect", path: String::new(), to: None }, result);
+            let folder = if let Ok((Target::Disk(share), _)) = &connected { share.home() } else { home.map(str::to_owned) };
+            let audited = Audited { action: "connect", path: String::new(), to: None };
+            context.log_audited((&slot.config().name, folder.as_deref()), &audited, result);
         }
         connected?
     };
@@ -71,7 +73,9 @@ async fn connect_to_disk(
 ) -> Result<(Target, TreeConnectResponse), NtStatus> {
     let (config, token) = (slot.config(), session.token());
     let can_encrypt = session.keys.encryption.is_some() && !session.is_anonymous();
-    if !config.admits(&token) || !config.admits_host(context.connection.peer_ip) || config.encrypt && !can_encrypt {
+    // A session that was made anonymous keeps its tree connects, and gets no new ones that a guest would not.
+    let is_let_in = config.lets_in(&token, &context.connection.origin) && (config.anonymous || !token.is_anonymous());
+    if !is_let_in || config.encrypt && !can_encrypt {
         slot.traffic().count(None, Some(Fault::Denied));
         return Err(NtStatus::ACCESS_DENIED);
     }

@@ -75,7 +75,8 @@ impl Life {
         let Some(token) = self.config.users.known(&session.user) else { return false };
         // A session that its client has made anonymous since stays so.
         let now = session.token();
-        if !now.is_anonymous() && *now != token {
+        let token = if now.is_anonymous() { token.made_anonymous() } else { token };
+        if *now != token {
             session.set_token(token);
         }
         true
@@ -130,8 +131,6 @@ impl Life {
 fn may_stay(session: &Session, tree: &Tree, share: &Share) -> bool {
     let config = share.config();
     !share.is_removed()
-        && (config.anonymous || !session.is_anonymous())
-        && config.lists_admit(&session.token())
-        && session.channels().iter().any(|channel| config.admits_host(channel.connection.peer_ip))
+        && session.channels().iter().any(|channel| config.lets_in(&session.token(), &channel.connection.origin))
         && (!config.encrypt || tree.encrypts.load(Ordering::Relaxed) || session.usage.is_told_to_encrypt())
 }

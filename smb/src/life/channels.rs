@@ -38,6 +38,10 @@ impl Unacknowledged {
         self.breaks.lock().remove(&subject);
     }
 
+    pub(super) fn has(&self, subject: Subject) -> bool {
+        self.breaks.lock().contains_key(&subject)
+    }
+
     fn note(&self, subject: Subject, sent: Sent) {
         self.breaks.lock().insert(subject, sent);
     }

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use lease::SessionId;
+use smb_service::budget::Memory;
 
 use super::{Context, Related};
-use crate::connection::{Connection, Reserved, Underway};
+use crate::connection::{Connection, Held, Underway};
 use crate::crypto::{Opener, Signer};
 use crate::inbound::Seals;
 use crate::life::OpeningGuard;
@@ -31,19 +32,26 @@ pub(crate) struct Compound {
     pub(super) sealed: Option<Arc<Session>>,
     /// Holds up what comes behind the frame on its connection.
     pub(super) underway: Option<Underway>,
+    /// The node's memory for the answers. A READ keeps it while it waits for other clients.
+    pub(super) memory: Memory,
     /// The answers so far. They go out before a later request waits.
     replies: Vec<Reply>,
 }
 
 impl Compound {
-    pub(crate) fn new(sealed: Option<Arc<Session>>, underway: Underway) -> Compound {
-        Compound { related: Related::default(), sealed, underway: Some(underway), replies: Vec::new() }
+    pub(crate) fn new(sealed: Option<Arc<Session>>, underway: Underway, memory: Memory) -> Compound {
+        Compound { related: Related::default(), sealed, underway: Some(underway), memory, replies: Vec::new() }
+    }
+
+    /// True if the answers so far are more than one frame can carry.
+    pub(crate) fn is_too_long(&self) -> bool {
+        frame::prefix(self.replies.iter().map(|reply| reply.message.len()).sum()).is_err()
     }
 
     /// Sends the answers, and then lets those go on that have waited for them.
     pub(crate) fn send(self, connection: &Connection) {
         let (held, others) = self.underway.map(|underway| (underway.held, (underway.names, underway.unanswered))).unzip();
-        connection.send_replies(self.replies, self.sealed.as_ref(), held);
+        connection.send_replies(self.replies, self.sealed.as_ref(), (held, self.memory));
         drop(others);
     }
 }
@@ -96,13 +104,13 @@ impl Context {
         // What is related to it follows it there.
         self.compound.related.tree_id = tree_id;
         let (async_id, sealed) = (self.connection.make_async(self.header.message_id), self.compound.sealed.as_ref());
-        self.connection.send_replies(std::mem::take(&mut self.compound.replies), sealed, None);
+        self.connection.send_replies(std::mem::take(&mut self.compound.replies), sealed, Held::default());
         let credits = self.connection.grant_credits(self.header.credits);
         self.header.target = Target::Async { async_id };
         let mut message = Vec::new();
         self.header.response(NtStatus::PENDING, credits).encode(&mut message);
         ErrorResponse::default().encode(&mut message);
-        self.connection.send_replies(vec![Reply { message, signed_by: None, opening: None }], sealed, None);
+        self.connection.send_replies(vec![Reply { message, signed_by: None, opening: None }], sealed, Held::default());
     }
 
     /// Takes a response into the hash of 3.1.1: that of NEGOTIATE, and those of a logon after which another step follows (MS-SMB2 3.3.5.4,
@@ -135,7 +143,7 @@ impl Seals for Session {
 
 impl Connection {
     /// Links, signs, seals and sends what is ready.
-    fn send_replies(&self, mut replies: Vec<Reply>, sealed: Option<&Arc<Session>>, held: Option<Reserved>) {
+    fn send_replies(&self, mut replies: Vec<Reply>, sealed: Option<&Arc<Session>>, held: Held) {
         let openings: Vec<OpeningGuard> = replies.iter_mut().filter_map(|reply| reply.opening.take()).collect();
         if openings.iter().any(OpeningGuard::is_outdated) {
             // The host took too long to open the file. When the client connects again it is told what it has then.

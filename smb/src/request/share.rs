@@ -36,7 +36,7 @@ impl Context {
             tree.encrypts.store(true, Ordering::Relaxed);
         }
         let config = share.config();
-        let admitted = config.admits_host(self.connection.peer_ip) && config.lists_admit(&session.token());
+        let admitted = config.lets_in(&session.token(), &self.connection.origin);
         if admitted && (sealed || !config.encrypt) { Ok(()) } else { Err(NtStatus::ACCESS_DENIED) }
     }
 
@@ -62,13 +62,13 @@ impl Context {
         }
         for audited in std::mem::take(&mut self.audited) {
             if refused || audited.action != Audited::OPEN {
-                self.log_audited(&share.config().name, &audited, status);
+                self.log_audited((&share.config().name, share.home().as_deref()), &audited, status);
             }
         }
     }
 
     /// Writes one line of the audit log.
-    pub(crate) fn log_audited(&self, share: &str, audited: &Audited, status: NtStatus) {
+    pub(crate) fn log_audited(&self, share: (&str, Option<&str>), audited: &Audited, status: NtStatus) {
         let user = self.session.as_ref().map_or("", |session| session.user_name());
         let result = if status == NtStatus::SUCCESS { "ok".into() } else { std::borrow::Cow::from(status.to_string()) };
         audited.log(share, (user, &self.connection.peer), &result);

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::OpenId;
-use smb_service::{Open, Share, TooManyWaiting, Waiter};
+use smb_service::budget::Memory;
+use smb_service::{Open, Origin, Share, TooManyWaiting, Waiter};
 use tokio_util::sync::CancellationToken;
 
 use super::Context;
@@ -25,6 +26,10 @@ impl Context {
         }
         if self.has_interim() {
             self.compound.underway = None;
+            // These two can wait for days, and then have a short response.
+            if self.last && matches!(self.header.command, Command::ChangeNotify | Command::Lock) {
+                self.compound.memory = Memory::default();
+            }
             self.send_interim();
         }
         Ok(())
@@ -61,6 +66,14 @@ impl Context {
 }
 
 impl Waiter for Context {
+    fn origin(&self) -> Option<&Origin> {
+        Some(&self.connection.origin)
+    }
+
+    fn is_breaking(&self, open: &Open) -> bool {
+        self.session.as_ref().is_some_and(|session| self.life.is_breaking(session.client, open))
+    }
+
     fn client(&self) -> Option<&str> {
         Some(&self.connection.peer)
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{CATALOG_CHANGE_BYTES_MAX, CATALOG_SINCE, Catalog, MACS_SINCE, Order};
+use lease::{CATALOG_CHANGE_BYTES_MAX, CATALOG_SINCE, Catalog, Order};
 use raft::Consistency;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 
 use super::{CatalogNode, aside};
-use crate::catalog::{Draft, Kind, Record, Refusal, differences, document, needs_macs_level};
+use crate::catalog::{Draft, Kind, Record, Refusal, differences, document, needed_level};
 
 /// How long the node waits for a leader before it refuses a read or a change.
 const LEADER_WITHIN: Duration = Duration::from_secs(4);
@@ -63,6 +63,17 @@ impl CatalogNode {
             }
             pause().await;
         }
+    }
+
+    /// Fails unless every member knows a feature.
+    pub(super) async fn require_level(&self, feature: &str, needed: u32) -> Result<(), Status> {
+        self.require_rule_level().await?;
+        let level = self.coordinator.progress().borrow().rule_level;
+        if level >= needed {
+            return Ok(());
+        }
+        let why = format!("{feature} needs rule level {needed}, but the cluster follows level {level}");
+        Err(Refusal::Conflict(format!("{why}. tenure upgrade check shows what holds it back")).into())
     }
 
     /// Makes the change that `prepare` drafts, and drafts it again whenever another change was quicker.
@@ -157,12 +168,8 @@ impl CatalogNode {
             Ok::<_, Refusal>((draft, checked, has_secret, differences))
         })
         .await??;
-        let level = self.coordinator.progress().borrow().rule_level;
-        if let Some(key) = checked.iter().find_map(needs_macs_level).filter(|_| level < MACS_SINCE) {
-            return Err(Refusal::Conflict(format!(
-                "the key {key} needs rule level {MACS_SINCE}, but the cluster follows level {level}. tenure upgrade check shows what holds it back"
-            ))
-            .into());
+        if let Some((key, needed)) = checked.iter().filter_map(needed_level).max_by_key(|(_, needed)| *needed) {
+            self.require_level(&format!("the key {key}"), needed).await?;
         }
         if has_secret {
             self.require_privacy().await?;

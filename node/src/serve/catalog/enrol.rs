@@ -14,7 +14,8 @@ use smb::domain::now;
 use tonic::{Code, Status};
 
 use super::CatalogNode;
-use crate::authority::Authority;
+use crate::authority::{Authority, der, pem_blocks};
+use crate::catalog::certificates::Authorities;
 use crate::catalog::{Draft, Kind, Record};
 use crate::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, Token};
 
@@ -22,15 +23,13 @@ const NO_SUCH_TOKEN: &str =
     "the token is unknown, used or older than an hour: tenure token on a node of the cluster makes a new one";
 
 impl CatalogNode {
-    /// The authority in the catalog, and the life of its certificates. None unless it is the one that this node trusts.
-    pub(super) fn authority(&self, catalog: &Catalog) -> Option<(Authority, Duration)> {
-        let record = Record::find(catalog, Kind::Authority, "")?;
-        let [cluster, certificate, key] =
-            ["cluster", "certificate", "key"].map(|key| record.text(key).unwrap_or_default().to_owned());
-        let trusted = std::fs::read_to_string(self.config.tls.as_ref()?.join("ca.crt")).ok()?;
-        let lifetime = Duration::from_secs(record.parsed("lifetime_seconds")?);
-        (cluster == self.config.cluster && trusted.contains(&certificate))
-            .then_some((Authority { cluster, certificate, key }, lifetime))
+    /// The authority in the catalog. None unless it is the one that this node trusts.
+    pub(super) fn authorities(&self, catalog: &Catalog) -> Option<Authorities> {
+        let authorities = Authorities::of(catalog).filter(|authorities| authorities.current.cluster == self.config.cluster)?;
+        let file = std::fs::read_to_string(self.config.tls.as_ref()?.join("ca.crt")).ok()?;
+        let trusted: Vec<Vec<u8>> = pem_blocks(&file).map(der).collect();
+        let is_trusted = authorities.trusted().any(|(certificate, state)| state != "next" && trusted.contains(&der(certificate)));
+        is_trusted.then_some(authorities)
     }
 
     /// Moves the authority and the first token of `tenure init` into the catalog, unless that is done.
@@ -47,9 +46,7 @@ impl CatalogNode {
             &serde_json::from_slice(&bytes).map_err(|_| unusable(&"it is damaged"))?;
         let prepare = |mut draft: Draft| async move {
             if draft.get(Kind::Authority, "").is_none() {
-                let record =
-                    Record::new(Kind::Authority, "").with("cluster", &authority.cluster).with("lifetime_seconds", lifetime_seconds);
-                draft.put(record.with("certificate", &authority.certificate).with("key", &authority.key));
+                draft.put(Authorities::new(authority.clone(), Duration::from_secs(*lifetime_seconds)).into_record());
                 draft.put(token::record(hash, *until));
             }
             Ok((draft, ()))
@@ -62,16 +59,21 @@ impl CatalogNode {
     pub(super) async fn create_token(&self) -> Result<pb::CreateTokenResponse, Status> {
         self.found().await?;
         let prepare = |mut draft: Draft| async move {
-            let (authority, _) = self.authority(draft.base()).ok_or_else(|| {
+            let authorities = self.authorities(draft.base()).ok_or_else(|| {
                 Status::failed_precondition(
                     "tenure init has not made this cluster, so it has no authority that could sign a certificate: add a node with tenure cert issue \
                      and tenure member add",
                 )
             })?;
+            if authorities.previous.is_some() {
+                return Err(Status::failed_precondition(
+                    "the cluster is replacing its authority: tenure cert list shows what that waits for",
+                ));
+            }
             for old in draft.all(Kind::Token).iter().filter(|old| old.parsed("until") < Some(now())) {
                 draft.delete(Kind::Token, &old.name);
             }
-            let token = Token::new(&authority, self.config.advertise.clone());
+            let token = Token::new(&authorities.current, self.config.advertise.clone());
             draft.put(token::record(&token::hash(&token.secret), now() + token::LASTS.as_secs()));
             draft.check(&[])?;
             Ok((draft, token.text()))
@@ -114,21 +116,24 @@ impl CatalogNode {
         let prepare = |mut draft: Draft| async move {
             let is_valid =
                 |token: &Record| token.parsed("until") >= Some(now()) && token.text("holder").is_none_or(|known| known == holder);
-            let (token, (authority, lifetime)) = draft
+            let (token, authorities) = draft
                 .get(Kind::Token, hash)
                 .filter(is_valid)
-                .zip(self.authority(draft.base()))
+                .zip(self.authorities(draft.base()))
                 .ok_or_else(|| Status::permission_denied(NO_SUCH_TOKEN))?;
             let node = match token.parsed("node") {
                 Some(node) => node,
                 None => self.note_newcomer(&mut draft, &request.address).await?,
             };
             draft.put(token.with("holder", holder).with("node", node));
-            let certificate = authority
-                .sign(key, &[Role::Node(NodeId::new(node))], lifetime)
+            let certificate = authorities
+                .current
+                .sign(key, &[Role::Node(NodeId::new(node))], authorities.lifetime)
                 .map_err(|error| Status::internal(error.to_string()))?;
             let members = self.members().await?.into_iter().map(|member| member.member.address).collect();
-            Ok((draft, Admission { cluster: authority.cluster, node, authority: authority.certificate, certificate, members }))
+            let authority = authorities.trusted().map(|(certificate, _)| certificate).collect();
+            let Authority { cluster, restore_id, .. } = authorities.current;
+            Ok((draft, Admission { cluster, node, authority, certificate, members, restore_id }))
         };
         let (_, admission) = self.transact(rand::random(), prepare).await?;
         admission.ok_or_else(|| Status::unavailable("ask again"))

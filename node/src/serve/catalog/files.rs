@@ -10,7 +10,7 @@ use lease::CatalogKey;
 use rpc::proto::v1 as pb;
 use rustix::fs::Access;
 use smb::auth::Users;
-use smb::files::History;
+use smb::files::{History, MountTable};
 use tonic::Status;
 
 use super::{CatalogNode, aside};
@@ -49,6 +49,8 @@ impl CatalogNode {
             | Kind::Cluster
             | Kind::Newcomer
             | Kind::Schedule
+            | Kind::Machine
+            | Kind::Revoked
             | Kind::Domain
             | Kind::Authority
             | Kind::Token => false,
@@ -91,13 +93,15 @@ impl CatalogNode {
         let (smb, domain) = (self.config.smb.as_ref(), self.config.smb.as_ref().and_then(|smb| smb.domain.as_ref()));
         let own = [
             ("data folder", Some(&self.config.data)),
+            ("saved tables", self.config.backup.folder.as_ref()),
             ("certificates", self.config.tls.as_ref()),
             ("configuration", self.config_file.as_ref()),
             ("file of users", smb.and_then(|smb| smb.users.as_ref())),
             ("keytab", domain.map(|domain| &domain.keytab)),
             ("SID map", domain.and_then(|domain| domain.sid_map.as_ref())),
         ];
-        let meets = |own: &Path| own.starts_with(&real) || real.starts_with(own);
+        let mounts = MountTable::read().map_err(|error| format!("the node cannot read its list of mounts: {error}"))?;
+        let meets = |own: &Path| own.starts_with(&real) || real.starts_with(own) || mounts.overlap(&real, own);
         match own
             .into_iter()
             .find(|(_, own)| own.is_some_and(|own| meets(&resolved(own)) || std::path::absolute(own).is_ok_and(|own| meets(&own))))

@@ -92,6 +92,7 @@ impl CatalogNode {
             // That also has the leader send a learner its entries at once.
             self.newest().await?;
         }
+        self.restrict();
         self.follow_applied().await;
         let slots = request.shares.iter().filter_map(|id| self.front.as_ref()?.shares.with_id(*id));
         let problem = slots.map(|slot| async move {
@@ -158,7 +159,18 @@ impl CatalogNode {
                 })
                 .is_none()
         });
-        of_file.into_iter().chain(shares).collect()
+        let mut all: Vec<ShareSpec> = of_file.into_iter().chain(shares).collect();
+        let names = |share: &ShareSpec| {
+            [share.name.clone(), share.path.file_name().unwrap_or_default().to_string_lossy().into_owned()]
+                .map(|name| (name, share.volume))
+        };
+        let names: Vec<_> = all.iter().flat_map(names).collect();
+        for share in &mut all {
+            let own = share.volume;
+            share.snapshots =
+                share.snapshots.take().map(|folder| folder.among(names.iter().map(|(name, of)| (&**name, *of == own))));
+        }
+        all
     }
 
     /// The addresses of the catalog, and those of the node's file that still count.

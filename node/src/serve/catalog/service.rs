@@ -7,9 +7,11 @@ use rpc::AuditedCommand;
 use rpc::limits::{CATALOG_MESSAGE_BYTES_MAX, PAGE_SIZE_MAX};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::catalog_service_server::{CatalogService, CatalogServiceServer};
+use rpc::proto::v1::certificate_service_server::CertificateServiceServer;
 use rpc::proto::v1::change_catalog_request::Change;
 use rpc::proto::v1::file_server_service_server::{FileServerService, FileServerServiceServer};
 use rpc::proto::v1::member_service_server::{MemberService, MemberServiceServer};
+use rpc::proto::v1::rate_service_server::RateServiceServer;
 use rpc::tls::Role;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
@@ -20,17 +22,19 @@ use crate::catalog::{Draft, Kind, Record, document, quoted};
 /// Records in one page.
 const RECORDS_PER_PAGE: usize = 5000;
 
-type Answer<T> = Result<Response<T>, Status>;
+pub(super) type Answer<T> = Result<Response<T>, Status>;
 
 #[derive(Debug, Clone)]
-struct Service(Arc<CatalogNode>);
+pub(super) struct Service(pub(super) Arc<CatalogNode>);
 
 impl CatalogNode {
-    /// The three services.
+    /// These services, and those of certificates and rate limits.
     pub(in crate::serve) fn routes(self: &Arc<Self>) -> Routes {
         let service = Service(Arc::clone(self));
         Routes::new(CatalogServiceServer::new(service.clone()).max_decoding_message_size(CATALOG_MESSAGE_BYTES_MAX))
             .add_service(MemberServiceServer::new(service.clone()).max_decoding_message_size(CATALOG_MESSAGE_BYTES_MAX))
+            .add_service(CertificateServiceServer::new(service.clone()))
+            .add_service(RateServiceServer::new(service.clone()))
             .add_service(FileServerServiceServer::new(service))
     }
 

@@ -1,17 +1,12 @@
-//! The recurring work of a cluster that `tenure init` has made: the leader adds and promotes newcomers, and each member renews its certificates.
+//! The recurring work of a cluster that `tenure init` has made: the leader adds and promotes newcomers, and each member keeps its certificates.
 
-use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use raft::types::{Member, NodeId};
 use raft::{MemberStatus, Role};
-use rcgen::KeyPair;
-use rpc::Tls;
-use rpc::tls::Role as Holder;
 
 use super::CatalogNode;
-use crate::authority::{self, OPERATOR_FOLDER};
 use crate::catalog::{Draft, Kind, Record};
 
 /// The pause between two rounds.
@@ -29,7 +24,7 @@ impl CatalogNode {
     /// Runs until the process ends. It logs each new problem once.
     pub(super) async fn keep_up(self: Arc<Self>) {
         let (Some(tls), Some(folder)) = (&self.options.tls, &self.config.tls) else { return };
-        let (mut founded, mut logged, mut round) = (false, None, 0);
+        let (mut founded, mut logged, mut round, mut seen) = (false, None, 0, lease::Catalog::default());
         loop {
             tokio::time::sleep(EVERY).await;
             let Some(leader) = self.coordinator.leader().borrow().as_ref().map(|(leader, _)| *leader) else { continue };
@@ -38,13 +33,18 @@ impl CatalogNode {
                     self.found().await.map_err(|status| status.message().to_owned())?;
                     founded = true;
                 }
-                if self.applied().count(Kind::Authority as u8) > 0 {
-                    round += 1;
-                    if round % ROUNDS_PER_LOOK == 1 {
-                        self.renew(tls, folder).await.map_err(|why| format!("cannot renew the certificates: {why}"))?;
-                    }
+                let (catalog, mut kept) = (self.applied(), Ok(()));
+                let has_changed = [Kind::Authority, Kind::Revoked].iter().any(|kind| catalog.may_differ(&seen, *kind as u8));
+                round = if has_changed { 0 } else { (round + 1) % ROUNDS_PER_LOOK };
+                if round == 0 {
+                    kept = self.keep_certificates(tls, folder).await.map_err(|why| format!("cannot renew the certificates: {why}"));
                 }
-                if leader == self.config.node { self.admit_newcomers().await } else { Ok(()) }
+                seen = catalog;
+                if leader == self.config.node {
+                    self.admit_newcomers().await?;
+                    self.lead_certificates().await.map_err(|status| status.message().to_owned())?;
+                }
+                kept
             };
             match work.await {
                 Err(problem) if logged.as_ref() != Some(&problem) => {
@@ -53,39 +53,6 @@ impl CatalogNode {
                 Err(_) | Ok(()) => {}
             }
         }
-    }
-
-    /// Renews the node's certificate and the operator's once a third of their life is over. The key stays, so that one file changes.
-    async fn renew(&self, tls: &Tls, folder: &Path) -> Result<(), String> {
-        let Some((_, lifetime)) = self.authority(&self.applied()) else { return Ok(()) };
-        for (folder, holder) in [(folder.to_owned(), Holder::Node(self.config.node)), (folder.join(OPERATOR_FOLDER), Holder::Admin)]
-        {
-            let loaded = Tls::load(&folder).ok();
-            if loaded.as_ref().is_some_and(|loaded| loaded.expires() > SystemTime::now() + lifetime * 2 / 3) {
-                continue;
-            }
-            // A removed node gets no further entries, so it fails here.
-            let catalog = self.newest().await.map_err(|status| status.message().to_owned())?;
-            let is_member = self.members().await.is_ok_and(|members| members.iter().any(|member| member.node == self.config.node));
-            let (authority, lifetime) =
-                self.authority(&catalog).filter(|_| is_member).ok_or("the node is no member of the cluster")?;
-            let key = std::fs::read_to_string(folder.join("tls.key"))
-                .ok()
-                .and_then(|key| KeyPair::from_pem(&key).ok())
-                .filter(|_| loaded.is_some());
-            let files = match key {
-                Some(key) => authority.sign(&key, &[holder], lifetime).map(|certificate| vec![("tls.crt", certificate, 0o644)]),
-                None => authority.issue(&[holder], lifetime).map(Vec::from),
-            };
-            tokio::task::block_in_place(|| authority::write(&folder, &files?)).map_err(|failure| failure.to_string())?;
-            tls.look_now();
-            // The end of the authority also ends its certificates, and no renewal helps against that.
-            if Tls::load(&folder).is_ok_and(|renewed| renewed.expires() < SystemTime::now() + lifetime * 2 / 3) {
-                return Err("the cluster's authority ends soon".to_owned());
-            }
-            tracing::info!(%holder, "the node has renewed a certificate");
-        }
-        Ok(())
     }
 
     /// Adds the newcomers whose nodes have started, and gives them votes where that helps.

@@ -51,7 +51,9 @@ impl FenceNode {
             if unread.has_stalled(now, Instant::now()) {
                 match self.order(server, FenceOrder::Begin).await {
                     Ok(()) => {
-                        self.tell("this node's ceph-fuse does not read Ceph's messages, so the node has asked for its fence".into())
+                        self.tell(
+                            "this node's ceph-fuse does not read Ceph's messages, so the node has asked for its fence".into(),
+                        );
                     }
                     Err(problem) => tracing::debug!(problem, "the node's request for its fence may not be in the log"),
                 }

@@ -78,6 +78,10 @@ fn node(registry: &mut Registry, web: &Web) {
     );
     let refusals = smb::descriptor_refusals();
     counter(registry, "descriptor_refusals", "Opens and connections of clients refused at the limit of open files", refusals);
+    let (used, budget) = smb::memory_in_use();
+    gauge(registry, "client_memory_bytes", "Memory of the requests and responses of clients", used);
+    gauge(registry, "client_memory_budget_bytes", "The most memory that they may have", budget);
+    counter(registry, "memory_waits", "Requests of clients that have waited for memory", smb::memory_waits());
     counter(registry, "smb_servers_expired", "SMB servers that stopped responding and timed out", chronicle.expired());
     let attached = options.activity.attached().len() as u64;
     gauge(registry, "smb_servers_attached", "SMB servers attached to this node", attached);

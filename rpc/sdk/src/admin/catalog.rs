@@ -1,4 +1,4 @@
-//! Calls of `catalog.proto` and `fence.proto`.
+//! Calls of the services that a node's program implements: those of the catalog, certificates, fences and rate limits.
 
 use futures::FutureExt as _;
 use tokio::time::{Instant, sleep};
@@ -7,9 +7,11 @@ use super::{Admin, AdminError, Asked, RETRY_PAUSE};
 use crate::limits::CATALOG_MESSAGE_BYTES_MAX;
 use crate::proto::v1 as pb;
 use crate::proto::v1::catalog_service_client::CatalogServiceClient;
+use crate::proto::v1::certificate_service_client::CertificateServiceClient;
 use crate::proto::v1::fence_service_client::FenceServiceClient;
 use crate::proto::v1::file_server_service_client::FileServerServiceClient;
 use crate::proto::v1::member_service_client::MemberServiceClient;
+use crate::proto::v1::rate_service_client::RateServiceClient;
 
 /// Defines methods that each make one call to one node.
 macro_rules! calls {
@@ -72,6 +74,21 @@ impl Admin {
         confirm_fence(ConfirmFenceRequest) -> ConfirmFenceResponse;
         /// Waits a moment for one node's calls to the storage. Only nodes may call it.
         await_calls(AwaitCallsRequest) -> AwaitCallsResponse;
+    }
+
+    calls! { CertificateServiceClient:
+        /// The authorities, the certificates of the machines, and the revoked ones.
+        list_certificates(ListCertificatesRequest) -> ListCertificatesResponse;
+        /// Revokes a key, or the certificates of a removed node.
+        revoke_certificate(RevokeCertificateRequest) -> RevokeCertificateResponse;
+        /// Has the nodes replace the cluster's authority.
+        rotate_authority(RotateAuthorityRequest) -> RotateAuthorityResponse;
+    }
+
+    calls! { RateServiceClient:
+        /// What one node has lately used of the shares' rate limits. Only nodes may call it.
+        #[doc(hidden)]
+        report_rates(ReportRatesRequest) -> ReportRatesResponse;
     }
 
     /// Makes a call at the best informed node, and again while no node can answer and this client's time lasts. The call has to be safe to repeat.

@@ -1,7 +1,7 @@
 //! What a folder of certificates comes to.
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use rustls::client::Resumption;
@@ -15,6 +15,7 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::authority::AnyNode;
 use super::key::{KINDS, secret};
+use super::policy::{Peer, has_signed};
 use super::role::{Role, is_trust_domain};
 use super::{Shown, TlsError};
 
@@ -25,6 +26,9 @@ const PROTOCOL: &[u8] = b"h2";
 pub(super) struct Credentials {
     /// The bytes of the three files.
     pub(super) files: [Vec<u8>; 3],
+    pub(super) authorities: Vec<CertificateDer<'static>>,
+    chain: Vec<CertificateDer<'static>>,
+    own: OnceLock<Peer>,
     pub(super) server: Arc<ServerConfig>,
     /// The server's side for a machine that has no certificate yet.
     pub(super) for_newcomers: Arc<ServerConfig>,
@@ -92,6 +96,9 @@ impl Credentials {
             disbelieved,
             expires: chain.iter().filter_map(ends).chain(last_authority).min().unwrap_or(SystemTime::UNIX_EPOCH),
             files,
+            authorities,
+            chain,
+            own: OnceLock::new(),
         })
     }
 
@@ -102,6 +109,19 @@ impl Credentials {
         }
         let why = format!("it does not name {who} of '{}', as the certificate before it did", before.cluster);
         Err(TlsError::Wrong { path: folder.join("tls.crt"), why })
+    }
+
+    /// The own certificate.
+    pub(super) fn own(&self) -> &Peer {
+        let signer = || self.authorities.iter().find(|authority| has_signed(authority, &self.chain));
+        self.own.get_or_init(|| Peer::new(&self.chain, self.roles.clone(), signer()))
+    }
+
+    /// The certificate at the other end of a connection, which the handshake has verified.
+    pub(super) fn peer(&self, shown: Shown<'_>) -> Peer {
+        let chain = shown.unwrap_or_default();
+        let signer = self.authorities.iter().find(|authority| self.authorities.len() == 1 || has_signed(authority, chain));
+        Peer::new(chain, self.roles_of(shown), signer)
     }
 
     /// Who the other end has proven to be in this cluster.
@@ -132,7 +152,7 @@ pub(super) fn provider() -> rustls::crypto::CryptoProvider {
     rustls::crypto::ring::default_provider()
 }
 
-fn contents(path: &Path) -> Result<Vec<u8>, TlsError> {
+pub(super) fn contents(path: &Path) -> Result<Vec<u8>, TlsError> {
     std::fs::read(path).map_err(|source| TlsError::Unreadable { path: path.to_owned(), source })
 }
 
@@ -172,19 +192,28 @@ fn disbelieved(verifier: &dyn ClientCertVerifier, chain: &[CertificateDer<'_>]) 
     })
 }
 
-fn certificates(path: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+pub(super) fn certificates(path: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let wrong = |why: String| TlsError::Wrong { path: path.to_owned(), why };
     let text = plain(text);
     let read: Vec<_> = CertificateDer::pem_slice_iter(&text).collect::<Result<_, _>>().map_err(|error| wrong(error.to_string()))?;
     if read.is_empty() { Err(wrong("there is no certificate in it (PEM)".to_owned())) } else { Ok(read) }
 }
 
-/// The members of clusters that a certificate names.
-pub(super) fn named(certificate: &CertificateDer<'_>) -> Vec<(String, Role)> {
+/// The URIs among the subject alternative names of a certificate.
+pub(super) fn ids(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok((_, certificate)) = X509Certificate::from_der(certificate) else { return Vec::new() };
     let Ok(Some(names)) = certificate.subject_alternative_name() else { return Vec::new() };
-    let ids = names.value.general_names.iter().filter_map(|name| if let GeneralName::URI(id) = name { Role::of(id) } else { None });
-    ids.filter(|(cluster, _)| is_trust_domain(cluster)).map(|(cluster, role)| (cluster.to_owned(), role)).collect()
+    names
+        .value
+        .general_names
+        .iter()
+        .filter_map(|name| if let GeneralName::URI(id) = name { Some((*id).to_owned()) } else { None })
+        .collect()
+}
+
+/// The members of clusters that a certificate names.
+pub(super) fn named(certificate: &CertificateDer<'_>) -> Vec<(String, Role)> {
+    ids(certificate).iter().filter_map(|id| Role::of(id)).map(|(cluster, role)| (cluster.to_owned(), role)).collect()
 }
 
 /// The cluster whose members an authority certifies, as the certificate in this file says by its own SPIFFE id, which has no path.
@@ -195,17 +224,15 @@ pub fn trust_domain(path: &Path) -> Result<String, TlsError> {
     let names_none =
         || TlsError::Wrong { path: path.to_owned(), why: "it is not an authority made by tenure cert init".to_owned() };
     let authorities = certificates(path, &contents(path)?)?;
-    let (_, authority) = X509Certificate::from_der(&authorities[0]).map_err(|_| names_none())?;
-    let names = authority.subject_alternative_name().ok().flatten().ok_or_else(names_none)?;
-    let ids = names
-        .value
-        .general_names
-        .iter()
-        .filter_map(|name| if let GeneralName::URI(id) = name { id.strip_prefix("spiffe://") } else { None });
-    ids.filter(|name| is_trust_domain(name)).map(str::to_owned).next().ok_or_else(names_none)
+    let ids = ids(&authorities[0]);
+    ids.iter()
+        .filter_map(|id| id.strip_prefix("spiffe://"))
+        .find(|name| is_trust_domain(name))
+        .map(str::to_owned)
+        .ok_or_else(names_none)
 }
 
-fn ends(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
+pub(super) fn ends(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
     let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     let seconds = u64::try_from(certificate.validity().not_after.timestamp()).ok()?;
     Some(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds))

@@ -47,6 +47,9 @@ const TABLE: &str = "
     tenure.v1.CatalogService/CreateToken                   admin
     tenure.v1.CatalogService/ExportCatalog                 admin viewer
     tenure.v1.CatalogService/ReadCatalog                   admin viewer
+    tenure.v1.CertificateService/ListCertificates          admin viewer
+    tenure.v1.CertificateService/RevokeCertificate         admin
+    tenure.v1.CertificateService/RotateAuthority           admin
     tenure.v1.FenceService/AwaitCalls                      node
     tenure.v1.FenceService/ConfirmFence                    admin
     tenure.v1.FenceService/DescribeFencing                 node admin viewer
@@ -59,6 +62,7 @@ const TABLE: &str = "
     tenure.v1.IntentService/*                              node server
     tenure.v1.LeaseService/*                               node server
     tenure.v1.MemberService/*                              node
+    tenure.v1.RateService/ReportRates                      node
     tenure.v1.ShareService/CompareUsers                    node
     tenure.v1.ShareService/DescribeShares                  admin viewer
     tenure.v1.ShareService/TakeProbeTurn                   node
@@ -134,10 +138,18 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
         let (service, verb) = call.split_once('/').expect("a service and a call");
         let looks = super::looks(verb) || super::is_of_nodes(verb);
         match service {
-            "tenure.v1.AdminService" | "tenure.v1.CatalogService" | "tenure.v1.FenceService" | "tenure.v1.FileServerService" => {
+            "tenure.v1.AdminService"
+            | "tenure.v1.CatalogService"
+            | "tenure.v1.CertificateService"
+            | "tenure.v1.FenceService"
+            | "tenure.v1.FileServerService" => {
                 assert!(operators && members == looks, "{call}");
             }
-            "tenure.v1.LeaseService" | "tenure.v1.IntentService" | "tenure.v1.MemberService" | "tenure.peer.v1.PeerService" => {
+            "tenure.v1.LeaseService"
+            | "tenure.v1.IntentService"
+            | "tenure.v1.MemberService"
+            | "tenure.v1.RateService"
+            | "tenure.peer.v1.PeerService" => {
                 assert!(members && !operators, "{call}");
             }
             _ => assert!(members && operators, "{call}"),

@@ -9,7 +9,7 @@ use rustix::fs::{AtFlags, StatxFlags, statx};
 use super::{Resolve, Snapshot, open_below, time};
 use crate::error::{Error, Result};
 use crate::hidden;
-use crate::name::Name;
+use crate::name::{Name, fold};
 use crate::pattern::Pattern;
 use crate::volume::open_root;
 
@@ -23,6 +23,39 @@ pub struct SnapshotFolder {
     pattern: Option<Pattern>,
     /// The path from a snapshot to the share's folder.
     inside: PathBuf,
+    /// The pattern up to its first `*`, folded.
+    prefix: String,
+    /// The folded names of shares and of their folders that begin with the prefix, each with true if it is this share's.
+    namesakes: Vec<(String, bool)>,
+}
+
+/// The words that tools put between a share's name and the time of a snapshot.
+const LABELS: [&str; 16] = [
+    "auto",
+    "autosnap",
+    "backup",
+    "daily",
+    "frequent",
+    "gmt",
+    "hourly",
+    "manual",
+    "monthly",
+    "quarterly",
+    "scheduled",
+    "snap",
+    "snapshot",
+    "utc",
+    "weekly",
+    "yearly",
+];
+
+/// True if this is how the name of a snapshot goes on after its share's name. Anything else belongs to a longer name, as in `docs_private`.
+fn follows_name(rest: &str) -> bool {
+    let rest = rest.split('@').next().unwrap_or_default();
+    let word = rest.split(|c: char| !c.is_alphanumeric()).find(|word| !word.is_empty()).unwrap_or_default();
+    let (label, is_apart) = (word.trim_end_matches(|c: char| c.is_ascii_digit()), !rest.starts_with(char::is_alphanumeric));
+    let digits = word.bytes().take_while(u8::is_ascii_digit).count();
+    digits >= 8 || is_apart && (label.is_empty() || LABELS.iter().any(|known| known.eq_ignore_ascii_case(label)))
 }
 
 impl SnapshotFolder {
@@ -56,7 +89,39 @@ impl SnapshotFolder {
         if in_share.iter().filter_map(|path| path.iter().next()).any(|first| Name::file(&first.to_string_lossy()).is_err()) {
             return Err("a name that Windows allows, such as .snapshots");
         }
-        Ok(SnapshotFolder { path, in_share, pattern, inside })
+        let prefix = star.and_then(|(_, name)| name.to_string_lossy().split('*').next().map(fold)).unwrap_or_default();
+        let own = share.file_name().unwrap_or_default().to_string_lossy();
+        Ok(SnapshotFolder { path, in_share, pattern, inside, prefix, namesakes: Vec::new() }.among([(&*own, true)]))
+    }
+
+    /// Keeps the snapshots of other shares from matching the pattern. Each name is a share's or its folder's, and comes with true if it is this share's.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn among<'a>(mut self, names: impl IntoIterator<Item = (&'a str, bool)>) -> SnapshotFolder {
+        // With a path behind the pattern, a snapshot is of a whole disk.
+        if self.pattern.is_some() && self.inside.as_os_str().is_empty() {
+            let folded = names.into_iter().map(|(name, is_own)| (fold(name), is_own));
+            // An operator who writes another share's whole name means that share.
+            self.namesakes
+                .extend(folded.filter(|(name, is_own)| name.starts_with(&self.prefix) && (*is_own || *name != self.prefix)));
+        }
+        self
+    }
+
+    /// True if the entry is named after another share. The longest name that it begins with decides.
+    fn is_of_other(&self, entry: &str) -> bool {
+        let entry = fold(entry);
+        let rests = self.namesakes.iter().filter_map(|(name, is_own)| Some((entry.strip_prefix(name.as_str())?, name, *is_own)));
+        let is_whole = |name: &str, rest: &str| {
+            let digits = |text: &str| text.chars().next().is_some_and(|c| c.is_ascii_digit());
+            // `docs_2024` is not the name in `docs_20240131`.
+            let splits_number = digits(rest) && name.ends_with(|c: char| c.is_ascii_digit());
+            !rest.starts_with(char::is_alphabetic) && !splits_number
+        };
+        let whole = rests.filter(|(rest, name, is_own)| *is_own && **name == self.prefix || is_whole(name, rest));
+        whole
+            .max_by_key(|(_, name, is_own)| (name.len(), *is_own))
+            .is_some_and(|(rest, name, is_own)| !is_own || *name == self.prefix && !follows_name(rest))
     }
 
     /// The folder's own path.
@@ -70,7 +135,7 @@ impl SnapshotFolder {
     }
 
     fn counts(&self, entry: &str) -> bool {
-        !entry.starts_with('.') && self.pattern.as_ref().is_none_or(|pattern| pattern.matches(entry))
+        !entry.starts_with('.') && self.pattern.as_ref().is_none_or(|pattern| pattern.matches(entry) && !self.is_of_other(entry))
     }
 
     pub(super) fn hides(&self, name: &Name) -> bool {
@@ -118,6 +183,32 @@ fn of_snapper(folder: &OwnedFd, name: &str) -> Result<Option<i64>> {
 #[cfg(test)]
 mod tests {
     use super::{Path, SnapshotFolder};
+
+    #[test]
+    fn a_pattern_does_not_reach_the_snapshots_of_a_longer_name() {
+        let counts = |text, entry| {
+            let folder = SnapshotFolder::parse(text, Path::new("/disk/docs")).expect(text);
+            folder.among([("Papers", true), ("docs_2024", false), ("papers-hr", false)]).counts(entry)
+        };
+        for (text, entry, is_own) in [
+            ("/disk/.s/docs*", "docs@hourly_20240131T120000Z", true),
+            ("/disk/.s/docs*", "docs_20240131T120000Z", true),
+            ("/disk/.s/docs*", "docs_2024-01-31", false),
+            ("/disk/.s/docs*", "docs_2025-01-31", true),
+            ("/disk/.s/docs*", "docs.daily.0", true),
+            ("/disk/.s/docs*", "docs_private@hourly_20240131T120000Z", false),
+            ("/disk/.s/docs*", "docs2_20240131", false),
+            ("/disk/.s/docs*", "DOCSOLD_20240131", false),
+            ("/disk/.s/docs_*", "docs_before the upgrade", true),
+            ("/disk/.s/papers*", "papers-hr@20240131", false),
+            ("/disk/.s/*", "papers-hr@20240131", false),
+            ("/disk/.s/*", "papers@20240131", true),
+            ("/disk/.s/snap*", "snapshot-20240131", true),
+            ("/disk/.s/docs*/docs", "docs_private", true),
+        ] {
+            assert_eq!(counts(text, entry), is_own, "{text}: {entry}");
+        }
+    }
 
     #[test]
     fn the_key_says_where_a_snapshot_has_the_share() {

@@ -4,6 +4,7 @@ use super::Volume;
 use crate::cached_names::OpenFolder;
 use crate::directory::{self, Directory};
 use crate::error::{Error, Result};
+use crate::late_errors::LateErrors;
 use crate::name::Name;
 use crate::path::SmbPath;
 use crate::stat::Kind;
@@ -37,7 +38,7 @@ impl Volume {
     /// Opens the directory at the end of these names, and reads the security descriptors on the way.
     pub(crate) fn described_directory(&self, names: &[Name], follow: bool) -> Result<(Directory, Vec<Name>)> {
         self.walk(names, follow, |here| {
-            let descriptor = self.descriptor(&*here, here.id, Kind::Directory)?;
+            let descriptor = self.descriptor(&*here, here.id, Kind::Directory, &LateErrors::default())?;
             here.descriptors.push(descriptor);
             Ok(())
         })

@@ -234,6 +234,12 @@ impl Users {
         self.user(name).map(|user| Token::of_user(user.sid, &user.groups))
     }
 
+    /// The identity of a user, even of one who has no password.
+    #[doc(hidden)]
+    pub fn identity(&self, name: &str) -> Option<Token> {
+        self.either(|directory| directory.identity(name), |file| file.find(name).map(|user| user.token.clone()))
+    }
+
     fn user(&self, name: &str) -> Option<DirectoryUser> {
         self.either(|directory| directory.user(name), |file| file.find(name).map(User::with_hash))
     }

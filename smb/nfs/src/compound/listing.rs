@@ -110,7 +110,7 @@ impl Compound {
             let mut sources = Vec::new();
             for (_, name) in names {
                 let slot = self.life.service.shares.named(&name.host_text()).ok_or(Status::DELAY)?;
-                let share = self.export(slot.config().share.get())?.share;
+                let share = self.exported(slot.config().share.get())?;
                 sources.push(Some(source(&share, share.top_inode(caller).await?.attributes(caller).await?, None)));
             }
             return Ok(sources);

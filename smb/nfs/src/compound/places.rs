@@ -4,12 +4,9 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use lease::{FileId, FileKey};
-use smb_logon::domain::Query;
-use smb_logon::sid::ADMINISTRATORS;
-use smb_logon::unix::{NOBODY, UnixId};
-use smb_logon::{Accounts, Sid, Token};
+use smb_logon::{Accounts, Token};
 use smb_service::posix::{FileType, Inode, InodeAttributes, SpecialKind};
-use smb_service::{AccessMask, Attributes, Caller, Error, FileError, Kind, Name, Share, ShareSpec, Stat};
+use smb_service::{AccessMask, Attributes, Audited, Caller, Error, FileError, Kind, Name, Share, ShareSpec, Stat};
 
 use super::Compound;
 use crate::attributes::{Fattr, READ_ERROR, SPACE, Source, WRITE_ONLY};
@@ -63,7 +60,7 @@ impl Compound {
             Place::PutRoot => self.current = Some(ROOT),
             Place::Put(bytes) => {
                 let handle = FileHandle::decode(&bytes)?;
-                let export = if let FileHandle::File { share, .. } = handle { Some(self.export(share)?) } else { None };
+                let export = if let FileHandle::File { share, .. } = handle { Some(self.export(share).await?) } else { None };
                 self.current = Some(Current { handle, export, ..ROOT });
             }
             Place::Get => {
@@ -97,28 +94,30 @@ impl Compound {
     }
 
     /// A share, if it is exported to this client now.
-    pub(super) fn export(&self, id: u64) -> Result<Export> {
+    pub(super) fn exported(&self, id: u64) -> Result<Arc<Share>> {
         let slot = self.life.service.shares.with_id(id).ok_or(Status::STALE)?;
-        Status::ACCESS.when(!slot.config().exports_to(self.peer.client.ip()))?;
+        Status::ACCESS.when(!self.is_exported(&slot.config()))?;
         // The client waits for storage that is away, as it would for the server.
         let served = slot.served_now().ok_or(Status::DELAY)?;
         let accounts = Accounts { names: &self.life.config.names, users: &self.life.config.users, domain: None };
         self.client()?.shares.lock().insert(id);
-        Ok(Export { share: served.for_posix(accounts).ok_or(Status::ACCESS)?, token: Arc::new(self.token(&slot.config())) })
+        served.for_posix(accounts).ok_or(Status::ACCESS)
     }
 
-    /// The user with the ids that the client claims. The accounts that have these ids add their SIDs, for access lists.
-    fn token(&self, share: &ShareSpec) -> Token {
-        let (users, squashed) = (&self.life.config.users, |id: u32| if id == 0 && share.nfs_root_squash { NOBODY } else { id });
-        let gids = self.credential.gids.iter().map(|gid| UnixId::Group(squashed(*gid)));
-        let ids: Vec<UnixId> = [UnixId::User(squashed(self.credential.uid))].into_iter().chain(gids).collect();
-        let account = |id: &UnixId| users.account(&Query::Sid(id.sid()));
-        let user = account(&ids[0]);
-        let own = user.as_ref().and_then(|(name, ..)| users.known(name));
-        let token = own.unwrap_or_else(|| Token::of_user(user.map_or_else(|| ids[0].sid(), |(_, sid, _)| sid), &[]));
-        let administrators = Sid::decode(&ADMINISTRATORS).filter(|_| ids[0] == UnixId::User(0));
-        let groups = ids[1..].iter().filter_map(account).map(|(_, sid, _)| sid).chain(administrators);
-        groups.fold(token.with_ids(&ids), |token, group| token.with_group(&group))
+    /// Logs a refusal in the share's audit log.
+    fn is_exported(&self, share: &ShareSpec) -> bool {
+        let is_exported = share.exports_to(self.peer.client.ip());
+        if !is_exported && share.audit {
+            self.log(&share.name, &Audited { action: "connect", path: String::new(), to: None }, Status::ACCESS);
+        }
+        is_exported
+    }
+
+    /// The same, with the user whose ids the client claims.
+    async fn export(&self, id: u64) -> Result<Export> {
+        let share = self.exported(id)?;
+        let token = Arc::new(share.nfs_user(self.credential.uid, &self.credential.gids).await?);
+        Ok(Export { share, token })
     }
 
     /// The current file's key in the table.
@@ -187,8 +186,8 @@ impl Compound {
             return self.enter(found);
         }
         let slot = self.life.service.shares.named(&name_of(name)?.host_text());
-        let slot = slot.filter(|slot| slot.config().exports_to(self.peer.client.ip())).ok_or(Status::NOENT)?;
-        let export = self.export(slot.config().share.get())?;
+        let slot = slot.filter(|slot| self.is_exported(&slot.config())).ok_or(Status::NOENT)?;
+        let export = self.export(slot.config().share.get()).await?;
         let top = export.share.top_inode(caller).await?;
         self.current()?.export = Some(export);
         self.enter(top)

@@ -9,7 +9,6 @@ use tenure_sdk::{CallError, Opened, Reconnected};
 
 use super::rights::maximal;
 use super::{Created, Wanted};
-use crate::budget::{self, Descriptors};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::open::Open;
@@ -48,8 +47,9 @@ impl Share {
         if open.is_none() && create_guid.is_none() {
             return Err(NotFound.into());
         }
+        caller.enter(self)?;
         // Checked first, since a refusal after the table's answer would close the open.
-        Descriptors::take(budget::OF_CREATE, &caller.waiter.client().unwrap_or("unknown")).ok_or(Exhausted)?;
+        drop(caller.await_descriptors().await?);
         let path = match path {
             Some(path) if lease.is_some() => Some(self.spelled(caller, path).await?),
             Some(_) | None => None,
@@ -152,6 +152,7 @@ async fn serve_again(caller: &mut Caller<'_>, share: &Arc<Share>, regranted: Reg
     let mut open = Open::new(id, share, handle, access, options);
     (open.lease, open.create_guid) = (lease.map(|lease| lease.key), create_guid);
     open.note_position(before.position);
+    caller.hold(&open);
     if durable.is_some() {
         open.keep();
     }

@@ -52,6 +52,11 @@ fn within(share: &Share, token: &Token, wanted: &Wanted, (handle, stat): (&Handl
     if privileged(share, token, wanted) {
         maximal = share.config().allows(token);
     }
+    // An SMB client reads through the right to execute. smbd opens the file as the user, which the kernel refuses without the right to read.
+    let only_executes = handle.file_kind() == Kind::File && !maximal.contains(AccessMask::READ_DATA);
+    if only_executes && share.volume.is_unix() && wanted.posix.is_none() {
+        maximal.remove(AccessMask::EXECUTE);
+    }
     if handle.is_through_symlink() || !share.view.top.is_empty() && handle.stream_name().is_none() && share.is_top(&handle.path()) {
         maximal.remove(AccessMask::DELETE);
     }

@@ -26,6 +26,7 @@ impl Share {
     }
 
     async fn find_version(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted, seconds: i64) -> Result<Created> {
+        caller.enter(self)?;
         let mut wanted = wanted.checked(&self.config(), &caller.token)?;
         wanted.path = self.in_volume(wanted.path);
         let (live, token, resolve) = (Arc::clone(self), Arc::clone(&caller.token), caller.service.shares.resolver());
@@ -38,6 +39,8 @@ impl Share {
         if open.counts_as_absent(is_mac, stat.size) {
             return Err(NotFound.into());
         }
+        caller.hold(&open);
+        caller.client().inspect(|client| open.share.descriptors.assign(client));
         let (open, action, oplock) = (Arc::new(open), CreateAction::Opened, OplockLevel::None);
         Ok(Created { open, action, lease: None, oplock, durable: None, stat, maximal: rights.maximal & READING })
     }

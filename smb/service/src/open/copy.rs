@@ -132,6 +132,8 @@ impl Open {
         if from.max(to).checked_add(length).is_none_or(|end| end > FILE_BYTES_MAX) {
             return Err(FileError::InvalidParameter.into());
         }
+        source.await_rate(caller, length, false).await?;
+        self.await_rate(caller, length, true).await?;
         let (write, asked) = (Operation::Write { range: Some(ByteRange::new(to, length)) }, Instant::now());
         self.ask(caller, &write).await?;
         // Last, so that the data is as new as for a read.

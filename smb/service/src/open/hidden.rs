@@ -64,6 +64,7 @@ pub(super) fn clear_vetoed(share: &Share, token: &Token, folder: &Handle, really
 impl Open {
     /// The changes of this folder that the client may hear of. None if there are none.
     pub async fn shown(&self, caller: &mut Caller<'_>, told: Notification) -> Result<Option<Notification>> {
+        caller.enter(&self.share)?;
         let (config, share, token) = (self.share.config(), Arc::clone(&self.share), Arc::clone(&caller.token));
         let Notification::Changes(changes) = told else { return Ok(Some(told)) };
         let is_deep = share.volume.is_unix() && changes.iter().any(|change| change.name.contains('\\'));

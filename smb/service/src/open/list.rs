@@ -56,6 +56,7 @@ impl Open {
         mut push: impl FnMut(&mut P, &Handle, (Entry, Option<&Name>)) -> Result<bool> + Send + 'static,
     ) -> Result<P> {
         self.check_listing()?;
+        caller.enter(&self.share)?;
         let mut kept = caller.wait_for_storage(self.listing.lock()).await;
         let (mut listing, first) = begin(kept.take().map(|(listing, _)| listing), request)?;
         // Any request but one for a single name, or one behind the end, may read a large folder.

@@ -26,6 +26,9 @@ impl Open {
     /// What the service may do without asking holds since it has last heard from the cluster.
     pub(crate) async fn ask(&self, caller: &mut Caller<'_>, operation: &Operation) -> Result<Instant> {
         self.note_use();
+        if matches!(operation, Operation::Read { .. }) {
+            caller.enter(&self.share)?;
+        }
         if self.is_version() {
             let only_reads = matches!(operation, Operation::Read { .. } | Operation::Use { .. });
             return if only_reads { Ok(Instant::now()) } else { Err(files::Error::WriteProtected.into()) };

@@ -20,7 +20,10 @@ impl Open {
         buffer: impl FnOnce() -> Vec<u8>,
     ) -> Result<(Vec<u8>, usize)> {
         if !self.is_finder_info() {
-            return self.read_data(caller, offset, length, buffer).await;
+            self.await_rate(caller, length as u64, false).await?;
+            let read = self.read_data(caller, offset, length, buffer).await;
+            self.refund_rate(length - read.as_ref().map_or(0, |(_, count)| *count));
+            return read;
         }
         let (info, mut buffer) = (Box::pin(self.read_info(caller, offset, length)).await?, buffer());
         buffer.extend_from_slice(&info);

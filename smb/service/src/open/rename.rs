@@ -86,6 +86,7 @@ impl Open {
     pub async fn link(&self, caller: &mut Caller<'_>, path: SmbPath, replace: bool) -> Result<()> {
         caller.audit_open(self, "link", Some(&path));
         self.check_linking(&caller.token)?;
+        caller.enter(&self.share)?;
         let path = self.share.spelled(caller, path).await?;
         self.relocate(caller, &path, (replace, true)).await
     }
@@ -95,15 +96,18 @@ impl Open {
     async fn plan(&self, caller: &mut Caller<'_>, path: &SmbPath, (replace, is_link): (bool, bool)) -> Result<Option<Relocation>> {
         self.follow_rename(caller).await;
         let (share, token, to) = (Arc::clone(&self.share), Arc::clone(&caller.token), path.clone());
+        let opened = self.access;
         // A directory is searched for paths that would become too long.
         let looked = self.run(caller, Cost::short_if(self.kind() == Kind::File), move |handle| {
             share.check_new_name(&to)?;
             let (looked, from) = (share.volume.lookup(&to)?, handle.present_link()?);
-            if !is_link {
+            if is_link {
+                share.check_link(&token, (handle, opened), looked.parent)?;
+            } else {
                 share.check_unlink(&token, handle)?;
-            }
-            if is_link || looked.parent != from.folder {
-                share.check_new_place(&token, handle, is_link)?;
+                if looked.parent != from.folder {
+                    share.check_move(&token, handle)?;
+                }
             }
             may_put(&share, &token, handle, (&to, &looked), replace)?;
             handle.check_move(&to)?;

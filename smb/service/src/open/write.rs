@@ -26,6 +26,10 @@ pub enum WriteAt {
 impl Open {
     /// Writes all of the data. Every node reads it once this returns. With `through` it is on disk by then.
     pub async fn write(&self, caller: &mut Caller<'_>, at: WriteAt, data: Bytes, through: bool) -> Result<()> {
+        // A write that is refused must not use up the limits of those who may write.
+        if self.check_write(at, data.len() as u64).is_ok() {
+            self.await_rate(caller, data.len() as u64, true).await?;
+        }
         let _writing = self.share.writing.read().await;
         if self.is_finder_info() && !data.is_empty() {
             return Box::pin(self.write_info(caller, at, &data, through)).await;

@@ -165,8 +165,11 @@ impl Inode {
         let path = folder.path().join(name);
         folder.check_adding(token, name, self.entry.named().kind())?;
         let checked: files::Result<()> = match &self.entry {
-            Entry::File(handle) if is_link || handle.parent() != folder.id() => {
-                self.share.check_new_place(token, handle, is_link).and_then(|()| handle.check_move(&path))
+            Entry::File(handle) if is_link => {
+                self.share.check_link(token, (handle, AccessMask::empty()), folder.id()).and_then(|()| handle.check_move(&path))
+            }
+            Entry::File(handle) if handle.parent() != folder.id() => {
+                self.share.check_move(token, handle).and_then(|()| handle.check_move(&path))
             }
             Entry::File(handle) => handle.check_move(&path),
             // With fs.protected_hardlinks, only its owner may link to a special file.

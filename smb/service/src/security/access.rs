@@ -11,9 +11,14 @@ use crate::terms::AccessMask;
 const OWNERS: AccessMask = AccessMask::READ_CONTROL.union(AccessMask::WRITE_DAC);
 
 impl Descriptor {
-    /// All that he may do. Of two entries that speak of a right the first counts, so whoever wants several rights is allowed them if each is
-    /// among these.
+    /// All that a user may do with Windows permissions, where an administrator has SeTakeOwnershipPrivilege.
     pub(super) fn allows(&self, token: &Token) -> AccessMask {
+        self.grants(token) | if token.is_administrator() { AccessMask::WRITE_OWNER } else { AccessMask::empty() }
+    }
+
+    /// All that the list and the ownership give a user. Of two entries that speak of a right the first counts, so whoever wants several rights is allowed them if each is
+    /// among these.
+    pub(super) fn grants(&self, token: &Token) -> AccessMask {
         let owns = token.is(&self.owner);
         let mut granted = AccessMask::empty();
         let mut denied = AccessMask::empty();
@@ -34,10 +39,6 @@ impl Descriptor {
                 // What is logged, and what is allowed on a condition that is not known here.
                 _ => {}
             }
-        }
-        if token.is_administrator() {
-            // SeTakeOwnershipPrivilege.
-            granted |= AccessMask::WRITE_OWNER;
         }
         granted & AccessMask::FILE_ALL
     }

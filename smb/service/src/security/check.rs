@@ -1,5 +1,6 @@
 //! The access checks of a share, by the permissions that count on it. Each blocks.
 
+use lease::FileId;
 use smb_files::Error::AccessDenied;
 use smb_files::{self as files, Extra, Handle, Kind, NewFile, SmbPath, UnixRights};
 use smb_logon::Token;
@@ -82,11 +83,18 @@ impl Share {
         require(actor.may_unlink(&above, rights.uid))
     }
 
-    /// Fails if the host's permissions keep a user from moving a file to another folder, or from making a hard link to it.
-    pub(crate) fn check_new_place(&self, token: &Token, handle: &Handle, is_link: bool) -> files::Result<()> {
+    /// Fails if the host's permissions keep a user from moving a file to another folder.
+    pub(crate) fn check_move(&self, token: &Token, handle: &Handle) -> files::Result<()> {
         let Some(actor) = self.actor(token)? else { return Ok(()) };
-        let rights = unix_rights(handle)?;
-        require(if is_link { actor.may_link(&rights) } else { actor.may_move(&rights) })
+        require(actor.may_move(&unix_rights(handle)?))
+    }
+
+    /// Fails unless a user may make a hard link to a file, in the folder with this id. `opened` has the rights of the client's open.
+    pub(crate) fn check_link(&self, token: &Token, (handle, opened): (&Handle, AccessMask), folder: FileId) -> files::Result<()> {
+        require(match self.actor(token)? {
+            Some(actor) => actor.passes(&handle.above_now()?) && actor.may_link(&unix_rights(handle)?),
+            None => file::may_link(&self.config(), token, (handle, opened), handle.parent() != folder)?,
+        })
     }
 
     /// Fails if a user may not pass the folders on the way to a path, as far as they exist. That user must not learn which names are there.

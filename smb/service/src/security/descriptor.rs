@@ -12,7 +12,9 @@ pub(super) const DACL_PRESENT: u16 = 0x0004;
 /// SE_DACL_AUTO_INHERITED: what is inherited from the list is marked.
 pub(super) const DACL_AUTO_INHERITED: u16 = 0x0400;
 /// The two, SE_DACL_DEFAULTED and SE_DACL_PROTECTED.
-const DACL_FLAGS: u16 = DACL_PRESENT | 0x0008 | DACL_AUTO_INHERITED | 0x1000;
+const DACL_FLAGS: u16 = DACL_PRESENT | 0x0008 | DACL_AUTO_INHERITED | DACL_PROTECTED;
+/// SE_DACL_PROTECTED: clients hand no entries of the folder down to it.
+pub(super) const DACL_PROTECTED: u16 = 0x1000;
 /// The same of the list of what is logged.
 const SACL_PRESENT: u16 = 0x0010;
 const SACL_AUTO_INHERITED: u16 = 0x0800;

@@ -42,6 +42,24 @@ pub(crate) fn may_add(share: &ShareConfig, token: &Token, folders: &[Vec<u8>], k
     allowed_in(share, token, folders).contains(needed)
 }
 
+/// True if a user may give a file one more name. Like Linux and Windows, it takes the rights to read and to write.
+///
+/// A file without a list of its own no longer follows the list of its folder once it has a name in another. So that link also takes the right to
+/// change the list. A user who does not own the file has to have opened it for a change, as Windows' own clients do.
+pub(super) fn may_link(
+    share: &ShareConfig,
+    token: &Token,
+    (handle, opened): (&Handle, AccessMask),
+    leaves_folder: bool,
+) -> files::Result<bool> {
+    let own = Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?);
+    let (escapes, own) = (leaves_folder && !own.has_list(), own.completed(share, &handle.above_now()?, handle.file_kind()));
+    let (allowed, owns) = (own.allows(token), token.is(&own.owner));
+    let changes = opened.intersects(AccessMask::WRITE_DATA | AccessMask::WRITE_ATTRIBUTES | AccessMask::WRITE_DAC);
+    let may_escape = allowed.contains(AccessMask::WRITE_DAC) && (owns || changes);
+    Ok((owns || allowed.contains(AccessMask::READ_DATA | AccessMask::WRITE_DATA)) && (!escapes || may_escape))
+}
+
 /// The whole descriptor that holds for an open file.
 pub(crate) fn keeps(share: &ShareConfig, handle: &Handle) -> files::Result<Descriptor> {
     let own = Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?);

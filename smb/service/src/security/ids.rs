@@ -22,11 +22,11 @@ pub(crate) type Mapped = BTreeMap<Sid, Vec<UnixId>>;
 #[derive(Debug, Clone)]
 pub(crate) struct Ids {
     names: ServerNames,
-    users: Users,
+    pub(super) users: Users,
     domain: Option<Domain>,
 }
 
-async fn ask_host<T: Send + 'static>(ask: impl FnOnce() -> Result<T, String> + Send + 'static) -> Result<T, String> {
+pub(super) async fn ask_host<T: Send + 'static>(ask: impl FnOnce() -> Result<T, String> + Send + 'static) -> Result<T, String> {
     let answer = tokio::time::timeout(HOST_WITHIN, THREADS.run(move || smb_files::Result::Ok(ask()))).await;
     let answer = answer.map_err(|_| "no answer in time".to_owned()).and_then(|answer| answer.map_err(|error| error.to_string())?);
     answer.map_err(|why| format!("the host's name service has failed: {why}"))

@@ -1,19 +1,37 @@
 //! The owner, group and mode that an NFS client sees and sets. With Windows permissions, the mode is computed from the access list.
 
 use smb_files::{self as files, Extra, Handle, Kind, NewFile, UnixChange, UnixRights};
-use smb_logon::sid::{ADMINISTRATORS, EVERYONE, USERS};
+use smb_logon::sid::{ADMINISTRATORS, ANONYMOUS, AUTHENTICATED_USERS, CREATOR_OWNER, EVERYONE, NETWORK, USERS};
 use smb_logon::unix::{NOBODY, UnixId};
 use smb_logon::{Sid, Token};
 
 use super::check::unix_rights;
-use super::descriptor::{DACL_PRESENT, Descriptor};
-use super::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT, entries};
+use super::descriptor::{DACL_PRESENT, DACL_PROTECTED, Descriptor};
+use super::list::{self, ALLOWED, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT, entries};
 use super::unix::{EXECUTE, READ, WRITE, mask_of};
 use crate::error::{Error, Result};
 use crate::share::Share;
 use crate::terms::AccessMask;
 
 const SETGID: u32 = 0o2000;
+/// The SIDs that stand for all users. They count as "others" in a mode.
+const OF_ALL: [&[u8]; 5] = [&EVERYONE, &AUTHENTICATED_USERS, &USERS, &NETWORK, &ANONYMOUS];
+/// The rights that an owner has under any mode.
+const OF_OWNER: AccessMask = AccessMask::DELETE
+    .union(AccessMask::WRITE_OWNER)
+    .union(AccessMask::READ_ATTRIBUTES)
+    .union(AccessMask::WRITE_ATTRIBUTES)
+    .union(AccessMask::SYNCHRONIZE);
+
+/// True if a mode keeps others from reading. Modes such as 0644 only come from the client's umask.
+fn is_private(mode: u32) -> bool {
+    mode & READ == 0
+}
+
+/// The rights that three bits of a mode give.
+fn mask_at(mode: u32, shift: u32, kind: Kind) -> AccessMask {
+    mask_of(mode >> shift & 7, kind == Kind::Directory).difference(AccessMask::WRITE_DAC | AccessMask::WRITE_OWNER)
+}
 
 /// The owner, group and mode that a client sets. Each part that is none stays.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -54,7 +72,7 @@ impl Share {
         self.view.ids.as_ref().map_or_else(|| id.sid(), |ids| ids.sid(id)).as_bytes().to_vec()
     }
 
-    /// The permissions of a file that an NFS client makes. With Windows permissions it inherits its list, and the mode does not count.
+    /// The permissions of a file that an NFS client makes. With Windows permissions it inherits its list, as far as a private mode allows.
     pub(crate) fn new_posix_file(
         &self,
         token: &Token,
@@ -64,7 +82,13 @@ impl Share {
     ) -> files::Result<NewFile> {
         let Some(actor) = self.actor(token)? else {
             let group = token.gids().first().map(|gid| self.sid_for(UnixId::Group(*gid))).unwrap_or_default();
-            return self.new_file(token, folders, kind, Some(Descriptor { group, ..Descriptor::default() }));
+            let mut new = super::file::of_new(token, folders, kind, Some(&Descriptor { group, ..Descriptor::default() }));
+            if let Some(mode) = mode.filter(|mode| is_private(*mode)) {
+                new = new.completed(&self.config(), folders, kind);
+                new.list = new.list_within_mode(mode, kind).ok_or(files::Error::DescriptorTooLarge)?;
+                new.control |= DACL_PRESENT | DACL_PROTECTED;
+            }
+            return Ok(NewFile::with_descriptor(kind, new.to_keep()));
         };
         let mut new = self.new_file(token, folders, kind, None)?;
         if let Some(mode) = mode.filter(|_| new.rights.descriptor.is_empty()) {
@@ -147,20 +171,33 @@ impl Share {
 }
 
 impl Descriptor {
-    /// The list with new entries for the owner, the group and everyone. All other entries stay, and so does what a folder hands down.
+    /// The inherited list of a new file, cut down to a mode as a default ACL is: the group's bits limit each named user and group.
+    fn list_within_mode(&self, mode: u32, kind: Kind) -> Option<Vec<u8>> {
+        let cut = entries(&self.list).filter_map(|entry| {
+            if entry.kind != ALLOWED || entry.sid == CREATOR_OWNER {
+                return Some(entry);
+            }
+            let mask = entry.mask.mapped() & mask_at(mode, if OF_ALL.contains(&entry.sid) { 0 } else { 3 }, kind);
+            (entry.sid != self.owner && !mask.is_empty()).then_some(Entry { mask, ..entry })
+        });
+        let flags = if kind == Kind::Directory { OBJECT_INHERIT | CONTAINER_INHERIT } else { 0 };
+        list::encode(cut.chain([Entry::allowed(&self.owner, mask_at(mode, 6, kind) | OF_OWNER, flags)]))
+    }
+
+    /// The list with new entries for the owner, the group and everyone. Named users and groups stay, and so does what a folder hands down.
     fn list_with_mode(&self, mode: u32, kind: Kind) -> Option<Vec<u8>> {
         let is_folder = kind == Kind::Directory;
         let classes = [&self.owner[..], &self.group, &EVERYONE];
-        let stays = |entry: Entry<'_>| {
-            !classes.contains(&entry.sid) || is_folder && entry.flags & (OBJECT_INHERIT | CONTAINER_INHERIT) != 0
+        let is_class = |entry: &Entry<'_>| {
+            classes.contains(&entry.sid) || is_private(mode) && entry.kind == ALLOWED && OF_ALL.contains(&entry.sid)
         };
-        let others = entries(&self.list).filter(|entry| stays(*entry));
-        let others = others
-            .map(|entry| if classes.contains(&entry.sid) { Entry { flags: entry.flags | INHERIT_ONLY, ..entry } } else { entry });
-        let mask = |shift: u32| mask_of(mode >> shift & 7, is_folder).difference(AccessMask::WRITE_DAC | AccessMask::WRITE_OWNER);
-        let of_owner = AccessMask::DELETE | AccessMask::WRITE_OWNER | AccessMask::READ_ATTRIBUTES | AccessMask::WRITE_ATTRIBUTES;
+        let stays = |entry: &Entry<'_>| !is_class(entry) || is_folder && entry.flags & (OBJECT_INHERIT | CONTAINER_INHERIT) != 0;
+        let others = entries(&self.list).filter(stays);
+        let others =
+            others.map(|entry| if is_class(&entry) { Entry { flags: entry.flags | INHERIT_ONLY, ..entry } } else { entry });
+        let mask = |shift| mask_at(mode, shift, kind);
         // A file without a group has the group of all users, which must get no more than everyone.
-        let masks = [mask(6) | of_owner | AccessMask::SYNCHRONIZE, mask(if self.group == USERS { 0 } else { 3 }), mask(0)];
+        let masks = [mask(6) | OF_OWNER, mask(if self.group == USERS { 0 } else { 3 }), mask(0)];
         let own =
             classes.into_iter().zip(masks).filter(|(_, mask)| !mask.is_empty()).map(|(sid, mask)| Entry::allowed(sid, mask, 0));
         list::encode(others.chain(own))

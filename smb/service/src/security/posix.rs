@@ -144,7 +144,7 @@ fn approximate(descriptor: &Descriptor, is_folder: bool, (uid, gid): (u32, u32),
     };
     let acl = |list: &Descriptor, owner: Token, group: Token| {
         let bits = |token: &Token| {
-            let mask = list.allows(token);
+            let mask = list.grants(token);
             // A client needs FILE_TRAVERSE for no folder, so any other right in one has to bring x.
             let passes = if is_folder { NEED_READ | NEED_WRITE | AccessMask::EXECUTE } else { AccessMask::EXECUTE };
             let needs = [(READ, AccessMask::READ_DATA), (WRITE, NEED_WRITE), (EXECUTE, passes)];

@@ -71,7 +71,7 @@ impl Actor {
             return AccessMask::FILE_ALL;
         }
         if let Some(list) = stored(rights, self.lists_only) {
-            return list.allows(&self.token);
+            return list.grants(&self.token);
         }
         if self.lists_only {
             return self.by_mode(rights);

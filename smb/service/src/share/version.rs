@@ -71,6 +71,6 @@ impl Share {
         let view = View { top, of_host: self.view.of_host.clone(), ids: self.view.ids.clone(), version };
         // Nothing changes in a snapshot, so its watchers hear nothing.
         let (changes, descriptors) = (Arc::default(), Descriptors::in_use(DESCRIPTORS));
-        Ok((Share { volume, changes, _descriptors: descriptors, ..self.beside(Arc::clone(&self.registration), view) }, path))
+        Ok((Share { volume, changes, descriptors, ..self.beside(Arc::clone(&self.registration), view) }, path))
     }
 }

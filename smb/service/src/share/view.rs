@@ -64,7 +64,7 @@ impl Share {
             withdrawn,
             base,
             view,
-            _descriptors: Descriptors::in_use(0),
+            descriptors: Descriptors::in_use(0),
         }
     }
 

@@ -3,14 +3,19 @@
 use std::fmt;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 
-use crate::Sid;
 use crate::domain::{Domain, Query};
 use crate::unix::UnixId;
+use crate::{Sid, Token};
 
 /// The accounts of a cluster at one moment. Each lookup takes the same time however many there are.
 pub trait Directory: fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     /// The user of this name, in any case. None for a user without a password.
     fn user(&self, name: &str) -> Option<DirectoryUser>;
+
+    /// The identity of the user of this name, with or without a password.
+    fn identity(&self, name: &str) -> Option<Token> {
+        self.user(name).map(|user| Token::of_user(user.sid, &user.groups))
+    }
 
     /// The name and the SID of a user or a group, and true for a group.
     fn account(&self, query: &Query) -> Option<(String, Sid, bool)>;

@@ -1,0 +1,73 @@
+//! The lines of a share's audit log for NFS operations.
+
+use bytes::Bytes;
+use smb_service::{Audited, Fault, Name, Share};
+
+use super::Compound;
+use crate::decode::{OnFile, Operation, Place};
+use crate::handle::FileHandle;
+use crate::status::Status;
+
+/// An operation as the log names it if it is refused before the file service has named it.
+pub(super) struct Asked {
+    action: &'static str,
+    /// The entry of the current folder, or of the saved one, that it is about.
+    name: Option<Bytes>,
+    /// The new entry of the current folder. The saved file is the operation's subject then.
+    to: Option<Bytes>,
+}
+
+impl Asked {
+    pub(super) fn of(operation: &Operation) -> Asked {
+        let (action, name, to) = if let Operation::File(operation) = operation {
+            match operation {
+                OnFile::Create { name, .. } => ("create", Some(name), None),
+                OnFile::Link(to) => ("link", None, Some(to)),
+                OnFile::Remove(name) => ("delete", Some(name), None),
+                OnFile::Rename(name, to) => ("rename", Some(name), Some(to)),
+                OnFile::Open(open) => (Audited::OPEN, open.name.as_ref(), None),
+                OnFile::Read { .. } | OnFile::ReadLink => ("read", None, None),
+                OnFile::Write { .. } | OnFile::Commit { .. } => ("write", None, None),
+                OnFile::SetAttributes(..) => ("set", None, None),
+                OnFile::Lock { .. } | OnFile::TestLock { .. } | OnFile::Unlock { .. } => ("lock", None, None),
+                OnFile::Downgrade { .. } | OnFile::Close(_) => ("other", None, None),
+            }
+        } else if let Operation::Place(Place::Lookup(name) | Place::SecurityInfo(name)) = operation {
+            ("lookup", Some(name), None)
+        } else {
+            (if matches!(operation, Operation::Place(Place::ReadDir { .. })) { "list" } else { "query" }, None, None)
+        };
+        Asked { action, name: name.cloned(), to: to.cloned() }
+    }
+}
+
+/// The path of a file, or of its entry. A file that the node has not looked up is named by its id.
+fn path_of(file: Option<&super::Current>, name: Option<&Bytes>) -> String {
+    let name = name.and_then(|name| Name::exact(name).ok());
+    match (file.and_then(|file| file.inode.as_ref()), file.map(|file| file.handle)) {
+        (Some(inode), _) => name.iter().fold(inode.path_in_share(), |path, name| path.join(name)).to_string(),
+        (None, Some(FileHandle::File { id, .. })) => format!("<{id}>"),
+        (None, _) => String::new(),
+    }
+}
+
+impl Compound {
+    /// Logs the actions that the file service has noted, and each refusal.
+    pub(super) fn audit(&self, share: &Share, (asked, mut audited): (&Asked, Vec<Audited>), status: Status) {
+        let is_refused = status.fault() == Some(Fault::Denied);
+        if is_refused && audited.is_empty() && share.config().audit {
+            let subject = if asked.to.is_some() { &self.saved } else { &self.current };
+            let to = asked.to.as_ref().map(|to| path_of(self.current.as_ref(), Some(to)));
+            audited.push(Audited { action: asked.action, path: path_of(subject.as_ref(), asked.name.as_ref()), to });
+        }
+        for audited in audited.iter().filter(|audited| is_refused || audited.action != Audited::OPEN) {
+            self.log(&share.config().name, audited, status);
+        }
+    }
+
+    /// Writes one line.
+    pub(super) fn log(&self, share: &str, audited: &Audited, status: Status) {
+        let (user, result) = (format!("uid {}", self.credential.uid), if status == Status::OK { "ok" } else { status.name() });
+        audited.log((share, None), (&user, &self.peer.client.to_string()), result);
+    }
+}

@@ -1,0 +1,49 @@
+//! Where a request comes from, and the one check of whether a share lets it in.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use smb_logon::Token;
+
+use super::ShareSpec;
+use crate::budget::Client;
+
+/// The protocol of a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Protocol {
+    /// The client has proven its user, or is a guest.
+    Smb,
+    /// The client names its user without a proof, so only its address lets it in.
+    Nfs,
+}
+
+/// The connection that a request has come through.
+#[derive(Debug, Clone)]
+pub struct Origin {
+    /// Its protocol.
+    pub protocol: Protocol,
+    /// The client's address.
+    pub address: IpAddr,
+    /// The client's part of the node's budgets.
+    pub client: Arc<Client>,
+}
+
+impl Origin {
+    /// A connection from this address.
+    pub fn new(protocol: Protocol, address: IpAddr) -> Origin {
+        Origin { protocol, address: address.to_canonical(), client: Client::at(address) }
+    }
+}
+
+impl ShareSpec {
+    /// True if the share's present keys let this user in through this connection.
+    ///
+    /// The front ends ask for each request, and the file service asks again on each way to a file.
+    #[doc(hidden)]
+    pub fn lets_in(&self, token: &Token, origin: &Origin) -> bool {
+        match origin.protocol {
+            Protocol::Smb => self.admits(token) && self.admits_host(Some(origin.address)),
+            Protocol::Nfs => self.exports_to(origin.address) && self.lists_admit(token),
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! The user behind the ids that an NFS client sends.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use smb_logon::domain::Query;
+use smb_logon::sid::ADMINISTRATORS;
+use smb_logon::unix::{self, UnixId};
+use smb_logon::{Sid, Token};
+
+use super::ids::{Ids, Mapped, ask_host};
+use crate::error::{Error, Result};
+use crate::rules::ShareSpec;
+use crate::share::Share;
+
+/// How long an answer of the host's name service counts. Each request of a client would ask again.
+const ANSWER_LASTS: Duration = Duration::from_secs(10);
+const ANSWERS_MAX: usize = 16_384;
+
+/// An account as the host knows it. Without ids, the host has no such account.
+#[derive(Debug, Default)]
+struct OnHost {
+    name: String,
+    /// A user's uid and groups, or a group's gid.
+    ids: Vec<UnixId>,
+}
+
+type Answer = std::result::Result<OnHost, String>;
+
+/// The host's last answer for a SID, unless that is old.
+async fn remembered(sid: &Sid, ask: impl Future<Output = Answer>) -> Result<Arc<OnHost>> {
+    static ANSWERS: Mutex<BTreeMap<Sid, (Instant, Arc<OnHost>)>> = Mutex::new(BTreeMap::new());
+    if let Some((_, known)) = ANSWERS.lock().get(sid).filter(|(since, _)| since.elapsed() < ANSWER_LASTS) {
+        return Ok(Arc::clone(known));
+    }
+    let answer = Arc::new(ask.await.map_err(|why| {
+        tracing::warn!(%sid, why, "an NFS client has to wait, because the node cannot tell whether a share's lists name its user");
+        Error::Unavailable
+    })?);
+    let mut answers = ANSWERS.lock();
+    if answers.len() >= ANSWERS_MAX {
+        answers.clear();
+    }
+    answers.insert(sid.clone(), (Instant::now(), Arc::clone(&answer)));
+    Ok(answer)
+}
+
+async fn user_with_uid(uid: u32) -> Answer {
+    let ask = move || {
+        let Some(name) = unix::name_on_host(uid)? else { return Ok(OnHost::default()) };
+        Ok(OnHost { ids: unix::ids_on_host(&name)?.unwrap_or_default(), name })
+    };
+    ask_host(move || ask().map_err(|error: unix::HostError| error.to_string())).await
+}
+
+impl Ids {
+    /// The accounts that have these ids add their SIDs, for access lists.
+    fn token_of(&self, ids: &[UnixId]) -> Token {
+        let account = |id: &UnixId| self.users.account(&Query::Sid(id.sid()));
+        let user = account(&ids[0]);
+        let own = user.as_ref().and_then(|(name, ..)| self.users.identity(name));
+        let token = own.unwrap_or_else(|| Token::of_user(user.map_or_else(|| ids[0].sid(), |(_, sid, _)| sid), &[]));
+        let administrators = Sid::decode(&ADMINISTRATORS).filter(|_| ids[0] == UnixId::User(0));
+        let groups = ids[1..].iter().filter_map(account).map(|(_, sid, _)| sid).chain(administrators);
+        groups.fold(token.with_ids(ids), |token, group| token.with_group(&group))
+    }
+
+    /// The ids that the host gives a user or a group of the domain.
+    async fn of_foreign(&self, config: &ShareSpec, sid: &Sid) -> Answer {
+        let Some((name, _)) = config.foreign_names.iter().find(|(_, known)| known == sid).cloned() else {
+            let mut mapped = Mapped::from([(sid.clone(), Vec::new())]);
+            self.complete(&mut mapped).await?;
+            return Ok(OnHost { name: String::new(), ids: mapped.remove(sid).unwrap_or_default() });
+        };
+        let ask = move || match unix::ids_on_host(&name)? {
+            Some(ids) => Ok(OnHost { name, ids }),
+            None => Ok(OnHost { ids: unix::gid_on_host(&name)?.map(UnixId::Group).into_iter().collect(), name }),
+        };
+        ask_host(move || ask().map_err(|error: unix::HostError| error.to_string())).await
+    }
+
+    /// Those of these SIDs that stand for a user who has the ids only on the host, as an SMB session of that user would.
+    async fn matching(&self, config: &ShareSpec, listed: Vec<&Sid>, (uid, ids): (u32, &[UnixId])) -> Result<Vec<Sid>> {
+        let user = remembered(&ids[0].sid(), user_with_uid(uid)).await?;
+        let namesake = self.users.identity(&user.name).filter(|namesake| namesake.uid().is_none());
+        let mut matching = Vec::new();
+        for sid in listed {
+            let mut own = self.users.unix_ids(sid).first().copied();
+            if own.is_none() && self.users.account(&Query::Sid(sid.clone())).is_none() {
+                own = remembered(sid, self.of_foreign(config, sid)).await?.ids.first().copied();
+            }
+            // AUTH_SYS has room for only 16 groups, so those of the host count too.
+            let has_id = own.is_some_and(|own| ids.contains(&own) || user.ids.contains(&own));
+            if has_id || namesake.as_ref().is_some_and(|namesake| namesake.is(sid.as_bytes())) {
+                matching.push(sid.clone());
+            }
+        }
+        Ok(matching)
+    }
+}
+
+impl Share {
+    /// The user of an NFS request, on a share from [`for_posix`](Share::for_posix).
+    pub async fn nfs_user(&self, uid: u32, gids: &[u32]) -> Result<Token> {
+        let (config, accounts) = (self.config(), self.view.ids.as_ref().ok_or(Error::Unavailable)?);
+        let squashed = |id: u32| if id == 0 && config.nfs_root_squash { unix::NOBODY } else { id };
+        let groups = gids.iter().map(|gid| UnixId::Group(squashed(*gid)));
+        let ids: Vec<UnixId> = [UnixId::User(squashed(uid))].into_iter().chain(groups).collect();
+        let token = accounts.token_of(&ids);
+        let listed = config.write.iter().flatten().chain(&config.deny_write);
+        let unmatched: Vec<&Sid> = listed.filter(|sid| !token.is(sid.as_bytes())).collect();
+        if unmatched.is_empty() {
+            return Ok(token);
+        }
+        let matching = Box::pin(accounts.matching(&config, unmatched, (squashed(uid), &ids))).await?;
+        Ok(matching.iter().fold(token, Token::with_group))
+    }
+}
