@@ -99,7 +99,7 @@ def check_a_rotation_survives_a_kill_at_each_step() -> None:
         client.write(file, b"one")
         cluster.serve(2)
         cluster.do("cert", "rotate", "--prepare")
-        cluster.do("leader", "transfer", "n3")
+        cluster.do("leader", "transfer", "--to", "n3")
         cluster.kill(3)
         cluster.refused("the rotation goes on", "cert", "rotate", "--yes", "--wait", "3s")
         until("the cluster signs with the new authority", lambda: cluster.ask("cert", "list").stdout.count("previous") == 1)

@@ -92,14 +92,21 @@ async fn clients_leave_descriptors_to_the_cluster() {
         }
     };
     assert!(matches!(refusal, ClientError::Status { status: NtStatus::INSUFFICIENT_RESOURCES, .. }), "{refusal}");
-    assert!((150..172).contains(&opened.len()), "{} files are open", opened.len());
+    // Clients have 172 descriptors, and one client gets two thirds of them.
+    assert!((90..115).contains(&opened.len()), "{} files are open", opened.len());
     assert!(!node.nodes.folder.path().join(format!("share/file{}", opened.len())).exists(), "a refused CREATE makes no file");
 
-    let _crowd: Vec<TcpStream> = (0..100).map(|_| TcpStream::connect(&node.smb).expect("connected")).collect();
-    until("refused connections", || node.counter("tenure_descriptor_refusals_total").filter(|count| *count >= 100));
+    let mut crowd = Vec::new();
+    for host in 100..200 {
+        let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
+        socket.bind(([127, 0, 0, host], 0).into()).expect("bound");
+        crowd.push(socket.connect(node.smb.parse().expect("an address")).await.expect("connected"));
+    }
+    until("refused connections", || node.counter("tenure_descriptor_refusals_total").filter(|count| *count >= 60));
     let saved = node.nodes.operate(&["snapshot", "save", node.nodes.folder.path().join("saved").to_str().expect("text")]);
     assert!(saved.status.success(), "{}", err(&saved));
 
+    drop(crowd);
     for file in opened.drain(..10) {
         client.close(file).await.expect("closed");
     }

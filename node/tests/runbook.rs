@@ -148,7 +148,7 @@ fn what_one_node_has_begins_a_new_cluster() {
     drop(server);
 
     // In between, whoever reads it stops the node that is left.
-    let all = case("A majority is lost") + &case("Restore a cluster with your own authority");
+    let all = ["A majority is lost", "Restore a cluster with your own authority"].map(case).join("\n");
     let (save, rest) = all.split_once("\ntenure cert init").expect("the table is saved first");
     drop(carry_out(&nodes, &desk, 3, save));
     nodes.kill(3);

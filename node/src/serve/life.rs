@@ -62,11 +62,8 @@ pub(super) async fn live(
     let catalog = CatalogNode::start((config.clone(), file), coordinator.clone(), cluster_ways.clone(), parts).await?;
     let fences = FenceNode::start(&config, coordinator.clone(), cluster_ways.clone(), Arc::clone(&catalog));
     if let Some(listener) = web {
-        tokio::spawn(web::serve(
-            listener,
-            Web::new(coordinator.clone(), cluster_ways, chronicle, Arc::clone(&fences)),
-            config.http_plaintext,
-        ));
+        let pages = Web::new(coordinator.clone(), cluster_ways, chronicle, Arc::clone(&fences));
+        tokio::spawn(web::serve(listener, pages, config.http_plaintext));
     }
     tokio::spawn(super::backup::keep(config.clone(), coordinator.clone(), options.events.clone()));
     notify::listening();

@@ -245,12 +245,8 @@ impl Volume {
             if !self.is_unix() {
                 return self.extra(&file, id, Extra::SecurityDescriptor);
             }
-            // GlusterFS' daemon keeps the mode and the ACL for a second after another node has changed them.
-            let is_in_daemon = self.mount().caches().data == Cache::Daemon;
-            if is_in_daemon {
-                self.refresh(&file, item.as_deref(), Cache::Daemon, late_errors)?;
-            }
-            Ok(self.unix_rights(&file, id, is_in_daemon || item.is_some())?.encode())
+            self.refresh_rights(&file, kind, item.as_deref(), late_errors)?;
+            Ok(self.unix_rights(&file, id, item.is_some())?.encode())
         };
         let Some(item) = &item else { return read() };
         if let Some((descriptor, _)) = &item.facts().descriptor {

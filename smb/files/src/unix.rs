@@ -1,5 +1,7 @@
 //! The owner, mode and ACLs of a file on a volume with Unix permissions, and the access list that is stored beside them.
 
+mod current;
+
 use std::os::fd::AsFd;
 
 use lease::FileId;
@@ -9,7 +11,7 @@ use super::acl::{Acl, AclTag};
 use super::error::{Error, Result};
 use super::extra::Extra;
 use super::handle::Handle;
-use super::mount::{Cache, Caches};
+use super::mount::Caches;
 use super::samba::ntacl;
 use super::volume::Volume;
 use super::{identity, xattr};
@@ -209,13 +211,12 @@ impl Handle {
     }
 
     fn change_rights(&self, is_synced: bool, change: impl FnOnce(UnixRights) -> Result<UnixChange>) -> Result<()> {
-        if self.volume.mount().caches().data == Cache::Daemon {
-            self.volume.refresh(&self.file, None, Cache::Daemon, &self.late_errors)?;
-        }
+        self.volume.refresh_rights(&self.file, self.kind, None, &self.late_errors)?;
         let change = change(self.volume.unix_rights(&self.file, self.id, is_synced)?)?;
         let changed = self.apply(&change, &identity::facts(&self.file)?, false);
         self.volume.forget_attributes(self.id);
-        changed
+        // A change that has failed may have been made in part.
+        changed.and(self.volume.note_rights_changed(&self.file, self.kind))
     }
 
     /// A new file does without ACLs that the mount refuses, since its mode is no wider than the share's masks.

@@ -46,12 +46,17 @@ pub(crate) fn may_add(share: &ShareConfig, token: &Token, folders: &[Vec<u8>], k
 ///
 /// A file without a list of its own no longer follows the list of its folder once it has a name in another. So that link also takes the right to
 /// change the list. A user who does not own the file has to have opened it for a change, as Windows' own clients do.
+///
+/// An open for reading and deleting may link too, because it could move the file to the new name and keep it there.
 pub(super) fn may_link(
     share: &ShareConfig,
     token: &Token,
     (handle, opened): (&Handle, AccessMask),
     leaves_folder: bool,
 ) -> files::Result<bool> {
+    if opened.contains(AccessMask::READ_DATA | AccessMask::DELETE) {
+        return Ok(true);
+    }
     let own = Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?);
     let (escapes, own) = (leaves_folder && !own.has_list(), own.completed(share, &handle.above_now()?, handle.file_kind()));
     let (allowed, owns) = (own.allows(token), token.is(&own.owner));
