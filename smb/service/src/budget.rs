@@ -3,6 +3,7 @@
 //! A budget is one for the whole process, as its limit is. A client is one IPv4 address, or one IPv6 network of 64 bits.
 
 mod descriptors;
+mod listings;
 mod memory;
 
 use std::collections::BTreeMap;
@@ -17,6 +18,8 @@ use tokio::sync::Notify;
 
 pub use self::descriptors::{Descriptors, OF_CONNECTION, descriptor_refusals};
 pub(crate) use self::descriptors::{OF_CREATE, OF_SHARE, note_refusal};
+pub(crate) use self::listings::ListingTurn;
+use self::listings::Listings;
 pub(crate) use self::memory::memory_limit;
 pub use self::memory::{Memory, MemoryAccount, memory_in_use, memory_waits};
 use crate::posix::Searches;
@@ -50,6 +53,7 @@ pub struct Client {
     /// Only the first of the client's waiting requests looks at a budget.
     turns: [tokio::sync::Mutex<()>; 3],
     pub(crate) searches: Searches,
+    pub(crate) listings: Listings,
 }
 
 /// What counts as one host: an address of IPv4 in whatever form, or the first half of one of IPv6.
@@ -65,8 +69,8 @@ impl Client {
     pub fn at(address: IpAddr) -> Arc<Client> {
         let (host, mut clients) = (host(address), CLIENTS.lock());
         clients.get(&host).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let (held, turns, searches) = Default::default();
-            let client = Arc::new(Client { host, held, turns, searches });
+            let (held, turns, searches, listings) = Default::default();
+            let client = Arc::new(Client { host, held, turns, searches, listings });
             clients.insert(host, Arc::downgrade(&client));
             client
         })

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::audit::Audited;
-use crate::budget::{self, Client, Descriptors};
+use crate::budget::{self, Client, Descriptors, ListingTurn};
 use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::rules::Origin;
@@ -167,6 +167,13 @@ impl Caller<'_> {
             budget::note_refusal(&self.waiter.client().unwrap_or("unknown"));
             smb_files::Error::Exhausted.into()
         })
+    }
+
+    /// Waits until the session may read one more folder of this share. Fails if the client has gone by then.
+    pub(crate) async fn listing_turn(&mut self, share: &Share) -> Result<ListingTurn> {
+        let Some(client) = self.client().cloned() else { return Ok(ListingTurn::default()) };
+        let turn = self.wait_for_storage(client.listings.turn(self.session, share.volume.id())).await;
+        if self.waiter.has_gone() { Err(Error::Rejected(Rejection::Cancelled)) } else { Ok(turn) }
     }
 
     pub(crate) async fn wait_for_storage<T>(&mut self, work: impl Future<Output = T>) -> T {

@@ -52,10 +52,13 @@ impl Share {
 
     /// The file with this id. Fails with [`FileError::NotFound`] if it is gone, or lies outside the share.
     pub async fn inode(self: &Arc<Self>, caller: &mut Caller<'_>, id: FileId) -> Result<Inode> {
-        match self.find_inode(caller, move |share| share.volume.open_recorded(id)).await {
-            Err(Error::File(FileError::NotFound)) => Box::pin(self.search_inode(caller, id)).await,
-            found => found,
+        if !caller.client().is_some_and(|client| client.searches.has_missed((self.volume.id(), id))) {
+            match self.find_inode(caller, move |share| share.volume.open_recorded(id)).await {
+                Err(Error::File(FileError::NotFound)) => {}
+                found => return found,
+            }
         }
+        Box::pin(self.search_inode(caller, id)).await
     }
 
     async fn find_inode(
@@ -226,13 +229,15 @@ impl Inode {
     /// The names in this folder, in no order.
     pub async fn names(&self, caller: &mut Caller<'_>) -> Result<Vec<Name>> {
         self.require(caller, AccessMask::READ_DATA).await?;
-        self.run(caller, Cost::Long, |folder, _| Ok(folder.handle()?.entry_names()?)).await
+        let turn = caller.listing_turn(&self.share).await?;
+        turn.run(self.run(caller, Cost::Long, |folder, _| Ok(folder.handle()?.entry_names()?))).await
     }
 
     /// The attributes of these entries. Each is none if it has gone or is hidden. With `by_id` the client can find them by their ids afterwards.
     pub async fn list(&self, caller: &mut Caller<'_>, names: Vec<Name>, by_id: bool) -> Result<Vec<Option<InodeAttributes>>> {
         self.require(caller, AccessMask::READ_DATA).await?;
-        self.run(caller, Cost::Long, move |folder, token| {
+        let turn = caller.listing_turn(&self.share).await?;
+        let listed = self.run(caller, Cost::Long, move |folder, token| {
             let hides_unreadable = folder.share.config().hide_unreadable;
             let look = |name: &Name| {
                 let entry = Inode::of(&folder.share, folder.handle()?.entry(name)?)?;
@@ -246,8 +251,8 @@ impl Inode {
                 found => Ok(Some(found?)),
             };
             folder.share.volume.side_by_side(&names, shown).into_iter().collect()
-        })
-        .await
+        });
+        turn.run(listed).await
     }
 
     /// Fails unless the caller has one of these rights.

@@ -6,6 +6,7 @@ use smb_files::{Entry, Handle, Kind, Listing, Name, Pattern};
 use smb_logon::Token;
 
 use super::Open;
+use crate::budget::ListingTurn;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::notify::Watch;
@@ -62,13 +63,23 @@ impl Open {
         // Any request but one for a single name, or one behind the end, may read a large folder.
         let (cost, single) = (Cost::short_if(listing.has_ended() || !listing.pattern().has_wildcards()), request.single);
         let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
+        let turn = if cost == Cost::Long { caller.listing_turn(&share).await } else { Ok(ListingTurn::default()) };
+        let turn = match turn {
+            Ok(turn) => turn,
+            Err(error) => {
+                // The client may go on with this listing through another channel.
+                listing.forget();
+                *kept = (!first).then_some((listing, None));
+                return Err(error);
+            }
+        };
         let listed = self.run(caller, cost, move |handle| {
             listing.look_ahead(!single);
             let filled = fill((&share, &token), handle, &mut listing, single, |entry, name| push(&mut page, handle, (entry, name)));
             listing.look_ahead(false);
             Ok((listing, page, filled))
         });
-        let (mut listing, page, filled) = listed.await?;
+        let (mut listing, page, filled) = turn.run(listed).await?;
         let room =
             u32::try_from(listing.held()).ok().and_then(|names| Arc::clone(&self.share.listed).try_acquire_many_owned(names).ok());
         if room.is_none() {

@@ -1,9 +1,11 @@
 //! Searches a volume for a file that a program on the host has moved or deleted. A search keeps a thread busy for seconds, so a client has one at a time.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use lease::{FileId, Rejection, VolumeId};
-use tokio::sync::Mutex;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::Inode;
@@ -12,23 +14,53 @@ use crate::error::{Error, Result};
 use crate::share::Share;
 use crate::terms::FileError;
 
-/// The searches of one client. It has the file that the last one has not found, and when that ended.
+/// The missing files that the node remembers for one client.
+const MISSED_MAX: usize = 256;
+/// The pause before a search for a file that the last search has not found. A client that keeps asking then leaves the storage to others.
+const AGAIN_AFTER: Duration = Duration::from_millis(20);
+
+/// The searches of one client.
 #[derive(Debug, Default)]
-pub(crate) struct Searches(Mutex<Option<((VolumeId, FileId), Instant)>>);
+pub(crate) struct Searches {
+    turn: tokio::sync::Mutex<()>,
+    /// The files that searches have not found, and when the last search for each ended.
+    missed: Mutex<BTreeMap<(VolumeId, FileId), Instant>>,
+}
+
+impl Searches {
+    /// True if the last search has not found this file. Requests for it then wait for the next search, and do not all ask the storage first.
+    pub(super) fn has_missed(&self, file: (VolumeId, FileId)) -> bool {
+        self.missed.lock().contains_key(&file)
+    }
+
+    fn note(&self, file: (VolumeId, FileId), is_missing: bool) {
+        let mut missed = self.missed.lock();
+        missed.remove(&file);
+        if is_missing {
+            if missed.len() >= MISSED_MAX {
+                missed.pop_first();
+            }
+            missed.insert(file, Instant::now());
+        }
+    }
+}
 
 impl Share {
     pub(super) async fn search_inode(self: &Arc<Self>, caller: &mut Caller<'_>, id: FileId) -> Result<Inode> {
         let search = move |share: &Share| share.volume.open_by_id(id);
         let Some(client) = caller.client().cloned() else { return self.find_inode(caller, search).await };
         let (asked, file, cancel) = (Instant::now(), (self.volume.id(), id), caller.waiter.cancellation());
-        let turn = cancel.run_until_cancelled(client.searches.0.lock()).await;
-        let mut missed = turn.ok_or(Error::Rejected(Rejection::Cancelled))?;
+        let turn = cancel.run_until_cancelled(client.searches.turn.lock()).await;
+        let _turn = turn.ok_or(Error::Rejected(Rejection::Cancelled))?;
         // The requests that have waited for a search of their own file share its result.
-        if missed.is_some_and(|(missed, ended)| missed == file && ended > asked) {
-            return Err(FileError::NotFound.into());
+        let missed = client.searches.missed.lock().get(&file).copied();
+        match missed {
+            Some(ended) if ended > asked => return Err(FileError::NotFound.into()),
+            Some(ended) => tokio::time::sleep_until(ended + AGAIN_AFTER).await,
+            None => {}
         }
         let found = self.find_inode(caller, search).await;
-        *missed = matches!(found, Err(Error::File(FileError::NotFound))).then(|| (file, Instant::now()));
+        client.searches.note(file, matches!(found, Err(Error::File(FileError::NotFound))));
         found
     }
 }
