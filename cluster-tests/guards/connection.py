@@ -1,4 +1,4 @@
-"""What the two blocking clients have in common. Unlike a library's, they send what a user may not ask for, and can leave answers unread."""
+"""The connection of the blocking SMB and NFS clients. Unlike a library's clients, they send what a user may not ask for, and can leave answers unread."""
 
 import socket
 from collections.abc import Callable

@@ -101,7 +101,7 @@ class Smb(Connection):
             self.write(file, data)
 
     def set(self, file: bytes, info_class: int, data: bytes, kind: int = 1) -> None:
-        """Of a security descriptor, the access list is meant."""
+        """For a security descriptor, the request names only the DACL."""
         self.call(wire.SET, struct.pack("<HBBIH2xI", 33, kind, info_class, len(data), 96, 4 * (kind == 3)) + file + data)
 
     def query(self, file: bytes, info_class: int) -> bytes:

@@ -58,7 +58,7 @@ pub(super) struct CatalogNode {
     activity: Mutex<activity::Activity>,
     /// The catalog by which the node judges certificates.
     restricted: Mutex<Catalog>,
-    /// What this node has used of the shares' rate limits in the last second.
+    /// This node's use of the shares' rate limits in the last second.
     rates: Mutex<Vec<rpc::proto::v1::ShareRates>>,
     /// For each share by its id, a lock that is held while this node takes a snapshot of it.
     snapshotting: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<()>>>>,

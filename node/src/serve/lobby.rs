@@ -175,7 +175,7 @@ pub(super) async fn ask<K: Ord + Copy + Send + 'static>(cluster: &Admin, others:
     ask_or_be_refused(cluster, others).await.0
 }
 
-/// The same. It also returns why each of the others has not answered.
+/// Asks the other nodes. Returns their answers, and the error of each node that has given none.
 pub(super) async fn ask_or_be_refused<K: Ord + Copy + Send + 'static>(
     cluster: &Admin,
     others: &BTreeMap<K, String>,

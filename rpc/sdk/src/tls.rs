@@ -237,7 +237,7 @@ impl Tls {
         self.accept_and_judge(stream).await.map(|(connection, roles)| (connection, roles.unwrap_or_default()))
     }
 
-    /// The same. It gives no roles at all for a revoked certificate, whose connection lasts only long enough to say so.
+    /// Accepts a TLS connection. A revoked certificate gets no roles, and its connection lasts only until the node has told the caller so.
     #[doc(hidden)]
     pub async fn accept_and_judge(&self, stream: TcpStream) -> io::Result<(Connection, Option<Vec<Role>>)> {
         let own = self.now();

@@ -46,7 +46,7 @@ pub(super) fn mounts_of_device(device: &str) -> Result<Vec<MountEntry>> {
 pub struct MountTable(Vec<(Vec<u8>, PathBuf, PathBuf)>);
 
 impl MountTable {
-    /// Reads the kernel's list.
+    /// Reads the mounts of this process from the kernel.
     pub fn read() -> std::io::Result<MountTable> {
         std::fs::read("/proc/self/mountinfo").map(|table| MountTable::parse(&table))
     }

@@ -111,7 +111,7 @@ impl Volume {
         Ok(found)
     }
 
-    /// The same without a search. [`Error::NotFound`] if the file is not at its recorded place.
+    /// Opens a file by its id, and does not search the volume. [`Error::NotFound`] if the file is not at its recorded place.
     #[doc(hidden)]
     pub fn open_recorded(&self, id: FileId) -> Result<Object> {
         let root = self.root()?.id;

@@ -36,7 +36,7 @@ impl Token {
         Token::anonymous().with_group(&Sid::from_bytes(&EVERYONE)).with_ids(&[UnixId::User(NOBODY), UnixId::Group(NOBODY)])
     }
 
-    /// The token of a user's session that its client has made anonymous. A share's lists go on binding that user.
+    /// The token of a user's session that its client has made anonymous. A share's keys, such as `deny`, go on binding that user.
     #[doc(hidden)]
     #[must_use]
     pub fn made_anonymous(self) -> Token {

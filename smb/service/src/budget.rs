@@ -24,7 +24,7 @@ pub(crate) use self::memory::memory_limit;
 pub use self::memory::{Memory, MemoryAccount, memory_in_use, memory_waits};
 use crate::posix::Searches;
 
-/// A waiting client looks at the budget this often even if nothing is freed, because its limit may have risen.
+/// A waiting request checks the budget this often even if nothing is freed, because its limit may have risen.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 static LEDGERS: [Ledger; 3] =
@@ -45,18 +45,18 @@ struct Ledger {
     freed: Notify,
 }
 
-/// What all connections of one machine have in common, in both protocols.
+/// One machine's use of the budgets, over all its SMB and NFS connections.
 #[derive(Debug)]
 pub struct Client {
     host: IpAddr,
     held: [AtomicU64; 3],
-    /// Only the first of the client's waiting requests looks at a budget.
+    /// Only the first of the client's waiting requests checks a budget.
     turns: [tokio::sync::Mutex<()>; 3],
     pub(crate) searches: Searches,
     pub(crate) listings: Listings,
 }
 
-/// What counts as one host: an address of IPv4 in whatever form, or the first half of one of IPv6.
+/// The address by which the node tells clients apart: an IPv4 address, also if it is mapped, or the /64 prefix of an IPv6 address.
 pub fn host(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),

@@ -63,7 +63,7 @@ pub struct ShareSpec {
     pub max_iops: Option<u64>,
     /// The bytes that they may read and write in a second.
     pub max_bandwidth: Option<u64>,
-    /// The names in its lists that are not in the catalog, with their SIDs. The host may know their Unix ids.
+    /// The names in `allow`, `deny` and the other keys of access that are not in the catalog, with their SIDs. The host may know their Unix ids.
     #[doc(hidden)]
     pub foreign_names: Vec<(String, Sid)>,
     /// Macs can keep their backups on it.

@@ -150,7 +150,7 @@ impl Share {
         self.run_for(None, cost, work).await
     }
 
-    /// The same for a session. The share's threads serve the sessions in turns.
+    /// Runs a session's work on the file system. The share's threads serve the sessions in turns.
     pub(crate) async fn run_for<T: Send + 'static>(
         &self,
         session: Option<SessionId>,

@@ -65,7 +65,7 @@ impl CatalogNode {
             }
             Ok((draft, done))
         };
-        // Mostly there is nothing to do, which the applied catalog shows without a question to the others.
+        // Mostly there is nothing to do, which the applied catalog shows without a request to other nodes.
         let drafted: Result<_, Status> = prepare(Draft::new(self.applied())).await;
         if drafted?.1.is_empty() {
             return Ok(());

@@ -22,7 +22,7 @@ struct Folder {
     own: Option<Peer>,
 }
 
-/// What the catalog wants of the files.
+/// The catalog's requirements for this node's certificate files.
 struct Wanted {
     authorities: Authorities,
     restrictions: Restrictions,
@@ -48,7 +48,7 @@ impl Wanted {
         self.authorities.previous.as_deref().is_some_and(|previous| der(previous) == own.authority)
     }
 
-    /// A certificate is renewed once a third of its life is over. One from another authority is its operator's business.
+    /// The node renews a certificate after a third of its lifetime. It leaves a certificate of another authority to the operator.
     fn is_due(&self, own: &Peer) -> bool {
         let is_old = own.expires <= SystemTime::now() + self.authorities.lifetime * 2 / 3;
         self.is_of_previous(own) || is_old && own.authority == der(&self.authorities.current.certificate)

@@ -86,7 +86,7 @@ impl Admin {
     }
 
     calls! { RateServiceClient:
-        /// What one node has lately used of the shares' rate limits. Only nodes may call it.
+        /// Returns one node's recent use of the shares' rate limits. Only nodes may call it.
         #[doc(hidden)]
         report_rates(ReportRatesRequest) -> ReportRatesResponse;
     }

@@ -113,7 +113,7 @@ impl Compound {
         is_exported
     }
 
-    /// The same, with the user whose ids the client claims.
+    /// An exported share, with the user whose uid and gids the client claims.
     async fn export(&self, id: u64) -> Result<Export> {
         let share = self.exported(id)?;
         let token = Arc::new(share.nfs_user(self.credential.uid, &self.credential.gids).await?);

@@ -42,7 +42,7 @@ impl Descriptors {
         Budget::Descriptors.try_take(count, client).map(Descriptors)
     }
 
-    /// The same, but it waits for a moment until others have closed enough.
+    /// Counts descriptors that a client is about to use. Waits for up to [`WAIT_MAX`] until enough are free.
     pub(crate) async fn take_soon(count: u64, client: &Arc<Client>) -> Option<Descriptors> {
         tokio::time::timeout(WAIT_MAX, Budget::Descriptors.take(count, client)).await.ok().map(Descriptors)
     }

@@ -16,7 +16,7 @@ impl Descriptor {
         self.grants(token) | if token.is_administrator() { AccessMask::WRITE_OWNER } else { AccessMask::empty() }
     }
 
-    /// All that the list and the ownership give a user. Of two entries that speak of a right the first counts, so whoever wants several rights is allowed them if each is
+    /// The rights that the ACL and the ownership give a user. Of two entries that speak of a right the first counts, so whoever wants several rights is allowed them if each is
     /// among these.
     pub(super) fn grants(&self, token: &Token) -> AccessMask {
         let owns = token.is(&self.owner);

@@ -44,8 +44,8 @@ pub(crate) fn may_add(share: &ShareConfig, token: &Token, folders: &[Vec<u8>], k
 
 /// True if a user may give a file one more name. Like Linux and Windows, it takes the rights to read and to write.
 ///
-/// A file without a list of its own no longer follows the list of its folder once it has a name in another. So that link also takes the right to
-/// change the list. A user who does not own the file has to have opened it for a change, as Windows' own clients do.
+/// A file without an ACL of its own no longer follows the ACL of its folder once it has a name in another. So that link also takes the right to
+/// change the ACL. A user who does not own the file has to have opened it for a change, as Windows' own clients do.
 ///
 /// An open for reading and deleting may link too, because it could move the file to the new name and keep it there.
 pub(super) fn may_link(

@@ -72,7 +72,7 @@ impl Share {
         self.view.ids.as_ref().map_or_else(|| id.sid(), |ids| ids.sid(id)).as_bytes().to_vec()
     }
 
-    /// The permissions of a file that an NFS client makes. With Windows permissions it inherits its list, as far as a private mode allows.
+    /// The permissions of a file that an NFS client makes. With Windows permissions it inherits its ACL, as far as a private mode allows.
     pub(crate) fn new_posix_file(
         &self,
         token: &Token,
@@ -171,7 +171,7 @@ impl Share {
 }
 
 impl Descriptor {
-    /// The inherited list of a new file, cut down to a mode as a default ACL is: the group's bits limit each named user and group.
+    /// The inherited ACL of a new file, cut down to a mode as a default ACL is: the group's bits limit each named user and group.
     fn list_within_mode(&self, mode: u32, kind: Kind) -> Option<Vec<u8>> {
         let cut = entries(&self.list).filter_map(|entry| {
             if entry.kind != ALLOWED || entry.sid == CREATOR_OWNER {
@@ -184,7 +184,7 @@ impl Descriptor {
         list::encode(cut.chain([Entry::allowed(&self.owner, mask_at(mode, 6, kind) | OF_OWNER, flags)]))
     }
 
-    /// The list with new entries for the owner, the group and everyone. Named users and groups stay, and so does what a folder hands down.
+    /// The ACL with new entries for the owner, the group and everyone. Named users and groups stay, and so does what a folder hands down.
     fn list_with_mode(&self, mode: u32, kind: Kind) -> Option<Vec<u8>> {
         let is_folder = kind == Kind::Directory;
         let classes = [&self.owner[..], &self.group, &EVERYONE];

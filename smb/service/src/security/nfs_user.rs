@@ -56,7 +56,7 @@ async fn user_with_uid(uid: u32) -> Answer {
 }
 
 impl Ids {
-    /// The accounts that have these ids add their SIDs, for access lists.
+    /// The accounts that have these ids add their SIDs, so that ACLs can name them.
     fn token_of(&self, ids: &[UnixId]) -> Token {
         let account = |id: &UnixId| self.users.account(&Query::Sid(id.sid()));
         let user = account(&ids[0]);
