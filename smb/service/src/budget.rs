@@ -5,6 +5,7 @@
 mod descriptors;
 mod listings;
 mod memory;
+mod queues;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -22,6 +23,7 @@ pub(crate) use self::listings::ListingTurn;
 use self::listings::Listings;
 pub(crate) use self::memory::memory_limit;
 pub use self::memory::{Memory, MemoryAccount, memory_in_use, memory_waits};
+pub(crate) use self::queues::Queues;
 use crate::posix::Searches;
 
 /// A waiting request checks the budget this often even if nothing is freed, because its limit may have risen.

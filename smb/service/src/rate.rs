@@ -2,14 +2,13 @@
 //!
 //! The bucket is our own, because a node's part of a limit changes every second, and a read learns its size only afterwards.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use lease::{Rejection, SessionId};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
+use crate::budget::Queues;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::open::Open;
@@ -38,7 +37,7 @@ pub(crate) struct Limiter {
     bucket: Mutex<Bucket>,
     /// The first waiting request of each session queues here.
     turn: tokio::sync::Mutex<()>,
-    sessions: Mutex<BTreeMap<SessionId, Weak<tokio::sync::Mutex<()>>>>,
+    sessions: Queues<SessionId>,
 }
 
 #[derive(Debug, Default)]
@@ -97,20 +96,9 @@ impl Limiter {
         self.bucket.lock().others = others;
     }
 
-    fn queue_of(&self, session: SessionId) -> Arc<tokio::sync::Mutex<()>> {
-        let mut sessions = self.sessions.lock();
-        sessions.get(&session).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let queue = Arc::default();
-            sessions.retain(|_, queue| queue.strong_count() > 0);
-            sessions.insert(session, Arc::downgrade(&queue));
-            queue
-        })
-    }
-
     /// Waits for the session's turn, and until the limits let a request pass.
     async fn pass(&self, share: &Share, session: SessionId, bytes: u64) {
-        let queue = self.queue_of(session);
-        let _turns = (queue.lock().await, self.turn.lock().await);
+        let _turns = (self.sessions.enter(session, 1).await, self.turn.lock().await);
         loop {
             let wait = {
                 let mut bucket = self.bucket.lock();

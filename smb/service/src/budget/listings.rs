@@ -1,14 +1,14 @@
 //! Limits the listings that one session runs at a time. A listing keeps a core busy, so taking turns for the share's many threads would not help others.
 
-use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::pin::pin;
-use std::sync::{Arc, LazyLock, Weak};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use lease::{SessionId, VolumeId};
-use parking_lot::Mutex;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::Queues;
 
 /// A listing that takes longer waits for the storage, and no longer holds up the session's others.
 const TURN_MAX: Duration = Duration::from_secs(1);
@@ -18,7 +18,7 @@ static AT_ONCE: LazyLock<usize> = LazyLock::new(|| (std::thread::available_paral
 
 /// The running listings of one client. Each volume counts apart, so that one that hangs delays no other.
 #[derive(Debug, Default)]
-pub(crate) struct Listings(Mutex<BTreeMap<(SessionId, VolumeId), Weak<Semaphore>>>);
+pub(crate) struct Listings(Queues<(SessionId, VolumeId)>);
 
 /// The right to run one listing. The default is for work that needs none.
 #[derive(Debug, Default)]
@@ -26,17 +26,7 @@ pub(crate) struct ListingTurn(Option<OwnedSemaphorePermit>);
 
 impl Listings {
     pub(crate) async fn turn(&self, session: SessionId, volume: VolumeId) -> ListingTurn {
-        ListingTurn(self.permits((session, volume)).acquire_owned().await.ok())
-    }
-
-    fn permits(&self, of: (SessionId, VolumeId)) -> Arc<Semaphore> {
-        let mut running = self.0.lock();
-        running.get(&of).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let permits = Arc::new(Semaphore::new(*AT_ONCE));
-            running.retain(|_, permits| permits.strong_count() > 0);
-            running.insert(of, Arc::downgrade(&permits));
-            permits
-        })
+        ListingTurn(Some(self.0.enter((session, volume), *AT_ONCE).await))
     }
 }
 
