@@ -31,20 +31,10 @@ const CONFINED: [(&str, &str, &[&str], &str); 8] = [
     ("smb/src/", "smb_files", &["lib.rs"], "a handler reaches files through the file service"),
     ("smb/src/", "client::Server;", &[], "only the file service asks the lease table"),
     ("smb/src/", "CallError", &[], "only the file service asks the lease table"),
-    ("smb/service/src/", "smb_wire", &["terms.rs"], "the file service knows no protocol"),
-    ("smb/service/src/", "NtStatus", &[], "the file service has its own errors"),
-    (
-        "smb/service/src/",
-        "spawn_blocking",
-        &["shares/describe.rs"],
-        "file work goes through `Share::run`, and leaves Raft its threads",
-    ),
-    (
-        "smb/service/src/",
-        "block_in_place",
-        &["shares/cluster.rs"],
-        "file work goes through `Share::run`, and leaves Raft its threads",
-    ),
+    ("files/src/", "smb_wire", &["terms.rs"], "the file service knows no protocol"),
+    ("files/src/", "NtStatus", &[], "the file service has its own errors"),
+    ("files/src/", "spawn_blocking", &["shares/describe.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
+    ("files/src/", "block_in_place", &["shares/cluster.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
     ("smb/", "PoisonError", &[], "locks are those of parking_lot"),
 ];
 
