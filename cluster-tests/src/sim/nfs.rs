@@ -1,4 +1,4 @@
-//! A model NFS client, together with the part of the built-in NFS server that asks the table for it (`smb/nfs`).
+//! A model NFS client, together with the part of the built-in NFS server that asks the table for it (`nfs`).
 //!
 //! It makes lasting opens, reads, writes and locks. When it loses its server or moves, the next server takes its opens over, and
 //! the client repeats the request that had no answer. Now and then it stays away for longer than its lease time.

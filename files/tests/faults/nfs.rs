@@ -1,4 +1,4 @@
-//! The session of an NFS client. It calls the file service as the operations in `smb/nfs/src/compound` do.
+//! The session of an NFS client. It calls the file service as the operations in `nfs/src/compound` do.
 
 use std::sync::Arc;
 use std::time::Duration;
