@@ -8,22 +8,22 @@ use lease::{FileId, FileKey};
 use parking_lot::{Mutex, RwLock};
 use rustix::fs::{Timespec, Timestamps, UTIME_OMIT, futimens};
 
-use super::attributes::Attributes;
-use super::directory::OpenEntry;
-use super::error::{Error, Result};
-use super::host_file::HostFile;
-use super::identity;
-use super::inline::SyscallMutex;
-use super::kept_times::KeptTimes;
-use super::late_errors::LateErrors;
-use super::lock::Guarded;
-use super::mount::Cache;
-use super::name::Name;
-use super::open::kind_of;
-use super::path::SmbPath;
-use super::record::Record;
-use super::stat::{Found, Kind, Stat};
-use super::volume::Volume;
+use crate::data::host_file::HostFile;
+use crate::data::late_errors::LateErrors;
+use crate::error::{Error, Result};
+use crate::metadata::attributes::Attributes;
+use crate::metadata::identity;
+use crate::metadata::kept_times::KeptTimes;
+use crate::metadata::record::Record;
+use crate::metadata::stat::{Found, Kind, Stat};
+use crate::mount::Cache;
+use crate::names::directory::OpenEntry;
+use crate::names::folder_lock::Guarded;
+use crate::names::name::Name;
+use crate::names::open::kind_of;
+use crate::names::path::SmbPath;
+use crate::threads::inline::SyscallMutex;
+use crate::volume::Volume;
 
 /// An open file, directory or named stream. It goes on meaning the same file whatever that is called meanwhile.
 ///

@@ -15,12 +15,13 @@ use parking_lot::Mutex;
 use rustix::fs::{AtFlags, Mode, OFlags, openat, unlinkat};
 use rustix::io::Errno;
 
-use super::error::{Error, Result};
-use super::mount::{self, Cache, Mount};
-use super::name::Name;
-use super::stat::{Kind, Stat};
-use super::volume::Volume;
-use super::{directory, hidden, identity};
+use crate::error::{Error, Result};
+use crate::metadata::identity;
+use crate::metadata::stat::{Kind, Stat};
+use crate::mount::{self, Cache, Mount};
+use crate::names::name::Name;
+use crate::names::{directory, hidden_folder};
+use crate::volume::Volume;
 
 /// Bytes after which a process goes on in a new file.
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -68,7 +69,7 @@ impl Volume {
     /// # Errors
     /// [`Error::WriteProtected`] and [`Error::AccessDenied`] where nothing can be written.
     pub fn journal(&self) -> Result<Journal> {
-        let directory = hidden::directory(self.hidden(), "journal")?;
+        let directory = hidden_folder::directory(self.hidden(), "journal")?;
         for name in directory::names(&directory, Name::stream)? {
             let name = name?;
             let Ok(facts) = identity::facts_at(&directory, &name) else { continue };
@@ -80,7 +81,7 @@ impl Volume {
         Ok(Journal {
             directory: Arc::new(directory),
             mount: Arc::clone(self.mount()),
-            own: format!("{}-", hidden::unused_name()),
+            own: format!("{}-", hidden_folder::unused_name()),
             state: Mutex::default(),
         })
     }

@@ -2,7 +2,16 @@
 //!
 //! Each node has its own mount of a cluster file system, and many of those promise only that a file is right once it was closed on one machine and is opened
 //! on the next. SMB clients expect more: a read sees every write that was answered before it. So a node publishes each write before it answers, and
-//! refreshes a file before it reads. [Probes](super::probe) show how much that takes. On a local file system it takes nothing.
+//! refreshes a file before it reads. [Probes](probe) show how much that takes. On a local file system it takes nothing.
+
+pub(crate) mod abilities;
+pub(crate) mod declared;
+pub(crate) mod history;
+pub(crate) mod mount_table;
+pub(crate) mod probe;
+pub(crate) mod probe_turns;
+pub(crate) mod quota;
+pub(crate) mod storage;
 
 use std::fs::File;
 use std::os::fd::{AsFd, IntoRawFd};
@@ -13,11 +22,12 @@ use parking_lot::RwLock;
 use rustix::fs::{Advice, FallocateFlags, FileType, FsWord, RawDir, Statx, fadvise, fallocate, fstatfs, fsync};
 use rustix::io::Errno;
 
-use super::error::{Error, Result};
-use super::late_errors::LateErrors;
-use super::mutation::Mutation;
-use super::stat::STAT_BLOCK_BYTES;
-use super::{directory, identity};
+use crate::data::late_errors::LateErrors;
+use crate::error::{Error, Result};
+use crate::metadata::identity;
+use crate::metadata::stat::STAT_BLOCK_BYTES;
+use crate::mutation::Mutation;
+use crate::names::directory;
 
 /// File systems on a disk of this machine, by the numbers of statfs(2): ext2 to ext4, XFS, Btrfs, F2FS, ZFS, tmpfs and overlayfs. One kernel has all their
 /// caches and locks.

@@ -14,15 +14,16 @@ use parking_lot::{Mutex, RwLock};
 use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, lgetxattr, mkdirat, openat, unlinkat};
 use rustix::io::Errno;
 
+use crate::error::{Error, Result};
+use crate::metadata::record::Records;
+use crate::mount::mount_table::{FileSystem, mounts_of};
+use crate::names::directory::{Directory, open_directory};
+use crate::names::entries::path_of;
+use crate::names::name::Name;
+use crate::names::path::SmbPath;
+use crate::volume::{Volume, open_root};
+
 pub use self::folder::SnapshotFolder;
-use super::directory::{Directory, open_directory};
-use super::entries::path_of;
-use super::error::{Error, Result};
-use super::mount_table::{FileSystem, mounts_of};
-use super::name::Name;
-use super::path::SmbPath;
-use super::record::Records;
-use super::volume::{Volume, open_root};
 
 /// How long a list of snapshots serves for opens. Explorer opens a file once in each of them.
 const LISTED_FOR: Duration = Duration::from_secs(2);

@@ -26,8 +26,8 @@ use std::path::Path;
 use lease::VolumeId;
 use tempfile::TempDir;
 
-use super::record::Records;
-use super::{Attributes, Error, Found, Handle, Kind, Listing, Pattern, Result, SmbPath, Volume};
+use crate::metadata::record::Records;
+use crate::{Attributes, Error, Found, Handle, Kind, Listing, Pattern, Result, SmbPath, Volume};
 
 /// A directory, and two volumes that serve it.
 struct Share {

@@ -3,7 +3,11 @@
 //! A call to a file system that hangs cannot be interrupted, and keeps its thread. So these threads are neither the runtime's workers nor its blocking
 //! threads, which Raft needs, and each share may use only some of them.
 
+pub(crate) mod in_process_lock;
+pub(crate) mod inline;
 mod lanes;
+pub(crate) mod latency;
+pub(crate) mod thread_pool;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -17,7 +21,7 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use self::lanes::Lanes;
-use super::thread_pool::{self, Job};
+use self::thread_pool::Job;
 
 /// Threads that the clients of one share use at a time. Further work waits in a queue.
 pub const THREADS_PER_SHARE_MAX: usize = 64;

@@ -11,23 +11,24 @@ use lease::{FileId, VolumeId};
 use parking_lot::Mutex;
 use rustix::fs::{CWD, Mode, OFlags, Statx, fstatvfs, openat};
 
-use super::cached::Items;
-use super::cluster::Cluster;
-use super::error::{Error, Result};
-use super::generation::Generations;
-use super::graveyard::Graveyard;
-use super::known::KnownNames;
-use super::left_out::LeftOut;
-use super::mount::{self, Mount};
-use super::pace::Pace;
-use super::path::PATH_BYTES_MAX;
-use super::places::Places;
-use super::record::Records;
-use super::snapshots::Snapshots;
-use super::threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
-use super::turns::Turns;
-use super::unix::HostView;
-use super::{hidden, identity};
+use crate::cache::Items;
+use crate::cache::name_cache::KnownNames;
+use crate::cluster::Cluster;
+use crate::error::{Error, Result};
+use crate::metadata::generation::Generations;
+use crate::metadata::graveyard::Graveyard;
+use crate::metadata::handle_index::Places;
+use crate::metadata::identity;
+use crate::metadata::record::Records;
+use crate::metadata::unix::HostView;
+use crate::mount::{self, Mount};
+use crate::names::hidden_folder;
+use crate::names::path::PATH_BYTES_MAX;
+use crate::names::unlisted::LeftOut;
+use crate::snapshots::Snapshots;
+use crate::threads::in_process_lock::Turns;
+use crate::threads::latency::Pace;
+use crate::threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
 
 /// The volume of a share: one directory of the host and what is below it.
 ///
@@ -133,14 +134,14 @@ impl Volume {
         let facts = identity::facts(&root)?;
         let read_only = mount::is_read_only(&root)?;
         let (kept, records, generations) = if read_only {
-            (hidden::existing(&root)?, Records::Xattrs, None)
+            (hidden_folder::existing(&root)?, Records::Xattrs, None)
         } else {
-            let hidden = hidden::directory(&root, hidden::HIDDEN)?;
+            let hidden = hidden_folder::directory(&root, hidden_folder::HIDDEN)?;
             let records = choose(&hidden)?;
             if !identity::has_birth(&facts) && matches!(records, Records::Sidecar(_)) {
                 return Err(Error::Unsupported);
             }
-            let streams = hidden::directory(&hidden, hidden::STREAMS)?;
+            let streams = hidden_folder::directory(&hidden, hidden_folder::STREAMS)?;
             let generations = match matches!(records, Records::Xattrs).then(|| Generations::open(&hidden)).transpose() {
                 // A share of an older version is served with the ids that it has had, so that clients can make room.
                 Err(Error::DiskFull) if Generations::are_absent(&hidden) => None,
@@ -187,7 +188,11 @@ impl Volume {
         if self.0.read_only && !mount::is_read_only(&self.0.root)? {
             return Ok(false);
         }
-        let there = rustix::fs::stat(if self.0.bare { path.to_owned() } else { path.join(hidden::HIDDEN).join(hidden::STREAMS) })?;
+        let there = rustix::fs::stat(if self.0.bare {
+            path.to_owned()
+        } else {
+            path.join(hidden_folder::HIDDEN).join(hidden_folder::STREAMS)
+        })?;
         let own = rustix::fs::fstat(&self.0.streams)?;
         Ok((there.st_dev, there.st_ino) == (own.st_dev, own.st_ino))
     }

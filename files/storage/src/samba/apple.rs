@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-pub(super) use crate::spelling::{for_clients, for_host};
+pub(super) use crate::names::spelling::{for_clients, for_host};
 
 pub(super) const FORK_STREAM: &str = "AFP_Resource";
 pub(super) const INFO_STREAM: &str = "AFP_AfpInfo";

@@ -2,8 +2,8 @@
 
 use std::time::SystemTime;
 
-use crate::attributes::Attributes;
-use crate::record::{Record, filetime, time};
+use crate::metadata::attributes::Attributes;
+use crate::metadata::record::{Record, filetime, time};
 
 pub(crate) const XATTR: &str = "user.DOSATTRIB";
 /// No version is longer.

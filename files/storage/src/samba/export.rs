@@ -12,8 +12,10 @@ use super::walk::keeping_time;
 use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, Visited, apple, client_attribute, dosattrib, ntacl};
 use crate::error::{Error, Result};
 use crate::handle::Handle;
-use crate::name::Name;
-use crate::{hidden, identity, mount, xattr};
+use crate::metadata::{identity, xattr};
+use crate::mount;
+use crate::names::hidden_folder;
+use crate::names::name::Name;
 
 /// The most bytes that an attribute has on Linux.
 const STREAM_BYTES_MAX: u64 = 64 << 10;
@@ -35,7 +37,7 @@ impl Visited<'_> {
             let rights = self.volume.is_unix().then(|| self.volume.unix_rights(file, handle.id, false)).transpose()?;
             xattr::set(file, ntacl::XATTR, &ntacl::encode(&metadata.descriptor, rights.as_ref()))?;
         }
-        if before.has(crate::record::RECORD_XATTR) || !self.volume.is_unix() {
+        if before.has(crate::metadata::record::RECORD_XATTR) || !self.volume.is_unix() {
             let stat = handle.stat()?;
             xattr::set(file, dosattrib::XATTR, &dosattrib::encode(stat.attributes, stat.created))?;
         }
@@ -83,13 +85,13 @@ impl Visited<'_> {
         let Some((folder, name)) = self.entry() else { return Ok(()) };
         let name = format!("._{}", if formats.native_names { apple::for_host(name.as_str()) } else { name.to_string() });
         let Some(fork) = fork else {
-            let is_stale = match xattr::Names::at(&crate::entries::path_of(folder).join(&name)) {
+            let is_stale = match xattr::Names::at(&crate::names::entries::path_of(folder).join(&name)) {
                 Err(Error::NotFound | Error::InvalidName) => false,
                 names => names?.has(CONVERTED_XATTR),
             };
             return if is_stale { keeping_time(folder, || Ok(unlinkat(folder, &name, AtFlags::empty())?)) } else { Ok(()) };
         };
-        let (facts, temporary) = (identity::facts(&base.file)?, hidden::unused_name());
+        let (facts, temporary) = (identity::facts(&base.file)?, hidden_folder::unused_name());
         keeping_time(folder, || {
             let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
             let mut file = File::from(openat(folder, &temporary, flags, Mode::RUSR | Mode::WUSR)?);

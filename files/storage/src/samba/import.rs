@@ -11,8 +11,9 @@ use rustix::io::Errno;
 use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, Visited, apple, client_attribute};
 use crate::error::{Error, Result};
 use crate::handle::Handle;
-use crate::name::Name;
-use crate::{identity, mount, xattr};
+use crate::metadata::{identity, xattr};
+use crate::mount;
+use crate::names::name::Name;
 
 /// A stream has this name until it is whole, so that a run which is interrupted leaves no half stream.
 const UNFINISHED: &str = "tenure-converting";

@@ -2,8 +2,8 @@
 
 use sha2::{Digest as _, Sha256};
 
-use crate::acl::{Acl, AclTag};
-use crate::unix::UnixRights;
+use crate::metadata::acl::{Acl, AclTag};
+use crate::metadata::unix::UnixRights;
 
 pub(crate) const XATTR: &str = "security.NTACL";
 /// Where version 4 has the hash of the Unix permissions, and where it has the descriptor.

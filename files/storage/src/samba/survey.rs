@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 
 use super::ntacl;
 use crate::error::{Error, Result};
-use crate::{hidden, xattr};
+use crate::metadata::xattr;
+use crate::names::hidden_folder;
 
 /// The most entries that a survey looks at, those nearest to the top first.
 pub const SURVEY_ENTRIES_MAX: usize = 100_000;
@@ -46,7 +47,7 @@ impl Survey {
             };
             for entry in entries {
                 let entry = entry?;
-                if entry.file_name() == hidden::HIDDEN {
+                if entry.file_name() == hidden_folder::HIDDEN {
                     continue;
                 }
                 count += 1;

@@ -5,13 +5,14 @@ use std::path::PathBuf;
 
 use rustix::fs::{AtFlags, FileType, Timespec, Timestamps, futimens, renameat, statat};
 
-use crate::directory::{self, Directory};
 use crate::error::{Error, Result};
 use crate::handle::{Handle, Location, timespec};
-use crate::name::Name;
-use crate::path::SmbPath;
+use crate::metadata::{identity, xattr};
+use crate::names::directory::{self, Directory};
+use crate::names::entries;
+use crate::names::name::Name;
+use crate::names::path::SmbPath;
 use crate::volume::Volume;
-use crate::{entries, identity, xattr};
 
 /// A file or folder that the walk has reached.
 #[derive(Debug)]

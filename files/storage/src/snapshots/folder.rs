@@ -8,9 +8,9 @@ use rustix::fs::{AtFlags, StatxFlags, statx};
 
 use super::{Resolve, Snapshot, open_below, time};
 use crate::error::{Error, Result};
-use crate::hidden;
-use crate::name::{Name, fold};
-use crate::pattern::Pattern;
+use crate::names::hidden_folder;
+use crate::names::name::{Name, fold};
+use crate::names::pattern::Pattern;
 use crate::volume::open_root;
 
 /// A folder whose entries are snapshots.
@@ -82,7 +82,7 @@ impl SnapshotFolder {
             return Err("a folder that does not contain the share, such as .snapshots or /backup/projects");
         }
         let in_share = path.strip_prefix(share).ok().map(Path::to_owned);
-        if in_share.as_ref().is_some_and(|path| path.starts_with(hidden::HIDDEN)) {
+        if in_share.as_ref().is_some_and(|path| path.starts_with(hidden_folder::HIDDEN)) {
             return Err("a folder outside .tenure, such as .snapshots");
         }
         // Clients would see any other name as a short one, which the node does not hide.
@@ -175,7 +175,7 @@ fn of_snapper(folder: &OwnedFd, name: &str) -> Result<Option<i64>> {
     }
     let info = match open_below(folder, Path::new(name)) {
         Err(Error::NotDirectory) => return Ok(None),
-        numbered => hidden::text_of(numbered?, "info.xml")?,
+        numbered => hidden_folder::text_of(numbered?, "info.xml")?,
     };
     Ok(info.split_once("<date>").and_then(|(_, date)| time::in_name(&format!("UTC {}", date.get(..19)?))))
 }

@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use super::{Share, create, found, mkdir, open, path};
-use crate::record::Record;
+use crate::metadata::record::Record;
 use crate::{Attributes, Kind, Times};
 
 fn shares() -> [Share; 2] {
@@ -125,7 +125,7 @@ fn setting_the_allocation_to_what_it_is_changes_the_change_time_alone() {
         file.allocate(1 << 16).expect("room");
         let before = file.stat().expect("a stat");
         // Until the host's clock has gone on.
-        while create(&share.a, &crate::hidden::unused_name()).stat().expect("a stat").changed <= before.changed {}
+        while create(&share.a, &crate::names::hidden_folder::unused_name()).stat().expect("a stat").changed <= before.changed {}
         file.allocate(1 << 16).expect("room");
         let after = file.stat().expect("a stat");
         assert!(after.changed > before.changed, "{name}");

@@ -3,7 +3,7 @@
 use rustix::io::Errno;
 
 use super::{Share, contents, create, create_with, error, found, mkdir, open, path};
-use crate::create::no_parent;
+use crate::names::create::no_parent;
 use crate::{Attributes, Error, Kind};
 
 #[test]

@@ -250,7 +250,7 @@ fn what_the_host_lets_be_read_only_is_not_written() {
     }
     // As the host would have opened it for anybody else.
     let opened =
-        crate::directory::OpenEntry::new(std::fs::File::open(&name).expect("opened").into(), false).expect("its attributes");
+        crate::names::directory::OpenEntry::new(std::fs::File::open(&name).expect("opened").into(), false).expect("its attributes");
     let read = Handle::new(share.b, opened, file.location());
     let read = read.expect("a handle");
     assert_eq!(error(read.write_at(b"x", 0)), Some(Error::AccessDenied));

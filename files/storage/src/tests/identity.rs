@@ -6,9 +6,10 @@ use std::time::{Duration, Instant, SystemTime};
 use rustix::fs::StatxFlags;
 
 use super::{Share, create, mkdir, open, path};
-use crate::graveyard::Graveyard;
-use crate::identity::{facts, file_id, id_of};
-use crate::{Name, hidden, index_number};
+use crate::metadata::graveyard::Graveyard;
+use crate::metadata::identity::{facts, file_id, id_of};
+use crate::names::hidden_folder;
+use crate::{Name, index_number};
 
 #[test]
 fn an_id_is_the_inode_number_and_the_birth() {
@@ -55,7 +56,8 @@ fn the_number_of_a_file_that_lived_shortly_is_not_free_at_once() {
     let share = Share::new();
     let now = SystemTime::now();
     let graveyard = Graveyard::default();
-    let bury = |born| graveyard.bury(create(&share.a, &hidden::unused_name()).file.try_clone().expect("a descriptor").into(), born);
+    let bury =
+        |born| graveyard.bury(create(&share.a, &hidden_folder::unused_name()).file.try_clone().expect("a descriptor").into(), born);
     bury(now - Duration::from_secs(1));
     assert_eq!(graveyard.kept(), 0, "it lived long enough");
     // Young however slow this machine is, as on a file server whose clock is ahead.

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::Name;
-use crate::known::Presence;
+use crate::cache::name_cache::Presence;
 
 /// More files than the folder needs for its names to be remembered.
 const FILES: usize = 600;

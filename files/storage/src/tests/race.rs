@@ -6,7 +6,7 @@ use std::thread;
 use rustix::fs::{CWD, FlockOperation, Mode, OFlags, flock, openat};
 
 use super::{Share, create, create_with, found, list, mkdir, open, path};
-use crate::location::until_not_moved;
+use crate::names::location::until_not_moved;
 use crate::{Attributes, Error, Handle, Kind, Result, Times, Volume};
 
 const THREADS: usize = 6;

@@ -5,9 +5,9 @@ use std::process::Command;
 use rustix::fs::{StatxFlags, XattrFlags, getxattr, setxattr};
 
 use super::*;
-use crate::identity::{facts, file_id};
-use crate::ids::ID_XATTR;
 use crate::index_number;
+use crate::metadata::identity::{facts, file_id};
+use crate::metadata::ids::ID_XATTR;
 
 /// Copies with extended attributes, as a backup does.
 fn copy(from: &Path, to: &Path) {
@@ -120,7 +120,7 @@ fn generations(host: &Path) -> Vec<u8> {
 /// A node that sees another change time of the anchor than the nodes before it.
 fn node_with_another_view(host: &Path) -> Volume {
     let anchor = std::fs::File::open(host.join(".tenure/anchor")).expect("opened");
-    let changed = || crate::identity::nanoseconds(facts(&anchor).expect("facts").stx_ctime);
+    let changed = || crate::metadata::identity::nanoseconds(facts(&anchor).expect("facts").stx_ctime);
     let before = changed();
     while changed() == before {
         rustix::fs::fchmod(&anchor, rustix::fs::Mode::RUSR | rustix::fs::Mode::WUSR).expect("changed");

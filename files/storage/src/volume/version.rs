@@ -4,12 +4,14 @@ use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
 use super::{Inner, Setting, Volume};
+use crate::cache::name_cache::KnownNames;
 use crate::error::Result;
-use crate::known::KnownNames;
-use crate::pace::Pace;
-use crate::record::Records;
+use crate::metadata::identity;
+use crate::metadata::record::Records;
+use crate::mount;
+use crate::names::hidden_folder;
 use crate::threads::DropOnThreads;
-use crate::{hidden, identity, mount};
+use crate::threads::latency::Pace;
 
 #[derive(Debug)]
 pub(super) struct Past {
@@ -22,7 +24,7 @@ impl Volume {
     /// The volume whose root is this folder of a snapshot.
     pub(crate) fn of_snapshot(&self, root: OwnedFd, above: Vec<Vec<u8>>) -> Result<Volume> {
         // In a subfolder, a client may have made the name of the hidden folder.
-        let kept = if above.is_empty() { hidden::existing(&root)? } else { None };
+        let kept = if above.is_empty() { hidden_folder::existing(&root)? } else { None };
         let (bare, facts, threads) = (kept.is_none(), identity::facts(&root)?, self.threads().clone());
         let streams = kept.map_or_else(|| root.try_clone(), |(_, streams)| Ok(streams))?;
         let mount = Arc::new(self.mount().of_snapshot(mount::is_remote(&root)?));
@@ -36,8 +38,8 @@ impl Volume {
             // A snapshot is seldom in memory, so no thread of the runtime should wait for it.
             pace: Pace::new(false),
             records: Records::Xattrs,
-            graveyard: DropOnThreads::new(crate::graveyard::Graveyard::default(), &threads),
-            items: DropOnThreads::new(crate::cached::Items::default(), &threads),
+            graveyard: DropOnThreads::new(crate::metadata::graveyard::Graveyard::default(), &threads),
+            items: DropOnThreads::new(crate::cache::Items::default(), &threads),
             root_id,
             threads,
             known: KnownNames::new(),

@@ -1,13 +1,13 @@
 //! Goes from the root of a volume to a folder, name by name.
 
 use super::Volume;
-use crate::cached_names::OpenFolder;
-use crate::directory::{self, Directory};
+use crate::cache::cached_names::OpenFolder;
+use crate::data::late_errors::LateErrors;
 use crate::error::{Error, Result};
-use crate::late_errors::LateErrors;
-use crate::name::Name;
-use crate::path::SmbPath;
-use crate::stat::Kind;
+use crate::metadata::stat::Kind;
+use crate::names::directory::{self, Directory};
+use crate::names::name::Name;
+use crate::names::path::SmbPath;
 
 /// Symbolic links that are followed in one path, as by Linux.
 const SYMLINKS_PER_PATH_MAX: usize = 40;

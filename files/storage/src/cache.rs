@@ -1,0 +1,278 @@
+//! A node caches a file or folder while the cluster promises that no other node changes it (docs/caching.md).
+//!
+//! An item lasts for one term of its promise, and for a second at most, because programs on the host tell nobody of their changes.
+
+pub(crate) mod budget;
+pub(crate) mod cached_names;
+pub(crate) mod name_cache;
+pub(crate) mod read_ahead;
+
+use std::collections::HashMap;
+use std::os::fd::AsFd;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use lease::limits::PROMISE;
+use lease::{FileId, FileKey, Folder, Subject};
+use parking_lot::{Mutex, MutexGuard};
+use rustix::fs::Statx;
+
+use self::budget::Room;
+use self::cached_names::CachedNames;
+use self::read_ahead::Windows;
+use crate::cluster::Term;
+use crate::data::late_errors::LateErrors;
+use crate::error::Result;
+use crate::metadata::extra::Extra;
+use crate::metadata::identity;
+use crate::metadata::record::Record;
+use crate::metadata::stat::{Kind, Stat};
+use crate::mount::{Cache, Caches};
+use crate::mutation::Mutation;
+use crate::volume::Volume;
+
+/// How long a change by a program on the host can stay unseen.
+const ITEM_LASTS: Duration = Duration::from_secs(1);
+
+/// The items of one volume.
+#[derive(Debug, Default)]
+pub(super) struct Items {
+    by_id: Mutex<HashMap<FileId, Arc<Item>>>,
+    /// The id that each inode had last. The item of that id tells whether it still has.
+    ids: Mutex<HashMap<u64, FileId>>,
+}
+
+/// The cache of one file or folder.
+#[derive(Debug)]
+pub(super) struct Item {
+    pub(super) term: Term,
+    begun: Instant,
+    facts: Mutex<Facts>,
+    /// The version of the file that the kernel's pages belong to. The items of one term share it, so that pages last as long as no host changes the file.
+    pages: Arc<Mutex<Option<Version>>>,
+    _room: Room,
+}
+
+/// The size, and the times of the last write and the last change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Version(u64, i64, i64);
+
+impl Version {
+    fn of(facts: &Statx) -> Version {
+        Version(facts.stx_size, identity::nanoseconds(facts.stx_mtime), identity::nanoseconds(facts.stx_ctime))
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Facts {
+    /// Counts this node's own changes, so that a fact which was read before one is not stored after it.
+    changes: u64,
+    /// The deepest cache of the mount that the node has refreshed since the item began.
+    pub(super) refreshed: Cache,
+    /// The kernel has no page that differs from the file as it was at that refresh, or from this node's later writes.
+    pub(super) has_new_pages: bool,
+    /// The inode number and the change time, which together tell the file from any other.
+    inode: Option<(u64, i64)>,
+    #[expect(clippy::option_option, reason = "the node may know that the file has no record")]
+    record: Option<Option<Record>>,
+    descriptor: Option<(Vec<u8>, Room)>,
+    pub(super) names: CachedNames,
+    pub(super) windows: Windows,
+}
+
+impl Item {
+    /// The lock must not be held across a system call.
+    pub(super) fn facts(&self) -> MutexGuard<'_, Facts> {
+        self.facts.lock()
+    }
+
+    /// Reads something from the file system, and stores it unless this node has changed the file meanwhile.
+    pub(super) fn fill<T>(&self, read: impl FnOnce() -> Result<T>, store: impl FnOnce(&mut Facts, &T)) -> Result<T> {
+        let changes = self.facts().changes;
+        let value = read()?;
+        let mut facts = self.facts();
+        if facts.changes == changes {
+            store(&mut facts, &value);
+        }
+        Ok(value)
+    }
+
+    /// True if the kernel's pages belong to the file with these attributes.
+    pub(super) fn has_pages_of(&self, facts: &Statx) -> bool {
+        *self.pages.lock() == Some(Version::of(facts))
+    }
+
+    /// Notes the attributes after a refresh or a write. None if the pages may differ from the file.
+    pub(super) fn note_pages(&self, facts: Option<&Statx>) {
+        *self.pages.lock() = facts.map(Version::of);
+    }
+
+    fn is_current(&self) -> bool {
+        self.begun.elapsed() < ITEM_LASTS
+    }
+
+    /// True if the next item of its term can still take something over.
+    fn is_of_use(&self) -> bool {
+        self.is_current() || self.begun.elapsed() < ITEM_LASTS + PROMISE && self.pages.lock().is_some()
+    }
+}
+
+impl Volume {
+    /// The subject of the promise for this file or folder. None if the node does not cache on this mount.
+    fn subject(&self, id: FileId, kind: Kind) -> Option<Subject> {
+        let (mount, key) = (self.mount(), FileKey { volume: self.id(), file: id, stream: None });
+        let subject = if kind == Kind::File { Subject::file(&key) } else { Subject::names(Folder::from(key)) };
+        (mount.caches() != Caches::default() && !mount.inodes_differ()).then_some(subject)
+    }
+
+    /// Has the node ask for a promise in the background, or renew it.
+    pub(super) fn want_cached(&self, id: FileId, kind: Kind) {
+        if let Some((cluster, subject)) = self.cluster().zip(self.subject(id, kind)) {
+            cluster.want_promise(subject);
+        }
+    }
+
+    /// The item of a file or folder, if the node has the promise for it now. It makes no system call for a file.
+    pub(super) fn cached(&self, id: FileId, kind: Kind) -> Option<Arc<Item>> {
+        let promised = self.cluster()?.promise(self.subject(id, kind)?);
+        let mut items = self.items().by_id.lock();
+        let known = items.get(&id).filter(|item| item.is_current());
+        if let Some(item) = known.filter(|item| Some(item.term) == promised || Mutation::CachesAfterRecall.is_on()) {
+            return Some(Arc::clone(item));
+        }
+        let (term, room) = (promised?, Room::for_bytes(size_of::<Item>())?);
+        let pages = items.get(&id).filter(|last| last.term == term).map(|last| Arc::clone(&last.pages)).unwrap_or_default();
+        let item = Arc::new(Item { term, begun: Instant::now(), facts: Mutex::default(), pages, _room: room });
+        let _closed_outside_the_lock = items.insert(id, Arc::clone(&item));
+        drop(items);
+        Some(item)
+    }
+
+    /// Notes a change that this node has made or tried. The result of `update` is dropped outside the locks, since it may close folders.
+    pub(super) fn note_change<T>(&self, id: FileId, update: impl FnOnce(&mut Facts) -> T) {
+        let item = self.items().by_id.lock().get(&id).cloned();
+        let _removed = item.as_ref().map(|item| {
+            let mut facts = item.facts();
+            facts.changes += 1;
+            update(&mut facts)
+        });
+    }
+
+    /// Notes that this node has changed the record or the access list of a file, or has deleted it.
+    pub(super) fn forget_attributes(&self, id: FileId) {
+        self.note_change(id, |facts| (facts.record, facts.descriptor, facts.inode) = (None, None, None));
+    }
+
+    /// Notes that a write has failed. The kernel's pages and attributes may show it all the same.
+    pub(super) fn forget_data(&self, id: FileId) {
+        self.items().by_id.lock().get(&id).inspect(|item| item.note_pages(None));
+        self.note_change(id, |facts| {
+            (facts.refreshed, facts.has_new_pages) = (Cache::Coherent, false);
+            std::mem::take(&mut facts.windows)
+        });
+    }
+
+    /// Frees the items that have expired, and closes their folders. To be called every second or so.
+    pub fn expire_cache(&self) {
+        let mut items = self.items().by_id.lock();
+        let _closed_outside_the_lock: Vec<_> = items.extract_if(|_, item| !item.is_of_use()).collect();
+        items.shrink_to_fit();
+        let mut ids = self.items().ids.lock();
+        ids.retain(|_, id| items.contains_key(id));
+        ids.shrink_to_fit();
+        drop((ids, items));
+    }
+
+    /// False if [`cached_inode`](Volume::cached_inode) cannot find a file with this inode number.
+    pub(super) fn has_cached_inode(&self, inode: u64) -> bool {
+        self.items().ids.lock().contains_key(&inode)
+    }
+
+    /// The id and the item of a file that has not changed since the node last saw its attributes.
+    pub(super) fn cached_inode(&self, facts: &Statx) -> Option<(FileId, Arc<Item>)> {
+        let id = self.items().ids.lock().get(&facts.stx_ino).copied().filter(|_| self.is_on_top_device(facts))?;
+        let item = self.cached(id, crate::names::open::kind_of(facts).ok()?)?;
+        let is_same = item.facts().inode == Some((facts.stx_ino, identity::nanoseconds(facts.stx_ctime)));
+        is_same.then_some((id, item))
+    }
+
+    /// Notes the attributes that an open file has now.
+    pub(super) fn note_inode(&self, id: FileId, item: Option<&Item>, facts: &Statx) {
+        if let Some(item) = item.filter(|_| self.is_on_top_device(facts)) {
+            item.facts().inode = Some((facts.stx_ino, identity::nanoseconds(facts.stx_ctime)));
+            self.items().ids.lock().insert(facts.stx_ino, id);
+        }
+    }
+
+    /// The attributes of an open file past the mount's caches, down to this one. One refresh is enough for an item.
+    pub(super) fn refresh(&self, file: impl AsFd, item: Option<&Item>, cache: Cache, late_errors: &LateErrors) -> Result<Statx> {
+        let is_refreshed = item.is_some_and(|item| item.facts().refreshed >= cache);
+        let facts = self.mount().refresh_recording(if is_refreshed { Cache::Coherent } else { cache }, file, late_errors)?;
+        if let Some(mut known) = item.map(Item::facts) {
+            known.refreshed = known.refreshed.max(cache);
+        }
+        Ok(facts)
+    }
+
+    /// The sizes, times and attributes of an open file or folder.
+    pub(super) fn stat_of(
+        &self,
+        file: impl AsFd,
+        (id, kind): (FileId, Kind),
+        cache: Cache,
+        late_errors: &LateErrors,
+    ) -> Result<Stat> {
+        let item = self.cached(id, kind);
+        let facts = self.refresh(&file, item.as_deref(), cache, late_errors)?;
+        self.note_inode(id, item.as_deref(), &facts);
+        let record = self.record(&file, id, item.as_deref())?.unwrap_or_else(|| self.default_record(kind, &facts));
+        Ok(self.mount().stat(file, kind, &facts, Some(&record)))
+    }
+
+    /// The record of an open file.
+    pub(super) fn record(&self, file: impl AsFd, id: FileId, item: Option<&Item>) -> Result<Option<Record>> {
+        let read = || self.records().read(&file, id);
+        let Some(item) = item else { return read() };
+        let known = item.facts().record;
+        known.map_or_else(
+            || item.fill(|| self.sync_once(&file, item).and_then(|()| read()), |facts, record| facts.record = Some(*record)),
+            Ok,
+        )
+    }
+
+    /// The security descriptor that is kept with an open file or folder, or its encoded [`UnixRights`](super::UnixRights).
+    pub(super) fn descriptor(&self, file: impl AsFd, id: FileId, kind: Kind, late_errors: &LateErrors) -> Result<Vec<u8>> {
+        let item = self.cached(id, kind);
+        let read = || {
+            if let Some(item) = &item {
+                self.sync_once(&file, item)?;
+            }
+            if !self.is_unix() {
+                return self.extra(&file, id, Extra::SecurityDescriptor);
+            }
+            self.refresh_rights(&file, kind, item.as_deref(), late_errors)?;
+            Ok(self.unix_rights(&file, id, item.is_some())?.encode())
+        };
+        let Some(item) = &item else { return read() };
+        if let Some((descriptor, _)) = &item.facts().descriptor {
+            return Ok(descriptor.clone());
+        }
+        let store =
+            |facts: &mut Facts, bytes: &Vec<u8>| facts.descriptor = Room::for_bytes(bytes.len()).map(|room| (bytes.clone(), room));
+        item.fill(read, store)
+    }
+
+    /// NFS drops the extended attributes that it has cached when it sees that the file has changed.
+    fn sync_once(&self, file: impl AsFd, item: &Item) -> Result<()> {
+        let is_synced = item.facts().refreshed >= Cache::Kernel;
+        if is_synced { Ok(()) } else { self.refresh(file, Some(item), Cache::Kernel, &LateErrors::default()).map(drop) }
+    }
+}
+
+impl Facts {
+    /// The record, if the item has it and the mount shows the file as it is.
+    #[expect(clippy::option_option, reason = "the node may know that the file has no record")]
+    pub(super) fn current_record(&self, cache: Cache) -> Option<Option<Record>> {
+        self.record.filter(|_| self.refreshed >= cache)
+    }
+}

@@ -1,0 +1,42 @@
+//! The memory and the descriptors that the caches of all volumes may use together.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use rustix::process::{Resource, getrlimit};
+
+/// Bytes of cached names, access lists and data.
+const BYTES_MAX: usize = 128 << 20;
+/// Folders that stay open. They take at most a sixteenth of the limit of open files, which is within the reserve that clients leave.
+const FOLDERS_MAX: usize = 2048;
+
+static BYTES: AtomicUsize = AtomicUsize::new(0);
+static FOLDERS: AtomicUsize = AtomicUsize::new(0);
+
+/// An amount that counts as used until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Room {
+    used: &'static AtomicUsize,
+    amount: usize,
+}
+
+impl Room {
+    pub(crate) fn for_bytes(bytes: usize) -> Option<Room> {
+        Room::take(&BYTES, bytes, BYTES_MAX)
+    }
+
+    pub(crate) fn for_folder() -> Option<Room> {
+        let limit = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit / 16).ok());
+        Room::take(&FOLDERS, 1, limit.unwrap_or(FOLDERS_MAX).min(FOLDERS_MAX))
+    }
+
+    fn take(used: &'static AtomicUsize, amount: usize, max: usize) -> Option<Room> {
+        let fits = |before: usize| before.checked_add(amount).filter(|after| *after <= max);
+        used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, fits).ok().map(|_| Room { used, amount })
+    }
+}
+
+impl Drop for Room {
+    fn drop(&mut self) {
+        self.used.fetch_sub(self.amount, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,55 @@
+//! Copying from one open file to another, or within one.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt as _;
+
+use rustix::fs::copy_file_range;
+use rustix::io::Errno;
+
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::metadata::identity;
+
+impl Handle {
+    /// Copies so many bytes of another file, or of this one, which may then lie on disk once for both. As they were when it began: pieces that
+    /// lie over each other are read before they are written.
+    ///
+    /// False if the source ends before that: nothing is copied then, or a part if it was cut off meanwhile.
+    pub fn copy_from(&self, source: &Handle, from: u64, to: u64, length: usize) -> Result<bool> {
+        let input = source.data()?;
+        source.refreshed(source.cached_data().as_deref())?;
+        let end = from.checked_add(length as u64).ok_or(Error::InvalidParameter)?;
+        if identity::facts(input)?.stx_size < end {
+            return Ok(false);
+        }
+        self.change_data(|output| copy(input, output, (from, to), length))
+    }
+}
+
+fn copy(input: &File, output: &File, (from, to): (u64, u64), length: usize) -> Result<bool> {
+    let mut done = 0;
+    while done < length {
+        let (mut from, mut to) = (from.saturating_add(done as u64), to.saturating_add(done as u64));
+        match copy_file_range(input, Some(&mut from), output, Some(&mut to), length - done) {
+            // It was cut off meanwhile.
+            Ok(0) => return Ok(false),
+            Ok(count) => done += count,
+            Err(Errno::INTR) => {}
+            // The two lie over each other, or the host copies nothing by itself here.
+            Err(Errno::INVAL | Errno::XDEV | Errno::OPNOTSUPP | Errno::NOSYS) => {
+                return copy_by_hand(input, output, (from, to), length - done);
+            }
+            Err(errno) => return Err(errno.into()),
+        }
+    }
+    Ok(true)
+}
+
+fn copy_by_hand(input: &File, output: &File, (from, to): (u64, u64), length: usize) -> Result<bool> {
+    let mut data = vec![0; length];
+    match input.read_exact_at(&mut data, from) {
+        Ok(()) => Ok(output.write_all_at(&data, to).map(|()| true)?),
+        Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}

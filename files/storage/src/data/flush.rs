@@ -1,0 +1,111 @@
+//! Bringing a file to the disk.
+
+use std::os::fd::AsFd;
+use std::sync::atomic::Ordering;
+
+use rustix::fs::fsync;
+use rustix::io::Errno;
+
+use super::late_errors::SyncMark;
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::mount;
+use crate::mutation::Mutation;
+
+impl Handle {
+    /// Returns once the data is on the disk, as far as the host can tell.
+    pub fn flush(&self) -> Result<()> {
+        self.sync(|| self.stream.as_ref().map_or(&self.file, |stream| &stream.file).sync_data())
+    }
+
+    fn sync(&self, sync: impl FnOnce() -> std::io::Result<()>) -> Result<()> {
+        self.late_errors.sync(sync).inspect_err(|_| self.volume.forget_data(self.id))
+    }
+
+    /// The present point in the history of this handle's syncs.
+    pub fn sync_mark(&self) -> SyncMark {
+        self.late_errors.mark()
+    }
+
+    /// Fails if any sync of this handle has failed since the mark. Data that was written in between may be lost, even if a later sync succeeds.
+    pub fn check_syncs_since(&self, mark: SyncMark) -> Result<()> {
+        self.late_errors.none_since(mark)
+    }
+
+    /// True if the data was changed through this handle.
+    pub fn has_written(&self) -> bool {
+        self.has_written.load(Ordering::Relaxed)
+    }
+
+    /// True if the file system may still have an error to report at the close.
+    pub fn may_fail_at_close(&self) -> bool {
+        self.has_written() && self.volume.mount().is_remote()
+    }
+
+    /// True if dropping the handle takes no noticeable time.
+    pub fn closes_quickly(&self) -> bool {
+        self.file.closes_quickly() && self.stream.as_ref().is_none_or(|stream| stream.file.closes_quickly())
+    }
+
+    /// Returns the error that close(2) would report now.
+    pub fn check_close(&self) -> Result<()> {
+        // Each write has been published, so only the close itself can still report anything.
+        match mount::close(self.data()?.try_clone()?) {
+            // Another node has deleted the file.
+            Err(Error::NotFound) => Ok(()),
+            _ if Mutation::DropsErrorAtClose.is_on() => Ok(()),
+            closed => closed.inspect_err(|_| self.volume.forget_data(self.id)),
+        }
+    }
+
+    /// Returns once the data, the attributes and every name on the way to the file are on the disk. The sync of a file does not cover its name (fsync(2)).
+    pub fn flush_with_names(&self) -> Result<()> {
+        if let Some(stream) = &self.stream {
+            self.sync(|| stream.file.sync_all())?;
+            self.volume.stream_directory(self.id)?.map_or(Ok(()), sync_folder)?;
+            sync_folder(self.volume.streams())?;
+        }
+        self.sync(|| self.file.sync_all())?;
+        match self.locate() {
+            // The root has no folder. For a file that is not found, the folders in which it was last are synced.
+            Ok(_) | Err(Error::NotFound | Error::AccessDenied) => {}
+            Err(error) => return Err(error),
+        }
+        if let Some((_, above)) = self.location().names.split_last() {
+            match self.volume.walk(above, false, |folder| sync_folder(folder)) {
+                Ok(_) | Err(Error::PathNotFound) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.new_name.store(false, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Returns once a new file and its name are on the disk. Unlike [`flush_with_names`](Handle::flush_with_names) it leaves the folders above alone.
+    #[doc(hidden)]
+    pub fn flush_new(&self) -> Result<()> {
+        if self.stream.is_some() {
+            return self.flush_with_names();
+        }
+        self.sync(|| self.file.sync_all())?;
+        match self.locate() {
+            Ok((folder, _)) => sync_folder(folder),
+            // Another client has already renamed or deleted it, and has synced that if it had to.
+            Err(Error::NotFound) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// True if the file was made or renamed through this handle, and its name has not been synced since.
+    pub fn has_new_name(&self) -> bool {
+        self.new_name.load(Ordering::Relaxed)
+    }
+}
+
+/// A file system that cannot sync folders has nothing of them to sync on this machine.
+pub(crate) fn sync_folder(folder: impl AsFd) -> Result<()> {
+    match fsync(folder) {
+        Ok(()) | Err(Errno::INVAL | Errno::OPNOTSUPP | Errno::NOSYS) => Ok(()),
+        Err(errno) => Err(errno.into()),
+    }
+}

@@ -1,0 +1,87 @@
+//! Files with holes (MS-FSCC 2.3.64, FSCTL_SET_SPARSE).
+
+use std::fs::File;
+
+use rustix::fs::{FallocateFlags, SeekFrom, fallocate, seek};
+use rustix::io::Errno;
+
+use crate::error::Result;
+use crate::handle::Handle;
+use crate::metadata::attributes::Attributes;
+
+/// Zeroes that are written at once, in bytes.
+const ZEROES: usize = 1 << 20;
+/// Zeroes that are written without asking whether the file may still be changed, in bytes.
+const ZEROES_MAX: u64 = 16 << 20;
+
+impl Handle {
+    /// Says whether the file may have holes where it has nothing but zeroes.
+    pub fn set_sparse(&self, sparse: bool) -> Result<()> {
+        self.change_record(|record| {
+            let others = record.attributes.stored();
+            record.attributes = if sparse { others | Attributes::SPARSE } else { others };
+        })
+    }
+
+    /// Makes zeroes of what lies between two places, as far as the data reaches: a hole, where the file may have one. Says how far it has come:
+    /// where the host can not do it at once, only so much is written that it does not take long.
+    pub fn zero(&self, from: u64, to: u64) -> Result<u64> {
+        let stat = self.stat()?;
+        let end = to.min(stat.size);
+        if from >= end {
+            return Ok(to);
+        }
+        let sparse = stat.attributes.contains(Attributes::SPARSE);
+        let how = if sparse { FallocateFlags::PUNCH_HOLE } else { FallocateFlags::ZERO_RANGE };
+        self.change_data(|file| match fallocate(file, how | FallocateFlags::KEEP_SIZE, from, end - from) {
+            Ok(()) => Ok(to),
+            Err(Errno::OPNOTSUPP | Errno::NOSYS) => {
+                let reached = end.min(from.saturating_add(ZEROES_MAX));
+                write_zeroes(file, from, reached)?;
+                Ok(if reached == end { to } else { reached })
+            }
+            Err(errno) => Err(errno.into()),
+        })
+    }
+
+    /// The parts between two places that may hold something else than zeroes, as begin and length; not more than so many. All of a file that
+    /// may have no holes does.
+    pub fn allocated_ranges(&self, from: u64, to: u64, count_max: usize) -> Result<Vec<(u64, u64)>> {
+        let stat = self.stat()?;
+        let end = to.min(stat.size);
+        let mut ranges = Vec::new();
+        if !stat.attributes.contains(Attributes::SPARSE) {
+            ranges.extend((from < end).then(|| (from, end.saturating_sub(from))));
+            return Ok(ranges);
+        }
+        let file = self.data()?;
+        let mut at = from;
+        while at < end && ranges.len() < count_max {
+            let begin = match seek(file, SeekFrom::Data(at)) {
+                Ok(begin) => begin,
+                // Nothing but a hole up to the end.
+                Err(Errno::NXIO) => break,
+                Err(errno) => return Err(errno.into()),
+            };
+            if begin >= end {
+                break;
+            }
+            let hole = seek(file, SeekFrom::Hole(begin))?.min(end);
+            ranges.push((begin, hole.saturating_sub(begin)));
+            at = hole.max(at + 1);
+        }
+        Ok(ranges)
+    }
+}
+
+fn write_zeroes(file: &File, from: u64, to: u64) -> Result<()> {
+    use std::os::unix::fs::FileExt as _;
+    let zeroes = vec![0; ZEROES];
+    let mut at = from;
+    while at < to {
+        let length = usize::try_from(to - at).unwrap_or(usize::MAX).min(ZEROES);
+        file.write_all_at(zeroes.get(..length).unwrap_or(&zeroes), at)?;
+        at = at.saturating_add(length as u64);
+    }
+    Ok(())
+}

@@ -1,0 +1,94 @@
+//! The storage's part of a rename from or to the unnamed stream (MS-FSA 2.1.5.15.12.1).
+//!
+//! The unnamed stream is the file itself, so its data has to be copied. The copy of a named stream is a draft, which no client sees
+//! until it is complete.
+
+use lease::{FileId, FileKey};
+use rustix::fs::{AtFlags, Mode, OFlags, openat, renameat, unlinkat};
+use rustix::io::Errno;
+
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::names::directory::{self, OpenEntry};
+use crate::names::folder_lock::Guarded;
+use crate::names::hidden_folder;
+use crate::names::name::Name;
+use crate::volume::Volume;
+
+/// A file has one draft at most. The next rename, or the deletion of the file, removes a draft that a dead node has left.
+fn draft_name(file: FileId) -> String {
+    format!("{file}.draft")
+}
+
+impl Handle {
+    /// Opens a stream of this handle's file; without a name, the unnamed one. The new handle keeps the times that this one keeps.
+    #[doc(hidden)]
+    pub fn open_sibling(&self, name: Option<&Name>) -> Result<Handle> {
+        if !self.path().is_root() {
+            // Another client may have renamed the file.
+            self.locate()?;
+        }
+        let mut file = self.volume.open_known(&self.path().base(), &FileKey { stream: None, ..self.key() })?;
+        file.forget_above();
+        file.keep_times_like(self);
+        match name {
+            Some(name) => file.open_stream(name),
+            None => Ok(file),
+        }
+    }
+
+    /// Makes an empty stream that gets this name from [`publish_draft`](Handle::publish_draft).
+    #[doc(hidden)]
+    pub fn draft_stream(&self, name: &Name) -> Result<Handle> {
+        let file = self.open_sibling(None)?;
+        hidden_folder::directory(self.volume.streams(), &self.id.to_string())?;
+        self.volume.remove_draft(self.id)?;
+        let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let fd = openat(self.volume.streams(), draft_name(self.id), flags, Mode::from_raw_mode(0o666))?;
+        file.with_stream(OpenEntry::new(fd, true)?, name.clone())
+    }
+
+    /// Gives the draft its name. With `replace`, the stream that has the name is deleted.
+    #[doc(hidden)]
+    pub fn publish_draft(&self, replace: bool) -> Result<()> {
+        let name = self.stream_name().ok_or(Error::InvalidParameter)?;
+        let directory = self.volume.stream_directory(self.id)?.ok_or(Error::NotFound)?;
+        let lock = self.volume.exclusive(&directory, self.id, Guarded::Streams)?;
+        let occupant = directory::find_stream(self.volume.mount(), &directory, &name)?;
+        let place = |name: &Name| renameat(self.volume.streams(), draft_name(self.id), &directory, name.on_host());
+        let Some((other, _)) = occupant else {
+            self.volume.check_room_for_stream(&directory, &name)?;
+            lock.confirm()?;
+            return Ok(place(&name)?);
+        };
+        if !replace {
+            return Err(Error::Exists);
+        }
+        lock.confirm()?;
+        // One call replaces the stream. It keeps the case of its name.
+        self.volume.remove_stream(&directory, &other, || place(&other))?;
+        self.stream.iter().for_each(|stream| *stream.name.lock() = other.clone());
+        Ok(())
+    }
+
+    /// Removes the file's draft, if it has one.
+    #[doc(hidden)]
+    pub fn discard_draft(&self) -> Result<()> {
+        self.volume.remove_draft(self.id)
+    }
+
+    /// Refuses changes of data through this handle, or allows them again. Waits for the changes that are under way.
+    #[doc(hidden)]
+    pub fn set_moving(&self, moving: bool) {
+        *self.is_moving.write() = moving;
+    }
+}
+
+impl Volume {
+    pub(crate) fn remove_draft(&self, file: FileId) -> Result<()> {
+        match unlinkat(self.streams(), draft_name(file), AtFlags::empty()) {
+            Ok(()) | Err(Errno::NOENT) => Ok(()),
+            Err(errno) => Err(errno.into()),
+        }
+    }
+}

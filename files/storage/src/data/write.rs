@@ -1,0 +1,129 @@
+//! Changing the data of an open file.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::sync::atomic::Ordering;
+
+use rustix::fs::{FallocateFlags, Statx, Timespec, Timestamps, UTIME_NOW, fallocate, futimens};
+use rustix::io::Errno;
+
+use crate::error::{Error, Result};
+use crate::handle::{Handle, timespec};
+use crate::metadata::identity;
+use crate::metadata::stat::STAT_BLOCK_BYTES;
+use crate::mutation::Mutation;
+
+impl Handle {
+    /// Writes all of it at `offset`; the stream grows as needed. Once it returns, every node reads what was written.
+    ///
+    /// # Errors
+    /// [`Error::DiskFull`], after which a part may have been written; [`Error::AccessDenied`] if the host lets the file only be read.
+    pub fn write_at(&self, bytes: &[u8], offset: u64) -> Result<()> {
+        self.change_data(|file| Ok(file.write_all_at(bytes, offset)?))
+    }
+
+    /// Writes all of it where the stream ends, and says where that was. What others append at the same time comes before it or behind it.
+    ///
+    /// # Errors
+    /// As for [`write_at`](Handle::write_at).
+    pub fn append(&self, bytes: &[u8]) -> Result<u64> {
+        self.alone(|| {
+            let end = self.refresh(self.data()?)?.stx_size;
+            self.write_at(bytes, end)?;
+            Ok(end)
+        })
+    }
+
+    /// Sets the end of the stream (MS-FSA 2.1.5.15.4). What is beyond the old one reads as zeroes.
+    pub fn set_len(&self, bytes: u64) -> Result<()> {
+        // NFS drops a truncation to the size that it has cached.
+        self.refresh(self.data()?)?;
+        self.change_data(|file| Ok(file.set_len(bytes)?))
+    }
+
+    /// Sets what the host keeps for the stream (MS-FSA 2.1.5.15.1): more than there is keeps room, less cuts the stream off. Room is no data:
+    /// when that was written stays as it was.
+    ///
+    /// Room is best effort: where the file system can not keep any, writes get it when they come.
+    pub fn allocate(&self, bytes: u64) -> Result<()> {
+        let data = self.data()?;
+        let facts = self.refresh(data)?;
+        if bytes < facts.stx_size {
+            return self.set_len(bytes);
+        }
+        self.before_change()?;
+        let before = identity::facts(&self.file)?;
+        // What is kept behind the end stays: cutting it off would take along what somebody writes there at this moment.
+        let missing = bytes.saturating_sub(facts.stx_blocks.saturating_mul(STAT_BLOCK_BYTES));
+        if missing > 0 {
+            let space = self.volume.space()?;
+            if missing > space.available_units.saturating_mul(space.unit_bytes) {
+                // The host would give all that it has before it says so, and nobody else could write meanwhile.
+                return Err(Error::DiskFull);
+            }
+            match fallocate(data, FallocateFlags::KEEP_SIZE, 0, bytes) {
+                Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => {}
+                Err(errno) => return Err(errno.into()),
+            }
+            let mount = self.volume.mount();
+            if mount.attribute_blocks() > 0 && self.refresh(data)?.stx_blocks.saturating_mul(STAT_BLOCK_BYTES) < bytes {
+                // This file has no block for attributes, so one of its data is taken for that. The client has the room that it asked for either way.
+                fallocate(data, FallocateFlags::KEEP_SIZE, bytes, mount.attribute_blocks() * STAT_BLOCK_BYTES).ok();
+            }
+        }
+        // The client has changed something of the file, even where the host had nothing to do.
+        set_written(&self.file, &before)
+    }
+
+    /// Changes the data, and sees to the time of that: a change to a stream is one to its file (MS-FSA 2.1.1.4).
+    pub(crate) fn change_data<T>(&self, change: impl FnOnce(&File) -> Result<T>) -> Result<T> {
+        let _not_moving = self.is_moving.try_read().filter(|is_moving| !**is_moving).ok_or(Error::Busy)?;
+        self.before_change()?;
+        let kept = self.keeps_written.load(Ordering::Relaxed);
+        let before = if kept { Some(self.refresh(&self.file)?) } else { None };
+        // NFS would write a whole cached page, with bytes that another node has changed since.
+        let item = self.cached_data();
+        let _turn = self.without_old_pages(item.as_deref())?;
+        let is_first = !self.has_written.swap(true, Ordering::Relaxed);
+        if self.stream.is_none() && self.writable && (self.volume.is_unix() || is_first && self.has_setuid) {
+            self.clear_setuid()?;
+        }
+        let changed = change(self.data()?);
+        // A change that fails may have been made in part.
+        let published = if Mutation::PublishesNothing.is_on() { Ok(None) } else { self.volume.mount().publish(self.data()?) };
+        if !Mutation::KeepsReadAhead.is_on() {
+            self.volume.note_change(self.id, |facts| std::mem::take(&mut facts.windows));
+        }
+        if let Some(item) = &item {
+            let keeps_pages = self.volume.mount().keeps_written_pages();
+            item.note_pages(published.as_ref().ok().and_then(Option::as_ref).filter(|_| keeps_pages));
+        }
+        if changed.is_err() || published.is_err() {
+            self.volume.forget_data(self.id);
+        }
+        let changed = changed?;
+        if let Some(facts) = published.or_else(|error| Mutation::DropsErrorAtWrite.is_on().then_some(None).ok_or(error))? {
+            self.volume.note_inode(self.id, item.as_deref(), &facts);
+        }
+        match before {
+            Some(before) => set_written(&self.file, &before)?,
+            None if self.stream.is_some() => {
+                let now = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
+                futimens(&self.file, &Timestamps { last_access: timespec(None), last_modification: now })?;
+            }
+            None => {}
+        }
+        self.note_write_access()?;
+        Ok(changed)
+    }
+}
+
+/// Gives a file the time of its last write that it had, and a new change time, if the host lets this process set times: what came before it is
+/// done in any case.
+fn set_written(file: &File, before: &Statx) -> Result<()> {
+    let written = Timespec { tv_sec: before.stx_mtime.tv_sec, tv_nsec: before.stx_mtime.tv_nsec.into() };
+    match futimens(file, &Timestamps { last_access: timespec(None), last_modification: written }) {
+        Ok(()) | Err(Errno::PERM) => Ok(()),
+        Err(errno) => Err(errno.into()),
+    }
+}

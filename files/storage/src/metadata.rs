@@ -1,0 +1,19 @@
+//! What a file has besides its name and its data: its id, times, attributes and permissions.
+
+pub(crate) mod acl;
+pub(crate) mod archive;
+pub(crate) mod attributes;
+pub(crate) mod extra;
+pub(crate) mod folder_time;
+pub(crate) mod generation;
+pub(crate) mod graveyard;
+pub(crate) mod handle_index;
+pub(crate) mod identity;
+pub(crate) mod ids;
+pub(crate) mod kept_times;
+pub(crate) mod migrate;
+pub(crate) mod record;
+pub(crate) mod security_descriptors;
+pub(crate) mod stat;
+pub(crate) mod unix;
+pub(crate) mod xattr;

@@ -1,0 +1,171 @@
+//! What is kept with a file and the host does not understand, as bytes: extended attributes, security descriptors, who is just making it.
+
+use std::os::fd::AsFd;
+
+use lease::FileId;
+use rustix::fs::{AtFlags, XattrFlags, fgetxattr, fremovexattr, fsetxattr, unlinkat};
+use rustix::io::Errno;
+
+use super::record::Records;
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::names::hidden_folder;
+use crate::volume::Volume;
+
+/// Bytes of one kind that are kept in an extended attribute. Some file systems keep all of it in one block of 4 KiB.
+pub const EXTRA_BYTES_MAX: usize = 3072;
+
+/// What is kept.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Extra {
+    /// The extended attributes, as FILE_FULL_EA_INFORMATION (MS-FSCC 2.4.16).
+    ExtendedAttributes,
+    /// The security descriptor, self-relative (MS-DTYP 2.4.6).
+    SecurityDescriptor,
+    /// The CreateGuid of the CREATE that has made it, until that is granted: if its node is lost before, it is repeated at another.
+    Maker,
+}
+
+impl Extra {
+    /// All kinds.
+    pub(crate) const ALL: [Extra; 3] = [Extra::ExtendedAttributes, Extra::SecurityDescriptor, Extra::Maker];
+
+    pub(crate) const fn xattr(self) -> &'static str {
+        match self {
+            Extra::ExtendedAttributes => "user.tenure.ea",
+            Extra::SecurityDescriptor => "user.tenure.sd",
+            Extra::Maker => "user.tenure.maker",
+        }
+    }
+
+    /// Where it is beside the record of a file, on file systems without extended attributes.
+    pub(crate) fn file_name(self, id: FileId) -> String {
+        match self {
+            Extra::ExtendedAttributes => format!("{id}.ea"),
+            Extra::SecurityDescriptor => format!("{id}.sd"),
+            Extra::Maker => format!("{id}.maker"),
+        }
+    }
+}
+
+impl Handle {
+    /// What is kept with the file; empty if nothing is. A stream has what its file has.
+    pub fn extra(&self, extra: Extra) -> Result<Vec<u8>> {
+        match extra {
+            Extra::SecurityDescriptor => self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors),
+            Extra::ExtendedAttributes | Extra::Maker => self.volume.extra(&self.file, self.id, extra),
+        }
+    }
+
+    /// Keeps a security descriptor with a file that was just made.
+    pub(crate) fn set_first_descriptor(&self, bytes: &[u8]) -> Result<()> {
+        match bytes {
+            [] => Ok(()),
+            bytes => self.keep(Extra::SecurityDescriptor, bytes),
+        }
+    }
+
+    /// Keeps these bytes with the file, in place of those that were; no bytes are nothing.
+    ///
+    /// # Errors
+    /// [`Error::AttributesTooLarge`] and [`Error::DescriptorTooLarge`] if the file has no room for them.
+    pub fn set_extra(&self, extra: Extra, bytes: &[u8]) -> Result<()> {
+        if extra == Extra::Maker {
+            // Only the CREATE that makes the file writes it, so it needs no lock.
+            return self.keep(extra, bytes);
+        }
+        self.change_extra(extra, |_| Ok(bytes.to_vec()))
+    }
+
+    /// Keeps what `change` makes of the bytes that are kept, while nobody else changes them. It must not ask where the file is.
+    ///
+    /// # Errors
+    /// Those of `change`, and as for [`set_extra`](Handle::set_extra).
+    pub fn change_extra(&self, extra: Extra, change: impl FnOnce(Vec<u8>) -> Result<Vec<u8>>) -> Result<()> {
+        self.alone(|| {
+            let bytes = change(self.volume.extra(&self.file, self.id, extra)?)?;
+            self.keep(extra, &bytes)?;
+            if extra == Extra::ExtendedAttributes {
+                // Listings tell how long they are, and read nothing but the record.
+                let ea_bytes = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
+                self.change_record_alone(|record| record.ea_bytes = ea_bytes)?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Stores the bytes with the file. A security descriptor moves to the hidden directory if the room is needed.
+    fn keep(&self, extra: Extra, bytes: &[u8]) -> Result<()> {
+        if self.keep_if_fits(extra, bytes)? {
+            return Ok(());
+        }
+        let move_out = |descriptor: &[u8]| self.keep_if_fits(Extra::SecurityDescriptor, &self.volume.store_descriptor(descriptor)?);
+        if extra == Extra::SecurityDescriptor {
+            return if move_out(bytes)? { Ok(()) } else { Err(Error::DescriptorTooLarge) };
+        }
+        let descriptor = self.volume.extra(&self.file, self.id, Extra::SecurityDescriptor)?;
+        let may_help = extra == Extra::ExtendedAttributes && bytes.len() <= EXTRA_BYTES_MAX && !descriptor.is_empty();
+        let kept = may_help && self.volume.is_upgraded() && move_out(&descriptor)? && self.keep_if_fits(extra, bytes)?;
+        if kept { Ok(()) } else { Err(Error::AttributesTooLarge) }
+    }
+
+    /// False if the file has no room for the bytes, though the disk has.
+    fn keep_if_fits(&self, extra: Extra, bytes: &[u8]) -> Result<bool> {
+        if bytes.len() > EXTRA_BYTES_MAX {
+            return Ok(false);
+        }
+        let kept = self.volume.records().set_extra(&self.file, self.id, extra, bytes);
+        self.volume.forget_attributes(self.id);
+        match kept {
+            Err(Error::AttributesTooLarge) if self.volume.space()?.available_units == 0 => Err(Error::DiskFull),
+            Err(Error::AttributesTooLarge) => Ok(false),
+            kept => kept.map(|()| true),
+        }
+    }
+}
+
+impl Volume {
+    /// The bytes that are kept with an open file; empty if there are none.
+    pub(crate) fn extra(&self, file: impl AsFd, id: FileId, extra: Extra) -> Result<Vec<u8>> {
+        let bytes = self.records().extra(file, id, extra)?;
+        if extra == Extra::SecurityDescriptor { self.resolve_descriptor(bytes) } else { Ok(bytes) }
+    }
+}
+
+impl Records {
+    fn extra(&self, file: impl AsFd, id: FileId, extra: Extra) -> Result<Vec<u8>> {
+        match self {
+            Records::Xattrs => {
+                let mut bytes = [0; EXTRA_BYTES_MAX];
+                match fgetxattr(file, extra.xattr(), &mut bytes[..]) {
+                    Ok(length) => Ok(bytes.get(..length).unwrap_or_default().to_vec()),
+                    // BADF: it was opened without any right, only to be looked at.
+                    Err(Errno::NODATA | Errno::BADF | Errno::OPNOTSUPP) => Ok(Vec::new()),
+                    // Longer than any that this program writes: that it means nothing is not to say that there is nothing.
+                    Err(Errno::RANGE) => Ok(vec![0]),
+                    Err(errno) => Err(errno.into()),
+                }
+            }
+            Records::Sidecar(directory) => Ok(hidden_folder::read(directory, &extra.file_name(id))?.unwrap_or_default()),
+        }
+    }
+
+    fn set_extra(&self, file: impl AsFd, id: FileId, extra: Extra, bytes: &[u8]) -> Result<()> {
+        match (self, bytes) {
+            (Records::Xattrs, []) => match fremovexattr(file, extra.xattr()) {
+                Ok(()) | Err(Errno::NODATA) => Ok(()),
+                Err(errno) => Err(errno.into()),
+            },
+            (Records::Xattrs, bytes) => match fsetxattr(file, extra.xattr(), bytes, XattrFlags::empty()) {
+                // ext4 says NOSPC when the one block for a file's attributes is full.
+                Err(Errno::NOSPC | Errno::TOOBIG | Errno::RANGE) => Err(Error::AttributesTooLarge),
+                set => Ok(set?),
+            },
+            (Records::Sidecar(directory), []) => match unlinkat(directory, extra.file_name(id), AtFlags::empty()) {
+                Ok(()) | Err(Errno::NOENT) => Ok(()),
+                Err(errno) => Err(errno.into()),
+            },
+            (Records::Sidecar(directory), bytes) => hidden_folder::replace(directory, &extra.file_name(id), bytes, false),
+        }
+    }
+}

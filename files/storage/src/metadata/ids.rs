@@ -1,0 +1,250 @@
+//! The id of a file is stored with it, so that all nodes read the same one and a backup carries it.
+//!
+//! The first node that sees a file stores the id that older versions [compute](super::identity) for it. So no stream moves, and no open changes its key.
+//! Beside the id stand the file's inode and the share's [generation](super::generation), because a copy on the host carries the attribute too:
+//!
+//! | stored generation | stored inode | the file is | its id |
+//! | --- | --- | --- | --- |
+//! | the current one | its own | the same | stays |
+//! | an earlier one | any | restored | stays, for the first file that claims it |
+//! | otherwise | | a copy | is new, and it gets copies of the streams |
+
+use std::os::fd::{AsFd, BorrowedFd};
+use std::path::Path;
+use std::time::SystemTime;
+
+use lease::FileId;
+use rustix::fs::{AtFlags, Statx, XattrFlags, fgetxattr, fsetxattr, fstatvfs, lgetxattr, readlinkat, symlinkat, unlinkat};
+use rustix::io::Errno;
+use xxhash_rust::xxh3::xxh3_128;
+
+use super::generation::{self, Generations};
+use super::identity;
+use super::stat::time_of;
+use crate::error::{Error, Result};
+use crate::mount;
+use crate::names::directory::OpenEntry;
+use crate::names::hidden_folder;
+use crate::volume::Volume;
+
+/// 16 bytes of id, then inode and generation in 8 little-endian bytes each.
+pub(crate) const ID_XATTR: &str = "user.tenure.file";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Stored {
+    id: FileId,
+    inode: u64,
+    generation: u64,
+}
+
+impl Stored {
+    fn read(file: BorrowedFd<'_>) -> Result<Option<Stored>> {
+        Stored::read_with(|value| fgetxattr(file, ID_XATTR, value))
+    }
+
+    fn read_with(get: impl FnOnce(&mut [u8]) -> rustix::io::Result<usize>) -> Result<Option<Stored>> {
+        let mut parts = [[0; 8]; 4];
+        match get(parts.as_flattened_mut()) {
+            // A value of another length names no generation of this share, so the file counts as a copy.
+            Ok(_) | Err(Errno::RANGE) => {}
+            // BADF: it was opened without any right, only to be looked at.
+            Err(Errno::NODATA | Errno::BADF | Errno::ACCESS | Errno::OPNOTSUPP) => return Ok(None),
+            Err(errno) => return Err(errno.into()),
+        }
+        let [index, stamp, inode, generation] = parts.map(u64::from_le_bytes);
+        Ok(Some(Stored { id: identity::id_of(index, stamp.cast_signed()), inode, generation }))
+    }
+
+    fn bytes(self) -> Vec<u8> {
+        [&self.id.to_bytes()[..], &self.inode.to_le_bytes(), &self.generation.to_le_bytes()].concat()
+    }
+
+    /// With an id that no other file has, and that every node derives alike. Its first half is no inode number: older nodes show that half to clients,
+    /// and a restored file may have had this inode.
+    fn with_derived_id(self) -> Stored {
+        Stored { id: FileId::from_u128(xxh3_128(&self.bytes())), ..self }
+    }
+}
+
+impl Volume {
+    /// The id of an open file, folder or stream.
+    pub(crate) fn id_of(&self, file: impl AsFd, facts: &Statx) -> Result<FileId> {
+        self.cached_inode(facts).map_or_else(|| self.identify(file.as_fd(), facts), |(id, _)| Ok(id))
+    }
+
+    /// The id of a file or folder that this node has just made. It has no streams, and no older version has seen it.
+    pub(crate) fn id_of_new(&self, OpenEntry { fd, facts, .. }: &OpenEntry) -> Result<FileId> {
+        let is_usual = self.is_upgraded() && self.is_on_top_device(facts) && !self.mount().inodes_differ();
+        if let Some(generations) = self.generations().filter(|_| is_usual) {
+            let id = identity::id_by_birth(facts).unwrap_or_else(|| identity::id_of(facts.stx_ino, rand::random()));
+            let stored = Stored { id, inode: facts.stx_ino, generation: generations.current() };
+            let stored = if generations.earlier().is_empty() { stored } else { stored.with_derived_id() };
+            match fsetxattr(fd, ID_XATTR, &stored.bytes(), XattrFlags::CREATE).map_err(Error::from) {
+                Err(error) if error == Error::Exists || cannot_store(error) => {}
+                set => return set.map(|()| stored.id),
+            }
+        }
+        self.identify(fd.as_fd(), facts)
+    }
+
+    /// The id that is stored with the file at this path, if it is the right one for a file with these attributes.
+    pub(crate) fn stored_id(&self, path: &Path, facts: &Statx) -> Option<FileId> {
+        let generations = self.generations().filter(|_| self.is_on_top_device(facts) && !self.mount().inodes_differ())?;
+        let stored = Stored::read_with(|value| lgetxattr(path, ID_XATTR, value)).ok()??;
+        ((stored.inode, stored.generation) == (facts.stx_ino, generations.current())).then_some(stored.id)
+    }
+
+    fn identify(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<FileId> {
+        if self.live().is_some() {
+            // The streams of a snapshot are under the stored id, whatever inode the file has there.
+            let id = Stored::read(file)?.map(|stored| stored.id).or(identity::computed_ids(file, facts)?.next());
+            return Ok(id.unwrap_or(identity::id_of(facts.stx_ino, 0)));
+        }
+        let inode = self.inode_of(file, facts)?;
+        if self.is_read_only() {
+            let stored = Stored::read(file)?.filter(|stored| stored.inode == inode).map(|stored| stored.id);
+            let mut facts = *facts;
+            facts.stx_ino = inode;
+            return Ok(stored.or(identity::computed_ids(file, &facts)?.next()).unwrap_or(identity::id_of(inode, 0)));
+        }
+        let Some(generations) = self.generations().filter(|_| !self.mount().inodes_differ()) else {
+            let mut facts = *facts;
+            facts.stx_ino = inode;
+            return identity::file_id(file, &facts);
+        };
+        match Stored::read(file)? {
+            Some(stored) if (stored.inode, stored.generation) == (inode, generations.current()) => Ok(stored.id),
+            Some(stored) => self.id_after_move(file, facts, (stored, inode), generations),
+            None => self.first_id(file, facts, inode, generations),
+        }
+    }
+
+    /// The inode number, made unique among the file systems that are mounted below the share.
+    fn inode_of(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<u64> {
+        if self.is_on_top_device(facts) {
+            return Ok(facts.stx_ino);
+        }
+        let remote = mount::is_remote(file)?;
+        if remote {
+            self.mount().note_remote_below();
+        }
+        // Each machine has its own number for a remote file system.
+        Ok(generation::hash(&[facts.stx_ino, if remote { 0 } else { fstatvfs(file)?.f_fsid }]))
+    }
+
+    fn first_id(&self, file: BorrowedFd<'_>, facts: &Statx, inode: u64, generations: &Generations) -> Result<FileId> {
+        let with_streams = self.computed_id_with_streams(file, facts)?;
+        let inode_is_unique = inode == facts.stx_ino && (generations.earlier().is_empty() || !self.is_upgraded());
+        let to_store = |id| {
+            let stored = Stored { id, inode, generation: generations.current() };
+            if with_streams.is_some() || inode_is_unique { stored } else { stored.with_derived_id() }
+        };
+        let computed = with_streams.or(identity::computed_ids(file, facts)?.next());
+        let id = match computed {
+            Some(id) => Ok(id),
+            None if self.is_upgraded() => Ok(identity::id_of(facts.stx_ino, rand::random())),
+            None => identity::file_id(file, facts),
+        };
+        match id.and_then(|id| self.store(file, facts, to_store(id), XattrFlags::CREATE)) {
+            // Another node or thread was quicker.
+            Err(Error::Exists) => {
+                identity::synced_facts(file)?;
+                Ok(Stored::read(file)?.ok_or(Error::Busy)?.id)
+            }
+            // The file would get another id once there is room.
+            Err(Error::DiskFull) if computed.is_none() => Err(Error::DiskFull),
+            Err(error) if cannot_store(error) => Ok(to_store(computed.unwrap_or(identity::id_of(facts.stx_ino, 0))).id),
+            stored => stored,
+        }
+    }
+
+    /// The id under which an older version has stored streams of this file, if it has.
+    pub(crate) fn computed_id_with_streams(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<Option<FileId>> {
+        for id in identity::computed_ids(file, facts)?.filter(|_| self.is_on_top_device(facts)) {
+            if self.stream_directory(id)?.is_some() {
+                return Ok(Some(id));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The id of a file whose attribute was written for another inode or in another generation.
+    fn id_after_move(
+        &self,
+        file: BorrowedFd<'_>,
+        facts: &Statx,
+        (old, inode): (Stored, u64),
+        generations: &Generations,
+    ) -> Result<FileId> {
+        generations.reload(self.hidden())?;
+        let same = Stored { inode, generation: generations.current(), ..old };
+        let new = if same == old {
+            return Ok(old.id);
+        } else if let Some(id) = self.computed_id_with_streams(file, facts)?.filter(|id| *id != old.id) {
+            // An older version has served the file since it was copied.
+            Stored { id, ..same }
+        } else if !self.is_upgraded() && inode == facts.stx_ino {
+            // Older nodes compute this id, and all nodes have to agree.
+            Stored { id: identity::file_id(file, facts)?, ..same }
+        } else if generations.earlier().contains(&old.generation) && self.claim(same, old.inode)? {
+            same
+        } else {
+            same.with_derived_id()
+        };
+        self.copy_streams(old.id, new.id)?;
+        match self.store(file, facts, new, XattrFlags::empty()) {
+            Err(error) if cannot_store(error) => Ok(new.id),
+            stored => stored,
+        }
+    }
+
+    /// True if this inode is the first of its generation to want the id. A backup may hold a file and a copy of it that no client had seen.
+    fn claim(&self, wanted: Stored, old_inode: u64) -> Result<bool> {
+        let claims = hidden_folder::directory(self.hidden(), &claims_of(wanted.generation));
+        let (name, inode) = (wanted.id.to_string(), wanted.inode.to_string());
+        // A symbolic link is made in one step together with its text.
+        let claimed = claims.and_then(|claims| match symlinkat(&inode, &claims, &name) {
+            Ok(()) => Ok(true),
+            Err(Errno::EXIST) => Ok(readlinkat(&claims, &name, Vec::new())?.as_bytes() == inode.as_bytes()),
+            Err(errno) => Err(errno.into()),
+        });
+        // Clients have to be able to delete files from a full disk.
+        if claimed.is_err_and(cannot_store) { Ok(wanted.inode == old_inode) } else { claimed }
+    }
+
+    /// Removes the claim of a restored file that was deleted.
+    pub(crate) fn forget_claim(&self, id: FileId) {
+        if let Some(generations) = self.generations().filter(|generations| !generations.earlier().is_empty()) {
+            match unlinkat(self.hidden(), format!("{}/{id}", claims_of(generations.current())), AtFlags::empty()) {
+                // A file that was made after the restore has none.
+                Ok(()) | Err(Errno::NOENT) => {}
+                Err(errno) => {
+                    tracing::warn!(target: "smb_files::ids", %errno, file = %id, "cannot remove a deleted file's claim on its id; it still uses space");
+                }
+            }
+        }
+    }
+
+    fn store(&self, file: BorrowedFd<'_>, facts: &Statx, stored: Stored, flags: XattrFlags) -> Result<FileId> {
+        fsetxattr(file, ID_XATTR, &stored.bytes(), flags)?;
+        // A change time that a client has set holds until the file changes, and to clients this is no change.
+        if let Some(mut record) = self.records().read(file, stored.id)?
+            && let Some((set, _)) = record.changed
+            && record.changed(time_of(facts.stx_ctime)) == set
+        {
+            record.changed = Some((set, SystemTime::now()));
+            self.write_record(file, stored.id, &record)?;
+        }
+        Ok(stored.id)
+    }
+}
+
+/// The folder in the hidden one that has the claims of a generation.
+pub(crate) fn claims_of(generation: u64) -> String {
+    format!("claims-{generation:016x}")
+}
+
+/// A file on which the node cannot store an id is served all the same, under one that each node computes.
+fn cannot_store(error: Error) -> bool {
+    matches!(error, Error::AccessDenied | Error::WriteProtected | Error::Unsupported | Error::DiskFull)
+}

@@ -1,0 +1,67 @@
+//! Security descriptors that do not fit in an extended attribute.
+//!
+//! Each is a file in `.tenure/descriptors`, named after its SHA-256, and the attribute holds that name. All files that inherit a long access list share
+//! one. It never changes and is never removed, so no mount can have a stale copy, and a file that the host copies keeps its list.
+
+use std::fmt::Write as _;
+
+use sha2::{Digest, Sha256};
+
+use crate::data::flush;
+use crate::error::{Error, Result};
+use crate::names::name::Name;
+use crate::names::{entries, hidden_folder};
+use crate::volume::Volume;
+
+/// Bytes of a descriptor: its header, two SIDs, and two lists whose lengths have 16 bits (MS-DTYP 2.4.6).
+pub(crate) const DESCRIPTOR_BYTES_MAX: usize = 20 + 2 * 68 + 2 * 0xffff;
+const FOLDER: &str = "descriptors";
+/// The first byte of an attribute that holds a hash. A descriptor begins with its revision, 1.
+const REFERENCE: u8 = 0xff;
+
+impl Volume {
+    /// Puts a descriptor on the disk, and returns the value of the attribute that refers to it.
+    pub(crate) fn store_descriptor(&self, bytes: &[u8]) -> Result<Vec<u8>> {
+        if bytes.len() > DESCRIPTOR_BYTES_MAX || !self.is_upgraded() {
+            return Err(Error::DescriptorTooLarge);
+        }
+        let hash = Sha256::digest(bytes);
+        if self.stored_descriptor(&hash)?.is_none() {
+            let folder = hidden_folder::directory(self.hidden(), FOLDER)?;
+            hidden_folder::replace(&folder, &name_of(&hash), bytes, true)?;
+            flush::sync_folder(&folder)?;
+            flush::sync_folder(self.hidden())?;
+        }
+        Ok([&[REFERENCE], &hash[..]].concat())
+    }
+
+    /// The descriptor that the value of an attribute stands for.
+    pub(crate) fn resolve_descriptor(&self, value: Vec<u8>) -> Result<Vec<u8>> {
+        let Some((&REFERENCE, hash)) = value.split_first().filter(|(_, hash)| hash.len() == Sha256::output_size()) else {
+            return Ok(value);
+        };
+        // A reference is no descriptor, so a file whose list is missing is closed to all but administrators.
+        Ok(self.stored_descriptor(hash)?.unwrap_or(value))
+    }
+
+    fn stored_descriptor(&self, hash: &[u8]) -> Result<Option<Vec<u8>>> {
+        if let Some(live) = self.live() {
+            return live.stored_descriptor(hash);
+        }
+        if self.is_bare() {
+            return Ok(None);
+        }
+        let (folder, name) = (hidden_folder::directory(self.hidden(), FOLDER)?, name_of(hash));
+        if self.mount().is_remote() {
+            entries::look_up_again(&folder, &Name::file(&name)?);
+        }
+        hidden_folder::read(&folder, &name)
+    }
+}
+
+fn name_of(hash: &[u8]) -> String {
+    hash.iter().fold(String::new(), |mut name, byte| {
+        write!(name, "{byte:02x}").expect("a text takes what is written");
+        name
+    })
+}

@@ -1,0 +1,269 @@
+//! The owner, mode and ACLs of a file on a volume with Unix permissions, and the access list that is stored beside them.
+
+mod current;
+
+use std::os::fd::AsFd;
+
+use lease::FileId;
+use rustix::fs::{FileType, Gid, Mode, Statx, Uid, fchmod, fchown};
+
+use super::acl::{Acl, AclTag};
+use super::extra::Extra;
+use super::{identity, xattr};
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::mount::Caches;
+use crate::samba::ntacl;
+use crate::volume::Volume;
+
+const ACCESS_ACL: &str = "system.posix_acl_access";
+const DEFAULT_ACL: &str = "system.posix_acl_default";
+/// The hash of the Unix permissions that the file had when a client set its list. So `chmod` on the host cancels the list, as under smbd.
+const STAMP_XATTR: &str = "user.tenure.stamp";
+const SETUID: u32 = 0o4000;
+const SETGID: u32 = 0o2000;
+const STICKY: u32 = 0o1000;
+
+/// How a volume treats the permissions and names of the host.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum HostView {
+    /// Only the access lists that clients set count.
+    #[default]
+    Windows,
+    /// Owners, modes and POSIX ACLs count. Each security descriptor that the volume gives is an encoded [`UnixRights`].
+    Unix,
+    /// Also, a file whose name begins with a dot has the attribute HIDDEN.
+    UnixHidingDotFiles,
+}
+
+/// The permissions of a file. On a volume with Unix permissions, their encoded form takes the place of each security descriptor.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct UnixRights {
+    /// The owner.
+    pub uid: u32,
+    /// The group.
+    pub gid: u32,
+    /// With the bits of the file's type.
+    pub mode: u32,
+    /// Empty if the mode says it all.
+    pub access: Acl,
+    /// The ACL that a folder gives to new files.
+    pub default: Acl,
+    /// The security descriptor that Samba or a node has stored. Empty if there is none.
+    pub descriptor: Vec<u8>,
+    /// The Unix permissions have changed since the descriptor was stored.
+    pub is_cancelled: bool,
+}
+
+/// New permissions for a file. Each part that is none stays as it is.
+#[derive(Debug, Clone, Default)]
+pub struct UnixChange {
+    /// The owner.
+    pub uid: Option<u32>,
+    /// The group.
+    pub gid: Option<u32>,
+    /// The mode. A folder keeps its setgid bit.
+    pub mode: Option<u32>,
+    /// A folder loses the setgid and sticky bits that the mode lacks, as with chmod(2).
+    pub is_exact: bool,
+    /// The access ACL and the default ACL.
+    pub acls: Option<(Acl, Acl)>,
+    /// The security descriptor to store. An empty one leaves the stored one alone.
+    pub descriptor: Vec<u8>,
+}
+
+impl UnixRights {
+    /// Reads what a volume with Unix permissions gives as a descriptor. Other bytes give a file that is closed to all.
+    pub fn decode(bytes: &[u8]) -> UnixRights {
+        let decode = || {
+            let (head, rest) = bytes.split_first_chunk::<24>()?;
+            let [uid, gid, mode, cancelled, access, default] = head.as_chunks::<4>().0 else { return None };
+            let [uid, gid, mode, cancelled, access, default] =
+                [uid, gid, mode, cancelled, access, default].map(|n| u32::from_le_bytes(*n));
+            let (access, rest) = rest.split_at_checked(access as usize)?;
+            let (default, rest) = rest.split_at_checked(default as usize)?;
+            let (access, default) = (Acl::decode(access)?, Acl::decode(default)?);
+            Some(UnixRights { uid, gid, mode, access, default, descriptor: rest.to_vec(), is_cancelled: cancelled != 0 })
+        };
+        decode().unwrap_or_default()
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let (access, default) = (self.access.encode(), self.default.encode());
+        let length = |bytes: &[u8]| u32::try_from(bytes.len()).unwrap_or(u32::MAX);
+        let head = [self.uid, self.gid, self.mode, self.is_cancelled.into(), length(&access), length(&default)];
+        [head.map(u32::to_le_bytes).as_flattened(), &access, &default, &self.descriptor].concat()
+    }
+
+    /// True for a folder.
+    pub fn is_folder(&self) -> bool {
+        FileType::from_raw_mode(self.mode) == FileType::Directory
+    }
+
+    /// True if new files in this folder get its group.
+    pub fn passes_group_on(&self) -> bool {
+        self.mode & SETGID != 0
+    }
+
+    /// True if only owners may delete in this folder.
+    pub fn is_sticky(&self) -> bool {
+        self.mode & STICKY != 0
+    }
+
+    /// The entries of the access ACL, or those that the mode stands for, each after the mask.
+    pub fn entries(&self) -> impl Iterator<Item = (AclTag, u32)> {
+        let (acl, mask) =
+            (if self.access.0.is_empty() { Acl::of_mode(self.mode) } else { self.access.clone() }, self.mode >> 3 & 7);
+        acl.0.into_iter().filter_map(move |(tag, bits)| match tag {
+            AclTag::Owner | AclTag::Other => Some((tag, bits)),
+            AclTag::User(_) | AclTag::OwningGroup | AclTag::Group(_) => Some((tag, bits & mask)),
+            AclTag::Mask => None,
+        })
+    }
+
+    /// True if Linux gives a user who is not root all of these bits.
+    pub fn permits(&self, uid: u32, groups: &[u32], wanted: u32) -> bool {
+        let has = |bits: u32| bits & wanted == wanted;
+        if uid == self.uid {
+            return has(self.mode >> 6);
+        }
+        // Linux ignores an ACL whose mask is empty.
+        if self.access.0.is_empty() || self.mode & 0o070 == 0 {
+            return has(if groups.contains(&self.gid) { self.mode >> 3 } else { self.mode });
+        }
+        let mut is_in_group = false;
+        for (tag, bits) in self.entries().filter(|(tag, _)| self.is_about(*tag, uid, groups)) {
+            match tag {
+                AclTag::User(_) => return has(bits),
+                AclTag::OwningGroup | AclTag::Group(_) if has(bits) => return true,
+                AclTag::OwningGroup | AclTag::Group(_) => is_in_group = true,
+                AclTag::Owner | AclTag::Mask | AclTag::Other => {}
+            }
+        }
+        !is_in_group && has(self.mode)
+    }
+
+    /// True if an entry applies to this user, as it would in a Windows list.
+    pub fn is_about(&self, tag: AclTag, uid: u32, groups: &[u32]) -> bool {
+        match tag {
+            AclTag::Owner => uid == self.uid,
+            AclTag::User(named) => uid == named,
+            AclTag::OwningGroup => groups.contains(&self.gid),
+            AclTag::Group(named) => groups.contains(&named),
+            AclTag::Mask | AclTag::Other => true,
+        }
+    }
+
+    /// The permissions without a descriptor.
+    fn of_host(file: impl AsFd, facts: &Statx, names: &xattr::Names) -> Result<UnixRights> {
+        let acl = |name| {
+            if names.has(name) {
+                Acl::decode(&xattr::get(&file, name)?.unwrap_or_default()).ok_or(Error::Unsupported)
+            } else {
+                Ok(Acl::default())
+            }
+        };
+        let (access, default) = (acl(ACCESS_ACL)?, acl(DEFAULT_ACL)?);
+        Ok(UnixRights {
+            uid: facts.stx_uid,
+            gid: facts.stx_gid,
+            mode: facts.stx_mode.into(),
+            access,
+            default,
+            ..UnixRights::default()
+        })
+    }
+}
+
+impl Volume {
+    /// Reads the permissions of an open file. A list that a client has set through a node replaces Samba's.
+    pub(crate) fn unix_rights(&self, file: impl AsFd, id: FileId, is_synced: bool) -> Result<UnixRights> {
+        let is_current = is_synced || self.mount().caches() == Caches::default();
+        let facts = if is_current { identity::facts(&file)? } else { identity::synced_facts(&file)? };
+        let names = xattr::Names::of(&file)?;
+        let mut rights = UnixRights::of_host(&file, &facts, &names)?;
+        let stamp = if names.has(STAMP_XATTR) { xattr::get(&file, STAMP_XATTR)? } else { None };
+        if names.has(ntacl::XATTR)
+            && stamp.is_none()
+            && let Some(stored) = xattr::get(&file, ntacl::XATTR)?
+        {
+            (rights.descriptor, rights.is_cancelled) = ntacl::decode(&stored, &rights).unwrap_or_default();
+        } else if names.has(Extra::SecurityDescriptor.xattr()) {
+            rights.is_cancelled = stamp.is_some_and(|stamp| !ntacl::is_hash_of(&stamp, &rights));
+            rights.descriptor = self.extra(&file, id, Extra::SecurityDescriptor)?;
+        }
+        Ok(rights)
+    }
+}
+
+impl Handle {
+    /// Changes the permissions, while no other node does. `change` gets the present ones.
+    ///
+    /// # Errors
+    /// Those of `change`, and [`Error::Unsupported`] if an ACL names users or groups and the mount has no POSIX ACLs.
+    pub fn change_unix_rights(&self, change: impl FnOnce(UnixRights) -> Result<UnixChange>) -> Result<()> {
+        self.alone(|| self.change_rights(true, change))
+    }
+
+    /// Changes the mode and the owners. That needs no lock, because the host sets each in one step.
+    pub fn change_mode_and_owners(&self, change: impl FnOnce(UnixRights) -> Result<UnixChange>) -> Result<()> {
+        self.change_rights(false, change)
+    }
+
+    fn change_rights(&self, is_synced: bool, change: impl FnOnce(UnixRights) -> Result<UnixChange>) -> Result<()> {
+        self.volume.refresh_rights(&self.file, self.kind, None, &self.late_errors)?;
+        let change = change(self.volume.unix_rights(&self.file, self.id, is_synced)?)?;
+        let changed = self.apply(&change, &identity::facts(&self.file)?, false);
+        self.volume.forget_attributes(self.id);
+        // A change that has failed may have been made in part.
+        changed.and(self.volume.note_rights_changed(&self.file, self.kind))
+    }
+
+    /// A new file does without ACLs that the mount refuses, since its mode is no wider than the share's masks.
+    pub(crate) fn apply(&self, change: &UnixChange, before: &Statx, is_new: bool) -> Result<()> {
+        let special = u32::from(before.stx_mode) & (SETGID | STICKY);
+        let special = if identity::file_type(before) == FileType::Directory && !change.is_exact { special } else { 0 };
+        let set_mode = |mode: u32| fchmod(&self.file, Mode::from_raw_mode(mode | special));
+        if let Some((access, default)) = &change.acls {
+            let set = xattr::set(&self.file, ACCESS_ACL, &access.encode()).and_then(|()| match default.0[..] {
+                [] if identity::file_type(before) != FileType::Directory => Ok(()),
+                [] => xattr::remove(&self.file, DEFAULT_ACL),
+                _ => xattr::set(&self.file, DEFAULT_ACL, &default.encode()),
+            });
+            match (set, access.as_mode().or(change.mode.filter(|_| is_new))) {
+                (Err(Error::Unsupported), Some(mode)) => set_mode(mode)?,
+                (set, _) => set?,
+            }
+        }
+        let (uid, gid) = (change.uid.filter(|uid| *uid != before.stx_uid), change.gid.filter(|gid| *gid != before.stx_gid));
+        if uid.is_some() || gid.is_some() {
+            fchown(&self.file, uid.map(Uid::from_raw), gid.map(Gid::from_raw))?;
+        }
+        if let Some(mode) = change
+            .mode
+            .filter(|mode| change.acls.is_none() && (change.is_exact || mode | special != u32::from(before.stx_mode) & 0o7777))
+        {
+            set_mode(mode)?;
+        }
+        if change.descriptor.is_empty() {
+            return Ok(());
+        }
+        let rights = UnixRights::of_host(&self.file, &identity::synced_facts(&self.file)?, &xattr::Names::of(&self.file)?)?;
+        self.set_first_descriptor(&change.descriptor)?;
+        xattr::set(&self.file, STAMP_XATTR, &ntacl::hash_of(&rights))
+    }
+
+    /// Clears the bits that a write by an ordinary user clears. The kernel leaves them to a node that runs as root.
+    pub(crate) fn clear_setuid(&self) -> Result<()> {
+        let mode = u32::from(identity::facts(&self.file)?.stx_mode);
+        let cleared = mode & !(SETUID | if mode & 0o010 == 0 { 0 } else { SETGID });
+        if cleared != mode {
+            fchmod(&self.file, Mode::from_raw_mode(cleared))?;
+            self.volume.forget_attributes(self.id);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,151 @@
+//! The kernel's list of mounts, which tells the type of a FUSE file system where statfs(2) does not.
+
+use std::ffi::OsString;
+use std::os::fd::AsFd;
+use std::os::unix::ffi::OsStringExt;
+use std::path::{Path, PathBuf};
+
+use crate::error::Result;
+use crate::metadata::identity;
+
+/// The file systems that need special treatment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FileSystem {
+    Ceph,
+    Gluster,
+    Zfs,
+    Other,
+}
+
+/// One line of `/proc/self/mountinfo`; see proc_pid_mountinfo(5).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct MountEntry {
+    pub(crate) file_system: FileSystem,
+    pub(crate) is_fuse: bool,
+    /// As `major:minor`.
+    pub(crate) device: String,
+    pub(crate) point: PathBuf,
+    /// False for a bind mount of a folder.
+    pub(crate) shows_top: bool,
+    /// The options of the file system, separated by commas.
+    pub(crate) options: String,
+}
+
+/// The mounts of the file system that an open file is on.
+pub(crate) fn mounts_of(file: impl AsFd) -> Result<Vec<MountEntry>> {
+    let facts = identity::facts(file)?;
+    mounts_of_device(&format!("{}:{}", facts.stx_dev_major, facts.stx_dev_minor))
+}
+
+pub(crate) fn mounts_of_device(device: &str) -> Result<Vec<MountEntry>> {
+    Ok(parse(&std::fs::read("/proc/self/mountinfo")?, device))
+}
+
+/// All mounts of the process. It tells where two paths lead to the same files through a bind mount.
+#[derive(Debug, Default)]
+pub struct MountTable(Vec<(Vec<u8>, PathBuf, PathBuf)>);
+
+impl MountTable {
+    /// Reads the mounts of this process from the kernel.
+    pub fn read() -> std::io::Result<MountTable> {
+        std::fs::read("/proc/self/mountinfo").map(|table| MountTable::parse(&table))
+    }
+
+    /// Keeps each mount's device, the folder of that device which it shows, and its place.
+    fn parse(table: &[u8]) -> MountTable {
+        let path = |field: &[u8]| PathBuf::from(OsString::from_vec(unescaped(field)));
+        let entry = |line: &[u8]| {
+            let mut fields = line.split(|byte| *byte == b' ').skip(2);
+            Some((fields.next()?.to_vec(), path(fields.next()?), path(fields.next()?)))
+        };
+        MountTable(table.split(|byte| *byte == b'\n').filter_map(entry).collect())
+    }
+
+    /// The folders that a path and the mounts below it show, each as its device and its path on that device.
+    fn places(&self, path: &Path) -> Vec<(&[u8], PathBuf)> {
+        let above = self
+            .0
+            .iter()
+            .filter_map(|(device, root, point)| Some((point, (&device[..], root.join(path.strip_prefix(point).ok()?)))));
+        let own = above.max_by_key(|(point, _)| point.as_os_str().len()).map(|(_, place)| place);
+        let below = self.0.iter().filter(|(.., point)| point.starts_with(path) && point != path);
+        own.into_iter().chain(below.map(|(device, root, _)| (&device[..], root.clone()))).collect()
+    }
+
+    /// True if a file can be reached below both of these paths, which have no symbolic links.
+    pub fn overlap(&self, one: &Path, other: &Path) -> bool {
+        let others = self.places(other);
+        self.places(one).iter().any(|(device, path)| {
+            others
+                .iter()
+                .any(|(other_device, other)| device == other_device && (path.starts_with(other) || other.starts_with(path)))
+        })
+    }
+}
+
+fn parse(table: &[u8], device: &str) -> Vec<MountEntry> {
+    let entry = |line: &[u8]| {
+        let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
+        let [_, _, own, root, point, rest @ ..] = fields.as_slice() else { return None };
+        let [.., b"-", kind, _source, options] = rest else { return None };
+        let file_system = match *kind {
+            b"ceph" | b"fuse.ceph" | b"fuse.ceph-fuse" => FileSystem::Ceph,
+            b"fuse.glusterfs" => FileSystem::Gluster,
+            b"zfs" => FileSystem::Zfs,
+            _ => FileSystem::Other,
+        };
+        (*own == device.as_bytes()).then(|| MountEntry {
+            file_system,
+            is_fuse: kind.starts_with(b"fuse"),
+            device: device.to_owned(),
+            point: OsString::from_vec(unescaped(point)).into(),
+            shows_top: *root == b"/",
+            options: String::from_utf8_lossy(&unescaped(options)).into_owned(),
+        })
+    };
+    table.split(|byte| *byte == b'\n').filter_map(entry).collect()
+}
+
+/// The kernel writes spaces and backslashes as a backslash and three octal digits.
+fn unescaped(field: &[u8]) -> Vec<u8> {
+    let mut parts = field.split(|byte| *byte == b'\\');
+    let mut bytes = parts.next().unwrap_or_default().to_vec();
+    for part in parts {
+        let (digits, rest) = part.split_at(part.len().min(3));
+        bytes.extend(u8::from_str_radix(&String::from_utf8_lossy(digits), 8));
+        bytes.extend(rest);
+    }
+    bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{FileSystem, MountTable, Path, parse};
+
+    #[test]
+    fn a_bind_mount_does_not_hide_where_it_leads() {
+        let table = MountTable::parse(
+            b"21 1 8:1 / / rw - ext4 /dev/sda1 rw\n22 21 8:1 /var/lib /srv/a rw - ext4 /dev/sda1 rw\n\
+              23 21 8:1 /var/lib/tenure/tls /srv/b/keys rw - ext4 /dev/sda1 rw\n24 21 8:2 /var/lib /srv/c rw - ext4 /dev/sda2 rw\n",
+        );
+        let shares = ["/srv/a", "/srv/a/tenure/tls/operator", "/srv/b", "/srv/a/other", "/srv/c", "/srv/d"];
+        let overlaps = shares.map(|share| table.overlap(Path::new(share), Path::new("/var/lib/tenure/tls")));
+        assert_eq!(overlaps, [true, true, true, false, false, false]);
+    }
+
+    #[test]
+    fn the_mounts_of_one_device_are_found_with_type_and_place() {
+        let table = b"21 1 8:1 / / rw shared:1 - ext4 /dev/sda1 rw\n\
+            40 21 0:50 / /mnt/our\\040files rw shared:7 master:2 - fuse.glusterfs store:/v0 rw,allow_other\n\
+            41 21 0:50 /sales /srv/sales rw - fuse.glusterfs store:/v0 rw,allow_other\n\
+            42 21 0:5 / /mnt/ceph rw - ceph 10.0.0.1:/ rw,snapdirname=old\n";
+        let found: Vec<_> =
+            parse(table, "0:50").into_iter().map(|mount| (mount.file_system, mount.point, mount.shows_top)).collect();
+        assert_eq!(
+            found,
+            [(FileSystem::Gluster, "/mnt/our files".into(), true), (FileSystem::Gluster, "/srv/sales".into(), false)]
+        );
+        let [ceph] = &parse(table, "0:5")[..] else { panic!("one mount has that device") };
+        assert_eq!((ceph.file_system, ceph.options.as_str()), (FileSystem::Ceph, "rw,snapdirname=old"));
+    }
+}

@@ -1,0 +1,165 @@
+//! Making files and directories.
+
+use rustix::fs::{AtFlags, Mode, OFlags, mkdirat, openat, unlinkat};
+use rustix::io::Errno;
+
+use super::directory::{self, Directory, OpenEntry};
+use super::name::Name;
+use super::named::Announce;
+use super::path::{SmbPath, StreamPart};
+use crate::cache::name_cache::Changing;
+use crate::error::{Error, Result};
+use crate::handle::{Handle, Location};
+use crate::metadata::attributes::Attributes;
+use crate::metadata::stat::{Kind, time_of};
+use crate::metadata::unix::UnixChange;
+use crate::volume::Volume;
+
+/// The permissions of a file that is about to be made.
+#[derive(Debug, Clone)]
+pub struct NewFile {
+    /// The mode for open(2) and mkdir(2), which the umask or the folder's default ACL then limits.
+    pub mode: u32,
+    /// Without Unix permissions, only the descriptor counts.
+    pub rights: UnixChange,
+}
+
+impl NewFile {
+    /// A file of the node's user with this security descriptor.
+    pub fn with_descriptor(kind: Kind, descriptor: Vec<u8>) -> NewFile {
+        NewFile { mode: if kind == Kind::File { 0o666 } else { 0o777 }, rights: UnixChange { descriptor, ..UnixChange::default() } }
+    }
+}
+
+impl Volume {
+    /// Makes what was not there: a file, a directory, or a named stream of either. Of several who try, in any process and whatever
+    /// case they write the name in, one succeeds.
+    ///
+    /// A new file is ARCHIVE besides the attributes asked for (MS-FSA 2.1.5.1.1); those of a stream are its file's.
+    ///
+    /// # Errors
+    /// [`Error::Exists`] if the name is taken, by whatever; [`Error::PathNotFound`]; [`Error::NotFound`] if the path is of a stream
+    /// whose file is not there; [`Error::NotDirectory`] for a stream that is to be a directory.
+    pub fn create_new(&self, path: &SmbPath, kind: Kind, attributes: Attributes) -> Result<Handle> {
+        self.create_with(path, kind, attributes, |_| Ok(Vec::new()))
+    }
+
+    /// The same, with a security descriptor that depends on the directories above: `descriptor` is given what is kept with each, from the root of
+    /// the share on, and says what is to be kept with the new file, or why there is to be none. A stream has that of its file.
+    ///
+    /// # Errors
+    /// Those of `descriptor`, and as [`create_new`](Volume::create_new).
+    pub fn create_with(
+        &self,
+        path: &SmbPath,
+        kind: Kind,
+        attributes: Attributes,
+        descriptor: impl FnOnce(&[Vec<u8>]) -> Result<Vec<u8>>,
+    ) -> Result<Handle> {
+        self.create_as(path, kind, attributes, |above| Ok(NewFile::with_descriptor(kind, descriptor(above)?)))
+    }
+
+    /// Creates it with the permissions that `permissions` derives from those of the directories above.
+    pub fn create_as(
+        &self,
+        path: &SmbPath,
+        kind: Kind,
+        attributes: Attributes,
+        permissions: impl FnOnce(&[Vec<u8>]) -> Result<NewFile>,
+    ) -> Result<Handle> {
+        self.create_announced(path, (kind, attributes), &|_| true, permissions)
+    }
+
+    /// Creates it only if the lease table knows the folder. If the node is lost before it has reported the file, the table then breaks the folder's leases.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] if the table does not know the folder yet, and as [`create_with`](Volume::create_with).
+    #[doc(hidden)]
+    pub fn create_announced(
+        &self,
+        path: &SmbPath,
+        (kind, attributes): (Kind, Attributes),
+        announce: Announce<'_>,
+        permissions: impl FnOnce(&[Vec<u8>]) -> Result<NewFile>,
+    ) -> Result<Handle> {
+        self.check_length(path)?;
+        match (path.stream(), kind) {
+            (Some(_), Kind::Directory) => return Err(Error::NotDirectory),
+            (Some(StreamPart::Named(name)), Kind::File) => return self.open_existing(&path.base())?.create_stream(name),
+            (Some(StreamPart::Data) | None, _) => {}
+        }
+        let Some((mut parent, mut names, name)) = self.parent_of(path, true)? else { return Err(Error::Exists) };
+        if parent.hides(name) {
+            return Err(Error::AccessDenied);
+        }
+        let above = std::mem::take(&mut parent.descriptors);
+        names.push(name.clone());
+        // Short names and symbolic links make a path longer than the client has said it.
+        self.check_length(&SmbPath::of_names(names.clone(), None))?;
+        let lock = self.lock_announced(&parent, announce)?;
+        if parent.find(name)?.is_some() {
+            return Err(Error::Exists);
+        }
+        let NewFile { mode, rights } = permissions(&above)?;
+        let attempt = || lock.confirm().and_then(|()| make_entry(&parent, name, kind, Mode::from_raw_mode(mode & 0o777)));
+        let opened = match attempt() {
+            // The mount may still have an entry that another node has removed.
+            Err(Error::Exists) => parent.clear(name).and_then(|()| attempt()),
+            opened => opened,
+        }?;
+        parent.added(name, opened.facts.stx_ino);
+        let (born, place) = (time_of(opened.facts.stx_mtime), Location { parent: parent.id, names });
+        let made = self.id_of_new(&opened).and_then(|id| {
+            let facts = opened.facts;
+            let handle = Handle::with_id(self.clone(), opened, (id, kind), place);
+            handle.set_first_attributes(attributes, born)?;
+            if self.is_unix() {
+                handle.apply(&rights, &facts, true)?;
+            } else {
+                handle.set_first_descriptor(&rights.descriptor)?;
+            }
+            Ok(Handle { above, new_name: true.into(), ..handle })
+        });
+        if made.is_err() {
+            // Without what was asked for it was not made. It is empty, and nobody was told of it.
+            let flags = if kind == Kind::Directory { AtFlags::REMOVEDIR } else { AtFlags::empty() };
+            lock.confirm()?;
+            unlinkat(&parent, name.on_host(), flags)?;
+        } else {
+            lock.finish();
+        }
+        made
+    }
+
+    /// Locks a folder for a new entry. Where the lock comes from the table, it shares a log entry with the announcement.
+    pub(crate) fn lock_announced<'a>(&self, folder: &'a Directory, announce: Announce<'_>) -> Result<Changing<'a>> {
+        if !announce(folder.id) && !self.mount().locks_in_table() {
+            return Err(Error::Unavailable);
+        }
+        let lock = folder.changing()?;
+        if announce(folder.id) {
+            return Ok(lock);
+        }
+        lock.finish();
+        Err(Error::Unavailable)
+    }
+}
+
+fn make_entry(parent: &Directory, name: &Name, kind: Kind, mode: Mode) -> Result<OpenEntry> {
+    let fd = match kind {
+        Kind::File => {
+            let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+            openat(parent, name.on_host(), flags, mode).map_err(no_parent)?
+        }
+        Kind::Directory => {
+            mkdirat(parent, name.on_host(), mode).map_err(no_parent)?;
+            directory::open_directory(parent, name.on_host())?
+        }
+    };
+    OpenEntry::new(fd, true)
+}
+
+/// Where a name is given, one thing alone can be missing: the directory, which was removed while it was open here.
+pub(crate) fn no_parent(errno: Errno) -> Error {
+    if errno == Errno::NOENT { Error::PathNotFound } else { errno.into() }
+}

@@ -1,0 +1,398 @@
+//! One directory of the host, and how an entry of it is found.
+
+use std::ffi::CStr;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::sync::Arc;
+
+use lease::FileId;
+use rustix::fs::{FileType, Mode, OFlags, RawDir, Statx, openat};
+use rustix::io::Errno;
+
+use super::folder_lock::Guarded;
+use super::name::Name;
+use super::{hidden_folder, short_name};
+use crate::cache::Item;
+use crate::cache::cached_names::{CachedName, OpenFolder};
+use crate::cache::name_cache::{Changing, ENTRIES_MIN, Presence};
+use crate::error::{Error, Result};
+use crate::metadata::identity;
+use crate::metadata::stat::Kind;
+use crate::mount::{Cache, Mount};
+use crate::mutation::Mutation;
+use crate::volume::Volume;
+
+/// How often an entry is looked for that was there a moment ago: it may have been renamed meanwhile.
+const ATTEMPTS_MAX: usize = 4;
+
+/// Bytes of entries that are asked of the host at a time while a name is looked for, at least and at most.
+const SCAN_BYTES: (u64, u64) = (8 << 10, 64 << 10);
+
+/// An open directory of the host.
+#[derive(Debug)]
+pub(crate) struct Directory {
+    pub(crate) fd: Arc<OwnedFd>,
+    /// Which one.
+    pub(crate) id: FileId,
+    /// Whether it is the top of the share.
+    top: bool,
+    /// The security descriptors that are kept with the directories on the way to it and with itself, from the root of the share on. Empty if
+    /// nobody has asked for them.
+    pub(crate) descriptors: Vec<Vec<u8>>,
+    volume: Volume,
+}
+
+impl AsFd for Directory {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.fd.as_fd()
+    }
+}
+
+impl Directory {
+    /// Takes over an open directory: the top of the share, or one below.
+    pub(crate) fn new(fd: OwnedFd, top: bool, volume: &Volume) -> Result<Directory> {
+        let id = volume.id_of(&fd, &identity::facts(&fd)?)?;
+        Ok(Directory::known(Arc::new(fd), id, top, volume))
+    }
+
+    /// Takes over an open directory whose id is known.
+    pub(crate) fn known(fd: Arc<OwnedFd>, id: FileId, top: bool, volume: &Volume) -> Directory {
+        Directory { fd, id, top, descriptors: Vec::new(), volume: volume.clone() }
+    }
+
+    pub(crate) fn cached(&self) -> Option<Arc<Item>> {
+        self.volume.cached(self.id, Kind::Directory)
+    }
+
+    /// The entry that a client means by this name: the one of just that name, else the first in order of those that differ in case only.
+    pub(crate) fn find(&self, name: &Name) -> Result<Option<(Name, Statx)>> {
+        if self.hides(name) {
+            return Ok(None);
+        }
+        match find_with(name, |name| self.entry(name), |name| self.in_other_case(name))? {
+            None => match self.by_short_name(name)? {
+                Some(name) => find_with(&name, |name| self.entry(name), |name| self.in_other_case(name)),
+                None => Ok(None),
+            },
+            found => Ok(found),
+        }
+    }
+
+    /// The entry of exactly this name.
+    pub(crate) fn entry(&self, name: &Name) -> Result<Statx> {
+        let Some(item) = self.cached() else { return self.entry_now(name) };
+        let cached = item.facts().names.inode(name);
+        match cached {
+            CachedName::Absent => return Err(Error::NotFound),
+            CachedName::Present(inode) => match identity::facts_at(self, name) {
+                Ok(facts) if facts.stx_ino == inode => return Ok(facts),
+                // The mount has an older entry, or a program on the host has changed it.
+                Ok(_) | Err(Error::NotFound) => {}
+                Err(error) => return Err(error),
+            },
+            CachedName::Unknown => {}
+        }
+        let look_up = || self.entry_now(name).map(Some).or_else(|error| (error == Error::NotFound).then_some(None).ok_or(error));
+        item.fill(look_up, |facts, entry| facts.names.note(name, entry.map(|entry| entry.stx_ino)))?.ok_or(Error::NotFound)
+    }
+
+    /// Looks an entry up past all caches. A change that could destroy another file relies on this.
+    pub(crate) fn entry_now(&self, name: &Name) -> Result<Statx> {
+        self.volume.mount().entry(self, Some(self.id), name)
+    }
+
+    /// Prepares a name that was found free, under the lock of [`changing`](Directory::changing), to be given to a file.
+    pub(crate) fn clear(&self, name: &Name) -> Result<()> {
+        self.volume.mount().forget_name(self, name)
+    }
+
+    /// The first in order of the names that differ from this in case only.
+    fn in_other_case(&self, name: &Name) -> Result<Option<Name>> {
+        let item = self.cached();
+        match item.as_ref().map_or(CachedName::Unknown, |item| item.facts().names.in_any_case(name)) {
+            CachedName::Present(other) => return Ok(Some(other)),
+            CachedName::Absent => return Ok(None),
+            CachedName::Unknown => {}
+        }
+        let mut reading = match self.volume.known().presence(self, name) {
+            Presence::Absent => return Ok(None),
+            Presence::Possible => None,
+            // A dated copy is writable, and must not get the node's mark.
+            Presence::Unknown if self.volume.is_read_only() => None,
+            Presence::Unknown => self.volume.known().read(self),
+        };
+        let mut entries = 0;
+        let found = Directory::read_entries(item.as_deref(), |note| {
+            scan(&self.fd, name, Name::file, |entry, inode| {
+                entries += 1;
+                note(entry, inode);
+                if let Some(reading) = &mut reading {
+                    reading.note(entry.to_bytes());
+                }
+            })
+        })?;
+        self.volume.known().was_read(self, entries, reading);
+        Ok(found)
+    }
+
+    /// Lets `read` go through all entries, and caches those that it shows if the folder is small.
+    fn read_entries<T>(item: Option<&Item>, read: impl FnOnce(&mut dyn FnMut(&CStr, u64)) -> Result<T>) -> Result<T> {
+        let Some(item) = item else { return read(&mut |_, _| ()) };
+        let read = || {
+            let mut entries = Vec::new();
+            let result = read(&mut |name, inode| {
+                if entries.len() < ENTRIES_MIN {
+                    entries.extend(Name::of_host(name, Name::file).map(|name| (name, inode)));
+                }
+            })?;
+            Ok((result, entries))
+        };
+        let (result, _) = item.fill(read, |facts, (_, entries)| {
+            if entries.len() < ENTRIES_MIN {
+                facts.names.note_all(entries);
+            }
+        })?;
+        Ok(result)
+    }
+
+    /// Keeps other servers from changing the names in it, until the result is dropped.
+    pub(crate) fn changing(&self) -> Result<Changing<'_>> {
+        Ok(Changing::begin(self, self.volume.known(), self.volume.exclusive(self, self.id, Guarded::Names)?))
+    }
+
+    /// Notes a name that was added to it, under the lock of [`changing`](Directory::changing).
+    pub(crate) fn added(&self, name: &Name, inode: u64) {
+        self.volume
+            .note_change(self.id, |facts| facts.names.change(name, Some(inode).filter(|_| !Mutation::ForgetsOwnName.is_on())));
+        let item = self.cached();
+        // No node remembers a folder that is small, so one look for an old mark is enough.
+        let is_small = |item: &Item| item.facts().names.count().is_some_and(|count| count < ENTRIES_MIN / 2);
+        let small = item.as_deref().filter(|item| is_small(item));
+        let is_unmarked = small.is_some_and(|item| std::mem::replace(&mut item.facts().names.is_unmarked, true));
+        self.volume.known().added(self, name, is_unmarked);
+        self.volume.mount().note_folder_changed(self);
+    }
+
+    /// Notes a name that was removed from it, under that lock.
+    pub(crate) fn removed(&self, name: &Name) {
+        self.volume.note_change(self.id, |facts| facts.names.change(name, None));
+    }
+
+    /// Forgets the cached names, after a change whose outcome is unknown or unexpected.
+    pub(crate) fn forget_names(&self) {
+        self.volume.note_change(self.id, |facts| std::mem::take(&mut facts.names));
+    }
+
+    /// The name of the one entry whose short name this is; none if there are several, for nobody could say which is meant.
+    fn by_short_name(&self, short: &Name) -> Result<Option<Name>> {
+        if !short_name::is_made(short) {
+            return Ok(None);
+        }
+        let (mut current, mut former) = (Vec::new(), Vec::new());
+        for name in self.names()? {
+            let name = name?;
+            let text = name.as_str();
+            if short.same(short_name::short_name(text).as_deref().unwrap_or(text)) {
+                current.push(name);
+            } else if !text.is_ascii() && short_name::former_short_name(text).is_some_and(|former| short.same(&former)) {
+                former.push(name);
+            }
+        }
+        let mut found = if current.is_empty() { former } else { current };
+        Ok(found.pop().filter(|_| found.is_empty()))
+    }
+
+    /// The directory of this name, and the name as the host has it. [`Error::PathNotFound`] if there is none, or if it is no directory.
+    pub(crate) fn enter(&self, name: &Name) -> Result<(Directory, Name)> {
+        if self.hides(name) {
+            return Err(Error::PathNotFound);
+        }
+        let Some(item) = self.cached() else { return self.open_folder(name) };
+        if let Some(OpenFolder { fd, id, name: Some(name), .. }) = item.facts().names.folder(name) {
+            return Ok((Directory::known(fd, id, false, &self.volume), name));
+        }
+        item.fill(
+            || self.open_folder(name),
+            |facts, (folder, actual)| {
+                // A short name can come to mean another folder without any change to this one.
+                if let Some(kept) =
+                    OpenFolder::new(&folder.fd, folder.id, Some(actual.clone())).filter(|_| name.same(actual.as_str()))
+                {
+                    facts.names.keep_folder(name, kept);
+                }
+            },
+        )
+    }
+
+    fn open_folder(&self, name: &Name) -> Result<(Directory, Name)> {
+        let mut name = match self.volume.mount().caches().names {
+            Cache::Coherent => name.clone(),
+            Cache::Kernel | Cache::Daemon => self.find(name)?.ok_or(Error::PathNotFound)?.0,
+        };
+        for _ in 0..ATTEMPTS_MAX {
+            match open_directory(&self.fd, name.on_host()) {
+                Ok(fd) => return Ok((Directory::new(fd, false, &self.volume)?, name)),
+                Err(Errno::NOENT) => {
+                    self.forget_names();
+                    let other = match self.in_other_case(&name)? {
+                        None => self.by_short_name(&name)?,
+                        other => other,
+                    };
+                    name = other.ok_or(Error::PathNotFound)?;
+                }
+                Err(Errno::NOTDIR | Errno::LOOP) => return Err(Error::PathNotFound),
+                Err(errno) => return Err(errno.into()),
+            }
+        }
+        Err(Error::PathNotFound)
+    }
+
+    /// Whether this is the name of a server's own directory, which no client can use here. At the top of the share it always is. In folders below, clients
+    /// may use the name, unless the folder is the top of another share. The file system's own snapshot and control folders are hidden too.
+    pub(crate) fn hides(&self, name: &Name) -> bool {
+        (name.same(hidden_folder::HIDDEN) && (self.top || hidden_folder::is_kept_in(&self.fd)))
+            || self.volume.mount().is_control_folder(self, name)
+            || self.top && self.volume.holds_snapshots_in(name)
+    }
+
+    /// The names in it as clients see them, without `.` and `..`.
+    pub(crate) fn names(&self) -> Result<impl Iterator<Item = Result<Name>>> {
+        let all = names(&self.fd, Name::file)?;
+        Ok(all.filter(|name| !name.as_ref().is_ok_and(|name| self.hides(name))))
+    }
+
+    /// Shows each of those names with its inode number. Returns the item under which the folder is cached, if it is.
+    pub(crate) fn list(&self, mut show: impl FnMut(Name, u64)) -> Result<Option<Arc<Item>>> {
+        let item = self.cached();
+        Directory::read_entries(item.as_deref(), |note| {
+            for entry in rustix::fs::Dir::read_from(&self.fd)? {
+                let entry = entry?;
+                note(entry.file_name(), entry.ino());
+                if let Some(name) = Name::of_host(entry.file_name(), Name::file).filter(|name| !self.hides(name)) {
+                    show(name, entry.ino());
+                }
+            }
+            Ok(())
+        })?;
+        Ok(item)
+    }
+
+    /// Whether nothing is in it, not even what no client could say.
+    pub(crate) fn is_empty(&self) -> Result<bool> {
+        for entry in rustix::fs::Dir::read_from(&self.fd)? {
+            if !matches!(entry?.file_name().to_bytes(), b"." | b"..") {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+/// Opens a directory of an open directory; a symbolic link is refused.
+pub(crate) fn open_directory(parent: impl AsFd, name: impl rustix::path::Arg) -> std::result::Result<OwnedFd, Errno> {
+    openat(parent, name, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())
+}
+
+/// The entry of just that name, else the first in order of those that differ in case only. What is neither a file nor a directory is
+/// found too: its name is taken.
+pub(crate) fn find_stream(mount: &Mount, directory: &OwnedFd, name: &Name) -> Result<Option<(Name, Statx)>> {
+    find_with(name, |name| mount.entry(directory, None, name), |name| scan(directory, name, Name::stream, |_, _| ()))
+}
+
+/// The same, where `in_other_case` finds the names that differ in case.
+fn find_with(
+    name: &Name,
+    entry: impl Fn(&Name) -> Result<Statx>,
+    in_other_case: impl Fn(&Name) -> Result<Option<Name>>,
+) -> Result<Option<(Name, Statx)>> {
+    let mut name = name.clone();
+    for _ in 0..ATTEMPTS_MAX {
+        match entry(&name) {
+            Ok(facts) => return Ok(Some((name, facts))),
+            Err(Error::NotFound) => match in_other_case(&name)? {
+                Some(other) => name = other,
+                None => return Ok(None),
+            },
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(None)
+}
+
+/// The first in order of the names that differ in case only: all processes choose the same.
+///
+/// A client that makes a file waits for this, so entries are compared where the host put them. `note` is given each.
+fn scan(
+    directory: &OwnedFd,
+    name: &Name,
+    parse: fn(&str) -> Result<Name>,
+    mut note: impl FnMut(&CStr, u64),
+) -> Result<Option<Name>> {
+    let mut first: Option<Name> = None;
+    // An entry may take twice as much there as in the directory.
+    let bytes = identity::facts(directory)?.stx_size.saturating_mul(2).clamp(SCAN_BYTES.0, SCAN_BYTES.1);
+    let mut buffer = Vec::with_capacity(usize::try_from(bytes).unwrap_or_default());
+    let mut entries = RawDir::new(open_directory(directory, ".")?, buffer.spare_capacity_mut());
+    while let Some(entry) = entries.next() {
+        let entry = entry?;
+        note(entry.file_name(), entry.ino());
+        if !name.same_bytes(entry.file_name().to_bytes()) {
+            continue;
+        }
+        let Some(other) = Name::of_host(entry.file_name(), parse) else { continue };
+        if first.as_ref().is_none_or(|first| other < *first) {
+            first = Some(other);
+        }
+    }
+    Ok(first)
+}
+
+/// The names in an open directory, as clients see them.
+pub(crate) fn names(directory: impl AsFd, parse: fn(&str) -> Result<Name>) -> Result<impl Iterator<Item = Result<Name>>> {
+    let entries = rustix::fs::Dir::read_from(directory)?;
+    Ok(entries.filter_map(move |entry| match entry {
+        Ok(entry) => Name::of_host(entry.file_name(), parse).map(Ok),
+        Err(errno) => Some(Err(errno.into())),
+    }))
+}
+
+/// An entry that was just opened.
+pub(crate) struct OpenEntry {
+    pub(crate) fd: OwnedFd,
+    pub(crate) writable: bool,
+    pub(crate) facts: Statx,
+}
+
+impl OpenEntry {
+    pub(crate) fn new(fd: OwnedFd, writable: bool) -> Result<OpenEntry> {
+        Ok(OpenEntry { facts: identity::facts(&fd)?, fd, writable })
+    }
+}
+
+/// Opens an entry that was found, with the rights that the host gives: to read and write, to read, to look.
+///
+/// What is neither file nor directory is refused before it is opened, and again after, in case it came in between.
+pub(crate) fn open_entry(directory: impl AsFd, name: &Name, kind: FileType, write: bool) -> Result<OpenEntry> {
+    let common = OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    // NONBLOCK, so that a pipe which takes the file's place does not hold the thread.
+    let file = common | OFlags::NONBLOCK | OFlags::NOCTTY;
+    let attempts = match (kind, write) {
+        (FileType::Directory, _) => [Some(common | OFlags::RDONLY | OFlags::DIRECTORY), None, Some(common | OFlags::PATH)],
+        (FileType::RegularFile, true) => [Some(file | OFlags::RDWR), Some(file | OFlags::RDONLY), Some(common | OFlags::PATH)],
+        (FileType::RegularFile, false) => [Some(file | OFlags::RDONLY), None, Some(common | OFlags::PATH)],
+        _ => return Err(Error::AccessDenied),
+    };
+    for flags in attempts.into_iter().flatten() {
+        match openat(&directory, name.on_host(), flags, Mode::empty()) {
+            Ok(fd) => {
+                let opened = OpenEntry::new(fd, flags.contains(OFlags::RDWR))?;
+                return if identity::file_type(&opened.facts) == kind { Ok(opened) } else { Err(Error::AccessDenied) };
+            }
+            Err(Errno::NOTDIR) => return Err(Error::AccessDenied),
+            Err(Errno::ACCESS | Errno::PERM | Errno::ROFS | Errno::TXTBSY) => {}
+            // A lease that another program of the host has on it does not keep it from being looked at.
+            Err(Errno::AGAIN) if !write => {}
+            Err(errno) => return Err(errno.into()),
+        }
+    }
+    Err(Error::AccessDenied)
+}

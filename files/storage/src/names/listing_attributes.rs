@@ -1,0 +1,108 @@
+//! Looks up the attributes of the entries that a listing has.
+
+use std::thread;
+
+use rustix::fs::{FileType, Statx};
+
+use super::entries;
+use super::listing::Entry;
+use super::name::Name;
+use crate::cluster::Term;
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::metadata::identity;
+use crate::metadata::stat::{Kind, Stat};
+use crate::mount::Cache;
+use crate::volume::Volume;
+
+/// Threads that look up the entries of one listing, and the entries that are worth a thread.
+const THREADS: usize = 4;
+const ENTRIES_PER_THREAD_MIN: usize = 8;
+/// The entries that a listing looks up before their turn.
+const AHEAD: usize = 128;
+
+/// A name that a listing has found.
+#[derive(Debug)]
+pub(crate) struct Listed {
+    pub(crate) name: Name,
+    /// None if the node has looked the name up, and not read the folder.
+    pub(crate) inode: Option<u64>,
+}
+
+impl Volume {
+    /// Looks up the entries of a listing. On a remote mount several threads do, since each entry takes round trips to the storage.
+    pub fn side_by_side<E: Sync, T: Send>(&self, entries: &[E], look_at: impl Fn(&E) -> T + Sync) -> Vec<T> {
+        let look_at = |part: &[E]| part.iter().map(&look_at).collect::<Vec<_>>();
+        let threads = if self.mount().is_remote() { THREADS } else { 1 };
+        let mut parts = entries.chunks(entries.len().div_ceil(threads).max(ENTRIES_PER_THREAD_MIN));
+        let first = parts.next().unwrap_or_default();
+        thread::scope(|scope| {
+            let others: Vec<_> =
+                parts.map(|part| thread::Builder::new().spawn_scoped(scope, || look_at(part)).map_err(|_| part)).collect();
+            let mut found = look_at(first);
+            for other in others {
+                found.extend(
+                    other.map_or_else(look_at, |thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))),
+                );
+            }
+            found
+        })
+    }
+}
+
+/// Looks up the first of these entries.
+pub(crate) fn look_at_first(listed: &[Listed], folder: &Handle, term: Option<Term>) -> Vec<Result<Option<Entry>>> {
+    folder.volume.side_by_side(&listed[..listed.len().min(AHEAD)], |listed| listed.look_at(folder, term))
+}
+
+impl Listed {
+    /// The entry, if it is still there and clients may see it. `term` is that of the folder's promise when the name was found.
+    pub(crate) fn look_at(&self, folder: &Handle, term: Option<Term>) -> Result<Option<Entry>> {
+        let (volume, name) = (&folder.volume, &self.name);
+        let caches = volume.mount().caches();
+        // Reading the folder has refreshed what a daemon caches of its entries.
+        let cache = if self.inode.is_some() { caches.data.min(Cache::Kernel) } else { caches.data };
+        let is_unchanged = term.is_some() && volume.cached(folder.id, Kind::Directory).map(|item| item.term) == term;
+        if is_unchanged && let Some(entry) = self.look_at_by_name(folder, cache) {
+            return Ok(Some(entry));
+        }
+        if caches.names != Cache::Coherent {
+            entries::look_up_again(&folder.file, name);
+        }
+        let found = identity::facts_at(&folder.file, name).and_then(|facts| {
+            let found = volume.look_past(cache, &folder.file, (folder.id, name), &facts);
+            if found == Err(Error::AccessDenied) {
+                folder.log_left_out(name, &facts);
+            }
+            found
+        });
+        match found {
+            Ok(found) => Ok(found.map(|found| Entry { name: name.as_str().to_owned(), id: found.id, stat: found.stat })),
+            // Gone meanwhile, or neither file nor directory.
+            Err(Error::NotFound | Error::AccessDenied) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Looks at a plain file without opening it. None in any other case, and after an error: the caller then takes the long way, which reports it.
+    fn look_at_by_name(&self, folder: &Handle, cache: Cache) -> Option<Entry> {
+        let (volume, name) = (&folder.volume, &self.name);
+        let is_it = |facts: &Statx| {
+            identity::file_type(facts) == FileType::RegularFile && self.inode.is_none_or(|inode| inode == facts.stx_ino)
+        };
+        let cached = self.inode.is_none_or(|inode| volume.has_cached_inode(inode)).then(|| {
+            let facts = identity::facts_at(&folder.file, name).ok().filter(is_it)?;
+            let (id, item) = volume.cached_inode(&facts)?;
+            let record = item.facts().current_record(cache)?;
+            Some((id, facts, record))
+        });
+        let (id, facts, record) = cached.flatten().or_else(|| {
+            let facts = self.inode.and_then(|_| identity::synced_facts_at(&folder.file, name).ok()).filter(is_it)?;
+            let path = entries::path_of(&folder.file).join(name.on_host());
+            Some((volume.stored_id(&path, &facts)?, facts, volume.records().read_at(&path)?))
+        })?;
+        let record = record.unwrap_or_else(|| volume.default_record(Kind::File, &facts));
+        let stat = volume.stat_by_name(Stat::new(Kind::File, &volume.mount().for_clients(facts), Some(&record)), Some(name));
+        Some(Entry { name: name.as_str().to_owned(), id, stat })
+    }
+}

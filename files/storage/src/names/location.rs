@@ -1,0 +1,178 @@
+//! Where a file is now.
+
+use std::sync::Arc;
+
+use lease::FileId;
+use rustix::fs::{FileType, Statx};
+
+use super::directory::{self, Directory};
+use super::name::Name;
+use super::path::SmbPath;
+use crate::error::{Error, Result};
+use crate::handle::{Handle, Location};
+use crate::metadata::identity;
+use crate::metadata::stat::Kind;
+use crate::volume::Volume;
+
+/// How often a file is looked for that others rename meanwhile.
+const ATTEMPTS_MAX: usize = 4;
+
+impl Handle {
+    /// Whether the file is at this path. If so it will be looked for there first.
+    ///
+    /// Renames by this host are found out about anyhow; this is for those of another one, over a shared file system, of which only the
+    /// lease table tells.
+    pub fn is_at(&self, path: &SmbPath) -> Result<bool> {
+        let place = self.location();
+        if path.is_root() || place.names.is_empty() {
+            return Ok(path.is_root() && place.names.is_empty());
+        }
+        match self.at(path.names()) {
+            Ok(_) => Ok(true),
+            Err(Error::NotFound) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// True if this node cannot find the file's name: it was deleted, or renamed through another mount.
+    pub fn is_lost(&self) -> bool {
+        matches!(self.locate(), Err(Error::NotFound))
+    }
+
+    /// False if the file has left this folder for another, or if it has several names and is to have `one_name`.
+    pub fn stays_in(&self, folder: Option<FileId>, one_name: bool) -> bool {
+        // An error of the file system proves nothing, so the answer is no.
+        let has_at_most = |links| match identity::synced_facts(&self.file) {
+            Ok(facts) => facts.stx_nlink <= links,
+            Err(error) => error == Error::NotFound,
+        };
+        match self.locate() {
+            Ok((parent, _)) => Some(parent.id) == folder && (!one_name || self.kind != Kind::File || has_at_most(1)),
+            Err(_) => self.location().names.is_empty() || has_at_most(0),
+        }
+    }
+
+    /// The security descriptors that were kept with the directories above it when it was opened, from the root of the share on; none once they
+    /// were forgotten.
+    pub fn above(&self) -> &[Vec<u8>] {
+        &self.above
+    }
+
+    /// Forgets them: a file may lie deep, and be open for long.
+    pub fn forget_above(&mut self) {
+        self.above = Vec::new();
+    }
+
+    /// Those that are kept with the directories in which it lies now. A file that is deleted lies where it lay.
+    pub fn above_now(&self) -> Result<Vec<Vec<u8>>> {
+        if self.location().names.is_empty() {
+            return Ok(self.volume.above_root());
+        }
+        match self.locate() {
+            Ok(_) | Err(Error::NotFound) => {}
+            Err(error) => return Err(error),
+        }
+        let names = self.location().names;
+        let above = names.split_last().map(|(_, above)| above).unwrap_or_default();
+        Ok(self.volume.described_directory(above, false)?.0.descriptors)
+    }
+
+    /// The directory, for reading it.
+    pub(crate) fn as_directory(&self) -> Result<Directory> {
+        if self.kind() != Kind::Directory {
+            return Err(Error::NotDirectory);
+        }
+        Ok(Directory::known(Arc::new(self.file.try_clone()?.into()), self.id, self.location().names.is_empty(), &self.volume))
+    }
+
+    /// The directory and the name that the file has now, opened anew. The names are those under which it was last, or if these mean
+    /// another file by now, what the host says it is called.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`]; [`Error::AccessDenied`] for the root, which is in no directory.
+    pub(crate) fn locate(&self) -> Result<(Directory, Name)> {
+        let names = self.location().names;
+        if names.is_empty() {
+            return Err(Error::AccessDenied);
+        }
+        match self.at(&names) {
+            Err(Error::NotFound) => {
+                let names = self.volume.names_on_host(&self.file).ok_or(Error::NotFound)?;
+                self.at(&names)
+            }
+            other => other,
+        }
+    }
+
+    /// The inode number of the entry of that name, if it is the file. The answer comes past all caches.
+    pub(crate) fn inode_at(&self, parent: &Directory, name: &Name) -> Result<Option<u64>> {
+        match parent.entry_now(name) {
+            Ok(facts) => Ok(self.is(parent, name, &facts)?.then_some(facts.stx_ino)),
+            Err(Error::NotFound) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// True if an entry with these attributes is the file. A local file system gives the inode of an open file to no other.
+    fn is(&self, parent: &Directory, name: &Name, facts: &Statx) -> Result<bool> {
+        if self.volume.mount().is_remote() || !self.volume.is_on_top_device(facts) {
+            return Ok(self.volume.id_at(parent, name, facts)? == Some(self.id));
+        }
+        let own = identity::facts(&self.file)?;
+        Ok(own.stx_ino == facts.stx_ino && self.volume.is_on_top_device(&own))
+    }
+
+    /// The place of these names, if the file is there.
+    fn at(&self, names: &[Name]) -> Result<(Directory, Name)> {
+        let (name, above) = names.split_last().ok_or(Error::NotFound)?;
+        let (parent, mut actual) = match self.volume.directory(above) {
+            Err(Error::PathNotFound) => return Err(Error::NotFound),
+            other => other?,
+        };
+        let (name, facts) = parent.find(name)?.ok_or(Error::NotFound)?;
+        if !self.is(&parent, &name, &facts)? {
+            return Err(Error::NotFound);
+        }
+        actual.push(name.clone());
+        self.moved_to(Location { parent: parent.id, names: actual });
+        Ok((parent, name))
+    }
+}
+
+/// Repeats what gives none because the file was moved between the look for it and the lock on where it was.
+pub(crate) fn until_not_moved<T>(mut attempt: impl FnMut() -> Result<Option<T>>) -> Result<T> {
+    for _ in 0..ATTEMPTS_MAX {
+        if let Some(done) = attempt()? {
+            return Ok(done);
+        }
+    }
+    Err(Error::NotFound)
+}
+
+/// Finds an entry and opens it. Looks again if another node has replaced it in between, since the name has never been free then.
+pub(crate) fn unless_replaced<E, T>(folder: &Directory, find: impl Fn() -> Result<E>, open: impl Fn(E) -> Result<T>) -> Result<T> {
+    until_not_moved(|| match open(find()?) {
+        Err(Error::NotFound) => {
+            folder.forget_names();
+            Ok(None)
+        }
+        opened => opened.map(Some),
+    })
+}
+
+impl Volume {
+    /// The id of an entry; none if it is neither file nor directory, or has gone.
+    pub(crate) fn id_at(&self, parent: &Directory, name: &Name, facts: &Statx) -> Result<Option<FileId>> {
+        if !matches!(identity::file_type(facts), FileType::RegularFile | FileType::Directory) {
+            return Ok(None);
+        }
+        if let Some((id, _)) = self.cached_inode(facts) {
+            return Ok(Some(id));
+        }
+        let opened = directory::open_entry(parent, name, identity::file_type(facts), false);
+        match opened.and_then(|opened| self.id_of(&opened.fd, &opened.facts)) {
+            Err(Error::NotFound) => Ok(None),
+            id => id.map(Some),
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! A name in a folder, and the entry that has it. A change of names checks under the folder's lock that they still belong together.
+
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+
+use lease::FileId;
+
+use super::directory::Directory;
+use super::name::Name;
+use super::object::Special;
+use super::path::SmbPath;
+use crate::data::flush::sync_folder;
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::metadata::stat::Kind;
+use crate::volume::Volume;
+
+/// A name in a folder.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Link {
+    /// The folder.
+    pub folder: FileId,
+    /// The path in the volume, which ends with the name.
+    pub path: SmbPath,
+}
+
+/// The entry whose name changes.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub enum Named<'a> {
+    /// A file or a folder.
+    File(&'a Handle),
+    /// Any other entry.
+    Special(&'a Special),
+}
+
+/// The folders whose entries a call has changed.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct ChangedFolders(pub(crate) Vec<Arc<OwnedFd>>);
+
+/// Says whether the node may still change files. A change asks right before its system call, since it may have waited for a lock.
+#[doc(hidden)]
+pub type Permit<'a> = &'a dyn Fn() -> bool;
+
+/// Says whether the lease table knows that the node makes files in the folder with this id. If not, it has the table told.
+#[doc(hidden)]
+pub type Announce<'a> = &'a dyn Fn(FileId) -> bool;
+
+pub(crate) fn permitted(permit: Permit<'_>) -> Result<()> {
+    if permit() { Ok(()) } else { Err(Error::Unavailable) }
+}
+
+impl ChangedFolders {
+    pub(crate) fn of(folders: &[&Directory]) -> ChangedFolders {
+        let mut folders = folders.to_vec();
+        folders.dedup_by_key(|folder| folder.id);
+        ChangedFolders(folders.into_iter().map(|folder| Arc::clone(&folder.fd)).collect())
+    }
+
+    /// Returns once the change is on the disk.
+    pub fn sync(&self) -> Result<()> {
+        self.0.iter().try_for_each(sync_folder)
+    }
+}
+
+impl Named<'_> {
+    /// Its id.
+    pub fn id(self) -> FileId {
+        match self {
+            Named::File(handle) => handle.id,
+            Named::Special(special) => special.id,
+        }
+    }
+
+    /// File or folder. A special file counts as a file.
+    pub fn kind(self) -> Kind {
+        if let Named::File(handle) = self { handle.kind } else { Kind::File }
+    }
+
+    /// The name by which the node has last found it.
+    pub fn link(self) -> Link {
+        match self {
+            Named::File(handle) => {
+                let place = handle.location();
+                Link { folder: place.parent, path: SmbPath::of_names(place.names, None) }
+            }
+            Named::Special(special) => Link { folder: special.parent, path: special.path.clone() },
+        }
+    }
+
+    /// The inode number, if this name still leads to the entry. The answer comes past all caches.
+    pub(crate) fn inode_at(self, folder: &Directory, name: &Name) -> Result<u64> {
+        match self {
+            Named::File(handle) => handle.inode_at(folder, name)?.ok_or(Error::NotFound),
+            Named::Special(special) => special.check_at(folder, name).map(|()| special.inode),
+        }
+    }
+}
+
+impl Volume {
+    /// Opens the folder of a link. Also returns the names above it as the host has them. Fails if the path leads into another folder by now.
+    pub(crate) fn folder_of<'a>(&self, link: &'a Link) -> Result<(Directory, Vec<Name>, &'a Name)> {
+        let (name, above) = link.path.names().split_last().ok_or(Error::AccessDenied)?;
+        let (folder, above) = self.directory(above)?;
+        if folder.id == link.folder { Ok((folder, above, name)) } else { Err(Error::PathNotFound) }
+    }
+}

@@ -1,0 +1,289 @@
+//! Entries as a POSIX client sees them: found by their exact names, and with special files, which the node never opens or follows.
+
+use lease::FileId;
+use rustix::fs::{
+    AtFlags, FileType, Gid, Mode, OFlags, Statx, Timestamps, Uid, chmod, chownat, makedev, mknodat, openat, readlinkat, symlinkat,
+    unlinkat, utimensat,
+};
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::create::no_parent;
+use super::directory::{self, Directory};
+use super::location::unless_replaced;
+use super::name::Name;
+use super::named::{Announce, ChangedFolders, Link, Named};
+use super::path::SmbPath;
+use super::rename::Relocation;
+use crate::error::{Error, Result};
+use crate::handle::{Handle, Location, Times, timespec};
+use crate::metadata::identity;
+use crate::metadata::stat::{Kind, Stat};
+use crate::metadata::unix::UnixChange;
+use crate::volume::Volume;
+
+/// An entry of a folder.
+#[derive(Debug)]
+pub enum Object {
+    /// A file or a folder.
+    File(Box<Handle>),
+    /// Anything else.
+    Special(Box<Special>),
+}
+
+/// The kinds of special files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SpecialKind {
+    /// A symbolic link.
+    Symlink,
+    /// A named pipe.
+    Pipe,
+    /// A Unix socket.
+    Socket,
+    /// A character device, with its major and minor number.
+    Character(u32, u32),
+    /// A block device, with its major and minor number.
+    Block(u32, u32),
+}
+
+/// A special file as it was when it was looked up.
+#[derive(Debug, Clone)]
+pub struct Special {
+    /// It follows from the inode number and the target, because a special file cannot have extended attributes.
+    pub id: FileId,
+    /// Its folder.
+    pub parent: FileId,
+    /// Its path in the volume.
+    pub path: SmbPath,
+    /// The security descriptors of the folders above it.
+    pub above: Vec<Vec<u8>>,
+    /// Its kind.
+    pub kind: SpecialKind,
+    /// Its mode, without the bits of the type.
+    pub mode: u32,
+    /// The text of a symbolic link.
+    pub target: Vec<u8>,
+    /// The uid and gid that the host has.
+    pub owners: (u32, u32),
+    /// Its size and times.
+    pub stat: Stat,
+    pub(crate) inode: u64,
+}
+
+impl Object {
+    /// The id by which [`Volume::open_by_id`] finds it.
+    pub fn id(&self) -> FileId {
+        match self {
+            Object::File(handle) => handle.id,
+            Object::Special(link) => link.id,
+        }
+    }
+}
+
+impl Volume {
+    /// The object at a path whose last name is exact. It follows no symbolic link.
+    pub fn open_exact(&self, path: &SmbPath) -> Result<Object> {
+        match self.parent_of(path, false)? {
+            Some((parent, names, name)) => self.open_in_folder(&parent, &names, name),
+            None => Ok(Object::File(Box::new(self.open_file(path, false)?))),
+        }
+    }
+
+    /// The symbolic link that an SMB client means by a path, whose names may differ in case.
+    #[doc(hidden)]
+    pub fn open_symlink(&self, path: &SmbPath) -> Result<Special> {
+        let (parent, names, name) = self.parent_of(path, true)?.ok_or(Error::AccessDenied)?;
+        let (name, _) = parent.find(name)?.ok_or(Error::NotFound)?;
+        match self.open_in_folder(&parent, &names, &name)? {
+            Object::Special(link) if link.kind == SpecialKind::Symlink => Ok(*link),
+            Object::Special(_) | Object::File(_) => Err(Error::AccessDenied),
+        }
+    }
+
+    fn open_in_folder(&self, parent: &Directory, names: &[Name], name: &Name) -> Result<Object> {
+        if parent.hides(name) {
+            return Err(Error::NotFound);
+        }
+        unless_replaced(parent, || parent.entry(name), |facts| self.open_entry_as(parent, names.to_vec(), name, facts))
+    }
+
+    /// Opens an entry that has just had these attributes.
+    fn open_entry_as(&self, parent: &Directory, mut names: Vec<Name>, name: &Name, facts: Statx) -> Result<Object> {
+        let above = parent.descriptors.clone();
+        names.push(name.clone());
+        let kind = match identity::file_type(&facts) {
+            kind @ (FileType::RegularFile | FileType::Directory) => {
+                let opened = directory::open_entry(parent, name, kind, !self.is_read_only())?;
+                let handle = Handle::new(self.clone(), opened, Location { parent: parent.id, names })?;
+                return Ok(Object::File(Box::new(Handle { above, ..handle })));
+            }
+            FileType::Symlink => SpecialKind::Symlink,
+            FileType::Fifo => SpecialKind::Pipe,
+            FileType::Socket => SpecialKind::Socket,
+            FileType::CharacterDevice => SpecialKind::Character(facts.stx_rdev_major, facts.stx_rdev_minor),
+            FileType::BlockDevice => SpecialKind::Block(facts.stx_rdev_major, facts.stx_rdev_minor),
+            FileType::Unknown => return Err(Error::NotFound),
+        };
+        let target =
+            if kind == SpecialKind::Symlink { readlinkat(parent, name.on_host(), Vec::new())?.into_bytes() } else { Vec::new() };
+        Ok(Object::Special(Box::new(Special {
+            id: identity::id_of(facts.stx_ino, xxh3_64(&target).wrapping_add((facts.stx_mode >> 12).into()).cast_signed()),
+            parent: parent.id,
+            path: SmbPath::of_names(names, None),
+            above,
+            kind,
+            mode: u32::from(facts.stx_mode) & 0o7777,
+            target,
+            owners: (facts.stx_uid, facts.stx_gid),
+            stat: Stat::new(Kind::File, &facts, None),
+            inode: facts.stx_ino,
+        })))
+    }
+
+    /// Makes a special file, with these owners if they are given. Only a symbolic link has a `target`. The others get the mode 0600.
+    pub fn create_special(&self, path: &SmbPath, kind: SpecialKind, target: &[u8], owners: Option<(u32, u32)>) -> Result<Object> {
+        self.create_special_announced(path, (kind, target), owners, &|_| true).map(|(made, _)| made)
+    }
+
+    /// The same, once the lease table knows the folder. See [`create_announced`](Volume::create_announced).
+    #[doc(hidden)]
+    pub fn create_special_announced(
+        &self,
+        path: &SmbPath,
+        (kind, target): (SpecialKind, &[u8]),
+        owners: Option<(u32, u32)>,
+        announce: Announce<'_>,
+    ) -> Result<(Object, ChangedFolders)> {
+        self.check_length(path)?;
+        let (parent, names, name) = self.parent_of(path, false)?.ok_or(Error::Exists)?;
+        if parent.hides(name) {
+            return Err(Error::AccessDenied);
+        }
+        let lock = self.lock_announced(&parent, announce)?;
+        if parent.find(name)?.is_some() {
+            return Err(Error::Exists);
+        }
+        parent.clear(name)?;
+        lock.confirm()?;
+        let make = |kind, device| mknodat(&parent, name.on_host(), kind, Mode::RUSR | Mode::WUSR, device);
+        match kind {
+            SpecialKind::Symlink => symlinkat(target, &parent, name.on_host()),
+            SpecialKind::Pipe => make(FileType::Fifo, 0),
+            SpecialKind::Socket => make(FileType::Socket, 0),
+            SpecialKind::Character(major, minor) => make(FileType::CharacterDevice, makedev(major, minor)),
+            SpecialKind::Block(major, minor) => make(FileType::BlockDevice, makedev(major, minor)),
+        }
+        .map_err(no_parent)?;
+        if let Some((uid, gid)) = owners
+            && let Err(error) =
+                chownat(&parent, name.on_host(), Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)), AtFlags::SYMLINK_NOFOLLOW)
+        {
+            lock.confirm()?;
+            unlinkat(&parent, name.on_host(), AtFlags::empty())?;
+            return Err(error.into());
+        }
+        parent.added(name, identity::facts_at(&parent, name)?.stx_ino);
+        lock.finish();
+        Ok((self.open_in_folder(&parent, &names, name)?, ChangedFolders::of(&[&parent])))
+    }
+
+    /// Deletes a special file, unless its name has gone to something else.
+    pub fn remove_special(&self, link: &Special) -> Result<()> {
+        let entry = Named::Special(link);
+        self.remove_exactly(entry, &entry.link(), &|| true).map(drop)
+    }
+
+    /// Sets the owners, the mode and the times of a special file. A symbolic link has no mode.
+    pub fn change_special(&self, link: &Special, change: &UnixChange, times: Times) -> Result<()> {
+        self.with_special(link, |parent, name| {
+            // The descriptor keeps a user of the host from putting another file under the name meanwhile.
+            let file = openat(parent, name.on_host(), OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?;
+            link.check(&identity::facts(&file)?)?;
+            if change.uid.is_some() || change.gid.is_some() {
+                chownat(&file, "", change.uid.map(Uid::from_raw), change.gid.map(Gid::from_raw), AtFlags::EMPTY_PATH)?;
+            }
+            if let Some(mode) = change.mode.filter(|_| link.kind != SpecialKind::Symlink) {
+                chmod(super::entries::path_of(&file), Mode::from_raw_mode(mode))?;
+            }
+            let stamps = Timestamps { last_access: timespec(times.accessed), last_modification: timespec(times.written) };
+            Ok(utimensat(parent, name.on_host(), &stamps, AtFlags::SYMLINK_NOFOLLOW)?)
+        })
+    }
+
+    /// Renames a special file. The new name has to be free, or to be that of `replaces`.
+    pub fn rename_special(&self, link: &Special, to: &SmbPath, replaces: Option<&Special>) -> Result<()> {
+        let planned = Relocation { replaces: replaces.map(|other| other.id), ..self.relocation_of(link, to)? };
+        self.rename_exactly(Named::Special(link), &planned, &|| true).map(drop)
+    }
+
+    /// Gives a special file one more name.
+    pub fn link_special(&self, link: &Special, to: &SmbPath) -> Result<()> {
+        self.link_exactly(Named::Special(link), &self.relocation_of(link, to)?, &|| true).map(drop)
+    }
+
+    fn relocation_of(&self, link: &Special, to: &SmbPath) -> Result<Relocation> {
+        self.check_length(to)?;
+        let to = Link { folder: self.parent_of(to, false)?.ok_or(Error::Exists)?.0.id, path: to.clone() };
+        Ok(Relocation { from: Named::Special(link).link(), to, replaces: None, posix: true })
+    }
+
+    /// The special file that has this name. None for a file or a folder.
+    pub(crate) fn special_at(&self, parent: &Directory, name: &Name, facts: &Statx) -> Result<Option<Special>> {
+        if [FileType::RegularFile, FileType::Directory].contains(&identity::file_type(facts)) {
+            return Ok(None);
+        }
+        Ok(if let Object::Special(special) = self.open_entry_as(parent, Vec::new(), name, *facts)? { Some(*special) } else { None })
+    }
+
+    /// Changes a special file under the lock of its folder.
+    fn with_special(&self, link: &Special, change: impl FnOnce(&Directory, &Name) -> Result<()>) -> Result<()> {
+        let (parent, _, name) = self.parent_of(&link.path, false)?.ok_or(Error::NotFound)?;
+        let lock = parent.changing()?;
+        link.check_at(&parent, name)?;
+        lock.confirm()?;
+        change(&parent, name)?;
+        lock.finish();
+        Ok(())
+    }
+}
+
+impl Special {
+    /// Fails unless this entry is the special file. The answer comes past all caches.
+    pub(crate) fn check_at(&self, parent: &Directory, name: &Name) -> Result<()> {
+        self.check(&parent.entry_now(name)?)
+    }
+
+    fn check(&self, facts: &Statx) -> Result<()> {
+        let kind = identity::file_type(facts);
+        let is_special = ![FileType::RegularFile, FileType::Directory].contains(&kind);
+        let is_same =
+            is_special && facts.stx_ino == self.inode && (kind == FileType::Symlink) == (self.kind == SpecialKind::Symlink);
+        if is_same { Ok(()) } else { Err(Error::NotFound) }
+    }
+}
+
+impl Handle {
+    /// The entry of this folder with exactly this name. The handle must not have [forgotten](Handle::forget_above) the folders above it.
+    pub fn entry(&self, name: &Name) -> Result<Object> {
+        let mut folder = self.as_directory()?;
+        folder.descriptors = self.with_above()?;
+        self.volume.open_in_folder(&folder, &self.location().names, name)
+    }
+
+    /// The security descriptors of the folders above this one, and its own.
+    pub fn with_above(&self) -> Result<Vec<Vec<u8>>> {
+        Ok([&self.above[..], &[self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors)?]].concat())
+    }
+
+    /// The number of links as the host has it. That of a folder counts its subfolders.
+    pub fn host_links(&self) -> Result<u32> {
+        Ok(identity::facts(&self.file)?.stx_nlink)
+    }
+
+    /// The names in this folder, without those that no client may see.
+    pub fn entry_names(&self) -> Result<Vec<Name>> {
+        self.volume.want_cached(self.id, Kind::Directory);
+        let mut names = Vec::new();
+        self.as_directory()?.list(|name, _| names.push(name))?;
+        Ok(names)
+    }
+}

@@ -1,0 +1,145 @@
+//! Finding and opening what is there.
+
+use std::os::fd::AsFd;
+
+use lease::FileId;
+use rustix::fs::{FileType, Statx};
+
+use super::directory::{self, OpenEntry};
+use super::location::unless_replaced;
+use super::name::Name;
+use super::path::{SmbPath, StreamPart};
+use crate::data::late_errors::LateErrors;
+use crate::error::{Error, Result};
+use crate::handle::{Handle, Location};
+use crate::metadata::identity;
+use crate::metadata::stat::{Found, Kind, Lookup};
+use crate::mount::Cache;
+use crate::volume::Volume;
+
+impl Volume {
+    /// What the path leads to. Nothing is held on to: by the time the caller looks at it, it may be another.
+    ///
+    /// # Errors
+    /// [`Error::PathNotFound`] if a directory on the way is not there; [`Error::AccessDenied`] for a symbolic link, a pipe and the like.
+    pub fn lookup(&self, path: &SmbPath) -> Result<Lookup> {
+        let Some((parent, _, name)) = self.parent_of(path, true)? else {
+            let root = self.root()?;
+            let found = self.examine((&root, &identity::facts(&root)?), root.id, None, self.mount().caches().data)?;
+            return Ok(Lookup { parent: root.id, folders: Vec::new(), found: self.with_stream(found, path)? });
+        };
+        let found = match parent.find(name)? {
+            Some((name, facts)) => self.look_at(&parent, parent.id, &name, &facts)?,
+            None => None,
+        };
+        let found = match found {
+            Some(found) => self.with_stream(found, path)?,
+            None => None,
+        };
+        Ok(Lookup { parent: parent.id, folders: parent.descriptors, found })
+    }
+
+    /// The security descriptors of the directories on the way to a path, as far as those exist.
+    pub fn descriptors_toward(&self, path: &SmbPath) -> Result<Vec<Vec<u8>>> {
+        let (seen, above) = (std::cell::RefCell::new(Vec::new()), path.names().split_last().map(|(_, above)| above));
+        let note = |here: &mut directory::Directory| {
+            seen.borrow_mut().push(self.descriptor(&*here, here.id, Kind::Directory, &LateErrors::default())?);
+            Ok(())
+        };
+        match self.walk(above.unwrap_or_default(), true, note) {
+            Ok(_) | Err(Error::PathNotFound) => Ok(seen.into_inner()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// What is known of an entry of a directory; none if it has gone meanwhile.
+    pub(crate) fn look_at(&self, parent: impl AsFd, id: FileId, name: &Name, facts: &Statx) -> Result<Option<Found>> {
+        self.look_past(self.mount().caches().data, parent, (id, name), facts)
+    }
+
+    /// Looks at an entry past the mount's caches, down to this one.
+    pub(crate) fn look_past(
+        &self,
+        cache: Cache,
+        parent: impl AsFd,
+        (id, name): (FileId, &Name),
+        facts: &Statx,
+    ) -> Result<Option<Found>> {
+        if let Some(target) = self.follow(&parent, name, facts)? {
+            return Ok(Some(Found { parent: id, name: Some(name.clone()), ..target.found()? }));
+        }
+        let write = cache == Cache::Daemon && self.mount().refreshes_by_writing();
+        let opened = directory::open_entry(parent, name, identity::file_type(facts), write);
+        match opened.and_then(|opened| self.examine((&opened.fd, &opened.facts), id, Some(name.clone()), cache)) {
+            Ok(found) => Ok(Some(found)),
+            Err(Error::NotFound) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn examine(&self, (file, facts): (&impl AsFd, &Statx), parent: FileId, name: Option<Name>, cache: Cache) -> Result<Found> {
+        // The id comes first, since storing it changes the file's change time.
+        let (kind, id) = (kind_of(facts)?, self.id_of(file, facts)?);
+        let stat = self.stat_by_name(self.stat_of(file, (id, kind), cache, &LateErrors::default())?, name.as_ref());
+        Ok(Found { id, parent, name, stream: None, stat })
+    }
+
+    /// The stream of what was found that the path means. None if there is no stream of the name.
+    fn with_stream(&self, found: Found, path: &SmbPath) -> Result<Option<Found>> {
+        match path.stream() {
+            // A directory has no unnamed stream of data (MS-FSA 2.1.5.1).
+            Some(StreamPart::Data) if found.stat.kind == Kind::Directory => Err(Error::IsDirectory),
+            None | Some(StreamPart::Data) => Ok(Some(found)),
+            Some(StreamPart::Named(name)) => self.find_stream(found, name),
+        }
+    }
+
+    /// Opens what the path leads to, with the rights that the host gives.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if it is not there, and as [`lookup`](Volume::lookup).
+    pub fn open_existing(&self, path: &SmbPath) -> Result<Handle> {
+        let base = self.open_file(path, true)?;
+        match path.stream() {
+            Some(StreamPart::Data) if base.kind == Kind::Directory => Err(Error::IsDirectory),
+            None | Some(StreamPart::Data) => Ok(base),
+            Some(StreamPart::Named(name)) => base.open_stream(name),
+        }
+    }
+
+    /// Opens the file or folder of a path, whatever stream that names. With `follow` it heeds the share's setting for symbolic links.
+    pub(crate) fn open_file(&self, path: &SmbPath, follow: bool) -> Result<Handle> {
+        let Some((parent, names, name)) = self.parent_of(path, follow)? else {
+            let root = self.root()?;
+            let place = Location { parent: root.id, names: Vec::new() };
+            let opened = OpenEntry::new(directory::open_directory(&root, ".")?, true)?;
+            return Ok(Handle {
+                above: self.above_root(),
+                ..Handle::with_id(self.clone(), opened, (root.id, Kind::Directory), place)
+            });
+        };
+        let open = |(name, facts): (Name, Statx)| {
+            if follow && let Some(target) = self.follow(&parent, &name, &facts)? {
+                return Ok(target);
+            }
+            let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), !self.is_read_only())?;
+            let handle = Handle::new(self.clone(), opened, Location { parent: parent.id, names: [&names[..], &[name]].concat() })?;
+            Ok(Handle { above: parent.descriptors.clone(), ..handle })
+        };
+        unless_replaced(&parent, || parent.find(name)?.ok_or(Error::NotFound), open)
+    }
+}
+
+/// File or directory; [`Error::AccessDenied`] for anything else.
+pub(crate) fn kind_of(facts: &Statx) -> Result<Kind> {
+    match identity::file_type(facts) {
+        FileType::RegularFile => Ok(Kind::File),
+        FileType::Directory => Ok(Kind::Directory),
+        FileType::Symlink
+        | FileType::Fifo
+        | FileType::Socket
+        | FileType::CharacterDevice
+        | FileType::BlockDevice
+        | FileType::Unknown => Err(Error::AccessDenied),
+    }
+}

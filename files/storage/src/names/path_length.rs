@@ -1,0 +1,97 @@
+//! Keeps paths within what the lease table and the file system take.
+
+use std::ops::ControlFlow;
+use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rustix::fs::{AtFlags, Mode, mkdirat, unlinkat};
+use rustix::io::Errno;
+
+use super::directory::open_directory;
+use super::name::Name;
+use super::path::SmbPath;
+use super::short_name::short_name;
+use super::{hidden_folder, tree};
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::metadata::stat::Kind;
+use crate::volume::Volume;
+
+/// How long the move of a folder looks for the longest path in it. Clients give a request up after a minute.
+const SEARCH_MAX: Duration = Duration::from_secs(2);
+/// From this length on a node tries whether a cluster file system takes a path. GlusterFS counts the path of its brick in.
+const TRIED_FROM_BYTES: usize = 2048;
+/// The length of the names that it tries that with.
+const TRIED_NAME_BYTES: usize = 200;
+
+impl Volume {
+    /// Checks a path before something is made under it.
+    ///
+    /// # Errors
+    /// [`Error::TooLong`].
+    pub fn check_length(&self, path: &SmbPath) -> Result<()> {
+        if path.to_string().len() > self.path_bytes_max() { Err(Error::TooLong) } else { Ok(()) }
+    }
+}
+
+impl Handle {
+    /// Checks that the file, and everything in it if it is a folder, would be within the limit under this path.
+    ///
+    /// A folder that is too large to search in time may move. Files in it that pass the limit are opened by [`table_path`](Handle::table_path).
+    ///
+    /// # Errors
+    /// [`Error::TooLong`].
+    pub fn check_move(&self, to: &SmbPath) -> Result<()> {
+        self.volume.check_length(to)?;
+        let (bytes, bytes_max, begun) = (to.to_string().len(), self.volume.path_bytes_max(), Instant::now());
+        if self.kind() != Kind::Directory || bytes <= self.path().to_string().len() {
+            return Ok(());
+        }
+        let mut longest = bytes;
+        tree::walk(self.volume.mount(), &self.file, |_, _, more| {
+            longest = longest.max(bytes + more);
+            if longest > bytes_max {
+                return Err(Error::TooLong);
+            }
+            Ok(if begun.elapsed() < SEARCH_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
+        })?;
+        if longest > TRIED_FROM_BYTES && self.volume.mount().is_remote() {
+            let tried = try_length(self.volume.hidden().as_fd(), longest - hidden_folder::HIDDEN.len() - 1);
+            // Any other error, such as a full disk, says nothing about the path.
+            if tried == Err(Errno::NAMETOOLONG) {
+                return Err(Error::TooLong);
+            }
+        }
+        Ok(())
+    }
+
+    /// The path by which the lease table knows the file, and another node opens it again. A path that is too long for the table is given in short names.
+    /// If that is still too long it is cut off: clients can use the file, but another node cannot open it again.
+    pub fn table_path(&self) -> Arc<str> {
+        let path = self.path();
+        let text = path.to_string();
+        if text.len() <= self.volume.path_bytes_max() {
+            return text.into();
+        }
+        let shortened = |name: &Name| {
+            let short = short_name(name.as_str()).filter(|short| short.len() < name.as_str().len());
+            short.and_then(|short| Name::file(&short).ok()).unwrap_or_else(|| name.clone())
+        };
+        let mut text = SmbPath::of_names(path.names().iter().map(shortened).collect(), self.stream_name()).to_string();
+        while text.len() > self.volume.path_bytes_max() {
+            text.pop();
+        }
+        text.into()
+    }
+}
+
+/// Makes nested folders whose path below `folder` has this length, and removes them again.
+fn try_length(folder: BorrowedFd<'_>, bytes: usize) -> rustix::io::Result<()> {
+    let own = if bytes > TRIED_NAME_BYTES + 1 { TRIED_NAME_BYTES } else { bytes };
+    let name = format!("{:x<own$.own$}", format!("probe-{:016x}", rand::random::<u64>()));
+    mkdirat(folder, &name, Mode::RWXU)?;
+    let deeper = |rest| try_length(open_directory(folder, &name)?.as_fd(), rest);
+    let tried = bytes.checked_sub(own + 1).map_or(Ok(()), deeper);
+    tried.and(unlinkat(folder, &name, AtFlags::REMOVEDIR))
+}

@@ -1,0 +1,83 @@
+//! Names as Macs spell them: with accents composed, and with private characters in place of those that SMB forbids.
+//!
+//! Other clients keep such spellings apart, as Windows does. Otherwise one of two files would overwrite the other.
+
+use unicode_normalization::UnicodeNormalization as _;
+
+use super::directory::Directory;
+use super::name::Name;
+use super::path::SmbPath;
+use crate::error::{Error, Result};
+use crate::volume::Volume;
+
+/// The characters that Macs send as U+F020 and following.
+const ILLEGAL: [char; 8] = ['"', '*', ':', '<', '>', '?', '\\', '|'];
+/// A Mac sends these for a space and a dot at the end of a name.
+const AT_THE_END: [(char, char); 2] = [('\u{f028}', ' '), ('\u{f029}', '.')];
+
+impl Volume {
+    /// The path with each name as the host spells it, if it has none in the Mac's spelling.
+    pub fn respelled(&self, path: SmbPath) -> Result<SmbPath> {
+        let (mut names, mut here) = (path.names().to_vec(), self.root()?);
+        let count = names.iter().rposition(|name| !name.as_str().is_ascii()).map_or(0, |last| last + 1);
+        for index in 0..count {
+            if let Some(other) = other_spelling(&here, &names[index])? {
+                names[index] = other;
+            }
+            if index + 1 < count {
+                // The second way follows a symbolic link.
+                here = match here.enter(&names[index]).map(|(next, _)| next).or_else(|_| Ok(self.directory(&names[..=index])?.0)) {
+                    Err(Error::PathNotFound) => break,
+                    next => next?,
+                };
+            }
+        }
+        Ok(path.with_names(names))
+    }
+}
+
+impl Name {
+    /// The name for a Mac's listing. It is a short name only if the host's name is not UTF-8.
+    pub fn for_macs(&self) -> String {
+        self.on_host().to_str().map_or_else(|| self.to_string(), for_clients)
+    }
+}
+
+fn other_spelling(folder: &Directory, name: &Name) -> Result<Option<Name>> {
+    let text = name.as_str();
+    if text.is_ascii() || folder.find(name)?.is_some() {
+        return Ok(None);
+    }
+    let ending = AT_THE_END.iter().find_map(|(private, plain)| Some(format!("{}{plain}", text.strip_suffix(*private)?)));
+    let mut tried = vec![text.to_owned()];
+    for base in [text.to_owned(), for_host(text), for_host(ending.as_deref().unwrap_or(text))] {
+        for spelling in [base.nfd().collect(), base.nfc().collect(), base] {
+            if !tried.contains(&spelling)
+                && let Ok(other) = Name::exact(spelling.as_bytes())
+                && let Some((found, _)) = folder.find(&other)?
+            {
+                return Ok(Some(found));
+            }
+            tried.push(spelling);
+        }
+    }
+    Ok(None)
+}
+
+/// A name of the host as a Mac sends it.
+pub(crate) fn for_clients(name: &str) -> String {
+    let mapped = |c: char| match (0xF020..).zip(ILLEGAL).find(|(_, illegal)| *illegal == c) {
+        Some((private, _)) => char::from_u32(private),
+        None => char::from_u32(0xF000 + u32::from(c)).filter(|_| c < ' '),
+    };
+    name.chars().map(|c| mapped(c).unwrap_or(c)).collect()
+}
+
+/// A name of a Mac as `catia` stores it.
+pub(crate) fn for_host(name: &str) -> String {
+    let mapped = |c: char| match u32::from(c) {
+        control @ 0xF001..0xF020 => char::from_u32(control - 0xF000),
+        code => ILLEGAL.get(code.checked_sub(0xF020)? as usize).copied(),
+    };
+    name.chars().map(|c| mapped(c).unwrap_or(c)).collect()
+}

@@ -1,0 +1,89 @@
+//! Symbolic links that the host has made, on a share that follows them.
+//!
+//! The kernel says where a link leads. The node then goes there from the top of the share, name by name and without following links. So a link cannot
+//! lead out of the share or into `.tenure`, and the access lists of the real place apply.
+
+use std::ffi::CString;
+use std::os::fd::AsFd;
+use std::os::unix::ffi::OsStrExt;
+
+use lease::FileId;
+use rustix::fs::{AtFlags, FileType, Mode, OFlags, Statx, openat, unlinkat};
+
+use super::entries::path_of;
+use super::name::Name;
+use super::path::SmbPath;
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::metadata::identity;
+use crate::volume::Volume;
+
+impl Volume {
+    /// Opens the target of a symbolic link. None if the entry is no link, or the share follows none.
+    ///
+    /// # Errors
+    /// [`Error::AccessDenied`] if the link leads to nothing that clients may reach.
+    pub(crate) fn follow(&self, parent: impl AsFd, name: &Name, facts: &Statx) -> Result<Option<Handle>> {
+        if !self.follows_symlinks() || identity::file_type(facts) != FileType::Symlink {
+            return Ok(None);
+        }
+        let names = match openat(parent, name.on_host(), OFlags::PATH | OFlags::CLOEXEC, Mode::empty()).map_err(Error::from) {
+            Ok(target) => self.names_on_host(target).ok_or(Error::AccessDenied)?,
+            Err(error @ (Error::Io(_) | Error::Exhausted)) => return Err(error),
+            Err(_) => return Err(Error::AccessDenied),
+        };
+        match self.open_file(&SmbPath::of_names(names, None), false) {
+            Ok(handle) => Ok(Some(Handle { through_symlink: true, ..handle })),
+            Err(Error::NotFound | Error::PathNotFound) => Err(Error::AccessDenied),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Deletes a symbolic link, or a file that no client can have open. `allows` gets the descriptors of the folders above and the entry's owner.
+    ///
+    /// Returns the folder's id. Without `really` it only checks.
+    pub fn remove_entry(
+        &self,
+        path: &SmbPath,
+        link: bool,
+        really: bool,
+        allows: impl FnOnce(&[Vec<u8>], u32) -> bool,
+    ) -> Result<FileId> {
+        let (parent, _, name) = self.parent_of(path, true)?.ok_or(Error::AccessDenied)?;
+        let lock = really.then(|| parent.changing()).transpose()?;
+        let (name, facts) = parent.find(name)?.ok_or(Error::NotFound)?;
+        let kind = if link { FileType::Symlink } else { FileType::RegularFile };
+        if identity::file_type(&facts) != kind || !allows(&parent.descriptors, facts.stx_uid) {
+            return Err(Error::AccessDenied);
+        }
+        if let Some(lock) = lock {
+            lock.confirm()?;
+            unlinkat(&parent, name.on_host(), AtFlags::empty())?;
+            parent.removed(&name);
+            self.mount().note_folder_changed(&parent);
+            lock.finish();
+        }
+        Ok(parent.id)
+    }
+
+    /// The names from the root to an open file, as the kernel has them now. None if the file is outside the share.
+    pub(crate) fn names_on_host(&self, file: impl AsFd) -> Option<Vec<Name>> {
+        let (root, file) = (path_of(self.root_fd()).read_link().ok()?, path_of(&file).read_link().ok()?);
+        file.strip_prefix(&root).ok()?.iter().map(|name| Name::of_host(&CString::new(name.as_bytes()).ok()?, Name::file)).collect()
+    }
+}
+
+impl Handle {
+    /// True if this folder's entry of exactly this name is a symbolic link.
+    pub fn has_symlink(&self, name: &Name) -> Result<bool> {
+        match identity::facts_at(&self.file, name) {
+            Err(Error::NotFound) => Ok(false),
+            facts => Ok(identity::file_type(&facts?) == FileType::Symlink),
+        }
+    }
+
+    /// True if the client has named a symbolic link to the file. A client that deletes or renames a link does not mean its target.
+    pub fn is_through_symlink(&self) -> bool {
+        self.through_symlink && self.stream.is_none()
+    }
+}

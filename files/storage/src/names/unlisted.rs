@@ -1,0 +1,69 @@
+//! Tells the operator which entries of the host clients do not see.
+
+use std::collections::HashSet;
+
+use lease::FileId;
+use parking_lot::Mutex;
+use rustix::fs::{FileType, Statx};
+
+use super::directory;
+use super::name::Name;
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::metadata::identity;
+
+/// Entries of a share that are named in the log.
+const LOGGED_MAX: usize = 1000;
+
+/// The entries that the log has named already.
+#[derive(Debug, Default)]
+pub(crate) struct LeftOut(Mutex<HashSet<(FileId, Name)>>);
+
+impl Handle {
+    /// Logs once that a listing of this folder leaves an entry out.
+    pub(crate) fn log_left_out(&self, name: &Name, facts: &Statx) {
+        let mut logged = self.volume.left_out().0.lock();
+        if logged.len() < LOGGED_MAX && logged.insert((self.id, name.clone())) {
+            let (volume, folder) = (self.volume.id(), self.path().to_string());
+            tracing::warn!(target: "smb_files::left_out", %volume, ?folder, entry = ?name.on_host(), "clients do not see an entry: {}", self.why_left_out(facts));
+            if logged.len() == LOGGED_MAX {
+                tracing::warn!(target: "smb_files::left_out", %volume, "further entries that clients do not see are not logged");
+            }
+        }
+    }
+
+    /// Logs why this folder cannot be deleted, if clients see nothing in it. SMB can only tell them that it is not empty.
+    pub(crate) fn log_if_looks_empty(&self) -> Result<()> {
+        let (folder, mut first) = (self.as_directory()?, None);
+        for name in directory::names(&folder, Name::file)? {
+            let name = name?;
+            let facts = identity::facts_at(&folder, &name)?;
+            let why = if folder.hides(&name) {
+                "it is the hidden folder of another share, or a control folder of the file system"
+            } else if self.volume.look_at(&folder, self.id, &name, &facts) == Err(Error::AccessDenied) {
+                self.why_left_out(&facts)
+            } else {
+                return Ok(());
+            };
+            first.get_or_insert((name, why));
+        }
+        if let Some((name, why)) = first {
+            let (volume, folder) = (self.volume.id(), self.path().to_string());
+            tracing::warn!(target: "smb_files::left_out", %volume, ?folder, entry = ?name.on_host(), "a folder that looks empty cannot be deleted until its entry is removed on the host: {why}");
+        }
+        Ok(())
+    }
+
+    fn why_left_out(&self, facts: &Statx) -> &'static str {
+        match identity::file_type(facts) {
+            FileType::Symlink if self.volume.follows_symlinks() => {
+                "it is a symbolic link that leads to no file or folder of the share"
+            }
+            FileType::Symlink => "it is a symbolic link, and follow_symlinks is off",
+            FileType::RegularFile | FileType::Directory => "the node's user may not look at it",
+            FileType::Fifo | FileType::Socket | FileType::CharacterDevice | FileType::BlockDevice | FileType::Unknown => {
+                "it is a pipe, a socket or a device"
+            }
+        }
+    }
+}
