@@ -17,7 +17,7 @@ use lease::{FileId, FileKey, Folder, Subject};
 use parking_lot::{Mutex, MutexGuard};
 use rustix::fs::Statx;
 
-use self::budget::Room;
+use self::budget::Reservation;
 use self::cached_names::CachedNames;
 use self::read_ahead::Windows;
 use crate::cluster::Term;
@@ -50,7 +50,7 @@ pub(super) struct Item {
     facts: Mutex<Facts>,
     /// The version of the file that the kernel's pages belong to. The items of one term share it, so that pages last as long as no host changes the file.
     pages: Arc<Mutex<Option<Version>>>,
-    _room: Room,
+    _reserved: Reservation,
 }
 
 /// The size, and the times of the last write and the last change.
@@ -75,7 +75,7 @@ pub(super) struct Facts {
     inode: Option<(u64, i64)>,
     #[expect(clippy::option_option, reason = "the node may know that the file has no record")]
     record: Option<Option<Record>>,
-    descriptor: Option<(Vec<u8>, Room)>,
+    descriptor: Option<(Vec<u8>, Reservation)>,
     pub(super) names: CachedNames,
     pub(super) windows: Windows,
 }
@@ -140,9 +140,9 @@ impl Volume {
         if let Some(item) = known.filter(|item| Some(item.term) == promised || Mutation::CachesAfterRecall.is_on()) {
             return Some(Arc::clone(item));
         }
-        let (term, room) = (promised?, Room::for_bytes(size_of::<Item>())?);
+        let (term, reserved) = (promised?, Reservation::for_bytes(size_of::<Item>())?);
         let pages = items.get(&id).filter(|last| last.term == term).map(|last| Arc::clone(&last.pages)).unwrap_or_default();
-        let item = Arc::new(Item { term, begun: Instant::now(), facts: Mutex::default(), pages, _room: room });
+        let item = Arc::new(Item { term, begun: Instant::now(), facts: Mutex::default(), pages, _reserved: reserved });
         let _closed_outside_the_lock = items.insert(id, Arc::clone(&item));
         drop(items);
         Some(item)
@@ -257,8 +257,9 @@ impl Volume {
         if let Some((descriptor, _)) = &item.facts().descriptor {
             return Ok(descriptor.clone());
         }
-        let store =
-            |facts: &mut Facts, bytes: &Vec<u8>| facts.descriptor = Room::for_bytes(bytes.len()).map(|room| (bytes.clone(), room));
+        let store = |facts: &mut Facts, bytes: &Vec<u8>| {
+            facts.descriptor = Reservation::for_bytes(bytes.len()).map(|reserved| (bytes.clone(), reserved));
+        };
         item.fill(read, store)
     }
 

@@ -12,22 +12,22 @@ use parking_lot::Mutex;
 use rustix::fs::{CWD, Mode, OFlags, Statx, fstatvfs, openat};
 
 use crate::cache::Items;
-use crate::cache::name_cache::KnownNames;
+use crate::cache::name_cache::NameCache;
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
 use crate::metadata::generation::Generations;
 use crate::metadata::graveyard::Graveyard;
-use crate::metadata::handle_index::Places;
+use crate::metadata::handle_index::HandleIndex;
 use crate::metadata::identity;
 use crate::metadata::record::Records;
 use crate::metadata::unix::HostView;
 use crate::mount::{self, Mount};
 use crate::names::hidden_folder;
 use crate::names::path::PATH_BYTES_MAX;
-use crate::names::unlisted::LeftOut;
+use crate::names::unlisted::Unlisted;
 use crate::snapshots::Snapshots;
-use crate::threads::in_process_lock::Turns;
-use crate::threads::latency::Pace;
+use crate::threads::in_process_lock::InProcessLocks;
+use crate::threads::latency::Latency;
 use crate::threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
 
 /// The volume of a share: one directory of the host and what is below it.
@@ -46,7 +46,7 @@ struct Inner {
     id: VolumeId,
     root: OwnedFd,
     device: (u32, u32),
-    pace: Pace,
+    latency: Latency,
     hidden: OwnedFd,
     streams: OwnedFd,
     records: Records,
@@ -55,10 +55,10 @@ struct Inner {
     /// The id that the root had when it was last opened.
     root_id: Mutex<Option<FileId>>,
     threads: Threads,
-    known: KnownNames,
-    turns: Arc<Turns>,
-    left_out: LeftOut,
-    places: Places,
+    name_cache: NameCache,
+    in_process_locks: Arc<InProcessLocks>,
+    unlisted: Unlisted,
+    handle_index: HandleIndex,
     snapshots: Snapshots,
     /// Set if this is a snapshot of another volume.
     past: Option<version::Past>,
@@ -159,7 +159,7 @@ impl Volume {
             id,
             root,
             device: (facts.stx_dev_major, facts.stx_dev_minor),
-            pace: Pace::new(!setting.mount.is_remote()),
+            latency: Latency::new(!setting.mount.is_remote()),
             hidden,
             streams,
             records,
@@ -167,10 +167,10 @@ impl Volume {
             items: DropOnThreads::new(Items::default(), &threads),
             root_id: Mutex::default(),
             threads,
-            known: KnownNames::new(),
-            turns: Arc::default(),
-            left_out: LeftOut::default(),
-            places: Places::default(),
+            name_cache: NameCache::new(),
+            in_process_locks: Arc::default(),
+            unlisted: Unlisted::default(),
+            handle_index: HandleIndex::default(),
             snapshots: Snapshots::default(),
             past: None,
             generations,
@@ -223,16 +223,16 @@ impl Volume {
 
     /// True while the host answers most questions about the volume from memory: then a thread of the runtime may wait for it.
     pub fn answers_at_once(&self) -> bool {
-        self.0.pace.is_short() && !self.mount().locks_in_table()
+        self.0.latency.is_short() && !self.mount().locks_in_table()
     }
 
     /// Does something with the volume that the host can mostly answer out of its memory, and notes how long it takes.
     pub fn time<T>(&self, work: impl FnOnce() -> T) -> T {
-        self.0.pace.time(work)
+        self.0.latency.time(work)
     }
 
-    pub(super) fn pace(&self) -> &Pace {
-        &self.0.pace
+    pub(super) fn latency(&self) -> &Latency {
+        &self.0.latency
     }
 
     /// The threads that may wait for this volume.
@@ -286,20 +286,20 @@ impl Volume {
         &self.0.items
     }
 
-    pub(super) fn turns(&self) -> &Arc<Turns> {
-        &self.0.turns
+    pub(super) fn in_process_locks(&self) -> &Arc<InProcessLocks> {
+        &self.0.in_process_locks
     }
 
-    pub(super) fn places(&self) -> &Places {
-        &self.0.places
+    pub(super) fn handle_index(&self) -> &HandleIndex {
+        &self.0.handle_index
     }
 
     pub(super) fn snapshot_state(&self) -> &Snapshots {
         &self.0.snapshots
     }
 
-    pub(super) fn left_out(&self) -> &LeftOut {
-        &self.0.left_out
+    pub(super) fn unlisted(&self) -> &Unlisted {
+        &self.0.unlisted
     }
 
     /// Where attributes are.
@@ -313,8 +313,8 @@ impl Volume {
     }
 
     /// The names that are remembered of large folders.
-    pub(super) fn known(&self) -> &KnownNames {
-        &self.0.known
+    pub(super) fn name_cache(&self) -> &NameCache {
+        &self.0.name_cache
     }
 
     /// Where temporary things may be.

@@ -14,28 +14,28 @@ static FOLDERS: AtomicUsize = AtomicUsize::new(0);
 
 /// An amount that counts as used until this is dropped.
 #[derive(Debug)]
-pub(crate) struct Room {
+pub(crate) struct Reservation {
     used: &'static AtomicUsize,
     amount: usize,
 }
 
-impl Room {
-    pub(crate) fn for_bytes(bytes: usize) -> Option<Room> {
-        Room::take(&BYTES, bytes, BYTES_MAX)
+impl Reservation {
+    pub(crate) fn for_bytes(bytes: usize) -> Option<Reservation> {
+        Reservation::take(&BYTES, bytes, BYTES_MAX)
     }
 
-    pub(crate) fn for_folder() -> Option<Room> {
+    pub(crate) fn for_folder() -> Option<Reservation> {
         let limit = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit / 16).ok());
-        Room::take(&FOLDERS, 1, limit.unwrap_or(FOLDERS_MAX).min(FOLDERS_MAX))
+        Reservation::take(&FOLDERS, 1, limit.unwrap_or(FOLDERS_MAX).min(FOLDERS_MAX))
     }
 
-    fn take(used: &'static AtomicUsize, amount: usize, max: usize) -> Option<Room> {
+    fn take(used: &'static AtomicUsize, amount: usize, max: usize) -> Option<Reservation> {
         let fits = |before: usize| before.checked_add(amount).filter(|after| *after <= max);
-        used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, fits).ok().map(|_| Room { used, amount })
+        used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, fits).ok().map(|_| Reservation { used, amount })
     }
 }
 
-impl Drop for Room {
+impl Drop for Reservation {
     fn drop(&mut self) {
         self.used.fetch_sub(self.amount, Ordering::Relaxed);
     }

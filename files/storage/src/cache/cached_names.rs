@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use lease::FileId;
 
-use super::budget::Room;
+use super::budget::Reservation;
 use crate::names::name::Name;
 
 /// The memory for a name beyond its text, in bytes.
@@ -16,7 +16,7 @@ const NAME_OVERHEAD_BYTES: usize = 128;
 #[derive(Debug, Default)]
 pub(crate) struct CachedNames {
     /// By their folded text. The host may have several that differ in case only.
-    entries: HashMap<String, Vec<(Name, u64, Room)>>,
+    entries: HashMap<String, Vec<(Name, u64, Reservation)>>,
     /// The folder has no other names.
     complete: bool,
     /// By the name that the client has used.
@@ -34,7 +34,7 @@ pub(crate) struct OpenFolder {
     pub(crate) id: FileId,
     /// As the host has it. None for the top of the share.
     pub(crate) name: Option<Name>,
-    _room: Arc<Room>,
+    _reserved: Arc<Reservation>,
 }
 
 /// The result of looking a name up in the cache.
@@ -48,7 +48,7 @@ pub(crate) enum CachedName<T> {
 impl OpenFolder {
     /// None if too many folders are open.
     pub(crate) fn new(fd: &Arc<OwnedFd>, id: FileId, name: Option<Name>) -> Option<OpenFolder> {
-        Some(OpenFolder { _room: Arc::new(Room::for_folder()?), fd: Arc::clone(fd), id, name })
+        Some(OpenFolder { _reserved: Arc::new(Reservation::for_folder()?), fd: Arc::clone(fd), id, name })
     }
 }
 
@@ -80,8 +80,8 @@ impl CachedNames {
         let mut entries = self.entries.remove(&folded).unwrap_or_default();
         entries.retain(|(other, ..)| other != name);
         if let Some(inode) = inode {
-            match Room::for_bytes(2 * folded.len() + NAME_OVERHEAD_BYTES) {
-                Some(room) => entries.push((name.clone(), inode, room)),
+            match Reservation::for_bytes(2 * folded.len() + NAME_OVERHEAD_BYTES) {
+                Some(reserved) => entries.push((name.clone(), inode, reserved)),
                 None => self.complete = false,
             }
         }

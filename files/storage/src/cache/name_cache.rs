@@ -37,7 +37,7 @@ const RELIED_ON: (Duration, u32) = (Duration::from_secs(10), 100);
 
 /// What one server remembers of the folders of a volume.
 #[derive(Debug)]
-pub(crate) struct KnownNames {
+pub(crate) struct NameCache {
     /// What this server marks folders with.
     mark: [u8; 8],
     folders: SyscallMutex<HashMap<FileId, Arc<SyscallMutex<Folder>>>>,
@@ -83,9 +83,9 @@ pub(crate) struct Changing<'a> {
     is_noted: bool,
 }
 
-impl KnownNames {
-    pub(crate) fn new() -> KnownNames {
-        KnownNames { mark: rand::random(), folders: SyscallMutex::default() }
+impl NameCache {
+    pub(crate) fn new() -> NameCache {
+        NameCache { mark: rand::random(), folders: SyscallMutex::default() }
     }
 
     /// What is known of a name in a folder.
@@ -201,10 +201,10 @@ impl Reading {
 
 impl<'a> Changing<'a> {
     /// Begins a change to a folder whose lock the caller has got.
-    pub(crate) fn begin(directory: &'a Directory, known: &KnownNames, held: Exclusive<'a>) -> Changing<'a> {
-        let folder = known.folder(directory.id).filter(|folder| {
+    pub(crate) fn begin(directory: &'a Directory, cache: &NameCache, held: Exclusive<'a>) -> Changing<'a> {
+        let folder = cache.folder(directory.id).filter(|folder| {
             let mut folder = folder.lock();
-            let holds = known.still_holds(&folder, directory);
+            let holds = cache.still_holds(&folder, directory);
             if holds {
                 folder.changing += 1;
             } else {

@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::budget::Room;
+use super::budget::Reservation;
 
 /// A window has this many times the bytes that the client has asked for, within the two limits.
 const WINDOW_FACTOR: usize = 16;
@@ -23,15 +23,15 @@ pub(crate) struct Window {
     pub(crate) bytes: Vec<u8>,
     /// The bytes that were asked of the file system. With fewer, the window reaches the end of the file.
     pub(crate) length: usize,
-    _room: Room,
+    _reserved: Reservation,
 }
 
 impl Window {
     /// An empty window for a read of this size. None if the read is large enough by itself, or if the caches are full.
     pub(crate) fn for_read(offset: u64, bytes: usize) -> Option<Window> {
         let length = bytes.saturating_mul(WINDOW_FACTOR).clamp(WINDOW_BYTES.0, WINDOW_BYTES.1);
-        let room = (bytes <= length / 4).then(|| Room::for_bytes(length))??;
-        Some(Window { offset, bytes: Vec::new(), length, _room: room })
+        let reserved = (bytes <= length / 4).then(|| Reservation::for_bytes(length))??;
+        Some(Window { offset, bytes: Vec::new(), length, _reserved: reserved })
     }
 
     /// The answer to a read, if the window has all of it.

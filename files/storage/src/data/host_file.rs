@@ -58,7 +58,7 @@ impl Drop for HostFile {
         let close = move || match file.map(mount::close) {
             None | Some(Ok(()) | Err(Error::NotFound)) => {}
             Some(Err(error)) => {
-                tracing::error!(target: "smb_files::host_file", %volume, %error, "closing a file has failed; data written to it may be lost")
+                tracing::error!(target: "smb_files::host_file", %volume, %error, "closing a file has failed; data written to it may be lost");
             }
         };
         match inline {

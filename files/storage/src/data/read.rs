@@ -17,7 +17,7 @@ use crate::metadata::stat::Kind;
 use crate::mount::{self, Cache};
 use crate::mutation::Mutation;
 use crate::names::folder_lock::REMOTE_WAIT_MAX;
-use crate::threads::in_process_lock::Turn;
+use crate::threads::in_process_lock::InProcessGuard;
 
 /// The node asks for a file's promise from this read or write of a handle on. A small file is closed before, and would not repay the request.
 const PROMISE_FROM_USE: u64 = 3;
@@ -110,9 +110,9 @@ impl Handle {
     }
 
     /// Makes sure that the mount has no old data. Under a promise that takes one refresh, and reads then run side by side.
-    pub(crate) fn refreshed(&self, item: Option<&Item>) -> Result<Option<Turn>> {
+    pub(crate) fn refreshed(&self, item: Option<&Item>) -> Result<Option<InProcessGuard>> {
         if item.is_some_and(|item| item.facts().has_new_pages) {
-            return Ok(Some(self.volume.turns().share(self.id, REMOTE_WAIT_MAX)));
+            return Ok(Some(self.volume.in_process_locks().share(self.id, REMOTE_WAIT_MAX)));
         }
         let turn = self.without_old_pages(item)?;
         if turn.is_some() && item.is_none() {
@@ -122,11 +122,11 @@ impl Handle {
     }
 
     /// Drops the kernel's pages of the data if they can be old. No other thread of this node reads new ones in until the result is dropped.
-    pub(crate) fn without_old_pages(&self, item: Option<&Item>) -> Result<Option<Turn>> {
+    pub(crate) fn without_old_pages(&self, item: Option<&Item>) -> Result<Option<InProcessGuard>> {
         if self.volume.mount().caches().data == Cache::Coherent {
             return Ok(None);
         }
-        let (file, turn) = (self.data()?, self.volume.turns().wait(self.id, REMOTE_WAIT_MAX));
+        let (file, turn) = (self.data()?, self.volume.in_process_locks().wait(self.id, REMOTE_WAIT_MAX));
         let drop_pages = || if Mutation::KeepsCachedPages.is_on() { Ok(()) } else { mount::drop_pages(file) };
         let Some(item) = item else { return drop_pages().map(|()| Some(turn)) };
         if !item.facts().has_new_pages {

@@ -32,7 +32,7 @@ const DEPTH_MAX: usize = 2048;
 const SEARCH_FOR: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Place {
+struct IndexEntry {
     folder: FileId,
     inode: u64,
     name: Name,
@@ -40,37 +40,37 @@ struct Place {
 
 /// The records that this node has read or written lately.
 #[derive(Debug, Default)]
-pub(crate) struct Places {
+pub(crate) struct HandleIndex {
     /// Renames and deletions update the records. Otherwise they spare the calls.
     are_kept: AtomicBool,
     /// The newer and the older generation.
-    remembered: Mutex<[HashMap<FileId, Place>; 2]>,
+    remembered: Mutex<[HashMap<FileId, IndexEntry>; 2]>,
 }
 
-impl Places {
-    fn get(&self, id: FileId) -> Option<Place> {
-        self.remembered.lock().iter().find_map(|places| places.get(&id).cloned())
+impl HandleIndex {
+    fn get(&self, id: FileId) -> Option<IndexEntry> {
+        self.remembered.lock().iter().find_map(|entries| entries.get(&id).cloned())
     }
 
-    fn put(&self, id: FileId, place: Place) {
+    fn put(&self, id: FileId, indexed: IndexEntry) {
         let [newer, older] = &mut *self.remembered.lock();
         if newer.len() >= REMEMBERED_MAX {
             *older = std::mem::take(newer);
         }
-        newer.insert(id, place);
+        newer.insert(id, indexed);
     }
 }
 
-impl Place {
+impl IndexEntry {
     fn encode(&self) -> Vec<u8> {
         [format!("{}/{:x}/", self.folder, self.inode).as_bytes(), self.name.host_bytes()].concat()
     }
 
-    fn decode(text: &[u8]) -> Option<Place> {
+    fn decode(text: &[u8]) -> Option<IndexEntry> {
         let mut parts = text.splitn(3, |byte| *byte == b'/');
         let mut number = || u128::from_str_radix(std::str::from_utf8(parts.next()?).ok()?, 16).ok();
         let (folder, inode) = (FileId::from_u128(number()?), number()?.try_into().ok()?);
-        Some(Place { folder, inode, name: Name::exact(parts.next()?).ok()? })
+        Some(IndexEntry { folder, inode, name: Name::exact(parts.next()?).ok()? })
     }
 }
 
@@ -93,7 +93,7 @@ fn if_there<T>(found: Result<T>) -> Result<Option<T>> {
 impl Volume {
     /// Says whether clients find files of this volume by their ids, so that renames and deletions have to update the records.
     pub fn keep_places(&self, keep: bool) {
-        self.places().are_kept.store(keep, Ordering::Relaxed);
+        self.handle_index().are_kept.store(keep, Ordering::Relaxed);
     }
 
     /// Opens a file, folder or special file whose place has been recorded. [`Error::NotFound`] if it is gone.
@@ -104,9 +104,9 @@ impl Volume {
         let root = self.root()?.id;
         // A read-only mount has no records. Most ids begin with the inode number.
         let guess = id.to_bytes().first_chunk().map(|bytes| u64::from_le_bytes(*bytes)).filter(|_| self.is_read_only());
-        let place = self.read_place(id)?;
-        let inode = place.as_ref().map(|place| place.inode).or(guess).ok_or(Error::NotFound)?;
-        let near = place.map(|place| self.recorded_path(place.folder, root, true)).transpose()?.flatten();
+        let indexed = self.read_place(id)?;
+        let inode = indexed.as_ref().map(|indexed| indexed.inode).or(guess).ok_or(Error::NotFound)?;
+        let near = indexed.map(|indexed| self.recorded_path(indexed.folder, root, true)).transpose()?.flatten();
         let (path, found) = self.search(id, inode, near.unwrap_or_default())?.ok_or(Error::NotFound)?;
         self.record_path(&path)?;
         Ok(found)
@@ -142,20 +142,22 @@ impl Volume {
     /// Records the place of a special file whose folder has a record.
     pub fn record_special(&self, link: &Special) -> Result<()> {
         let name = link.path.file_name().ok_or(Error::NotFound)?.clone();
-        self.record_place(link.id, Place { folder: link.parent, inode: link.inode, name })
+        self.record_place(link.id, IndexEntry { folder: link.parent, inode: link.inode, name })
     }
 
     /// Updates the record of a file that this node has renamed, if it has one.
     pub(crate) fn note_move(&self, id: FileId, inode: u64, Location { parent, names }: &Location) {
-        let Some((name, above)) = names.split_last().filter(|_| self.places().are_kept.load(Ordering::Relaxed)) else { return };
+        let Some((name, above)) = names.split_last().filter(|_| self.handle_index().are_kept.load(Ordering::Relaxed)) else {
+            return;
+        };
         let update = || {
             if self.read_place(id)?.is_none() {
                 return Ok(());
             }
-            if self.places().get(*parent).is_none() {
+            if self.handle_index().get(*parent).is_none() {
                 self.record_path(&SmbPath::of_names(above.to_vec(), None))?;
             }
-            self.write_place(id, Place { folder: *parent, inode, name: name.clone() })
+            self.write_place(id, IndexEntry { folder: *parent, inode, name: name.clone() })
         };
         if let Err(error) = update() {
             tracing::warn!(target: "smb_files::places", %error, file = %id, "cannot record the new name of a file; NFS requests for it will need a search");
@@ -164,8 +166,8 @@ impl Volume {
 
     /// Removes the record of a file that has lost its last name.
     pub(crate) fn forget_place(&self, id: FileId) {
-        if self.places().are_kept.load(Ordering::Relaxed) {
-            self.places().remembered.lock().iter_mut().for_each(|places| drop(places.remove(&id)));
+        if self.handle_index().are_kept.load(Ordering::Relaxed) {
+            self.handle_index().remembered.lock().iter_mut().for_each(|entries| drop(entries.remove(&id)));
             match unlinkat(self.hidden(), record_of(id), AtFlags::empty()) {
                 Ok(()) | Err(Errno::NOENT) => {}
                 Err(errno) => {
@@ -178,19 +180,19 @@ impl Volume {
     fn recorded_path(&self, mut id: FileId, root: FileId, from_disk: bool) -> Result<Option<SmbPath>> {
         let mut names = Vec::new();
         while id != root {
-            let place = if from_disk { self.read_place(id)? } else { self.places().get(id) };
-            let Some(place) = place.filter(|_| names.len() < DEPTH_MAX) else { return Ok(None) };
-            names.push(place.name);
-            id = place.folder;
+            let indexed = if from_disk { self.read_place(id)? } else { self.handle_index().get(id) };
+            let Some(indexed) = indexed.filter(|_| names.len() < DEPTH_MAX) else { return Ok(None) };
+            names.push(indexed.name);
+            id = indexed.folder;
         }
         names.reverse();
         Ok(Some(SmbPath::of_names(names, None)))
     }
 
     /// Reads a record past the mount's caches.
-    fn read_place(&self, id: FileId) -> Result<Option<Place>> {
+    fn read_place(&self, id: FileId) -> Result<Option<IndexEntry>> {
         if self.is_read_only() {
-            return Ok(self.places().get(id));
+            return Ok(self.handle_index().get(id));
         }
         let read = || {
             let (folder, name) = (open_directory(self.hidden(), folder_of(id))?, Name::file(&id.to_string())?);
@@ -199,24 +201,24 @@ impl Volume {
             }
             Ok(readlinkat(&folder, name.on_host(), Vec::new())?)
         };
-        let place = if_there(read())?.and_then(|text| Place::decode(text.as_bytes()));
-        Ok(place.inspect(|place| self.places().put(id, place.clone())))
+        let indexed = if_there(read())?.and_then(|text| IndexEntry::decode(text.as_bytes()));
+        Ok(indexed.inspect(|indexed| self.handle_index().put(id, indexed.clone())))
     }
 
-    fn record_place(&self, id: FileId, place: Place) -> Result<()> {
-        if self.places().get(id).as_ref() == Some(&place) {
+    fn record_place(&self, id: FileId, indexed: IndexEntry) -> Result<()> {
+        if self.handle_index().get(id).as_ref() == Some(&indexed) {
             return Ok(());
         }
-        match self.write_place(id, place.clone()) {
+        match self.write_place(id, indexed.clone()) {
             // Clients have to be able to delete files from a full disk. Only this node can find the file by its id then.
-            Err(Error::DiskFull) => self.places().put(id, place),
+            Err(Error::DiskFull) => self.handle_index().put(id, indexed),
             written => written?,
         }
         Ok(())
     }
 
-    fn write_place(&self, id: FileId, place: Place) -> Result<()> {
-        let (text, record) = (place.encode(), record_of(id));
+    fn write_place(&self, id: FileId, indexed: IndexEntry) -> Result<()> {
+        let (text, record) = (indexed.encode(), record_of(id));
         let mut made = if self.is_read_only() { Ok(()) } else { symlinkat(&text, self.hidden(), &record) };
         if made == Err(Errno::NOENT) {
             hidden_folder::directory(self.hidden(), PLACES)?;
@@ -232,7 +234,7 @@ impl Volume {
             }
             made => made?,
         }
-        self.places().put(id, place);
+        self.handle_index().put(id, indexed);
         Ok(())
     }
 
@@ -285,6 +287,6 @@ impl Handle {
     pub fn record_place(&self) -> Result<()> {
         let Location { parent, mut names } = self.location();
         let Some(name) = names.pop() else { return Ok(()) };
-        self.volume.record_place(self.id, Place { folder: parent, inode: identity::facts(&self.file)?.stx_ino, name })
+        self.volume.record_place(self.id, IndexEntry { folder: parent, inode: identity::facts(&self.file)?.stx_ino, name })
     }
 }

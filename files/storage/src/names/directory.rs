@@ -113,12 +113,12 @@ impl Directory {
             CachedName::Absent => return Ok(None),
             CachedName::Unknown => {}
         }
-        let mut reading = match self.volume.known().presence(self, name) {
+        let mut reading = match self.volume.name_cache().presence(self, name) {
             Presence::Absent => return Ok(None),
             Presence::Possible => None,
             // A dated copy is writable, and must not get the node's mark.
             Presence::Unknown if self.volume.is_read_only() => None,
-            Presence::Unknown => self.volume.known().read(self),
+            Presence::Unknown => self.volume.name_cache().read(self),
         };
         let mut entries = 0;
         let found = Directory::read_entries(item.as_deref(), |note| {
@@ -130,7 +130,7 @@ impl Directory {
                 }
             })
         })?;
-        self.volume.known().was_read(self, entries, reading);
+        self.volume.name_cache().was_read(self, entries, reading);
         Ok(found)
     }
 
@@ -156,7 +156,7 @@ impl Directory {
 
     /// Keeps other servers from changing the names in it, until the result is dropped.
     pub(crate) fn changing(&self) -> Result<Changing<'_>> {
-        Ok(Changing::begin(self, self.volume.known(), self.volume.exclusive(self, self.id, Guarded::Names)?))
+        Ok(Changing::begin(self, self.volume.name_cache(), self.volume.exclusive(self, self.id, Guarded::Names)?))
     }
 
     /// Notes a name that was added to it, under the lock of [`changing`](Directory::changing).
@@ -168,7 +168,7 @@ impl Directory {
         let is_small = |item: &Item| item.facts().names.count().is_some_and(|count| count < ENTRIES_MIN / 2);
         let small = item.as_deref().filter(|item| is_small(item));
         let is_unmarked = small.is_some_and(|item| std::mem::replace(&mut item.facts().names.is_unmarked, true));
-        self.volume.known().added(self, name, is_unmarked);
+        self.volume.name_cache().added(self, name, is_unmarked);
         self.volume.mount().note_folder_changed(self);
     }
 

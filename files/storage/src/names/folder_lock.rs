@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_128_with_seed;
 use crate::cluster::{Cluster, ClusterLock};
 use crate::error::{Error, Result};
 use crate::mutation::Mutation;
-use crate::threads::in_process_lock::Turn;
+use crate::threads::in_process_lock::InProcessGuard;
 use crate::threads::inline::wait_for_other;
 use crate::volume::Volume;
 
@@ -41,7 +41,7 @@ pub(crate) struct Exclusive<'a> {
     // Dropped in this order, so that the next thread finds the locks free.
     _host: Option<Locked<'a>>,
     table: Option<Box<dyn ClusterLock>>,
-    _turn: Turn,
+    _turn: InProcessGuard,
 }
 
 impl Volume {
@@ -50,7 +50,7 @@ impl Volume {
     pub(crate) fn exclusive<'a>(&self, file: &'a impl AsFd, id: FileId, guarded: Guarded) -> Result<Exclusive<'a>> {
         let key = FileId::from_u128(xxh3_128_with_seed(&id.to_bytes(), guarded as u64));
         let cluster = self.cluster().filter(|_| self.mount().locks_in_table() && !Mutation::LocksOnlyLocally.is_on());
-        let turn = self.turns().wait(key, if cluster.is_some() { REMOTE_WAIT_MAX } else { WAIT_MAX });
+        let turn = self.in_process_locks().wait(key, if cluster.is_some() { REMOTE_WAIT_MAX } else { WAIT_MAX });
         let frequent = matches!(guarded, Guarded::Names);
         let table =
             cluster.map(|cluster| cluster.lock(FileKey { volume: self.id(), file: key, stream: None }, frequent)).transpose()?;

@@ -17,12 +17,12 @@ const LOGGED_MAX: usize = 1000;
 
 /// The entries that the log has named already.
 #[derive(Debug, Default)]
-pub(crate) struct LeftOut(Mutex<HashSet<(FileId, Name)>>);
+pub(crate) struct Unlisted(Mutex<HashSet<(FileId, Name)>>);
 
 impl Handle {
     /// Logs once that a listing of this folder leaves an entry out.
     pub(crate) fn log_left_out(&self, name: &Name, facts: &Statx) {
-        let mut logged = self.volume.left_out().0.lock();
+        let mut logged = self.volume.unlisted().0.lock();
         if logged.len() < LOGGED_MAX && logged.insert((self.id, name.clone())) {
             let (volume, folder) = (self.volume.id(), self.path().to_string());
             tracing::warn!(target: "smb_files::left_out", %volume, ?folder, entry = ?name.on_host(), "clients do not see an entry: {}", self.why_left_out(facts));

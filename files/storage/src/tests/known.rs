@@ -20,7 +20,7 @@ fn large(share: &Share) {
 
 fn presence(volume: &Volume, name: &str) -> Presence {
     let (directory, _) = volume.directory(&[Name::file("d").expect("a name")]).expect("the directory");
-    volume.known().presence(&directory, &Name::file(name).expect("a name"))
+    volume.name_cache().presence(&directory, &Name::file(name).expect("a name"))
 }
 
 #[test]

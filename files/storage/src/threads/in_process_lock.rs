@@ -14,7 +14,7 @@ use super::inline::wait_for_other;
 
 /// The folders whose names are being changed.
 #[derive(Debug, Default)]
-pub(crate) struct Turns {
+pub(crate) struct InProcessLocks {
     folders: Mutex<HashMap<FileId, Arc<Queue>>>,
 }
 
@@ -36,17 +36,17 @@ struct Taken {
 }
 
 /// One thread's turn. It ends when this is dropped.
-pub(crate) struct Turn {
-    turns: Arc<Turns>,
+pub(crate) struct InProcessGuard {
+    locks: Arc<InProcessLocks>,
     folder: FileId,
     queue: Arc<Queue>,
     mine: bool,
     shared: bool,
 }
 
-impl Turns {
+impl InProcessLocks {
     /// Waits for this thread's turn to change the names of a folder. After `patience` it goes on without one.
-    pub(crate) fn wait(self: &Arc<Turns>, folder: FileId, patience: Duration) -> Turn {
+    pub(crate) fn wait(self: &Arc<InProcessLocks>, folder: FileId, patience: Duration) -> InProcessGuard {
         let queue = Arc::clone(self.folders.lock().entry(folder).or_default());
         let mut taken = queue.taken.lock();
         let is_taken = |taken: &mut Taken| taken.alone || taken.sharing > 0;
@@ -58,11 +58,11 @@ impl Turns {
         let mine = !is_taken(&mut taken);
         taken.alone |= mine;
         drop(taken);
-        Turn { turns: Arc::clone(self), folder, queue, mine, shared: false }
+        InProcessGuard { locks: Arc::clone(self), folder, queue, mine, shared: false }
     }
 
     /// Waits for a turn that other threads can have at the same time, as readers of a cached file do.
-    pub(crate) fn share(self: &Arc<Turns>, file: FileId, patience: Duration) -> Turn {
+    pub(crate) fn share(self: &Arc<InProcessLocks>, file: FileId, patience: Duration) -> InProcessGuard {
         let queue = Arc::clone(self.folders.lock().entry(file).or_default());
         let mut taken = queue.taken.lock();
         let is_wanted = |taken: &mut Taken| taken.alone || taken.waiting > 0;
@@ -71,11 +71,11 @@ impl Turns {
         }
         taken.sharing += 1;
         drop(taken);
-        Turn { turns: Arc::clone(self), folder: file, queue, mine: false, shared: true }
+        InProcessGuard { locks: Arc::clone(self), folder: file, queue, mine: false, shared: true }
     }
 }
 
-impl Drop for Turn {
+impl Drop for InProcessGuard {
     fn drop(&mut self) {
         let mut taken = self.queue.taken.lock();
         taken.alone &= !self.mine;
@@ -86,7 +86,7 @@ impl Drop for Turn {
             self.queue.free.notify_all();
         }
         drop(taken);
-        let mut folders = self.turns.folders.lock();
+        let mut folders = self.locks.folders.lock();
         // One belongs to the map and one to this turn, so no other thread waits. A new one would need the map, which is locked.
         if Arc::strong_count(&self.queue) == 2 {
             folders.remove(&self.folder);
@@ -103,19 +103,19 @@ mod tests {
 
     use lease::FileId;
 
-    use super::Turns;
+    use super::InProcessLocks;
 
     const PATIENCE: Duration = Duration::from_secs(60);
 
     #[test]
     fn one_thread_at_a_time_changes_a_folder_and_nothing_is_left_of_the_queue() {
-        let turns = Arc::new(Turns::default());
+        let locks = Arc::new(InProcessLocks::default());
         let (inside, done) = (AtomicUsize::new(0), AtomicUsize::new(0));
         thread::scope(|scope| {
             for _ in 0..8 {
                 scope.spawn(|| {
                     for _ in 0..100 {
-                        let _turn = turns.wait(FileId::from_u128(1), PATIENCE);
+                        let _turn = locks.wait(FileId::from_u128(1), PATIENCE);
                         assert_eq!(inside.fetch_add(1, Ordering::SeqCst), 0);
                         thread::yield_now();
                         inside.fetch_sub(1, Ordering::SeqCst);
@@ -125,28 +125,28 @@ mod tests {
             }
         });
         assert_eq!(done.into_inner(), 800);
-        assert!(turns.folders.lock().is_empty());
+        assert!(locks.folders.lock().is_empty());
     }
 
     #[test]
     fn readers_share_a_turn_and_keep_a_thread_out_that_wants_its_own() {
-        let (turns, file) = (Arc::new(Turns::default()), FileId::from_u128(1));
-        let readers = [turns.share(file, PATIENCE), turns.share(file, PATIENCE)];
-        assert!(!turns.wait(file, Duration::from_millis(1)).mine);
+        let (locks, file) = (Arc::new(InProcessLocks::default()), FileId::from_u128(1));
+        let readers = [locks.share(file, PATIENCE), locks.share(file, PATIENCE)];
+        assert!(!locks.wait(file, Duration::from_millis(1)).mine);
         drop(readers);
-        assert!(turns.wait(file, Duration::ZERO).mine);
+        assert!(locks.wait(file, Duration::ZERO).mine);
     }
 
     #[test]
     fn another_folder_is_free_and_a_thread_that_has_waited_for_long_goes_on() {
-        let turns = Arc::new(Turns::default());
-        let first = turns.wait(FileId::from_u128(1), PATIENCE);
-        assert!(turns.wait(FileId::from_u128(2), Duration::ZERO).mine);
-        let second = turns.wait(FileId::from_u128(1), Duration::from_millis(1));
+        let locks = Arc::new(InProcessLocks::default());
+        let first = locks.wait(FileId::from_u128(1), PATIENCE);
+        assert!(locks.wait(FileId::from_u128(2), Duration::ZERO).mine);
+        let second = locks.wait(FileId::from_u128(1), Duration::from_millis(1));
         assert!(!second.mine);
         drop(second);
-        assert!(!turns.wait(FileId::from_u128(1), Duration::ZERO).mine, "the first thread still has its turn");
+        assert!(!locks.wait(FileId::from_u128(1), Duration::ZERO).mine, "the first thread still has its turn");
         drop(first);
-        assert!(turns.wait(FileId::from_u128(1), Duration::ZERO).mine);
+        assert!(locks.wait(FileId::from_u128(1), Duration::ZERO).mine);
     }
 }

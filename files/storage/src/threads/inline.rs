@@ -76,7 +76,7 @@ fn watch() {
         let is_stuck = |(begun, volume): &mut (Instant, Option<Volume>)| volume.take_if(|_| begun.elapsed() >= STUCK_AFTER);
         let stuck: Vec<Volume> = CALLS.lock().begun.values_mut().filter_map(is_stuck).collect();
         for volume in stuck {
-            volume.pace().note(STUCK_AFTER);
+            volume.latency().note(STUCK_AFTER);
             // This also wakes a free worker, which takes over the tasks and the sockets of the stuck one.
             STUCK.notify_waiters();
         }

@@ -11,14 +11,14 @@ const ANSWERS: u64 = 64;
 
 /// The time that answers have taken lately.
 #[derive(Debug)]
-pub(crate) struct Pace {
+pub(crate) struct Latency {
     /// In nanoseconds. None if the volume is on another machine: that may answer at once a thousand times, and then not at all.
     average: Option<AtomicU64>,
 }
 
-impl Pace {
-    pub(crate) fn new(local: bool) -> Pace {
-        Pace { average: local.then(AtomicU64::default) }
+impl Latency {
+    pub(crate) fn new(local: bool) -> Latency {
+        Latency { average: local.then(AtomicU64::default) }
     }
 
     /// True if a thread of the runtime may wait for the next answer.
@@ -51,18 +51,18 @@ impl Pace {
 mod tests {
     use std::thread::sleep;
 
-    use super::{ANSWERS, Pace, SHORT};
+    use super::{ANSWERS, Latency, SHORT};
 
     #[test]
     fn a_slow_disk_is_waited_for_elsewhere_until_it_is_quick_again() {
-        let pace = Pace::new(true);
-        assert!(pace.is_short());
-        pace.time(|| sleep(SHORT * u32::try_from(ANSWERS).unwrap() * 2));
-        assert!(!pace.is_short());
+        let latency = Latency::new(true);
+        assert!(latency.is_short());
+        latency.time(|| sleep(SHORT * u32::try_from(ANSWERS).unwrap() * 2));
+        assert!(!latency.is_short());
         for _ in 0..10 * ANSWERS {
-            pace.time(|| ());
+            latency.time(|| ());
         }
-        assert!(pace.is_short());
-        assert!(!Pace::new(false).is_short(), "another machine can stop answering at any time");
+        assert!(latency.is_short());
+        assert!(!Latency::new(false).is_short(), "another machine can stop answering at any time");
     }
 }

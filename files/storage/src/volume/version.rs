@@ -4,14 +4,14 @@ use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
 use super::{Inner, Setting, Volume};
-use crate::cache::name_cache::KnownNames;
+use crate::cache::name_cache::NameCache;
 use crate::error::Result;
 use crate::metadata::identity;
 use crate::metadata::record::Records;
 use crate::mount;
 use crate::names::hidden_folder;
 use crate::threads::DropOnThreads;
-use crate::threads::latency::Pace;
+use crate::threads::latency::Latency;
 
 #[derive(Debug)]
 pub(super) struct Past {
@@ -28,7 +28,7 @@ impl Volume {
         let (bare, facts, threads) = (kept.is_none(), identity::facts(&root)?, self.threads().clone());
         let streams = kept.map_or_else(|| root.try_clone(), |(_, streams)| Ok(streams))?;
         let mount = Arc::new(self.mount().of_snapshot(mount::is_remote(&root)?));
-        let (root_id, turns, left_out, places, snapshots) = Default::default();
+        let (root_id, in_process_locks, unlisted, handle_index, snapshots) = Default::default();
         Ok(Volume(Arc::new(Inner {
             id: self.id(),
             hidden: streams.try_clone()?,
@@ -36,16 +36,16 @@ impl Volume {
             root,
             device: (facts.stx_dev_major, facts.stx_dev_minor),
             // A snapshot is seldom in memory, so no thread of the runtime should wait for it.
-            pace: Pace::new(false),
+            latency: Latency::new(false),
             records: Records::Xattrs,
             graveyard: DropOnThreads::new(crate::metadata::graveyard::Graveyard::default(), &threads),
             items: DropOnThreads::new(crate::cache::Items::default(), &threads),
             root_id,
             threads,
-            known: KnownNames::new(),
-            turns,
-            left_out,
-            places,
+            name_cache: NameCache::new(),
+            in_process_locks,
+            unlisted,
+            handle_index,
             snapshots,
             past: Some(Past { live: self.clone(), above }),
             generations: None,
