@@ -14,7 +14,7 @@ use cluster_tests::clients::{Plan, run};
 /// Has clients that others wrote use three nodes that serve one folder.
 #[derive(Debug, Parser)]
 struct Arguments {
-    /// A Python with the packages of cluster-tests/clients/requirements.txt; without it what smbclient can not do is left out.
+    /// A Python with the packages of cluster-tests/system/requirements.txt; without it what smbclient can not do is left out.
     #[arg(long)]
     python: Option<PathBuf>,
     /// MiB of the large file.

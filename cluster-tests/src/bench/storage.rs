@@ -1,4 +1,4 @@
-//! The nodes beside Samba with CTDB on ext4, GlusterFS and CephFS. The checks in `file-systems` have those mounts, so they measure.
+//! The nodes beside Samba with CTDB on ext4, GlusterFS and CephFS. The system test `benchmarks/storage` measures, because the system tests have those mounts.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -14,7 +14,7 @@ use crate::cluster;
 
 const UNITS: [&str; 5] = ["µs", "ms", "/s", "times", "calls"];
 
-/// A figure as `file-systems/speed.py` writes it.
+/// A figure as `system/benchmarks/storage.py` writes it.
 #[derive(Deserialize)]
 struct Written {
     name: String,
@@ -29,8 +29,9 @@ pub async fn measure(plan: &Plan) -> Result<Vec<Figure>> {
     let (tests, written) = (Path::new(env!("CARGO_MANIFEST_DIR")), NamedTempFile::new()?);
     let python = std::env::var_os("PYTHON").map_or_else(|| tests.join("../target/python/bin/python"), PathBuf::from);
     let mut command = Command::new(&python);
-    command.arg(tests.join("file-systems")).args(["local", "gluster", "ceph", "--rounds", &plan.rounds.to_string(), "--figures"]);
-    command.arg(written.path()).env("TENURE_BINARY", cluster::tenure()?).stdout(Stdio::from(std::io::stderr())).kill_on_drop(true);
+    command.arg(tests.join("system")).args(["benchmarks/storage", "--storage", "local,gluster,ceph"]);
+    command.args(["--rounds", &plan.rounds.to_string(), "--figures"]).arg(written.path());
+    command.env("TENURE_BINARY", cluster::tenure()?).stdout(Stdio::from(std::io::stderr())).kill_on_drop(true);
     let ended =
         command.status().await.with_context(|| format!("cannot run {}; `.ci/long storage` installs it", python.display()))?;
     ensure!(ended.success(), "the figures of storage need root, and what `.ci/long storage` installs");

@@ -17,7 +17,7 @@ const LIMIT: Duration = Duration::from_secs(120);
 
 /// The script with the checks.
 fn script() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/protocol.py")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("system/smb/protocol.py")
 }
 
 /// Runs the checks of the script. It says a line for each, as this program does.

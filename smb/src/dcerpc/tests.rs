@@ -1,4 +1,4 @@
-//! Fragments, limits and damaged PDUs. `cluster-tests/network` has real clients.
+//! Fragments, limits and damaged PDUs. The system tests `domain` and `failover/witness` have real clients.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Runs the client program `clients/files.c`, many at once, and smbclient.
+//! Runs the client program `system/benchmarks/files.c`, many at once, and smbclient.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -34,7 +34,7 @@ pub(super) struct Running(Vec<(Child, ChildStdin, Lines<BufReader<ChildStdout>>)
 impl Clients {
     /// Compiles the program into this folder.
     pub(super) async fn build(folder: &Path) -> Result<Clients> {
-        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/files.c");
+        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("system/benchmarks/files.c");
         let program = folder.join("files");
         let mut compiler = Command::new("cc");
         compiler.args(["-O2", "-I/usr/include/samba-4.0"]).arg(source).args(["-lsmbclient", "-o"]).arg(&program);

@@ -1,4 +1,4 @@
-//! Tickets that a real KDC does not issue. `cluster-tests/network` has those that it does.
+//! Tickets that a real KDC does not issue. The system test `domain/kerberos` has those that it does.
 
 use super::issue::{key, keytab};
 use super::*;

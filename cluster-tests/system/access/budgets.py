@@ -1,0 +1,98 @@
+"""One client cannot take a node's memory or descriptors, and a share's rate limits delay requests (docs/limits.md)."""
+
+import re
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from harness.host import equal, until
+from harness.joined_cluster import UIDS, Cluster, put
+from history import nfs_wire
+from history.nfs_wire import operation, words
+from history.smb_wire import MAY_LOOK
+
+from access.connection import Connection, outcome
+from access.nfs_client import NO_OPEN, SLOTS, Nfs, to
+from access.rules import EXPORTED
+from access.smb_client import Smb
+from access.ways import TRUSTED
+
+MIB = 1 << 20
+
+
+def peak_memory(cluster: Cluster) -> int:
+    return int(re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{cluster.running[1].pid}/status").read_text())[0]) << 10
+
+
+def unread_smb() -> Connection:
+    guest = Smb(None, "data")
+    file = guest.open("big")
+    for _ in range(8):
+        guest.ask_to_read(file, 8 * MIB)
+    return guest
+
+
+def unread_nfs() -> Connection:
+    client = Nfs(UIDS["bob"])
+    file = client.handle("data/big")
+    for slot in range(SLOTS):
+        client.send(*to(file), operation(nfs_wire.READ, NO_OPEN, words(0, 0, MIB)), slot=slot)
+    return client
+
+
+def check_unread_answers_leave_memory_to_others() -> None:
+    with Cluster(through=("prlimit", f"--data={1024 * MIB}", "--core=0")) as cluster:
+        cluster.form()
+        put(cluster.share("data", "permissions=windows", "anonymous=true", EXPORTED) / "big", "x" * 8 * MIB)
+        for connect in (unread_smb, unread_nfs):
+            before, greedy = cluster.metric("memory_waits_total"), [connect() for _ in range(24)]
+            until("each connection waits for memory", lambda: cluster.metric("memory_waits_total") >= before + 20)  # noqa: B023
+            other = Smb("bob", "data", source=TRUSTED)
+            equal(len(other.read(other.open("big"), 8 * MIB)), 8 * MIB)
+            assert cluster.metric("client_memory_bytes") <= cluster.metric("client_memory_budget_bytes") == 256 * MIB
+            for client in greedy:
+                client.disconnect()
+            until("the memory is free again", lambda: cluster.metric("client_memory_bytes") == 0)
+        assert peak_memory(cluster) < 512 * MIB, peak_memory(cluster)
+
+
+def check_the_opens_of_one_client_leave_descriptors_to_others() -> None:
+    with Cluster(through=("prlimit", "--nofile=1024:1024")) as cluster:
+        cluster.form()
+        put(cluster.share("data", "permissions=windows", "anonymous=true") / "f")
+        guest, opens = Smb(None, "data"), list[bytes]()
+        while (result := outcome(lambda: opens.append(guest.open("f", MAY_LOOK)))) == "OK":
+            pass
+        equal((result, 400 < len(opens) < 512), ("INSUFFICIENT_RESOURCES", True))
+        other = Smb("bob", "data", source=TRUSTED)
+        equal({other.read(other.open("f")) for _ in range(50)}, {b"old"})
+        for file in opens[:100]:
+            guest.close(file)
+        equal(guest.get("f"), b"old")
+
+
+def check_rate_limits_delay_both_protocols_on_all_nodes_together() -> None:
+    """The test asks only for the least time, which a slow machine cannot break. Two nodes that each took the whole limit would need 3.75 s."""
+    with Cluster() as cluster, ThreadPoolExecutor() as threads:
+        cluster.form(2)
+        put(cluster.share("data", "permissions=windows", EXPORTED) / "f", "x" * 4096)
+        smb, nfs = Smb("bob", "data", 1), Nfs(UIDS["bob"], 2)
+        file, handle = smb.open("f"), nfs.handle("data/f")
+        for keys in (["max_iops=50"], ["max_iops=", "max_bandwidth=200 KiB/s"]):
+            cluster.do("share", "set", "data", *keys)
+            begun = time.monotonic()
+            by_nfs = threads.submit(lambda: {nfs.read(handle) for _ in range(200)})
+            equal({smb.read(file) for _ in range(200)} | by_nfs.result(), {b"x" * 4096})
+            assert (took := time.monotonic() - begun) > 4.5, f"{keys}: {took:.1f} s"
+        cluster.refused("100MiB", "share", "set", "data", "max_bandwidth=fast")
+
+
+def check_a_large_file_for_apply_takes_little_memory() -> None:
+    with Cluster() as cluster:
+        cluster.form()
+        users = "".join(f'[[user]]\nname = "user{number}"\nuid = {10_000 + number}\n' for number in range(20_000))
+        members = (", ".join(f'"user{number}"' for number in range(first, first + 10)) for first in range(0, 20_000, 10))
+        groups = "".join(f'[[group]]\nname = "group{number}"\nmembers = [{names}]\n' for number, names in enumerate(members))
+        before = peak_memory(cluster)
+        cluster.do("apply", "-", "--dry-run", text=users + groups)
+        assert (taken := peak_memory(cluster) - before) < 64 * MIB, taken

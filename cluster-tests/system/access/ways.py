@@ -1,0 +1,171 @@
+"""Each way to a file. A way prepares what a client may keep, and returns the request that a rule then has to judge."""
+
+import struct
+import uuid
+from collections.abc import Callable
+from functools import partial
+from typing import NamedTuple
+
+from history import nfs_wire, smb_wire
+from history.nfs_wire import opaque, words
+from history.smb_wire import MAY_DELETE, MAY_READ, MAY_TOUCH, MAY_WRITE
+
+from access.nfs_client import Nfs, with_mode
+from access.smb_client import DISPOSITION, LINK, NOTIFY, Smb, version
+
+# The snapshot of each share, by its name and by its time.
+SNAPSHOT, TAKEN = "2024-01-31T12:00:00Z", 1706702400
+RESUME_KEY, COPY_CHUNKS, SET_ZERO_DATA, ENUMERATE_SNAPSHOTS = 0x140078, 0x1480F2, 0x980C8, 0x144064
+# The address of the client that no rule keeps out.
+TRUSTED = "127.0.0.30"
+Request = Callable[[], object]
+
+
+class Way(NamedTuple):
+    name: str
+    # The modules of the front end that carry it out.
+    modules: str
+    changes: bool
+    # An open keeps the rights that the file's permissions have given it.
+    is_open: bool
+    # It gets a client of its own, and a folder that has the file `f`.
+    prepare: Callable[..., Request]
+
+
+def through(access: int, request: Callable[[Smb, bytes, str], object], name: str = "/f") -> Callable[[Smb, str], Request]:
+    """A request through an open from before the rule."""
+    return lambda client, folder: partial(request, client, client.open(folder + name, access), folder)
+
+
+def anew(access: int, request: Callable[[Smb, bytes, str], object], name: str = "/f") -> Callable[[Smb, str], Request]:
+    return lambda client, folder: lambda: request(client, client.open(folder + name, access), folder)
+
+
+def read(client: Smb, file: bytes, _: str) -> None:
+    assert client.read(file) == b"old"
+
+
+def write(client: Smb, file: bytes, _: str) -> None:
+    client.write(file)
+
+
+def stream(client: Smb, folder: str) -> Request:
+    client.put(f"{folder}/f:note")
+    return partial(client.get, f"{folder}/f:note")
+
+
+def copy(client: Smb, source: bytes, target: bytes) -> Request:
+    return partial(client.control, target, COPY_CHUNKS, client.control(source, RESUME_KEY)[:24] + struct.pack("<I4xQQI4x", 1, 0, 3, 3))
+
+
+def copy_out(client: Smb, folder: str) -> Request:
+    key = client.control(client.open(f"{folder}/f"), RESUME_KEY)[:24]
+    client.connect("other")
+    target = client.open(uuid.uuid4().hex, MAY_WRITE, smb_wire.NEW)
+    return partial(client.control, target, COPY_CHUNKS, key + struct.pack("<I4xQQI4x", 1, 0, 0, 3))
+
+
+def notification(client: Smb, folder: str) -> Request:
+    """The server has kept a change for the client's next request."""
+    watched, other = client.open(folder), Smb("alice", client.share, source=TRUSTED)
+    client.watch(watched)
+    other.put(f"{folder}/first")
+    client.receive()
+    other.put(f"{folder}/second")
+    return partial(client.call, NOTIFY, struct.pack("<HHI16sI4x", 32, 0, 4096, watched, 1))
+
+
+def reconnect(access: int, request: Callable[[Smb, bytes, str], object], client: Smb, folder: str) -> Request:
+    guid, lease = uuid.uuid4().bytes, {b"RqLs": struct.pack("<16sI32x", uuid.uuid4().bytes, 7)}
+    file = client.open(f"{folder}/f", access, contexts=lease | {b"DH2Q": struct.pack("<I12x16s", 120_000, guid)})
+    client.disconnect()
+
+    def again() -> None:
+        back = Smb(client.user, client.share, client.machine, guid=client.guid)
+        request(back, back.open(f"{folder}/f", access, contexts=lease | {b"DH2C": file + guid + bytes(4)}), folder)
+
+    return again
+
+
+def second_logon(access: int, request: Callable[[Smb, bytes, str], object], client: Smb, folder: str) -> Request:
+    file = client.open(f"{folder}/f", access)
+    client.log_on(None)
+    return partial(request, client, file, folder)
+
+
+def rename(client: Smb, file: bytes, folder: str) -> None:
+    client.name(file, f"{folder}/g")
+
+
+def link(client: Smb, file: bytes, folder: str) -> None:
+    client.name(file, f"{folder}/g", LINK)
+
+
+def lock(client: Smb, file: bytes, _: str) -> None:
+    client.call(smb_wire.LOCK, struct.pack("<HH4x16sQQI4x", 48, 1, file, 0, 1, 0x11))
+
+
+SMB = [
+    Way("connect", "tree", False, True, lambda client, _: partial(client.connect, client.share)),
+    Way("open to read", "create names", False, False, anew(MAY_READ, read)),
+    Way("open to write", "create", True, False, anew(MAY_WRITE, write)),
+    Way("create", "create", True, False, lambda client, folder: partial(client.put, f"{folder}/g")),
+    Way("read", "read", False, True, through(MAY_READ, read)),
+    Way("write", "write", True, True, through(MAY_WRITE, write)),
+    Way("query", "query_info", False, True, through(MAY_READ, lambda client, file, _: client.query(file, 4))),
+    Way("set times", "set_info", True, True, through(MAY_TOUCH, lambda client, file, _: client.set(file, 4, struct.pack("<32xI4x", 0x20)))),
+    Way("truncate", "set_info", True, True, through(MAY_WRITE, lambda client, file, _: client.set(file, 20, bytes(8)))),
+    Way("set an attribute", "extended", True, True, through(0x10, lambda client, file, _: client.set(file, 15, struct.pack("<5xBH3s", 1, 1, b"A\0b")))),
+    Way("delete", "set_info", True, True, through(MAY_DELETE, lambda client, file, _: client.set(file, DISPOSITION, b"\1"))),
+    Way("lock", "lock", False, True, through(MAY_READ, lock)),
+    Way("read a stream", "create", False, False, stream),
+    Way("make a stream", "create", True, False, lambda client, folder: partial(client.put, f"{folder}/f:note")),
+    Way("open a version", "create", False, False, lambda client, folder: partial(client.get, f"{folder}/f", MAY_READ, version(TAKEN))),
+    Way("read a version", "read", False, True, lambda client, folder: partial(client.read, client.open(f"{folder}/f", contexts=version(TAKEN)))),
+    Way("list versions", "ioctl", False, True, through(MAY_READ, lambda client, file, _: client.control(file, ENUMERATE_SNAPSHOTS))),
+    Way("copy in", "ioctl", True, True, lambda client, folder: copy(client, client.open(f"{folder}/f"), client.open(f"{folder}/f", MAY_WRITE))),
+    Way("copy to another share", "ioctl", False, True, copy_out),
+    Way("zero a range", "ioctl", True, True, through(MAY_WRITE, lambda client, file, _: client.control(file, SET_ZERO_DATA, struct.pack("<QQ", 0, 2)))),
+    Way("rename", "set_info", True, False, through(MAY_DELETE, rename)),
+    Way("link", "set_info", True, False, through(MAY_WRITE, link)),
+    Way("open and list", "query_directory", False, False, anew(MAY_READ, lambda client, file, _: client.listing(file), "")),
+    Way("list", "query_directory", False, True, through(MAY_READ, lambda client, file, _: client.listing(file), "")),
+    Way("notification", "change_notify", False, True, notification),
+    Way("reconnect and read", "create", False, True, partial(reconnect, MAY_READ, read)),
+    Way("reconnect and write", "create", True, True, partial(reconnect, MAY_WRITE, write)),
+    Way("second logon and read", "session_setup", False, True, partial(second_logon, MAY_READ, read)),
+    Way("second logon and write", "session_setup", True, True, partial(second_logon, MAY_WRITE, write)),
+]
+
+
+def by_handle(request: Callable[[Nfs, bytes, bytes], object]) -> Callable[[Nfs, str], Request]:
+    """A request with the handles of the folder and of the file, from before the rule."""
+    return lambda client, folder: partial(request, client, client.handle(folder), client.handle(f"{folder}/f"))
+
+
+def nfs_lock(client: Nfs, folder: str) -> Request:
+    owner = words(1, 0) + client.open(folder, "f") + words(0) + client.client + opaque("owner")
+    return partial(client.on, client.handle(f"{folder}/f"), nfs_wire.LOCK, words(1, 0, 0, 0, 0, 1), owner)
+
+
+NFS = [
+    Way("look up", "places", False, False, lambda client, folder: partial(client.handle, f"{folder}/f")),
+    Way("look up by handle", "places", False, False, by_handle(lambda client, folder, _: client.on(folder, nfs_wire.LOOKUP, opaque("f")))),
+    Way("open to read", "opens", False, False, by_handle(lambda client, folder, _: client.open(folder, "f"))),
+    Way("open to write", "opens", True, False, by_handle(lambda client, folder, _: client.open(folder, "f", True))),
+    Way("create", "opens", True, False, by_handle(lambda client, folder, _: client.open(folder, "g", True, 0o644))),
+    Way("read by handle", "data", False, False, by_handle(lambda client, _, file: client.read(file))),
+    Way("write by handle", "data", True, False, by_handle(lambda client, _, file: client.write(file))),
+    Way("read", "data", False, True, lambda client, folder: partial(client.read, client.handle(f"{folder}/f"), client.open(folder, "f"))),
+    Way("write", "data", True, True, lambda client, folder: partial(client.write, client.handle(f"{folder}/f"), client.open(folder, "f", True))),
+    Way("truncate", "data", True, False, by_handle(lambda client, _, file: client.on(file, 34, bytes(16), words(1, 1 << 4), opaque(bytes(8))))),
+    Way("lock", "locks", False, True, nfs_lock),
+    Way("list", "listing", False, False, by_handle(lambda client, folder, _: client.listing(folder))),
+    Way("make a folder", "names", True, False, by_handle(lambda client, folder, _: client.on(folder, nfs_wire.CREATE, words(2), opaque("g"), with_mode(0o755)))),
+    Way("delete", "names", True, False, by_handle(lambda client, folder, _: client.remove(folder, "f"))),
+    Way("rename", "names", True, False, by_handle(lambda client, folder, _: client.rename(folder, "f", "g"))),
+    Way("link", "names", True, False, by_handle(lambda client, folder, file: client.link(file, folder, "g"))),
+]
+
+# For each front end: its ways, and the modules that give a client nothing of a file.
+FRONT_ENDS = {"smb/src/handler": (SMB, "acknowledge close negotiate pipe transfer"), "nfs/src/compound": (NFS, "audit setup")}

@@ -1,0 +1,90 @@
+"""The speed of Linux' NFS client on CephFS: the nodes and NFS-Ganesha, by turns. Also the time that a node needs to find a file by its id."""
+
+import os
+import statistics
+from collections import defaultdict
+from collections.abc import Callable
+from pathlib import Path
+
+from harness import guest_calls, mounts
+from harness.host import folder, logged, start, until
+from harness.machines import V4, holders
+from harness.nfs_cluster import UNCACHED, Linux, Mounted, booted
+from harness.options import OPTIONS
+
+# Ganesha reaches CephFS through its own library, with the settings of Ceph's manual, and through a mount like that of a node.
+GANESHA = """
+NFS_CORE_PARAM {{ Bind_Addr = 10.0.0.100; Protocols = 4; Enable_NLM = false; Enable_RQUOTA = false; Enable_UDP = false; }}
+NFSv4 {{ Graceless = true; RecoveryRoot = "{own}"; Only_Numeric_Owners = true; }}
+NFS_KRB5 {{ Active_krb5 = false; }}
+MDCACHE {{ Dir_Chunk = 0; }}
+CEPH {{ Ceph_Conf = "{ceph}"; }}
+EXPORT_DEFAULTS {{ Access_Type = RW; Squash = None; SecType = sys; Protocols = 4; Attr_Expiration_Time = 0; }}
+EXPORT {{ Export_Id = 1; Path = /library; Pseudo = /library; FSAL {{ Name = CEPH; }} }}
+EXPORT {{ Export_Id = 2; Path = "{mount}/mount"; Pseudo = /mount; FSAL {{ Name = VFS; }} }}
+"""
+SERVERS = {"nodes": "10.0.0.1:/nodes", "library": "10.0.0.100:/library", "mount": "10.0.0.100:/mount"}
+# Each command gets a new mount, so the client has cached nothing.
+WORK = {
+    "unpack an archive": "tar xf /run/tree.tar",
+    "`ls -lR`": "ls -lR >/dev/null",
+    "read all its files": "find . -type f -exec cat {} + >/dev/null",
+    "`rm -r`": "rm -r ./*",
+    "write 256 MiB": "dd if=/dev/zero of=large bs=1M count=256 conv=fsync status=none",
+    "read 256 MiB": "dd if=large of=/dev/null bs=1M status=none",
+}
+FILES = 300
+
+
+def start_ganesha(mount: Path) -> None:
+    own = folder("ganesha")
+    for name in ("library", "mount"):
+        (mount / name).mkdir()
+    (own / "conf").write_text(GANESHA.format(own=own, ceph=os.environ["CEPH_CONF"], mount=mount))
+    start(own / "log", "ganesha.nfsd", "-F", "-f", own / "conf", "-L", "STDOUT", "-p", own / "pid")
+    logged((own / "log").read_text, "NFS SERVER INITIALIZED")
+
+
+def seconds_of(linux: Linux, source: str, command: str) -> float:
+    point = linux.mount(source)
+    seconds = linux.call(guest_calls.timed, f"cd {point}; {command}", seconds=600)
+    linux.run(f"umount {point}")
+    return seconds
+
+
+def check_files_on_cephfs() -> None:
+    points = mounts.ceph()
+    times: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
+    with Mounted(points), booted() as linux:
+        start_ganesha(points[2])
+        linux.run("cd /usr/lib; tar chf /run/tree.tar --exclude=__pycache__ --exclude='*.so*' --exclude='*.a' $(ls -d python3.* | head -1)")
+        for _ in range(min(OPTIONS.rounds, 5)):
+            for server, source in SERVERS.items():
+                for work, command in WORK.items():
+                    times[work][server].append(seconds_of(linux, source, command))
+                    print(f"        {server}, {work}: {times[work][server][-1]:.2f} s", flush=True)
+                seconds_of(linux, source, "rm large")
+    for work, of in times.items():
+        nodes, library, mount = (statistics.median(of[server]) for server in SERVERS)
+        print(f"        | {work} | {nodes:.2f} s | {mount:.2f} s | {nodes / mount:.2f} | {library:.2f} s | {nodes / library:.2f} |")
+
+
+def find_by_id(file_system: Callable[[], list[Path]]) -> None:
+    """The guest has handles of files that lie four folders deep, and uses them at a node that has never seen them."""
+    with Mounted(file_system()) as cluster, booted() as linux:
+        point = linux.mount(f"{V4}:/nodes", UNCACHED)
+        linux.run(f"mkdir -p {point}/a/b/c/d; cd {point}/a/b/c/d; touch {{1..{FILES}}}")
+        descriptors = [linux.call(os.open, point / f"a/b/c/d/{number + 1}", os.O_PATH) for number in range(FILES)]
+        other = holders(V4)[0] % 3 + 1
+        cluster.move(V4, other)
+        until("the address has moved", lambda: holders(V4) == [other])
+        first, again = (statistics.median(linux.call(guest_calls.stat_each, descriptors)) * 1000 for _ in range(2))
+        print(f"        | {file_system.__name__} | {first:.1f} ms | {again:.1f} ms |")
+
+
+def check_finding_by_id_on_cephfs() -> None:
+    find_by_id(mounts.ceph)
+
+
+def check_finding_by_id_on_glusterfs() -> None:
+    find_by_id(mounts.gluster)

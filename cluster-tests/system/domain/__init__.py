@@ -1,0 +1,1 @@
+"""Active Directory, with a real domain controller."""

@@ -1,0 +1,1 @@
+"""Clients whose node is lost: addresses, the witness and fences."""

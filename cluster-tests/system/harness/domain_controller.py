@@ -1,0 +1,107 @@
+"""Debian's Samba as the controller of the domain EXAMPLE.TEST, on 10.0.0.10. alice is in the group engineers, and bob is not."""
+
+import atexit
+import contextlib
+import functools
+import os
+import re
+import subprocess
+from pathlib import Path
+
+from harness.host import PATIENCE, folder, run, start, until
+from harness.machines import POOL, V4, Cluster, machine, on
+
+PASSWORD = "Secret12!"
+NAS = "nas.example.test"
+# The name `other` belongs to another account, and leads to the nodes all the same.
+HOSTS = f"127.0.0.1 localhost {os.uname().nodename}\n10.0.0.10 dc1.example.test example.test\n{V4} {NAS} other.example.test\n"
+KRB5 = """[libdefaults]
+default_realm = EXAMPLE.TEST
+dns_lookup_kdc = false
+dns_canonicalize_hostname = false
+[domain_realm]
+.example.test = EXAMPLE.TEST
+[realms]
+EXAMPLE.TEST = {
+kdc = 10.0.0.10
+}
+"""
+MACHINES = contextlib.ExitStack()
+atexit.register(MACHINES.close)
+
+
+def output(*command: str | Path, typed: str = "", seconds: int = PATIENCE) -> str:
+    """All that a program prints, however it ends."""
+    return subprocess.run(command, input=typed, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=seconds, check=False).stdout
+
+
+def tool(command: str) -> str:
+    return run("samba-tool", *command.split(), "-s", "/etc/samba/dc.conf")
+
+
+def export(keytab: Path) -> None:
+    for principal in ("nas$", f"cifs/{NAS}"):
+        tool(f"domain exportkeytab {keytab} --principal={principal}")
+
+
+def kinit(user: str, *options: str) -> None:
+    until(f"{user} has a ticket", lambda: "kinit:" not in output("kinit", *options, user, typed=PASSWORD))
+
+
+@functools.cache
+def sid(account: str) -> str:
+    return str(re.findall(r"S-1-5-21[-\d]+", run("ldbsearch", "-H", "/var/lib/samba/private/sam.ldb", f"sAMAccountName={account}", "objectSid"))[0])
+
+
+@functools.cache
+def controller() -> Path:
+    """Starts it for the rest of the run. Returns the keytab of the computer account."""
+    own = folder("controller")
+    MACHINES.enter_context(machine(10))
+    for state in ("/etc/samba", "/var/lib/samba", "/var/cache/samba", "/var/log/samba"):
+        run("mount", "--bind", folder("state"), state)
+    run("mkdir", "-p", "/var/lib/samba/private", "/run/samba")
+    for name, text in (("hosts", HOSTS), ("resolv.conf", "nameserver 10.0.0.10\n")):
+        (own / name).write_text(text)
+        run("mount", "--bind", own / name, f"/etc/{name}")
+    (own / "krb5.conf").write_text(KRB5)
+    os.environ |= {"KRB5_CONFIG": str(own / "krb5.conf"), "KRB5CCNAME": f"FILE:{own}/tickets", "HOME": str(own)}
+    Path("/etc/samba/dc.conf").touch()
+    provision = f"domain provision -s /etc/samba/dc.conf --realm=EXAMPLE.TEST --domain=EXAMPLE --adminpass={PASSWORD} --host-name=dc1"
+    (own / "log").write_text(output(*on(10), "samba-tool", *provision.split(), "--option=server services=-ntp_signd -dnsupdate -kcc -drepl", seconds=300))
+    Path("/etc/samba/smb.conf").write_text("[global]\nworkgroup = EXAMPLE\nrealm = EXAMPLE.TEST\n")
+    # The controller would forward questions to itself, and a key for TLS takes long to make.
+    config = re.sub("dns forwarder.*", "tls enabled = no", Path("/etc/samba/dc.conf").read_text())
+    Path("/etc/samba/dc.conf").write_text(f"{config}[share]\npath = {folder('peer')}\nread only = no\n")
+    accounts = (f"user create alice {PASSWORD}", f"user create bob {PASSWORD}", "group add engineers", "group addmembers engineers alice")
+    for command in (*accounts, "computer create nas", f"spn add cifs/{NAS} nas$", "spn add cifs/other.example.test bob"):
+        tool(command)
+    aes = "dn: CN=nas,CN=Computers,DC=example,DC=test\nchangetype: modify\nreplace: msDS-SupportedEncryptionTypes\nmsDS-SupportedEncryptionTypes: 24\n"
+    assert "Modified 1" in output("ldbmodify", "-H", "/var/lib/samba/private/sam.ldb", typed=aes)
+    tool(f"spn add host/{NAS} nas$")
+    tool("spn add ldap/dc1.example.test dc1$")
+    tool("user setpassword nas$ --random-password")
+    export(own / "keytab")
+    start(own / "log", *on(10), "samba", "-s", "/etc/samba/dc.conf", "--interactive", "--model=single")
+    return own / "keytab"
+
+
+def member(domain: str = 'controllers = ["dc1.example.test"]', more: str = "") -> Cluster:
+    """A cluster in the domain, not started yet. alice has a ticket. The domain's administrators are its own."""
+    keytab, own = controller(), folder("map")
+    kinit("alice")
+    (own / "map").write_text(f"alice = {sid('alice')}\nS-1-5-32-544 = {sid('Domain Admins')}\n")
+    return Cluster(f'{POOL}\n[smb.domain]\nkeytab = "{keytab}"\nsid_map = "{own}/map"\n{domain}', more)
+
+
+def ticket() -> tuple[str, ...]:
+    """The options with which Samba's clients use the ticket, and nothing else."""
+    return ("-N", "--use-kerberos=required", f"--use-krb5-ccache={os.environ['KRB5CCNAME']}")
+
+
+def smbclient(command: str, *options: str, share: str = f"{NAS}/share") -> str:
+    return output("smbclient", f"//{share}", *ticket(), *options, "-c", command)
+
+
+def has(text: str, *parts: str) -> None:
+    assert all(part in text for part in parts), f"one of {parts} is not in: {text[-1500:]}"

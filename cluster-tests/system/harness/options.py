@@ -1,0 +1,79 @@
+"""The flags of the runner. Tests read them from `OPTIONS`."""
+
+import argparse
+from collections.abc import Collection
+from dataclasses import dataclass, field
+from pathlib import Path
+
+
+class UsageError(Exception):
+    """The command line cannot be carried out. The runner says so before it starts a test."""
+
+
+@dataclass
+class Options:
+    """`parser` describes each."""
+
+    programs: Path = Path("target/debug")
+    only: str = ""
+    storage: list[str] = field(default_factory=lambda: ["local"])
+    rounds: int = 1
+    old: Path | None = None
+    mounts: list[Path] = field(default_factory=list)
+    kills: int = 0
+    torture: bool = False
+    seconds: int = 60
+    shares: list[str] | None = None
+    workloads: list[str] | None = None
+    faults: list[str] | None = None
+    pace: float = 1
+    seed: int = 1
+    check: Path | None = None
+    page: Path | None = None
+    figures: Path | None = None
+
+
+OPTIONS = Options()
+
+
+def words(text: str) -> list[str]:
+    return [] if text == "none" else text.lower().replace(",", " ").split()
+
+
+def existing_file(text: str) -> Path:
+    if not Path(text).is_file():
+        raise argparse.ArgumentTypeError(f"{text} is no file")
+    return Path(text).resolve()
+
+
+def require_known(flag: str, chosen: list[str] | None, known: Collection[str]) -> None:
+    if unknown := [name for name in chosen or () if name not in known]:
+        raise UsageError(f"{flag} has no '{unknown[0]}' here; name some of these, with commas: {','.join(known)}")
+
+
+def parser(description: str) -> argparse.ArgumentParser:
+    flags = argparse.ArgumentParser(prog="cluster-tests/system", usage="%(prog)s [TEST or SUBJECT ...] [FLAGS]", description=description)
+    flags.add_argument("--programs", type=Path, metavar="FOLDER", help="the folder that cargo has built into; by default target/debug")
+    flags.add_argument("--only", metavar="TEXT", help="run only the checks with this in their name")
+    flags.add_argument("--storage", type=words, metavar="KINDS", help="for tests that run on any: some of local (the default), fuse, gluster, ceph")
+    flags.add_argument("--rounds", type=int, metavar="N", help="how often each fault or figure is timed; from 20 on, failover has to reach its bars")
+    flags.add_argument("--old", type=existing_file, metavar="PROGRAM", help="an older build of tenure to upgrade from")
+
+    group = flags.add_argument_group("storage/coherence")
+    group.add_argument("--mounts", type=lambda text: [Path(point) for point in text.split(",")], metavar="A,B,C", help="instead of --storage: an empty folder on your own three mounts")
+    group.add_argument("--kills", type=int, metavar="SECONDS", help="also kill nodes under load for so long")
+    group.add_argument("--torture", action="store_true", help="also run smbtorture's lease, oplock, lock and durable suites")
+
+    group = flags.add_argument_group("history/trial (docs/history.md)")
+    group.add_argument("--seconds", type=int, metavar="N", help="how long faults strike on each storage; by default 60")
+    group.add_argument("--shares", type=words, metavar="NAMES", help="only these kinds of share")
+    group.add_argument("--workloads", type=words, metavar="NAMES", help="only these workloads")
+    group.add_argument("--faults", type=words, metavar="NAMES", help="only these faults, or none; also for failover/fences")
+    group.add_argument("--pace", type=float, metavar="FACTOR", help="multiplies the clients' pauses; 0.1 finds the races of one workload quickly")
+    group.add_argument("--seed", type=int, metavar="N", help="chooses the faults, their nodes and their lengths")
+    group.add_argument("--check", type=existing_file, metavar="FILE", help="only check a history.jsonl again")
+
+    group = flags.add_argument_group("benchmarks")
+    group.add_argument("--page", type=existing_file, metavar="FILE", help="write the figures of `linux` and `catalog` into this page, such as docs/performance.md")
+    group.add_argument("--figures", type=Path, metavar="FILE", help="write the figures of `storage` to this file, as JSON")
+    return flags

@@ -1,0 +1,1 @@
+"""The check from outside: what clients were told stays true under faults (docs/history.md)."""

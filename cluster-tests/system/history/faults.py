@@ -1,0 +1,64 @@
+"""The faults. Each function strikes, waits so many seconds, mends the fault and returns when all nodes serve again."""
+
+import random
+import time
+import uuid
+from collections.abc import Callable
+from functools import partial
+
+from harness.host import PATIENCE
+from harness.machines import NODES
+
+from history.lab import Lab
+
+
+def to_node(kind: str, lab: Lab, node: int, seconds: float) -> None:
+    with lab.fault(kind, node):
+        time.sleep(seconds)
+
+
+def kill_all(lab: Lab, _: int, seconds: float) -> None:
+    for process in lab.running.values():
+        process.kill()
+    time.sleep(seconds / 2)
+    for node in NODES:
+        lab.running.pop(node).wait(PATIENCE)
+    lab.settle()
+
+
+def partition(ways: int, lab: Lab, node: int, seconds: float) -> None:
+    with lab.partition(node, random.sample(["input", "output"], ways)):
+        time.sleep(seconds * 1.5)
+
+
+def pause_mount(lab: Lab, node: int, seconds: float) -> None:
+    with lab.paused_mount(node):
+        time.sleep(seconds)
+
+
+def change_catalog(lab: Lab, *_: float) -> None:
+    name = f"x{uuid.uuid4().hex[:8]}"
+    (lab.points[0] / name).mkdir()
+    lab.insist("share", "add", name, "--path", str(lab.root / name))
+    lab.insist("share", "set", name, "comment=changed")
+    lab.insist("share", "remove", name)
+
+
+TO_CLUSTER: dict[str, Callable[[Lab, int, float], None]] = {
+    "kill": partial(to_node, "kill"),
+    "kill-all": kill_all,
+    "stop": partial(to_node, "stop"),
+    "pause": partial(to_node, "hang"),
+    "drain": partial(to_node, "drain"),
+    "partition": partial(partition, 2),
+    "one-way": partial(partition, 1),
+    "cable": partial(to_node, "network"),
+    "pause-mount": pause_mount,
+    "catalog": change_catalog,
+}
+# The clients carry out `reset` themselves.
+ALL = ["reset", *TO_CLUSTER]
+
+
+def usual(storage: str) -> list[str]:
+    return [kind for kind in ALL if (kind, storage) != ("pause-mount", "local")]

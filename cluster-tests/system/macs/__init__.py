@@ -1,0 +1,1 @@
+"""Apple's extensions of SMB."""

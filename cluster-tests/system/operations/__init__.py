@@ -1,0 +1,1 @@
+"""An operator's tasks: setting up, the catalog, certificates, restores and upgrades."""

@@ -1,0 +1,54 @@
+"""One command restores a cluster from a table that it has saved by itself (docs/recovery.md)."""
+
+import shutil
+from pathlib import Path
+
+from access.smb_client import Smb
+from harness.host import PATIENCE, equal, until
+from harness.joined_cluster import Cluster, put, token_in
+
+from operations.certificates import copy_of, is_revoked
+
+
+def saved_table(cluster: Cluster) -> Path:
+    """A copy of a table that the first node saves from now on."""
+    folder = cluster.state(1) / "data/saved"
+    seen = set(folder.glob("n1-*.snapshot"))
+    until("the node has saved twice", lambda: len(set(folder.glob("n1-*.snapshot")) - seen) >= 2)
+    return Path(shutil.copy(max(folder.glob("n1-*.snapshot")), cluster.own))
+
+
+def check_a_new_machine_restores_the_cluster_and_the_lost_ones_stay_out() -> None:
+    with Cluster('[backup]\nevery = "1s"') as cluster:
+        cluster.form(3)
+        put(cluster.share("data", "permissions=unix") / "f")
+        saved, operator, node = saved_table(cluster), copy_of(cluster, 2), copy_of(cluster, 2, "")
+        cluster.refused("still has a leader", "restore", saved, *cluster.place(4), on=4)
+        cluster.kill_all()
+        cluster.set_up(5, "join", token_in(cluster.set_up(4, "restore", saved)))
+        equal(Smb("bob", "data", 5).get("f"), b"old")
+        equal([is_revoked(cluster, lost, 4) for lost in (operator, node)], [True, True])
+
+        # A survivor joins anew at its address, where a lost machine still looks for it.
+        cluster.config(1).unlink()
+        shutil.rmtree(cluster.state(1))
+        cluster.set_up(1, "join", cluster.do("token", on=5).strip())
+        cluster.start(2)
+        equal(cluster.running.pop(2).wait(PATIENCE), 2)
+        assert "restored without it" in cluster.log(2)
+        until("three new nodes vote", lambda: cluster.ask("status", "--expect-voters", "3").returncode == 0)
+
+
+def check_a_survivor_restores_the_cluster_and_keeps_its_settings() -> None:
+    with Cluster('[backup]\nevery = "1s"\nkeep = 2') as cluster:
+        cluster.form()
+        put(cluster.share("data", "permissions=unix") / "f")
+        saved = saved_table(cluster)
+        cluster.refused("still runs", "restore", saved)
+        cluster.kill(1)
+        cluster.do("restore", saved)
+        cluster.serve(1)
+        equal((Smb("bob", "data").get("f"), cluster.json("status")["leader"]), (b"old", "n2"))
+        assert "keep = 2" in cluster.config(1).read_text()
+        cluster.do("cert", "rotate", "--yes")
+        cluster.set_up(2, "join", cluster.do("token").strip())

@@ -1,0 +1,1 @@
+"""The SMB server, with the clients and the test suite of others."""

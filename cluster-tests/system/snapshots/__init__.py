@@ -1,0 +1,1 @@
+"""Snapshots of shares, previous versions and quotas."""

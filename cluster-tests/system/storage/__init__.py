@@ -1,0 +1,1 @@
+"""File systems with a mount for each node, and their defects."""

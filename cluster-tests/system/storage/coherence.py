@@ -1,0 +1,73 @@
+"""Three nodes with a mount each show the same files. `three_clients` has the cases."""
+
+import subprocess
+from functools import partial
+from pathlib import Path
+
+from harness import mounts
+from harness.host import folder, until
+from harness.machines import ROOT
+from harness.nodes import UNIX, Nodes
+from harness.options import OPTIONS, UsageError, require_known
+from harness.runner import Checks, checks_in
+
+from storage import early, three_clients, trouble
+
+NO_RESERVED_ROOM = "smb2.durable-open.alloc-size  the file system does not report room that is reserved behind the end of a file\n"
+
+
+def shows_reserved_room(point: Path) -> bool:
+    file = point / "reserved"
+    file.touch()
+    subprocess.run(["fallocate", "--keep-size", "--length", "4096", file], check=False)
+    return file.stat().st_blocks > 0
+
+
+def checks_on(points: list[Path]) -> Checks:
+    def share(name: str) -> list[Path]:
+        (points[0] / name).mkdir()
+        return [point / name for point in points]
+
+    with Nodes(share("coherence")) as nodes:
+        clients = [nodes.client(node) for node in range(3)]
+        # A node assumes the worst of a remote mount until its probes are through, which happens during the first pass.
+        for stage in ("started", "probed") if "probing" in nodes.ask("doctor") else ("probed",):
+            if stage == "probed":
+                until("the probes are through", lambda: "probing" not in nodes.ask("doctor"))
+                print(*(line for line in nodes.ask("doctor").splitlines() if "'share'" in line), sep="\n")
+            for name, check in checks_in(three_clients, "case_"):
+                clients[0].mkdir(f"{stage}-{name}")
+                yield f"{stage}: {name}", partial(check, *clients, f"{stage}-{name}")
+        yield "changes by the host", partial(three_clients.changes_by_the_host_show, clients[0], points[1] / "coherence")
+    paths = share("unix")
+    paths[0].chmod(0o1777)
+    with Nodes(paths, UNIX) as nodes:
+        yield "Unix permissions", partial(three_clients.unix_permissions_bind_all_nodes, [nodes.client(node) for node in range(3)], paths)
+    with Nodes(share("early"), early.SHARE) as nodes:
+        clients = [nodes.client(node) for node in range(3)]
+        for name, check in checks_in(three_clients, "case_"):
+            lent = early.new_folder(nodes, 0, clients[0])
+            clients[0].delete(f"{lent}/first")
+            yield f"early answers: {name}", partial(check, *clients, lent)
+    if OPTIONS.kills:
+        yield "kills", partial(trouble.kills, share("kills"), "continuously_available = true", OPTIONS.kills)
+        yield "kills with early answers", partial(trouble.kills, share("early-kills"), early.SHARE, OPTIONS.kills)
+    if OPTIONS.old:
+        yield "upgrade", partial(trouble.upgrade, share("upgrade"), str(OPTIONS.old))
+    if OPTIONS.torture:
+        expected = folder("torture") / "expected.txt"
+        everywhere = (ROOT / "cluster-tests/conformance/expected-4.17.txt").read_text()
+        expected.write_text(everywhere + ("" if shows_reserved_room(points[0]) else NO_RESERVED_ROOM))
+        command = [OPTIONS.programs / "examples/conformance", "--expected", expected, "--mounts", ",".join(map(str, share("torture")))]
+        yield "smbtorture", partial(subprocess.run, command, check=True)
+
+
+def validate() -> None:
+    require_known("--storage", OPTIONS.storage, mounts.KINDS)
+    if len(OPTIONS.mounts) not in (0, 3):
+        raise UsageError("--mounts takes three folders, as in: --mounts /m1/try,/m2/try,/m3/try")
+
+
+def checks() -> Checks:
+    for kind in ["given"] if OPTIONS.mounts else OPTIONS.storage:
+        yield from ((f"{kind}: {name}", check) for name, check in checks_on(OPTIONS.mounts or mounts.KINDS[kind]()))
