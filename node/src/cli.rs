@@ -2,7 +2,6 @@
 
 mod catalog;
 mod cert;
-mod chaos;
 mod cluster;
 mod domain;
 mod fence;
@@ -12,22 +11,24 @@ mod serve;
 mod setup;
 mod snapshot;
 mod user;
-mod value;
+pub(crate) mod value;
 
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use lease::{Caching, ClientGuid, LeaseKey, ServerId};
 
+use self::value::{caching, client, endpoint, file_name, key, server};
 use crate::config::{Id, Period};
+use crate::lab::chaos::args::Chaos;
+use crate::lab::demo::Demo;
+
 pub(crate) use value::FileName;
-use value::{caching, client, endpoint, file_name, key, server};
 
 pub(crate) use catalog::{
     AddressAdd, Apply, Changing, Convert, DomainSet, Export, ExportTo, Group, Import, Share, ShareAvahi, SomeShares, setting,
 };
 pub(crate) use cert::{Cert, CertInCluster, CertInit, CertIssue, CertRevoke, CertRotate};
-pub(crate) use chaos::{Chaos, Fault, ShareKind};
 pub(crate) use cluster::{Address, AddressMove, Break, Bundle, Node, NodeOne, Server, StatusArgs, Upgrade, Watch};
 pub(crate) use domain::{Domain, DomainCheck};
 pub(crate) use fence::{Fence, FenceOne};
@@ -178,23 +179,6 @@ pub(crate) enum Verb {
     },
 }
 
-/// See [`Verb::Demo`].
-#[derive(Debug, Args)]
-pub(crate) struct Demo {
-    /// Leave the cluster running at the end and print how to talk to it
-    #[arg(long)]
-    pub(crate) keep: bool,
-    /// How long a client has to acknowledge a break; a real cluster gives it 35s
-    #[arg(long, value_name = "TIME", default_value = "3s")]
-    pub(crate) break_timeout: Period,
-    /// Serve a folder over SMB through all three nodes, and kill the one that a client is on
-    #[arg(long)]
-    pub(crate) smb: bool,
-    /// Serve a folder with SMB and NFS, and let an NFS write break an SMB lease
-    #[arg(long, conflicts_with = "smb")]
-    pub(crate) nfs: bool,
-}
-
 /// How to reach the cluster, and how to print what it says.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Remote {
@@ -229,7 +213,7 @@ pub(crate) enum Format {
     Json,
 }
 
-/// See [`Verb::Lease`].
+/// The subcommands of `tenure lease`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Lease {
     /// List leases
@@ -288,7 +272,7 @@ pub(crate) struct LeaseShow {
     pub(crate) remote: Remote,
 }
 
-/// See [`Verb::Lock`].
+/// The subcommands of `tenure lock`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Lock {
     /// List held and waiting byte-range locks, in order of arrival
@@ -318,7 +302,7 @@ pub(crate) struct LockList {
     pub(crate) remote: Remote,
 }
 
-/// See [`Verb::Member`].
+/// The subcommands of `tenure member`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Member {
     /// List the nodes of the cluster and their state
@@ -355,7 +339,7 @@ pub(crate) struct MemberOne {
     pub(crate) remote: Remote,
 }
 
-/// See [`Verb::Leader`].
+/// The subcommands of `tenure leader`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Leader {
     /// Make another node the leader
@@ -372,7 +356,7 @@ pub(crate) struct Transfer {
     pub(crate) remote: Remote,
 }
 
-/// See [`Verb::State`].
+/// The subcommands of `tenure state`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum State {
     /// Print each node's hash of the lease table, taken at the same position of the log

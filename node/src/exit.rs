@@ -2,7 +2,6 @@
 
 use std::process::ExitCode;
 
-use tenure::local::LaunchError;
 use tenure_sdk::AdminError;
 
 /// Why a command was not carried out, by the code that the process ends with. The text is one or two sentences for a person.
@@ -56,12 +55,6 @@ impl From<AdminError> for Failure {
             AdminError::Invalid(why) => Failure::Usage(why),
             AdminError::Unavailable(_) | AdminError::Unknown(_) => Failure::Unavailable(error.to_string()),
         }
-    }
-}
-
-impl From<LaunchError> for Failure {
-    fn from(error: LaunchError) -> Failure {
-        Failure::Refused(error.to_string())
     }
 }
 

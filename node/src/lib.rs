@@ -1,4 +1,8 @@
 //! What the program and the tests of whole clusters have in common.
 
-pub mod history;
-pub mod local;
+mod lab {
+    pub mod history;
+    pub mod local;
+}
+
+pub use lab::{history, local};

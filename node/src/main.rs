@@ -4,26 +4,21 @@ mod admin;
 mod authority;
 mod catalog;
 mod cert;
-mod chaos;
 mod cli;
 mod config;
 mod consent;
-mod demo;
 mod exit;
 mod file_path;
 mod generate;
 mod html;
-mod interrupt;
 mod kept;
-mod ledger;
+mod lab;
 mod nodes;
 mod output;
 mod samba;
 mod serve;
 mod setup;
-mod stage;
 mod telemetry;
-mod timeline;
 mod token;
 mod user;
 
@@ -33,9 +28,10 @@ use std::process::ExitCode;
 use clap::builder::Resettable;
 use clap::{Arg, Command, CommandFactory, FromArgMatches};
 
-use crate::cli::{Cli, Verb};
-use crate::exit::Failure;
-use crate::telemetry::stderr;
+use cli::{Cli, Verb};
+use exit::Failure;
+use lab::{chaos, demo};
+use telemetry::stderr;
 
 /// A table of a million leases is millions of small pieces of memory.
 #[global_allocator]

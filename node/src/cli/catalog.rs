@@ -7,7 +7,7 @@ use rpc::proto::v1::CatalogSetting;
 
 use super::Remote;
 
-/// See [`Verb::Share`](super::Verb::Share).
+/// The subcommands of `tenure share`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Share {
     /// Serve a folder that all nodes have mounted
@@ -48,7 +48,7 @@ pub(crate) struct ShareAdd {
     pub(crate) record: RecordAdd,
 }
 
-/// See [`Verb::Group`](super::Verb::Group).
+/// The subcommands of `tenure group`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Group {
     /// Add a group, as in: tenure group add staff members=alice,bob
@@ -148,7 +148,7 @@ pub(crate) struct Changing {
     pub(crate) remote: Remote,
 }
 
-/// See [`Verb::Export`](super::Verb::Export).
+/// The arguments of `tenure export`.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Export {
@@ -174,7 +174,7 @@ pub(crate) enum ExportTo {
     },
 }
 
-/// See [`Verb::Convert`](super::Verb::Convert).
+/// The subcommands of `tenure convert`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Convert {
     /// Copy Samba's streams, extended attributes, Finder info and resource forks; run it as root on a node
@@ -191,7 +191,7 @@ pub(crate) struct SomeShares {
     pub(crate) remote: Remote,
 }
 
-/// See [`Verb::Apply`](super::Verb::Apply).
+/// The arguments of `tenure apply`.
 #[derive(Debug, Args)]
 pub(crate) struct Apply {
     /// TOML as tenure export prints it, or - for standard input
@@ -204,7 +204,7 @@ pub(crate) struct Apply {
     pub(crate) how: Changing,
 }
 
-/// See [`Verb::Import`](super::Verb::Import).
+/// The subcommands of `tenure import`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Import {
     /// Move the shares, users and addresses in the files of all nodes into the catalog; the files no longer count afterwards

@@ -9,7 +9,7 @@ use super::value::role;
 use super::{Consent, Remote};
 use crate::config::Period;
 
-/// See [`Verb::Cert`](super::Verb::Cert).
+/// The subcommands of `tenure cert`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cert {
     /// Create a certificate authority for a cluster; anyone with its key can grant access to the cluster

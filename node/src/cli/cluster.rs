@@ -9,7 +9,7 @@ use super::Remote;
 use super::catalog::{AddressAdd, RecordChange, RecordOne, RecordSet, ServerSet};
 use crate::config::Id;
 
-/// See [`Verb::Node`](super::Verb::Node).
+/// The subcommands of `tenure node`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Node {
     /// List the nodes of the cluster and their state
@@ -31,7 +31,7 @@ pub(crate) struct NodeOne {
     pub(crate) remote: Remote,
 }
 
-/// See [`Verb::Break`](super::Verb::Break).
+/// The subcommands of `tenure break`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Break {
     /// List the files with the most breaks since the answering node started
@@ -48,14 +48,14 @@ pub(crate) struct BreakTop {
     pub(crate) remote: Remote,
 }
 
-/// See [`Verb::Upgrade`](super::Verb::Upgrade).
+/// The subcommands of `tenure upgrade`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Upgrade {
     /// Show whether a node can be stopped now, which one to upgrade next, and which level of the lease rules applies
     Check(Remote),
 }
 
-/// See [`Verb::Server`](super::Verb::Server).
+/// The subcommands of `tenure server`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Server {
     /// List SMB servers, and the nodes that they are attached to
@@ -67,7 +67,7 @@ pub(crate) enum Server {
     Show(Remote),
 }
 
-/// See [`Verb::Status`](super::Verb::Status).
+/// The arguments of `tenure status`.
 #[derive(Debug, Args)]
 pub(crate) struct StatusArgs {
     /// Fail unless this many voters are up
@@ -77,7 +77,7 @@ pub(crate) struct StatusArgs {
     pub(crate) remote: Remote,
 }
 
-/// See [`Verb::Watch`](super::Verb::Watch).
+/// The arguments of `tenure watch`.
 #[derive(Debug, Args)]
 pub(crate) struct Watch {
     /// Print recent events, and exit
@@ -87,7 +87,7 @@ pub(crate) struct Watch {
     pub(crate) remote: Remote,
 }
 
-/// See [`Verb::Bundle`](super::Verb::Bundle).
+/// The arguments of `tenure bundle`.
 #[derive(Debug, Args)]
 pub(crate) struct Bundle {
     /// The file to write, which must not exist; it will hold ids and addresses, but no file or user names
@@ -97,7 +97,7 @@ pub(crate) struct Bundle {
     pub(crate) remote: Remote,
 }
 
-/// See [`Verb::Address`](super::Verb::Address).
+/// The subcommands of `tenure address`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Address {
     /// List which node has each address, and why a node cannot take one

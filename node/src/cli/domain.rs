@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use super::{Changing, DomainSet, Format, Remote};
 use crate::config::Overrides;
 
-/// See [`Verb::Domain`](super::Verb::Domain).
+/// The subcommands of `tenure domain`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Domain {
     /// Check that this node's keytab and clock, the server's DNS names and the domain controllers agree

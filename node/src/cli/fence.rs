@@ -5,7 +5,7 @@ use clap::{Args, Subcommand};
 use super::{Consent, Remote};
 use crate::config::Id;
 
-/// See [`Verb::Fence`](super::Verb::Fence).
+/// The subcommands of `tenure fence`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Fence {
     /// Fence a node now, as the leader would if it were lost; its clients move to other nodes

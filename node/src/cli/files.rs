@@ -5,7 +5,7 @@ use lease::OpenId;
 
 use super::{Consent, Remote, value};
 
-/// See [`Verb::File`](super::Verb::File).
+/// The subcommands of `tenure file`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum File {
     /// Show who has a file open: its opens, leases, oplocks and waiting requests
@@ -51,7 +51,7 @@ fn open(text: &str) -> Result<OpenId, String> {
     number.map(OpenId::new).map_err(|_| "write the id of an open as tenure file who FILE shows it, such as o5".to_owned())
 }
 
-/// See [`Verb::Session`](super::Verb::Session).
+/// The subcommands of `tenure session`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Session {
     /// List who is connected to which node and share, and how

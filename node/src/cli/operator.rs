@@ -24,7 +24,7 @@ pub(crate) struct LeaseBreak {
     pub(crate) remote: Remote,
 }
 
-/// See [`Verb::Client`](super::Verb::Client).
+/// The subcommands of `tenure client`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Client {
     /// List clients and what they hold

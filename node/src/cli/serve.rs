@@ -7,7 +7,7 @@ use clap::Args;
 use super::value::peer_address;
 use crate::config::{Id, Overrides};
 
-/// See [`Verb::Serve`](super::Verb::Serve).
+/// The arguments of `tenure serve`.
 #[derive(Debug, Args)]
 pub(crate) struct Serve {
     /// Configuration file (TOML)

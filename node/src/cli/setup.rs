@@ -8,7 +8,7 @@ use clap::Args;
 use super::Format;
 use crate::config::{DEFAULT_FILE, Period};
 
-/// See [`Verb::Init`](super::Verb::Init).
+/// The arguments of `tenure init`.
 #[derive(Debug, Args)]
 pub(crate) struct Init {
     /// The name of the cluster: lower case letters, digits, '.', '-' and '_'
@@ -21,7 +21,7 @@ pub(crate) struct Init {
     pub(crate) machine: Machine,
 }
 
-/// See [`Verb::Join`](super::Verb::Join).
+/// The arguments of `tenure join`.
 #[derive(Debug, Args)]
 pub(crate) struct Join {
     /// A token from tenure init or tenure token
@@ -34,7 +34,7 @@ pub(crate) struct Join {
     pub(crate) machine: Machine,
 }
 
-/// See [`Verb::Restore`](super::Verb::Restore).
+/// The arguments of `tenure restore`.
 #[derive(Debug, Args)]
 pub(crate) struct Restore {
     /// A table that a node or tenure snapshot save has saved

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use super::{Format, Remote};
 use crate::config::Overrides;
 
-/// See [`Verb::Snapshot`](super::Verb::Snapshot).
+/// The subcommands of `tenure snapshot`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Snapshot {
     /// Save the lease table of the running cluster to a file

@@ -8,7 +8,7 @@ use super::Remote;
 use super::catalog::{RecordAdd, RecordChange, RecordOne, RecordSet};
 use crate::config::DEFAULT_FILE;
 
-/// See [`Verb::User`](super::Verb::User).
+/// The subcommands of `tenure user`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum User {
     /// Add a user or change a user's password; prompts for the password, or reads it from standard input

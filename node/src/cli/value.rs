@@ -15,7 +15,7 @@ fn plain(text: &str) -> String {
 }
 
 /// Reads `host:port`, and forgives the scheme and the slash that people copy along. Whether there is TLS the certificates say.
-pub(super) fn endpoint(text: &str) -> Result<String, String> {
+pub(crate) fn endpoint(text: &str) -> Result<String, String> {
     let address = text.trim();
     let schemes = ["http", "https", "grpc", "grpcs"];
     let bare = address.split_once("://").filter(|(scheme, _)| schemes.contains(&plain(scheme).as_str())).map(|(_, bare)| bare);
@@ -24,13 +24,13 @@ pub(super) fn endpoint(text: &str) -> Result<String, String> {
 }
 
 /// Reads `n2=host:port`.
-pub(super) fn peer_address(text: &str) -> Result<(Id, String), String> {
+pub(crate) fn peer_address(text: &str) -> Result<(Id, String), String> {
     let (id, address) = text.split_once('=').ok_or("write the node, = and the address, as in n2=127.0.0.1:7202")?;
     Ok((id.parse()?, endpoint(address)?))
 }
 
 /// Reads `RWH`, with the letters in any order.
-pub(super) fn caching(text: &str) -> Result<Caching, String> {
+pub(crate) fn caching(text: &str) -> Result<Caching, String> {
     let letters = text.trim().to_ascii_uppercase();
     if letters == "NONE" {
         return Ok(Caching::None);
@@ -41,15 +41,15 @@ pub(super) fn caching(text: &str) -> Result<Caching, String> {
 }
 
 /// Reads `node/n1`, `server/srv1`, `admin` or `viewer`.
-pub(super) fn role(text: &str) -> Result<Role, String> {
+pub(crate) fn role(text: &str) -> Result<Role, String> {
     plain(text).parse().or_else(|_| text.parse())
 }
 
-pub(super) fn client(text: &str) -> Result<ClientGuid, String> {
+pub(crate) fn client(text: &str) -> Result<ClientGuid, String> {
     digits(text, "client GUID")
 }
 
-pub(super) fn key(text: &str) -> Result<LeaseKey, String> {
+pub(crate) fn key(text: &str) -> Result<LeaseKey, String> {
     digits(text, "lease key")
 }
 
@@ -60,12 +60,12 @@ fn digits<T: std::str::FromStr>(text: &str, what: &str) -> Result<T, String> {
 }
 
 /// Reads `srv4`.
-pub(super) fn server(text: &str) -> Result<ServerId, String> {
+pub(crate) fn server(text: &str) -> Result<ServerId, String> {
     plain(text).parse().map_err(|_| format!("'{text}' is not an SMB server id: write srv and a number, as in srv4"))
 }
 
 /// Reads `vol1/<file id>` and `vol1/<file id>:<stream>`. The name of a stream stays as it is written.
-pub(super) fn file(text: &str) -> Result<FileKey, String> {
+pub(crate) fn file(text: &str) -> Result<FileKey, String> {
     let text = text.trim();
     match text.split_once('/') {
         Some((volume, rest)) => exact_file(&format!("{}/{rest}", plain(volume))),
@@ -81,7 +81,7 @@ pub(crate) enum FileName {
 }
 
 /// Reads an id. Anything else is a path.
-pub(super) fn file_name(text: &str) -> Result<FileName, String> {
+pub(crate) fn file_name(text: &str) -> Result<FileName, String> {
     file(text).map(FileName::Id).or_else(|_| match crate::file_path::parse(text) {
         Ok(_) => Ok(FileName::Path(text.to_owned())),
         Err(failure) => Err(failure.to_string()),
@@ -89,7 +89,7 @@ pub(super) fn file_name(text: &str) -> Result<FileName, String> {
 }
 
 /// Reads a file as Tenure prints it: `vol1/<file id>`, and `:<stream>` behind it.
-pub(super) fn exact_file(text: &str) -> Result<FileKey, String> {
+pub(crate) fn exact_file(text: &str) -> Result<FileKey, String> {
     let (volume, rest) =
         text.split_once('/').ok_or("write the volume, / and the file id, as in vol1/00000000000000000000000000000007")?;
     let (file, stream) = match rest.split_once(':') {
@@ -105,7 +105,7 @@ pub(super) fn exact_file(text: &str) -> Result<FileKey, String> {
 
 /// Reads what another parser does, without the spaces around it: those after the commas of a list.
 #[derive(Debug, Clone)]
-pub(super) struct Trimmed<P>(pub(super) P);
+pub(crate) struct Trimmed<P>(pub(crate) P);
 
 impl<P: TypedValueParser> TypedValueParser for Trimmed<P> {
     type Value = P::Value;

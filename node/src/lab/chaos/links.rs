@@ -14,7 +14,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
 use crate::exit::Failure;
-use crate::stage::{PeerAddresses, cannot};
+use crate::lab::testbed::{PeerAddresses, cannot};
 
 /// Bytes that are carried at once.
 const CHUNK: usize = 64 * 1024;

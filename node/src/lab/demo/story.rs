@@ -10,15 +10,15 @@ use tenure_sdk::{CallError, Notice, PendingOpen};
 use super::actors::{BUDGET, Client, Document, Gateway, REPORT, no, within};
 use super::pulse::{Pulse, longest_wait};
 use crate::exit::Failure;
-use crate::ledger::Ledger;
-use crate::stage::Stage;
-use crate::stage::watch::{self, Leadership};
-use crate::timeline::{Mood, Timeline, spoken};
+use crate::lab::ledger::Ledger;
+use crate::lab::testbed::Testbed;
+use crate::lab::testbed::watch::{self, Leadership};
+use crate::lab::timeline::{Mood, Timeline, spoken};
 
 /// Everything on stage.
 pub(super) struct Story<'a> {
     pub(super) timeline: &'a Timeline,
-    pub(super) stage: &'a Stage,
+    pub(super) testbed: &'a Testbed,
     pub(super) break_timeout: Duration,
     pub(super) addresses: BTreeMap<NodeId, String>,
     pub(super) ledger: Ledger,
@@ -118,7 +118,7 @@ impl Story<'_> {
     /// SIGKILL to the node that leads and that c1 is reached through.
     async fn leader_dies(&mut self, leader: Leadership) -> Result<Instant, Failure> {
         let node = leader.node;
-        self.stage.kill(node)?;
+        self.testbed.kill(node)?;
         let killed_at = Instant::now();
         self.say(Mood::Bad, &node.to_string(), "killed with SIGKILL: it led the cluster, and c1's answer has not been sent");
         let survivors: BTreeMap<NodeId, String> =
@@ -194,10 +194,10 @@ impl Story<'_> {
 
     /// The killed node starts again on what its disk has.
     async fn returns(&mut self, node: NodeId) -> Result<(), Failure> {
-        let process = self.stage.start(node)?;
+        let process = self.testbed.start(node)?;
         self.say(Mood::Plain, &node.to_string(), &format!("starts again (process {process}) with what its disk has"));
         let began = Instant::now();
-        let caught_up = self.timeline.wait("the node catches up", None, watch::caught_up(self.stage, &self.addresses, node));
+        let caught_up = self.timeline.wait("the node catches up", None, watch::caught_up(self.testbed, &self.addresses, node));
         let applied = within("the killed node to catch up", caught_up).await??;
         self.say(Mood::Good, &node.to_string(), &format!("has caught up to entry {applied} after {}", spoken(began.elapsed())));
         Ok(())

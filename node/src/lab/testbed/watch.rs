@@ -8,7 +8,7 @@ use rpc::proto::v1::StatusResponse;
 use tenure::local::agreed_leader;
 use tenure_sdk::Admin;
 
-use super::Stage;
+use super::Testbed;
 use crate::exit::Failure;
 use crate::nodes;
 
@@ -43,10 +43,10 @@ pub(crate) async fn leader(addresses: &BTreeMap<NodeId, String>, term: u64) -> L
     }
 }
 
-/// Waits until all nodes of the stage belong to the cluster and follow one leader. Fails when one of them falls.
-pub(crate) async fn formed(stage: &Stage, addresses: &BTreeMap<NodeId, String>) -> Result<Leadership, Failure> {
+/// Waits until all nodes of the testbed belong to the cluster and follow one leader. Fails when one of them falls.
+pub(crate) async fn formed(testbed: &Testbed, addresses: &BTreeMap<NodeId, String>) -> Result<Leadership, Failure> {
     loop {
-        stage.none_fell()?;
+        testbed.none_fell()?;
         let members: Vec<_> = statuses(addresses).await.into_values().filter(|answer| answer.formed).collect();
         if let Some((node, term)) = agreed_leader(&members, addresses.len()) {
             return Ok(Leadership { node: NodeId::new(node), term, seen: Instant::now() });
@@ -56,9 +56,9 @@ pub(crate) async fn formed(stage: &Stage, addresses: &BTreeMap<NodeId, String>) 
 }
 
 /// Waits until `node` has applied as much as any other node knows to be committed.
-pub(crate) async fn caught_up(stage: &Stage, addresses: &BTreeMap<NodeId, String>, node: NodeId) -> Result<u64, Failure> {
+pub(crate) async fn caught_up(testbed: &Testbed, addresses: &BTreeMap<NodeId, String>, node: NodeId) -> Result<u64, Failure> {
     loop {
-        stage.none_fell()?;
+        testbed.none_fell()?;
         let answers = statuses(addresses).await;
         let goal = answers.iter().filter(|(id, _)| **id != node).map(|(_, answer)| answer.committed_index).max();
         if let (Some(own), Some(goal)) = (answers.get(&node), goal)

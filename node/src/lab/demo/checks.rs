@@ -8,8 +8,8 @@ use tenure_sdk::{Admin, LeaseFilter};
 
 use crate::admin::{compare, pages, survey};
 use crate::exit::Failure;
-use crate::ledger::{Ledger, incoherent};
-use crate::timeline::Timeline;
+use crate::lab::ledger::{Ledger, incoherent};
+use crate::lab::timeline::Timeline;
 
 /// How long a check may take.
 const WITHIN: Duration = Duration::from_secs(10);

@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use self::connection::{Body, Connection};
 use super::actor::{ADMIT_WITHIN, ANSWER_WITHIN, Actor, Answer, Backoff, Expected, Failed};
 use super::event::What;
-use crate::cli::ShareKind;
+use crate::lab::chaos::args::ShareKind;
 
 /// How long the cluster is asked to keep a handle for its absent client.
 const KEEP_MILLIS: u32 = 120_000;

@@ -8,17 +8,17 @@ use std::time::Duration;
 use serde::Serialize;
 use tenure::history::Moment;
 
-use super::super::figures::{SHOWN_MAX, Spread, by_kind, millis};
-use super::super::record::Happening;
-use super::super::reigns::{Reign, interregna};
-use super::super::report::{self, Marks, Page};
 use super::check::{Finding, Score, Verdict};
 use super::event::{Event, What};
-use crate::cli::{Chaos, Fault, ShareKind};
 use crate::exit::Failure;
 use crate::html::escaped;
+use crate::lab::chaos::args::{Chaos, Fault, ShareKind};
+use crate::lab::chaos::figures::{SHOWN_MAX, Spread, by_kind, millis};
+use crate::lab::chaos::record::Happening;
+use crate::lab::chaos::reigns::{Reign, interregna};
+use crate::lab::chaos::report::{self, Marks, Page};
+use crate::lab::timeline::spoken;
 use crate::output::{Report, count, table};
-use crate::timeline::spoken;
 
 /// The picture marks requests that take longer.
 const SLOW: Duration = Duration::from_secs(1);

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::event::{Event, Log, Outcome, What};
-use crate::cli::ShareKind;
+use crate::lab::chaos::args::ShareKind;
 
 /// How long a client waits for an answer before it tries another node. No fault lasts as long.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(30);

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use lease::Caching;
 
-use super::super::actor::{Answer, Failed, World, outcome};
-use super::super::client::{Client, Protocol};
-use super::super::event::What;
-use super::super::smb::Opening;
 use super::Work;
-use crate::cli::ShareKind;
+use crate::lab::chaos::args::ShareKind;
+use crate::lab::chaos::files::actor::{Answer, Failed, World, outcome};
+use crate::lab::chaos::files::client::{Client, Protocol};
+use crate::lab::chaos::files::event::What;
+use crate::lab::chaos::files::smb::Opening;
 
 pub(super) const FILES: [&str; 3] = ["data/smb", "data/nfs", "data/rare"];
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use smb::wire::create::ShareAccess;
 
-use super::super::actor::{Answer, Failed, World};
-use super::super::client::{Client, Protocol, RECORD_BYTES, version_in};
-use super::super::event::What;
-use super::super::smb::Opening;
 use super::Work;
-use crate::cli::ShareKind;
+use crate::lab::chaos::args::ShareKind;
+use crate::lab::chaos::files::actor::{Answer, Failed, World};
+use crate::lab::chaos::files::client::{Client, Protocol, RECORD_BYTES, version_in};
+use crate::lab::chaos::files::event::What;
+use crate::lab::chaos::files::smb::Opening;
 
 const LOCKED: &str = "logs/locked";
 const UNSHARED: &str = "logs/unshared";

@@ -9,14 +9,14 @@ use rand::seq::IndexedRandom as _;
 use tenure_sdk::Admin;
 use tokio_util::sync::CancellationToken;
 
+use super::args::Fault;
 use super::faults::Faults;
 use super::links::{Link, Links, Passage};
 use super::partition::Partition;
 use super::record::{Condition, Happened};
-use crate::cli::Fault;
 use crate::exit::Failure;
-use crate::stage::Stage;
-use crate::stage::watch::caught_up;
+use crate::lab::testbed::Testbed;
+use crate::lab::testbed::watch::caught_up;
 
 /// Between two faults, in milliseconds.
 const CALM: std::ops::Range<u64> = 300..1800;
@@ -48,7 +48,7 @@ enum Down {
 
 /// Whoever makes it.
 pub(super) struct Trouble<'a> {
-    pub(super) stage: &'a Stage,
+    pub(super) testbed: &'a Testbed,
     pub(super) links: Option<Links>,
     pub(super) faults: Faults,
     /// What all nodes run at first, if not this program.
@@ -65,7 +65,7 @@ impl Trouble<'_> {
         loop {
             let over = self.faults.rest(CALM, until, enough).await;
             // Before a node is taken down on purpose, or its own end would pass for that.
-            self.stage.none_fell()?;
+            self.testbed.none_fell()?;
             if over {
                 return Ok(());
             }
@@ -77,7 +77,7 @@ impl Trouble<'_> {
                 Fault::Restart => self.down(Down::Restarted, enough).await?,
                 Fault::DiskFull => self.down(Down::Full, enough).await?,
                 Fault::Transfer => {
-                    let cluster = Admin::new(self.stage.addresses().into_values(), PATIENCE);
+                    let cluster = Admin::new(self.testbed.addresses().into_values(), PATIENCE);
                     self.faults.transfer(&cluster).await;
                 }
                 Fault::Drain => self.drain(enough).await?,
@@ -87,7 +87,7 @@ impl Trouble<'_> {
     }
 
     fn nodes(&self) -> Vec<NodeId> {
-        self.stage.addresses().into_keys().collect()
+        self.testbed.addresses().into_keys().collect()
     }
 
     fn any(&mut self) -> NodeId {
@@ -111,7 +111,7 @@ impl Trouble<'_> {
     async fn drain(&mut self, enough: &CancellationToken) -> Result<(), Failure> {
         let node = self.any();
         let fault = self.faults.begin(format!("drain {node}"), format!("{node}{} is drained", self.faults.role(node)), &[node]);
-        let address = self.stage.addresses().remove(&node).expect("the node has an address");
+        let address = self.testbed.addresses().remove(&node).expect("the node has an address");
         let cluster = Admin::new([&address], PATIENCE);
         // A node that cannot hand its leadership over at this moment says so, and has to resume all the same.
         let _drained = cluster.drain(&address, Some(node), false).await;
@@ -131,7 +131,7 @@ impl Trouble<'_> {
         } else {
             (self.other_build.clone(), "goes back to the other build")
         };
-        self.stage.run(nodes[place], program);
+        self.testbed.run(nodes[place], program);
         (nodes[place], what)
     }
 
@@ -146,9 +146,9 @@ impl Trouble<'_> {
         };
         let fault = self.faults.begin(format!("{name} {node}"), format!("{node}{} {what}", self.faults.role(node)), &[node]);
         match how {
-            Down::Killed => self.stage.kill(node)?,
-            Down::Full => self.stage.fill_disk(node).await?,
-            Down::Restarted | Down::Replaced => self.stage.stop(node).await?,
+            Down::Killed => self.testbed.kill(node)?,
+            Down::Full => self.testbed.fill_disk(node).await?,
+            Down::Restarted | Down::Replaced => self.testbed.stop(node).await?,
         }
         self.faults.watch.fell(node.get(), Instant::now());
         self.is(node, Condition::Down);
@@ -162,10 +162,10 @@ impl Trouble<'_> {
 
     /// Starts a node again, and waits until it has what it missed: only then may another go.
     async fn returns(&self, node: NodeId) -> Result<(), Failure> {
-        self.stage.start(node)?;
+        self.testbed.start(node)?;
         self.faults.watch.recovered(node.get());
-        let addresses = self.stage.addresses();
-        let caught_up = tokio::time::timeout(PATIENCE, caught_up(self.stage, &addresses, node)).await;
+        let addresses = self.testbed.addresses();
+        let caught_up = tokio::time::timeout(PATIENCE, caught_up(self.testbed, &addresses, node)).await;
         caught_up.map_err(|_| Failure::Refused(format!("{node} did not catch up within {} s", PATIENCE.as_secs())))??;
         self.is(node, Condition::Up);
         Ok(())
@@ -175,11 +175,11 @@ impl Trouble<'_> {
         let node = self.any();
         let fault =
             self.faults.begin(format!("pause {node}"), format!("{node}{} is paused (SIGSTOP)", self.faults.role(node)), &[node]);
-        self.stage.pause(node)?;
+        self.testbed.pause(node)?;
         self.faults.watch.fell(node.get(), Instant::now());
         self.is(node, Condition::Paused);
         self.outage(STILL, enough).await;
-        self.stage.resume(node)?;
+        self.testbed.resume(node)?;
         self.faults.watch.recovered(node.get());
         self.is(node, Condition::Up);
         self.faults.over(fault);

@@ -1,15 +1,15 @@
-//! What `tenure chaos` can be asked to do.
+//! The arguments of `tenure chaos`.
 
 use std::path::PathBuf;
 
 use clap::builder::EnumValueParser;
 use clap::{Args, ValueEnum};
 
-use super::Format;
-use super::value::{Trimmed, endpoint};
+use crate::cli::Format;
+use crate::cli::value::{Trimmed, endpoint};
 use crate::config::Period;
 
-/// See [`Verb::Chaos`](super::Verb::Chaos).
+/// The arguments of `tenure chaos`.
 #[derive(Debug, Args)]
 pub(crate) struct Chaos {
     /// Check from outside: SMB and NFS clients work on real files through all nodes

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::{Stage, cannot};
+use super::{Testbed, cannot};
 use crate::exit::Failure;
 
 /// How long the catalog may take. It refuses changes until the new cluster has raised its rule level.
@@ -12,7 +12,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(200);
 /// The exit code of a command that got no answer in time.
 const UNAVAILABLE: i32 = 3;
 
-impl Stage {
+impl Testbed {
     /// Adds a share as an operator does. It is open to every SMB and NFS client of this machine.
     pub(crate) async fn export(&self, name: &str, path: &Path, keys: &[&str]) -> Result<(), Failure> {
         let program = std::env::current_exe().map_err(|error| cannot("find this program", &error))?;

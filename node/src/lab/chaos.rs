@@ -1,5 +1,6 @@
 //! `tenure chaos`: a cluster is broken in every way, while clients fight for files; what they saw is checked, and a report written.
 
+pub(crate) mod args;
 mod catalog;
 mod client;
 mod faults;
@@ -30,26 +31,26 @@ use tenure::history::{Check, Violation, violations};
 use tenure_sdk::Admin;
 use tokio_util::sync::CancellationToken;
 
+use self::args::{Chaos, Fault};
+use self::client::Workload;
+use self::faults::Faults;
+use self::figures::{Figures, Run};
+use self::links::Links;
+use self::load::Load;
+use self::record::{Happenings, History};
+use self::reigns::Reign;
+use self::theirs::Theirs;
+use self::trouble::Trouble;
+use self::watch::Watch;
+use super::signals::Interrupts;
+use super::testbed::watch::caught_up;
+use super::testbed::{Scene, Testbed};
+use super::timeline::Timeline;
 use crate::admin::certificates;
-use crate::cli::{Chaos, Fault, Format};
+use crate::cli::Format;
 use crate::config::Period;
 use crate::exit::Failure;
-use crate::interrupt::Interrupts;
 use crate::output::print;
-use crate::stage::watch::caught_up;
-use crate::stage::{Scene, Stage};
-use crate::timeline::Timeline;
-
-use client::Workload;
-use faults::Faults;
-use figures::{Figures, Run};
-use links::Links;
-use load::Load;
-use record::{Happenings, History};
-use reigns::Reign;
-use theirs::Theirs;
-use trouble::Trouble;
-use watch::Watch;
 
 /// How long a client has to answer a break here: longer than a server lives without the cluster, so that whoever cannot be told has lost its
 /// connection by then.
@@ -199,26 +200,26 @@ fn seed_of(chaos: &Chaos, timeline: &Timeline) -> u64 {
 }
 
 /// Starts a cluster on this machine, with links that can fail if a fault needs them.
-async fn form(chaos: &Chaos, scene: &Scene, timeline: &Timeline) -> Result<(Stage, Option<Links>, Target), Failure> {
+async fn form(chaos: &Chaos, scene: &Scene, timeline: &Timeline) -> Result<(Testbed, Option<Links>, Target), Failure> {
     let linked = faults_of(chaos).iter().any(|fault| matches!(fault, Fault::Partition | Fault::Delay));
-    let prepare = async |stage: &mut Stage| {
+    let prepare = async |testbed: &mut Testbed| {
         if let Some(program) = &chaos.other_build {
-            stage.keep_rules_of(program)?;
-            stage.addresses().into_keys().for_each(|node| stage.run(node, Some(program.clone())));
+            testbed.keep_rules_of(program)?;
+            testbed.addresses().into_keys().for_each(|node| testbed.run(node, Some(program.clone())));
         }
         if !linked {
             return Ok(None);
         }
-        let (links, entrances) = Links::lay(&stage.addresses()).await?;
-        stage.reroute(entrances);
+        let (links, entrances) = Links::lay(&testbed.addresses()).await?;
+        testbed.reroute(entrances);
         Ok(Some(links))
     };
-    let (stage, _, links) = Stage::form(scene, timeline, prepare).await?;
-    let addresses = stage.addresses();
+    let (testbed, _, links) = Testbed::form(scene, timeline, prepare).await?;
+    let addresses = testbed.addresses();
     let by_number = addresses.iter().map(|(id, address)| (id.get(), address.clone())).collect();
     let servers = (1..).map(ServerId::new).take(addresses.len()).collect();
     Ok((
-        stage,
+        testbed,
         links,
         Target { addresses: by_number, break_timeout: scene.break_timeout, run: 1, servers, dialer: None, serves_files: scene.smb },
     ))
@@ -226,13 +227,13 @@ async fn form(chaos: &Chaos, scene: &Scene, timeline: &Timeline) -> Result<(Stag
 
 fn trouble<'a>(
     chaos: &Chaos,
-    stage: &'a Stage,
+    testbed: &'a Testbed,
     links: Option<Links>,
     told: (&Watch, &Happenings, &Timeline),
     seed: u64,
 ) -> Trouble<'a> {
     let (faults, other_build) = (Faults::new(told, seed, faults_of(chaos)), chaos.other_build.clone());
-    Trouble { stage, links, faults, other_build, upgrades: 0, serves_files: chaos.files }
+    Trouble { testbed, links, faults, other_build, upgrades: 0, serves_files: chaos.files }
 }
 
 /// A cluster of this machine, broken by this process.
@@ -240,15 +241,15 @@ async fn own(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> 
     let seed = seed_of(chaos, timeline);
     let (nodes, settings, folders) = (chaos.nodes, "timeouts_until_barred = 0\n", Vec::new());
     let scene = Scene { name: "chaos", nodes, break_timeout: BREAK_TIMEOUT, settings, smb: false, nfs: false, pool: None, folders };
-    let (stage, links, target) = form(chaos, &scene, timeline).await?;
+    let (testbed, links, target) = form(chaos, &scene, timeline).await?;
     let happenings = Happenings::begin_with(&target);
     let until = Instant::now() + chaos.duration.0;
     let mut outcome = watched(chaos, &target, &happenings, seed, async |watch| {
-        let mut trouble = trouble(chaos, &stage, links, (watch, &happenings, timeline), seed);
+        let mut trouble = trouble(chaos, &testbed, links, (watch, &happenings, timeline), seed);
         let (cluster, calm) = (target.operator(PATIENCE), CancellationToken::new());
         let faults = async {
             let _calm = calm.drop_guard_ref();
-            recovered(&stage, trouble.make(until, enough).await).await
+            recovered(&testbed, trouble.make(until, enough).await).await
         };
         // A cluster with a node of another build may be below the rule level of the catalog.
         let changes = OptionFuture::from(chaos.other_build.is_none().then(|| catalog::churn(&cluster, &calm)));
@@ -260,22 +261,22 @@ async fn own(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> 
         (trouble.faults.made, whole.and(changes.map(drop)))
     })
     .await?;
-    if let Err(why) = stage.strike().await {
+    if let Err(why) = testbed.strike().await {
         outcome.found.push(Violation { check: Check::Cluster, at: happenings.recorder.now(), what: why.to_string() });
     }
     if !outcome.found.is_empty() {
-        outcome.run.logs = stage.save_logs(|node| chaos.report.with_extension(format!("{node}.log")))?;
+        outcome.run.logs = testbed.save_logs(|node| chaos.report.with_extension(format!("{node}.log")))?;
     }
     outcome.report()
 }
 
 /// Waits until every node has caught up after the last fault, unless making the faults has failed.
-async fn recovered(stage: &Stage, made: Result<(), Failure>) -> Result<(), Failure> {
+async fn recovered(testbed: &Testbed, made: Result<(), Failure>) -> Result<(), Failure> {
     made?;
-    let addresses = stage.addresses();
+    let addresses = testbed.addresses();
     let whole = async {
         for node in addresses.keys() {
-            caught_up(stage, &addresses, *node).await?;
+            caught_up(testbed, &addresses, *node).await?;
         }
         Ok(())
     };

@@ -2,15 +2,15 @@
 
 use std::time::Instant;
 
-use ::nfs::DemoClient;
-use ::smb::client::{ClientError, Handle};
 use lease::{Caching, ClientGuid, LeaseKey};
+use nfs::DemoClient;
+use smb::client::{ClientError, Handle};
 
 use super::actors::within;
 use super::smb::{connect, expect, failed, lease_of, opened};
 use crate::exit::Failure;
-use crate::stage::{SHARE, Stage, cannot};
-use crate::timeline::{Mood, Timeline, spoken};
+use crate::lab::testbed::{SHARE, Testbed, cannot};
+use crate::lab::timeline::{Mood, Timeline, spoken};
 
 const FILE: &str = "notes.txt";
 const CACHED: &[u8] = b"SMB wrote this";
@@ -18,9 +18,9 @@ const WRITTEN: &[u8] = b"NFS";
 const BOTH: &[u8] = b"NFS wrote this";
 
 /// Plays it all.
-pub(super) async fn play(timeline: &Timeline, stage: &Stage) -> Result<(), Failure> {
-    stage.export(SHARE, &stage.served()?, &[]).await?;
-    let (smb, nfs) = (stage.smb().pop_first(), stage.nfs().pop_last());
+pub(super) async fn play(timeline: &Timeline, testbed: &Testbed) -> Result<(), Failure> {
+    testbed.export(SHARE, &testbed.served()?, &[]).await?;
+    let (smb, nfs) = (testbed.smb().pop_first(), testbed.nfs().pop_last());
     let ((home, smb), (other, nfs)) = smb.zip(nfs).expect("there are three nodes");
     timeline.say(Mood::Plain, home, format!("serves the share {SHARE} with SMB on {smb}"));
     timeline.say(Mood::Plain, other, format!("serves the same share with NFSv4.1 on {nfs}"));

@@ -23,17 +23,18 @@ use self::check::Circumstances;
 use self::event::Log;
 use self::storage::{SERVED, Storage};
 use self::summary::Recorded;
-pub(super) use self::summary::Summary;
 use self::work::Work;
+use super::args::{Chaos, ShareKind};
 use super::record::{Happened, Happening, Happenings};
 use super::watch::Watch;
 use super::{PATIENCE, form, recovered, seed_of};
 use crate::admin::compare;
-use crate::cli::{Chaos, ShareKind};
 use crate::config::Period;
 use crate::exit::Failure;
-use crate::stage::Scene;
-use crate::timeline::Timeline;
+use crate::lab::testbed::Scene;
+use crate::lab::timeline::Timeline;
+
+pub(super) use self::summary::Summary;
 
 /// The longest run. Its history is in memory until it is checked, and grows by up to 10 MB a minute.
 const DURATION_MAX: Period = Period(Duration::from_secs(2 * 3600));
@@ -85,43 +86,43 @@ async fn run(
     let (nodes, folders) = (chaos.nodes, views.to_vec());
     let scene =
         Scene { name: "chaos", nodes, break_timeout: BREAK_TIMEOUT, settings: "", smb: true, nfs: true, pool: None, folders };
-    let (stage, links, target) = form(chaos, &scene, timeline).await?;
+    let (testbed, links, target) = form(chaos, &scene, timeline).await?;
     let key = match chaos.share {
         ShareKind::Plain => "continuously_available=false",
         ShareKind::Available => "continuously_available=true",
         ShareKind::Early => "early_answers=true",
     };
     let (path, keys) = (Path::new(OWN_MOUNT).join(SERVED), ["permissions=windows", key]);
-    stage.export(SHARE, &path, &keys).await.map_err(|failure| stage.explained(failure))?;
+    testbed.export(SHARE, &path, &keys).await.map_err(|failure| testbed.explained(failure))?;
     let world_of = |happenings: &Happenings| {
-        let servers = stage.smb().into_values().zip(stage.nfs().into_values()).collect();
+        let servers = testbed.smb().into_values().zip(testbed.nfs().into_values()).collect();
         let (log, over) = (Log::new(happenings.recorder.clone()), CancellationToken::new());
         Arc::new(World { log, servers, share: chaos.share, seed, over, numbers: 1.into() })
     };
     // The clock of the history starts when the nodes serve.
     let served = work::served(&world_of(&Happenings::begin())).await;
-    served.map_err(|failure| stage.explained(failure))?;
+    served.map_err(|failure| testbed.explained(failure))?;
     let (happenings, over) = (Happenings::begin_with(&target), CancellationToken::new());
     let (world, watch) = (world_of(&happenings), Watch::begin(&target, &happenings, false, &over)?);
-    work::prepare(&world).await.map_err(|failure| stage.explained(failure))?;
+    work::prepare(&world).await.map_err(|failure| testbed.explained(failure))?;
 
     let work = Work::begin(&world);
-    let mut trouble = super::trouble(chaos, &stage, links, (&watch, &happenings, timeline), seed);
-    let whole = recovered(&stage, trouble.make(Instant::now() + chaos.duration.0, enough).await).await;
+    let mut trouble = super::trouble(chaos, &testbed, links, (&watch, &happenings, timeline), seed);
+    let whole = recovered(&testbed, trouble.make(Instant::now() + chaos.duration.0, enough).await).await;
     world.log.recovered("all nodes are back after the faults", whole.err().map(|why| format!("no, {why}")));
     timeline.wait("the clients finish", None, work.finish()).await;
     let tables = compare(&target.operator(PATIENCE), &target.addresses, PATIENCE).await.verdict();
     world.log.recovered("the nodes have equal tables", tables.err().map(|why| format!("no, {why}")));
     over.cancel();
     let (ended, reigns) = (world.log.now(), watch.reigns_so_far());
-    world.log.recovered("the nodes stop in order", stage.strike().await.err().map(|why| format!("no, {why}")));
+    world.log.recovered("the nodes stop in order", testbed.strike().await.err().map(|why| format!("no, {why}")));
 
     let (faults, happenings, events) = (trouble.faults.made, happenings.take().happenings, world.log.take());
     let verdict = check::check(&events, &circumstances(chaos.share, &happenings));
     let recorded = Recorded { seed, ended, faults, happenings, reigns, events };
     let mut summary = Summary::of(chaos, &recorded, verdict);
     if !summary.held {
-        summary.logs = stage.save_logs(|node| chaos.report.with_extension(format!("{node}.log")))?;
+        summary.logs = testbed.save_logs(|node| chaos.report.with_extension(format!("{node}.log")))?;
     }
     Ok((recorded, summary))
 }

@@ -3,32 +3,32 @@
 use std::time::Duration;
 
 use super::watch::{Leadership, formed};
-use super::{Scene, Stage};
+use super::{Scene, Testbed};
 use crate::exit::Failure;
-use crate::timeline::{Mood, Timeline};
+use crate::lab::timeline::{Mood, Timeline};
 
 /// How long the nodes may take to find each other.
 const FORM_WITHIN: Duration = Duration::from_secs(30);
 /// How often other ports are tried when somebody took one before a node did.
 const ATTEMPTS: usize = 3;
 
-impl Stage {
+impl Testbed {
     /// Sets a stage, has it prepared, starts all nodes and waits until they have made a cluster of themselves. From the beginning on a panic leaves
     /// nothing behind.
     pub(crate) async fn form<T>(
         scene: &Scene,
         timeline: &Timeline,
-        prepare: impl AsyncFn(&mut Stage) -> Result<T, Failure>,
-    ) -> Result<(Stage, Leadership, T), Failure> {
+        prepare: impl AsyncFn(&mut Testbed) -> Result<T, Failure>,
+    ) -> Result<(Testbed, Leadership, T), Failure> {
         let mut attempt = 1;
         loop {
-            let mut stage = Stage::set(scene)?;
-            stage.clear_on_panic();
-            let prepared = prepare(&mut stage).await?;
-            match stage.open(timeline).await {
-                Ok(leader) => return Ok((stage, leader, prepared)),
-                Err(_) if attempt < ATTEMPTS && stage.port_was_taken() => attempt += 1,
-                Err(failure) => return Err(stage.explained(failure)),
+            let mut testbed = Testbed::set(scene)?;
+            testbed.clear_on_panic();
+            let prepared = prepare(&mut testbed).await?;
+            match testbed.open(timeline).await {
+                Ok(leader) => return Ok((testbed, leader, prepared)),
+                Err(_) if attempt < ATTEMPTS && testbed.port_was_taken() => attempt += 1,
+                Err(failure) => return Err(testbed.explained(failure)),
             }
         }
     }

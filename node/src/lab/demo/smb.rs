@@ -3,17 +3,17 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Instant;
 
-use ::smb::client::{Client, ClientError, Handle};
-use ::smb::wire::create::CreateResponse;
 use lease::{Caching, ClientGuid, CreateGuid, LeaseKey};
 use raft::types::NodeId;
+use smb::client::{Client, ClientError, Handle};
+use smb::wire::create::CreateResponse;
 use tenure::local;
 
 use super::actors::within;
 use crate::exit::Failure;
-use crate::stage::watch::Leadership;
-use crate::stage::{SHARE, Stage};
-use crate::timeline::{Mood, Timeline, spoken};
+use crate::lab::testbed::watch::Leadership;
+use crate::lab::testbed::{SHARE, Testbed};
+use crate::lab::timeline::{Mood, Timeline, spoken};
 
 const FIRST: ClientGuid = ClientGuid::from_u128(1);
 const SECOND: ClientGuid = ClientGuid::from_u128(2);
@@ -26,12 +26,12 @@ const BUDGET: &str = "budget.xlsx";
 /// Plays it all.
 pub(super) async fn play(
     timeline: &Timeline,
-    stage: &Stage,
+    testbed: &Testbed,
     leader: Leadership,
     pool: Option<IpAddr>,
     keep: bool,
 ) -> Result<(), Failure> {
-    let nodes = stage.smb();
+    let nodes = testbed.smb();
     for (id, address) in &nodes {
         timeline.say(Mood::Plain, id, format!("serves the share {SHARE} on {address}"));
     }
@@ -45,7 +45,7 @@ pub(super) async fn play(
     let others: Vec<NodeId> = nodes.keys().copied().filter(|id| *id != leader.node).collect();
     let (home, elsewhere, third) = (leader.node, others[0], others[1]);
     let shared = match pool {
-        Some(ip) => Some(super::pool::bring(timeline, stage, ip, home).await?),
+        Some(ip) => Some(super::pool::bring(timeline, testbed, ip, home).await?),
         None => None,
     };
     timeline.act("A break across nodes");
@@ -64,7 +64,7 @@ pub(super) async fn play(
     );
     expect(granted == Caching::RWH, "c1 was to be granted RWH")?;
     let previous = c1.session_id();
-    stage.kill(home)?;
+    testbed.kill(home)?;
     let killed = Instant::now();
     timeline.say(Mood::Bad, home, "killed with SIGKILL: it led the cluster, and c1 was connected to it");
     let mut c3 = connect(nodes[&third], THIRD, None).await?;
@@ -86,7 +86,7 @@ pub(super) async fn play(
     timeline.act("What was checked");
     let kept = kept == granted && epoch == again_epoch && again.file_id == held.file_id;
     timeline.check(kept, "c1 has the lease, the epoch and the handle that it had");
-    stage.start(home)?;
+    testbed.start(home)?;
     if keep {
         // The commands that are printed next name this node too.
         drop(connect(nodes[&home], THIRD, None).await?);

@@ -10,7 +10,7 @@ use super::Target;
 use super::client::{Workload, key};
 use super::server::Rested;
 use crate::admin::{compare, pages};
-use crate::ledger::Ledger;
+use crate::lab::ledger::Ledger;
 
 /// How long a look at the nodes may take.
 const WITHIN: Duration = Duration::from_secs(20);

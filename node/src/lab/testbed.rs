@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use raft::types::NodeId;
 use rustix::process::{Resource, Rlimit, prlimit};
-use tenure::local::{self, Launcher, Process, free_addresses, quoted};
+use tenure::local::{self, LaunchError, Launcher, Process, free_addresses, quoted};
 
 use crate::config::Period;
 use crate::exit::Failure;
@@ -58,7 +58,7 @@ pub(crate) struct Scene {
 }
 
 /// The nodes. Dropping it ends them and removes their folder.
-pub(crate) struct Stage {
+pub(crate) struct Testbed {
     addresses: BTreeMap<NodeId, String>,
     smb: BTreeMap<NodeId, SocketAddr>,
     nfs: BTreeMap<NodeId, SocketAddr>,
@@ -95,9 +95,9 @@ impl Scene {
     }
 }
 
-impl Stage {
+impl Testbed {
     /// A folder, free ports and configurations; nothing runs yet.
-    fn set(scene: &Scene) -> Result<Stage, Failure> {
+    fn set(scene: &Scene) -> Result<Testbed, Failure> {
         let launcher = Launcher::on_loopback(scene.name, scene.nodes)?;
         let addresses: BTreeMap<_, _> = launcher.addresses.iter().map(|(node, at)| (NodeId::new(*node), at.clone())).collect();
         let (mut smb, served) = (BTreeMap::new(), launcher.folder.path().join(SERVED));
@@ -121,7 +121,7 @@ impl Stage {
             };
             launcher.configure(id.get(), &format!("{common}{own}"))?;
         }
-        Ok(Stage {
+        Ok(Testbed {
             addresses,
             smb,
             nfs,
@@ -334,7 +334,7 @@ impl Stage {
     }
 }
 
-impl Drop for Stage {
+impl Drop for Testbed {
     fn drop(&mut self) {
         clear(&self.launcher);
     }
@@ -349,4 +349,10 @@ fn clear(launcher: &Mutex<Option<Launcher>>) {
 
 pub(crate) fn cannot(what: &str, error: &std::io::Error) -> Failure {
     Failure::Refused(format!("cannot {what}: {error}"))
+}
+
+impl From<LaunchError> for Failure {
+    fn from(error: LaunchError) -> Failure {
+        Failure::Refused(error.to_string())
+    }
 }

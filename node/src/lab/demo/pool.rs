@@ -10,8 +10,8 @@ use tenure_sdk::Admin;
 use super::actors::within;
 use crate::admin::{move_address, survey};
 use crate::exit::Failure;
-use crate::stage::Stage;
-use crate::timeline::{Mood, Timeline};
+use crate::lab::testbed::Testbed;
+use crate::lab::timeline::{Mood, Timeline};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 const RETRY: Duration = Duration::from_millis(100);
@@ -26,8 +26,8 @@ pub(super) fn choose(timeline: &Timeline) -> Option<PoolAddress> {
 }
 
 /// Brings the address to a node, and returns where clients connect. A new cluster lends addresses after some seconds.
-pub(super) async fn bring(timeline: &Timeline, stage: &Stage, ip: IpAddr, node: NodeId) -> Result<SocketAddr, Failure> {
-    let cluster = Admin::new(stage.addresses().values(), ANSWER_WITHIN);
+pub(super) async fn bring(timeline: &Timeline, testbed: &Testbed, ip: IpAddr, node: NodeId) -> Result<SocketAddr, Failure> {
+    let cluster = Admin::new(testbed.addresses().values(), ANSWER_WITHIN);
     let brought = async {
         let all_offer = async || survey(&cluster, ANSWER_WITHIN).await.is_ok_and(|report| report.pool().problems().count() == 0);
         while !all_offer().await || move_address(&cluster, ip, node, ANSWER_WITHIN).await.is_err() {
@@ -36,5 +36,5 @@ pub(super) async fn bring(timeline: &Timeline, stage: &Stage, ip: IpAddr, node: 
     };
     timeline.wait("the cluster lends its pool address", None, within("a node to take the pool address", brought)).await?;
     timeline.say(Mood::Plain, node, format!("has the pool address {ip}, which is the only address that c1 knows"));
-    Ok(SocketAddr::new(ip, stage.smb()[&node].port()))
+    Ok(SocketAddr::new(ip, testbed.smb()[&node].port()))
 }

@@ -11,19 +11,18 @@ mod story;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use clap::Args;
 use raft::types::NodeId;
 
-use crate::cli::Demo;
+use self::actors::{Gateway, within};
+use self::story::Story;
+use super::ledger::Ledger;
+use super::signals::Interrupts;
+use super::testbed::watch::Leadership;
+use super::testbed::{Scene, Testbed};
+use super::timeline::{Mood, Timeline, spoken};
 use crate::config::Period;
 use crate::exit::Failure;
-use crate::interrupt::Interrupts;
-use crate::ledger::Ledger;
-use crate::stage::watch::Leadership;
-use crate::stage::{Scene, Stage};
-use crate::timeline::{Mood, Timeline, spoken};
-
-use actors::{Gateway, within};
-use story::Story;
 
 /// How long an SMB server lives after it is heard of last. One of a cluster that is kept cannot renew, since it ends with the
 /// demonstration; its leases are there to be looked at a while longer.
@@ -31,6 +30,23 @@ const TTL: Duration = Duration::from_secs(5);
 const TTL_KEPT: Duration = Duration::from_secs(600);
 /// A shorter one would leave the story no time for the death of the leader.
 const BREAK_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+
+/// The arguments of `tenure demo`.
+#[derive(Debug, Args)]
+pub(crate) struct Demo {
+    /// Leave the cluster running at the end and print how to talk to it
+    #[arg(long)]
+    pub(crate) keep: bool,
+    /// How long a client has to acknowledge a break; a real cluster gives it 35s
+    #[arg(long, value_name = "TIME", default_value = "3s")]
+    pub(crate) break_timeout: Period,
+    /// Serve a folder over SMB through all three nodes, and kill the one that a client is on
+    #[arg(long)]
+    pub(crate) smb: bool,
+    /// Serve a folder with SMB and NFS, and let an NFS write break an SMB lease
+    #[arg(long, conflicts_with = "smb")]
+    pub(crate) nfs: bool,
+}
 
 /// Plays the demonstration; succeeds only if everything went as promised.
 pub(crate) fn run(demo: &Demo) -> Result<(), Failure> {
@@ -86,24 +102,24 @@ async fn play(demo: &Demo) -> Result<(), Failure> {
         pool,
         folders: Vec::new(),
     };
-    let (stage, leader, ()) = Stage::form(&scene, &timeline, async |_| Ok(())).await?;
+    let (testbed, leader, ()) = Testbed::form(&scene, &timeline, async |_| Ok(())).await?;
     let played = if demo.nfs {
-        nfs::play(&timeline, &stage).await
+        nfs::play(&timeline, &testbed).await
     } else if demo.smb {
-        smb::play(&timeline, &stage, leader, scene.pool.map(|pool| pool.ip), demo.keep).await
+        smb::play(&timeline, &testbed, leader, scene.pool.map(|pool| pool.ip), demo.keep).await
     } else {
-        perform(&timeline, &stage, leader, demo).await
+        perform(&timeline, &testbed, leader, demo).await
     };
     if let Err(failure) = played {
         timeline.say(Mood::Bad, "demo", &failure);
-        return Err(stage.explained(failure));
+        return Err(testbed.explained(failure));
     }
-    if demo.keep { keep(&timeline, stage) } else { close(&timeline, stage).await }
+    if demo.keep { keep(&timeline, testbed) } else { close(&timeline, testbed).await }
 }
 
 /// The story and the checks.
-async fn perform(timeline: &Timeline, stage: &Stage, leader: Leadership, demo: &Demo) -> Result<(), Failure> {
-    let addresses = stage.addresses();
+async fn perform(timeline: &Timeline, testbed: &Testbed, leader: Leadership, demo: &Demo) -> Result<(), Failure> {
+    let addresses = testbed.addresses();
     let other = *addresses.keys().find(|id| **id != leader.node).expect("there are three nodes");
     let ttl = if demo.keep { TTL_KEPT } else { TTL };
     // The other server's node comes last, so that the two are attached to different nodes after the leader's death too.
@@ -114,7 +130,7 @@ async fn perform(timeline: &Timeline, stage: &Stage, leader: Leadership, demo: &
     timeline.say(Mood::Plain, &second.name, format!("is another one, attached to {other}"));
     let ledger = Ledger::default();
     let break_timeout = demo.break_timeout.0;
-    let mut story = Story { timeline, stage, break_timeout, addresses, ledger, first, second };
+    let mut story = Story { timeline, testbed, break_timeout, addresses, ledger, first, second };
     story.play().await?;
     checks::check(timeline, &story.addresses, &story.ledger).await?;
     if !demo.keep {
@@ -133,18 +149,18 @@ fn sorted(addresses: &BTreeMap<NodeId, String>, rank: impl Fn(&NodeId) -> u8) ->
 }
 
 /// Ends the nodes in order; the folder goes with the stage.
-async fn close(timeline: &Timeline, stage: Stage) -> Result<(), Failure> {
-    timeline.wait("the nodes stop", None, stage.strike()).await?;
-    drop(stage);
+async fn close(timeline: &Timeline, testbed: Testbed) -> Result<(), Failure> {
+    timeline.wait("the nodes stop", None, testbed.strike()).await?;
+    drop(testbed);
     timeline.tell("\nAll held. The nodes have stopped and their folder is removed; with --keep they go on, for you to try.");
     Ok(())
 }
 
 /// Leaves the cluster running, and says how to talk to it.
-fn keep(timeline: &Timeline, stage: Stage) -> Result<(), Failure> {
-    let (addresses, smb) = (stage.addresses(), stage.smb());
+fn keep(timeline: &Timeline, testbed: Testbed) -> Result<(), Failure> {
+    let (addresses, smb) = (testbed.addresses(), testbed.smb());
     let endpoints = addresses.values().cloned().collect::<Vec<_>>().join(",");
-    let (folder, processes) = stage.keep()?;
+    let (folder, processes) = testbed.keep()?;
     let binary = std::env::current_exe().map_or_else(|_| "tenure".to_owned(), |path| path.display().to_string());
     let processes = processes.values().map(ToString::to_string).collect::<Vec<_>>().join(" ");
     if smb.is_empty() {

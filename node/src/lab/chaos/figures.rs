@@ -7,11 +7,11 @@ use std::time::Duration;
 use serde::Serialize;
 use tenure::history::{Check, Event, Moment, Violation, What};
 
+use super::args::Fault;
 use super::client::OWN;
 use super::reigns::{Reign, interregna};
-use crate::cli::Fault;
+use crate::lab::timeline::spoken;
 use crate::output::{Report, count};
-use crate::timeline::spoken;
 
 /// An answer that nobody but the cluster is to blame for takes no longer; after that it counts as out of service.
 const SLOW: Duration = Duration::from_millis(150);

@@ -10,10 +10,10 @@ use rand::{RngExt as _, SeedableRng as _};
 use tenure_sdk::Admin;
 use tokio_util::sync::CancellationToken;
 
+use super::args::Fault;
 use super::record::{Happened, Happenings};
 use super::watch::Watch;
-use crate::cli::Fault;
-use crate::timeline::{Mood, Timeline};
+use crate::lab::timeline::{Mood, Timeline};
 
 /// What can go wrong, and what has.
 pub(super) struct Faults {

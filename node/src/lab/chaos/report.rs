@@ -16,8 +16,8 @@ use super::record::{Happened, Happening, History};
 use super::reigns::{Reign, interregna};
 use crate::exit::Failure;
 use crate::html::{STYLE, escaped};
-use crate::stage::cannot;
-use crate::timeline::spoken;
+use crate::lab::testbed::cannot;
+use crate::lab::timeline::spoken;
 
 const PICTURE_STYLE: &str = include_str!("report.css");
 

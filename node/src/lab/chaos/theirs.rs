@@ -14,9 +14,9 @@ use rpc::tls::Role;
 use tenure_sdk::Admin;
 use tokio_util::sync::CancellationToken;
 
+use super::args::Fault;
 use super::faults::Faults;
 use super::trouble::STILL;
-use crate::cli::Fault;
 use crate::exit::Failure;
 use crate::nodes;
 
