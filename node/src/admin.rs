@@ -1,80 +1,65 @@
 //! The operator's commands.
 
-mod addresses;
-mod avahi;
-mod bundle;
+pub(crate) mod addresses;
+pub(crate) mod avahi;
+pub(crate) mod bundle;
 pub(crate) mod catalog;
 pub(crate) mod certificates;
-mod clients;
-mod contended;
-mod doctor;
-mod doctor_shares;
-mod domain;
-mod drain;
-mod fence;
-mod fence_report;
-mod find;
-mod hash;
-mod leases;
-mod locks;
-mod members;
-mod operator;
-mod overview;
+pub(crate) mod clients;
+pub(crate) mod close;
+pub(crate) mod contended;
+pub(crate) mod doctor;
+pub(crate) mod doctor_fences;
+pub(crate) mod doctor_shares;
+pub(crate) mod domain;
+pub(crate) mod drain;
+pub(crate) mod fence;
+pub(crate) mod find;
+pub(crate) mod hash;
+pub(crate) mod leases;
+pub(crate) mod locks;
+pub(crate) mod members;
+pub(crate) mod operator;
 pub(crate) mod records;
-mod servers;
-mod sessions;
-mod share_snapshot;
+pub(crate) mod servers;
+pub(crate) mod share_snapshot;
 pub(crate) mod snapshot;
-mod status;
-mod survey;
-mod top;
-mod upgrade;
-mod watch;
-mod who;
+pub(crate) mod top;
+pub(crate) mod upgrade;
+pub(crate) mod watch;
+pub(crate) mod who;
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use rpc::Tls;
 use tenure_sdk::Admin;
 
+use self::addresses::move_address;
 use crate::catalog::Kind;
-use crate::cli::{
-    Address, AddressMove, Break, Bundle, Client, DEFAULT_ENDPOINT, File, Leader, Lease, Lock, Member, Node, Remote, Server,
-    Session, Snapshot, State, StatusArgs, Upgrade, Watch,
-};
+use crate::cli::cluster::{Address, AddressMove, Break, Bundle, Node, Server, StatusArgs, Upgrade, Watch};
+use crate::cli::files::{File, Session};
+use crate::cli::operator::Client;
+use crate::cli::snapshot::Snapshot;
+use crate::cli::{DEFAULT_ENDPOINT, Leader, Lease, Lock, Member, Remote, State};
 use crate::config::LocalNode;
+use crate::credentials::load_tls;
 use crate::exit::Failure;
 use crate::output::print;
-
-pub(crate) use addresses::move_address;
-pub(crate) use catalog::{apply, export, group, import, share, token};
-pub(crate) use domain::domain;
-pub(crate) use fence::fence;
-pub(crate) use hash::compare;
-pub(crate) use leases::{LeaseReport, file_key, pages};
-pub(crate) use overview::{Overview, add_sample, overview};
-pub(crate) use status::ClusterReport;
-use status::MembersReport;
-pub(crate) use survey::survey;
+use crate::status::survey::survey;
+use crate::status::{MembersReport, sessions};
 
 /// How long the leader may take to add a node that has joined with a token.
 const ADDED_WITHIN: Duration = Duration::from_secs(10);
-
-/// The certificates in the folder that `--tls` names, if it names one.
-pub(crate) fn certificates(folder: Option<&Path>) -> Result<Option<Tls>, Failure> {
-    folder.map(Tls::load).transpose().map_err(|error| Failure::Usage(error.to_string()))
-}
 
 /// The cluster that a command is for. On a machine that `tenure init` or `tenure join` has set up, that is its own by default.
 pub(crate) fn cluster(remote: &Remote) -> Result<Admin, Failure> {
     let remote = with_defaults_of(&LocalNode::of_machine(), remote, false);
     if let Some(folder) =
-        remote.tls.as_deref().filter(|folder| folder.ends_with(Path::new("tls").join(crate::authority::OPERATOR_FOLDER)))
+        remote.tls.as_deref().filter(|folder| folder.ends_with(Path::new("tls").join(crate::credentials::OPERATOR_FOLDER)))
     {
         await_first_certificate(folder, remote.timeout.0 + ADDED_WITHIN)?;
     }
-    let tls = certificates(remote.tls.as_deref())?;
+    let tls = load_tls(remote.tls.as_deref())?;
     Ok(Admin::new(&remote.endpoints, remote.timeout.0).through(tls.map(|tls| tls.dialer())))
 }
 
@@ -218,7 +203,7 @@ pub(crate) async fn client(verb: &Client) -> Result<(), Failure> {
 pub(crate) async fn file(verb: &File) -> Result<(), Failure> {
     match verb {
         File::Who(who) => print(&who::who(&cluster(&who.remote)?, who).await?, who.remote.output),
-        File::Close(asked) => print(&sessions::close(&cluster(&asked.remote)?, asked).await?, asked.remote.output),
+        File::Close(asked) => print(&close::close(&cluster(&asked.remote)?, asked).await?, asked.remote.output),
     }
 }
 

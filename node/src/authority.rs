@@ -1,9 +1,6 @@
 //! A small certificate authority, for `tenure cert`, `tenure init` and the nodes that renew their certificates.
 
-use std::fs::DirBuilder;
 use std::num::NonZeroU32;
-use std::os::unix::fs::DirBuilderExt;
-use std::path::Path;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use rcgen::{
@@ -17,9 +14,6 @@ use time::{Duration, OffsetDateTime};
 
 use crate::config::CLUSTER_BYTES_MAX;
 use crate::exit::Failure;
-
-/// Below a node's `tls` folder: the certificate that commands on its machine use.
-pub(crate) const OPERATOR_FOLDER: &str = "operator";
 
 /// How long an authority lasts.
 const AUTHORITY_LASTS: Duration = Duration::days(3650);
@@ -126,17 +120,6 @@ impl Authority {
 /// The files of a folder of certificates.
 pub(crate) fn files(authority: String, key: &KeyPair, certificate: String) -> [CertificateFile; 3] {
     [("ca.crt", authority, 0o644), ("tls.key", key.serialize_pem(), 0o600), ("tls.crt", certificate, 0o644)]
-}
-
-/// Writes files into a folder, which only its owner can enter if it is new.
-pub(crate) fn write(folder: &Path, files: &[CertificateFile]) -> Result<(), Failure> {
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(folder);
-    made.map_err(|error| Failure::Refused(format!("cannot make {}: {error}", folder.display())))?;
-    files.iter().try_for_each(|(name, text, mode)| {
-        let path = folder.join(name);
-        crate::kept::replace(&path, text.as_bytes(), *mode)
-            .map_err(|error| Failure::Refused(format!("cannot write {}: {error}", path.display())))
-    })
 }
 
 /// The parameters that all certificates have in common.

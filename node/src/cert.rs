@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use rpc::tls::{Tls, trust_domain};
 
-use crate::authority::{self, Authority, CertificateFile};
-use crate::cli::{Cert, CertInit, CertIssue};
+use crate::authority::{Authority, CertificateFile};
+use crate::cli::cert::{Cert, CertInit, CertIssue};
+use crate::credentials;
 use crate::exit::Failure;
 use crate::output::line;
 
@@ -29,7 +30,7 @@ fn init(asked: &CertInit) -> Result<(), Failure> {
             there.display()
         )));
     }
-    authority::write(out, &[("ca.key", authority.key, 0o600), ("ca.crt", authority.certificate, 0o644)])?;
+    credentials::write(out, &[("ca.key", authority.key, 0o600), ("ca.crt", authority.certificate, 0o644)])?;
     line(&format!(
         "Keep {} secret: anyone who has it can issue certificates for '{cluster}'. Next: tenure cert issue --authority {} --out \
          <folder> node/n1",
@@ -45,9 +46,9 @@ fn issue(asked: &CertIssue) -> Result<(), Failure> {
         Authority { cluster, certificate: read(&certificate)?, key: read(&asked.authority.join("ca.key"))?, restore_id: None };
     let files = authority.issue(&asked.roles, Duration::from_secs(u64::from(asked.days) * 24 * 60 * 60));
     let files = files.map_err(|error| Failure::Usage(format!("{}: {error}", asked.authority.display())))?;
-    authority::write(&asked.out, &[])?;
+    credentials::write(&asked.out, &[])?;
     check_usable(asked, &files)?;
-    authority::write(&asked.out, &files)?;
+    credentials::write(&asked.out, &files)?;
     let names: Vec<String> = asked.roles.iter().map(ToString::to_string).collect();
     line(&format!(
         "{} holds a certificate for {} of '{}', valid for {} days",
@@ -62,7 +63,7 @@ fn issue(asked: &CertIssue) -> Result<(), Failure> {
 fn check_usable(asked: &CertIssue, files: &[CertificateFile]) -> Result<(), Failure> {
     let trial = tempfile::tempdir_in(&asked.out);
     let trial = trial.map_err(|error| Failure::Refused(format!("cannot write in {}: {error}", asked.out.display())))?;
-    authority::write(trial.path(), files)?;
+    credentials::write(trial.path(), files)?;
     let fault = Tls::load(trial.path()).map_or_else(|error| Some(error.to_string()), |tls| tls.disbelieved());
     fault.map_or(Ok(()), |why| {
         Err(Failure::Refused(format!(

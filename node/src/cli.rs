@@ -1,43 +1,38 @@
 //! The command line.
 
-mod catalog;
-mod cert;
-mod cluster;
-mod domain;
-mod fence;
-mod files;
-mod operator;
-mod serve;
-mod setup;
-mod snapshot;
-mod user;
+pub(crate) mod catalog;
+pub(crate) mod cert;
+pub(crate) mod cluster;
+pub(crate) mod domain;
+pub(crate) mod fence;
+pub(crate) mod files;
+pub(crate) mod operator;
+pub(crate) mod setup;
+pub(crate) mod snapshot;
+pub(crate) mod user;
 pub(crate) mod value;
 
 use std::path::PathBuf;
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Args, Parser, Subcommand};
 use lease::{Caching, ClientGuid, LeaseKey, ServerId};
 
-use self::value::{caching, client, endpoint, file_name, key, server};
-use crate::config::{Id, Period};
+use self::catalog::{Apply, Convert, Export, Group, Import, Share};
+use self::cert::Cert;
+use self::cluster::{Address, Break, Bundle, Node, Server, StatusArgs, Upgrade, Watch};
+use self::domain::Domain;
+use self::fence::Fence;
+use self::files::{File, Session};
+use self::operator::{Client, LeaseBreak};
+use self::setup::{Init, Join, Restore};
+use self::snapshot::Snapshot;
+use self::user::User;
+use self::value::{FileName, caching, client, file_name, key, server};
+use crate::config::{Id, Period, endpoint};
 use crate::lab::chaos::args::Chaos;
 use crate::lab::demo::Demo;
-
-pub(crate) use value::FileName;
-
-pub(crate) use catalog::{
-    AddressAdd, Apply, Changing, Convert, DomainSet, Export, ExportTo, Group, Import, Share, ShareAvahi, SomeShares, setting,
-};
-pub(crate) use cert::{Cert, CertInCluster, CertInit, CertIssue, CertRevoke, CertRotate};
-pub(crate) use cluster::{Address, AddressMove, Break, Bundle, Node, NodeOne, Server, StatusArgs, Upgrade, Watch};
-pub(crate) use domain::{Domain, DomainCheck};
-pub(crate) use fence::{Fence, FenceOne};
-pub(crate) use files::{File, FileClose, FileWho, Session};
-pub(crate) use operator::{Client, ClientEvict, ClientList, Consent, LeaseBreak};
-pub(crate) use serve::Serve;
-pub(crate) use setup::{DEFAULT_STATE, Init, Join, Machine, Restore};
-pub(crate) use snapshot::{Snapshot, SnapshotRestore, SnapshotSave};
-pub(crate) use user::{User, UserFile};
+use crate::output::Format;
+use crate::serve::args::Serve;
 
 /// Tenure: leases of SMB clients that survive the loss of a server
 #[derive(Debug, Parser)]
@@ -202,15 +197,6 @@ pub(crate) struct Remote {
     /// A table for people, or JSON for scripts
     #[arg(long, short, value_name = "FORMAT", default_value = "table", ignore_case = true)]
     pub(crate) output: Format,
-}
-
-/// How to print.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Format {
-    /// For people.
-    Table,
-    /// For scripts.
-    Json,
 }
 
 /// The subcommands of `tenure lease`.

@@ -2,8 +2,9 @@
 
 use clap::{CommandFactory, Parser};
 
-use super::value::{endpoint, file};
+use super::value::file;
 use super::{Cli, Lease, Verb};
+use crate::config::endpoint;
 
 #[test]
 fn the_command_line_is_sound() {
@@ -88,7 +89,7 @@ fn what_can_mean_one_thing_only_is_taken() {
 
 #[test]
 fn a_path_that_only_looks_like_an_id_stays_a_path() {
-    let Verb::File(super::File::Who(who)) = Cli::parse_from(["tenure", "file", "who", "VOL1/7"]).verb else {
+    let Verb::File(super::files::File::Who(who)) = Cli::parse_from(["tenure", "file", "who", "VOL1/7"]).verb else {
         panic!("another verb")
     };
     assert_eq!(who.key(), None);

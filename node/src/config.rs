@@ -38,7 +38,7 @@ pub(crate) use local::{DEFAULT_FILE, LocalNode};
 pub(crate) use near::nearest;
 pub(crate) use overrides::{Overrides, suspicious_variables};
 use place::Place;
-pub(crate) use place::is_address;
+pub(crate) use place::{endpoint, is_address};
 use placeholder::filled;
 pub(crate) use read::invisible_character;
 pub(crate) use share::NamedShare;

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, IsTerminal, Write};
 
-use crate::cli::Consent;
+use crate::cli::operator::Consent;
 use crate::exit::Failure;
 
 /// Says what will happen and asks whether it is meant, unless it was said so already.

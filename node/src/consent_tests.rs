@@ -1,5 +1,5 @@
 use super::{confirmed, is_yes};
-use crate::cli::Consent;
+use crate::cli::operator::Consent;
 use crate::exit::Failure;
 
 #[test]

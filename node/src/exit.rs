@@ -57,11 +57,3 @@ impl From<AdminError> for Failure {
         }
     }
 }
-
-impl From<crate::config::ConfigError> for Failure {
-    fn from(error: crate::config::ConfigError) -> Failure {
-        let why = error.to_string();
-        // Name servers can be away for a while, and the service manager starts the node again.
-        if matches!(error, crate::config::ConfigError::Nowhere { .. }) { Failure::Unavailable(why) } else { Failure::Usage(why) }
-    }
-}

@@ -3,23 +3,21 @@
 mod admin;
 mod authority;
 mod catalog;
+mod catalog_files;
 mod cert;
 mod cli;
 mod config;
 mod consent;
+mod credentials;
 mod exit;
-mod file_path;
 mod generate;
-mod html;
-mod kept;
 mod lab;
-mod nodes;
 mod output;
 mod samba;
 mod serve;
 mod setup;
+mod status;
 mod telemetry;
-mod token;
 mod user;
 
 use std::ffi::OsStr;
@@ -66,6 +64,13 @@ fn heed(command: Command) -> Command {
     command.mut_args(said).mut_subcommands(heed)
 }
 
+/// The variables of the environment that the commands read.
+fn variables() -> Vec<String> {
+    let command = Cli::command();
+    let arguments = command.get_subcommands().flat_map(Command::get_arguments);
+    arguments.filter_map(|argument| Some(argument.get_env()?.to_string_lossy().into_owned())).collect()
+}
+
 fn run(verb: Verb) -> Result<(), Failure> {
     match verb {
         Verb::Demo(demo) => demo::run(&demo),
@@ -73,15 +78,15 @@ fn run(verb: Verb) -> Result<(), Failure> {
         Verb::Init(asked) => setup::init(&asked),
         Verb::Join(asked) => ask(setup::join(&asked)),
         Verb::Restore(asked) => ask(setup::restore(&asked)),
-        Verb::Token(remote) => ask(admin::token(&remote)),
-        Verb::Share(verb) => ask(admin::share(verb)),
-        Verb::Group(verb) => ask(admin::group(verb)),
-        Verb::Export(asked) => ask(admin::export(&asked)),
-        Verb::Apply(asked) => ask(admin::apply(&asked)),
-        Verb::Import(verb) => ask(admin::import(&verb)),
-        Verb::Convert(cli::Convert::Samba(shares)) => ask(samba::convert(&shares, smb::samba::Direction::FromSamba)),
+        Verb::Token(remote) => ask(admin::catalog::token(&remote)),
+        Verb::Share(verb) => ask(admin::catalog::share(verb)),
+        Verb::Group(verb) => ask(admin::catalog::group(verb)),
+        Verb::Export(asked) => ask(admin::catalog::export(&asked)),
+        Verb::Apply(asked) => ask(admin::catalog::apply(&asked)),
+        Verb::Import(verb) => ask(admin::catalog::import(&verb)),
+        Verb::Convert(cli::catalog::Convert::Samba(shares)) => ask(samba::convert(&shares, smb::samba::Direction::FromSamba)),
         Verb::Session(verb) => ask(admin::session(&verb)),
-        Verb::Serve(serve) => serve::run(*serve),
+        Verb::Serve(serve) => serve::run(*serve, &variables()),
         Verb::Status(asked) => ask(admin::status(&asked)),
         Verb::Doctor(remote) => ask(admin::doctor(&remote)),
         Verb::Upgrade(verb) => ask(admin::upgrade(&verb)),
@@ -96,14 +101,14 @@ fn run(verb: Verb) -> Result<(), Failure> {
         Verb::Server(verb) => ask(admin::server(verb)),
         Verb::Address(verb) => ask(admin::address(verb)),
         Verb::Node(verb) => ask(admin::node(&verb)),
-        Verb::Fence(verb) => ask(admin::fence(&verb)),
+        Verb::Fence(verb) => ask(admin::fence::fence(&verb)),
         Verb::Member(verb) => ask(admin::member(&verb)),
         Verb::Leader(verb) => ask(admin::leader(&verb)),
         Verb::State(verb) => ask(admin::state(&verb)),
         Verb::Snapshot(verb) => ask(admin::snapshot(verb)),
         Verb::Cert(verb) => cert::run(&verb),
         Verb::User(verb) => ask(user::run(verb)),
-        Verb::Domain(verb) => ask(admin::domain(verb)),
+        Verb::Domain(verb) => ask(admin::domain::domain(verb)),
         Verb::Version => output::line(concat!("tenure ", env!("CARGO_PKG_VERSION"))),
         Verb::Completions { shell } => generate::completions(shell),
         Verb::Man { folder } => generate::manual(&folder),

@@ -1,14 +1,25 @@
 //! Tables for people, JSON for scripts.
 
+pub(crate) mod html;
+
 use std::io::Write;
 use std::time::Duration;
 
+use clap::ValueEnum;
 use comfy_table::{Cell, CellAlignment, Table, presets};
 use serde::Serialize;
 use time::OffsetDateTime;
 
-use crate::cli::Format;
 use crate::exit::Failure;
+
+/// How to print.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Format {
+    /// For people.
+    Table,
+    /// For scripts.
+    Json,
+}
 
 /// What a command found out: JSON as it is, and a text for people.
 pub(crate) trait Report: Serialize {

@@ -1,6 +1,7 @@
 //! `tenure serve`: one node, from its configuration to its end.
 
 mod absence;
+pub(crate) mod args;
 mod backup;
 mod broken;
 mod catalog;
@@ -30,7 +31,7 @@ use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::cli::Serve;
+use self::args::Serve;
 use crate::config::{Config, suspicious_variables};
 use crate::exit::Failure;
 use crate::output;
@@ -48,7 +49,8 @@ const OPEN_FILES_ADVISED: u64 = 32_768;
 const TASKS_END_WITHIN: Duration = Duration::from_millis(500);
 
 /// Runs a node until it is told to stop or cannot go on.
-pub(crate) fn run(serve: Serve) -> Result<(), Failure> {
+/// `variables` are those of the environment that any command reads.
+pub(crate) fn run(serve: Serve, variables: &[String]) -> Result<(), Failure> {
     if serve.check {
         return check::run(serve);
     }
@@ -63,7 +65,7 @@ pub(crate) fn run(serve: Serve) -> Result<(), Failure> {
         // It ends before the runtime does, which it sends the last of its traces through.
         let _telemetry = telemetry::start(&config)?;
         raise_limit_of_open_files();
-        warn_of_variables();
+        warn_of_variables(variables);
         life::live((config, serve.config), serve.lifeline, serve.peer_addresses).await
     });
     // Ending the tasks closes their ports and files. The exit would not, while Linux keeps the process for a file system that hangs.
@@ -97,14 +99,8 @@ fn raise_limit_of_open_files() {
 }
 
 /// Says which variables of the environment look like misspelt ones of ours.
-fn warn_of_variables() {
-    let command = <crate::cli::Cli as clap::CommandFactory>::command();
-    let known: Vec<String> = command
-        .get_subcommands()
-        .flat_map(clap::Command::get_arguments)
-        .filter_map(|argument| Some(argument.get_env()?.to_string_lossy().into_owned()))
-        .collect();
-    for (name, near) in suspicious_variables(&known, std::env::vars_os().filter_map(|(name, _)| name.into_string().ok())) {
+fn warn_of_variables(known: &[String]) {
+    for (name, near) in suspicious_variables(known, std::env::vars_os().filter_map(|(name, _)| name.into_string().ok())) {
         tracing::warn!("ignoring the unknown environment variable {name}; did you mean {near}?");
     }
 }

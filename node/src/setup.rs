@@ -15,13 +15,15 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 use toml::Value;
 
-pub(crate) use self::restore::restore;
-use crate::authority::{self, Authority, CertificateFile, OPERATOR_FOLDER};
-use crate::cli::{Init, Join, Machine};
+use crate::authority::{self, Authority, CertificateFile};
+use crate::cli::setup::{Init, Join, Machine};
 use crate::config::{DEFAULT_FILE, LocalNode};
+use crate::credentials::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, Token};
+use crate::credentials::{self, OPERATOR_FOLDER};
 use crate::exit::Failure;
 use crate::output::{self, Report};
-use crate::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, Token};
+
+pub(crate) use self::restore::restore;
 
 const PORT: u16 = 7101;
 /// A shorter life would leave a node no time to renew its certificate.
@@ -79,7 +81,7 @@ pub(crate) fn init(asked: &Init) -> Result<(), Failure> {
     let founding = serde_json::to_string(&founding).expect("it can be written as JSON");
     let files: Vec<_> =
         authority.issue(&[Role::Node(node)], lifetime)?.into_iter().chain([(FOUNDING_FILE, founding, 0o600)]).collect();
-    authority::write(&state.join("tls").join(OPERATOR_FOLDER), &authority.issue(&[Role::Admin], lifetime)?)?;
+    credentials::write(&state.join("tls").join(OPERATOR_FOLDER), &authority.issue(&[Role::Admin], lifetime)?)?;
     let members = format!("members = {{ {node} = {} }}", Value::from(listen.to_string()));
     let done = write(machine, &state, (&asked.cluster, node, listen), &members, &files, |text| text)?;
     output::print(&SetUp { token: Some(token.text()), ..done }, machine.output)
@@ -111,7 +113,7 @@ pub(crate) async fn join(asked: &Join) -> Result<(), Failure> {
     };
     let Admission { cluster, node, authority, certificate, members, restore_id } = admission;
     // The node puts an operator's certificate there once it is a member.
-    authority::write(&state.join("tls").join(OPERATOR_FOLDER), &[])?;
+    credentials::write(&state.join("tls").join(OPERATOR_FOLDER), &[])?;
     let restored = restore_id.map(|id| format!("\nrestore_id = {id}")).unwrap_or_default();
     let (join, files) = (format!("join = {}{restored}", Value::from(members)), authority::files(authority, &key, certificate));
     output::print(&write(machine, &state, (&cluster, NodeId::new(node), listen), &join, &files, |text| text)?, machine.output)
@@ -204,7 +206,7 @@ fn write(
     complete: impl FnOnce(String) -> String,
 ) -> Result<SetUp, Failure> {
     let (tls, config) = (state.join("tls"), machine.config.clone());
-    authority::write(&tls, files)?;
+    credentials::write(&tls, files)?;
     // Several nodes can share a machine, each with its own loopback address.
     let own_or = |other: IpAddr| if listen.ip().is_loopback() { listen.ip() } else { other };
     let any: IpAddr = if listen.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
@@ -225,9 +227,9 @@ fn write(
         give_to_owner(&tls, &state.metadata()?)?;
         if is_packaged(&config) {
             std::fs::create_dir_all(Path::new(DROP_IN).parent().unwrap_or(Path::new("/")))?;
-            crate::kept::replace(Path::new(DROP_IN), include_bytes!("../package/cluster.conf"), 0o644)?;
+            credentials::replace(Path::new(DROP_IN), include_bytes!("../package/cluster.conf"), 0o644)?;
         }
-        crate::kept::replace(&config, complete(text).as_bytes(), 0o644)
+        credentials::replace(&config, complete(text).as_bytes(), 0o644)
     };
     finish().map_err(|error| Failure::Refused(format!("cannot write the node's configuration {}: {error}", config.display())))?;
     Ok(SetUp { cluster: cluster.to_owned(), node: node.to_string(), listen, config, token: None })

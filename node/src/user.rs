@@ -14,7 +14,9 @@ use self::file::UsersFile;
 use crate::admin::catalog::{self, Changed};
 use crate::admin::{records, with_defaults_of};
 use crate::catalog::{Kind, hex};
-use crate::cli::{Changing, Remote, User, UserFile};
+use crate::cli::Remote;
+use crate::cli::catalog::Changing;
+use crate::cli::user::{User, UserFile};
 use crate::config::{DEFAULT_FILE, LocalNode};
 use crate::exit::Failure;
 use crate::output::{self, Report};
@@ -99,7 +101,7 @@ fn file_counts(node: &LocalNode) -> bool {
             data.display()
         );
     }
-    !crate::kept::files_imported(data)
+    !crate::catalog_files::files_imported(data)
 }
 
 fn needs_catalog() -> Failure {

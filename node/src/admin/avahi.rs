@@ -4,9 +4,9 @@ use serde::Serialize;
 
 use super::{cluster, records};
 use crate::catalog::{Kind, quoted};
-use crate::cli::ShareAvahi;
+use crate::cli::catalog::ShareAvahi;
 use crate::exit::Failure;
-use crate::html::escaped;
+use crate::output::html::escaped;
 use crate::output::{self, Report};
 
 /// The bytes of one string in a TXT record (RFC 6763, 6.1).

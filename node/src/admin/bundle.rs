@@ -10,11 +10,12 @@ use serde_json::{Value, json};
 use tenure_sdk::{Admin, AdminError};
 
 use super::watch::EventReport;
-use super::{doctor, servers, survey};
-use crate::cli::Bundle;
+use super::{doctor, servers};
+use crate::cli::cluster::Bundle;
 use crate::exit::Failure;
-use crate::nodes;
 use crate::output::Report;
+use crate::status::nodes;
+use crate::status::survey::survey;
 
 /// A file was written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

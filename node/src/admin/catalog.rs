@@ -13,11 +13,12 @@ use tenure_sdk::Admin;
 
 use super::{cluster, records};
 use crate::catalog::{Kind, document, quoted};
-use crate::cli::{AddressAdd, Apply, Changing, DomainSet, Export, ExportTo, Format, Group, Import, Remote, Share, setting};
+use crate::cli::Remote;
+use crate::cli::catalog::{AddressAdd, Apply, Changing, DomainSet, Export, ExportTo, Group, Import, Share, setting};
 use crate::config::LocalNode;
 use crate::consent;
 use crate::exit::Failure;
-use crate::output::{self, Report, count, printable};
+use crate::output::{self, Format, Report, count, printable};
 
 /// How long a node that has taken a change may work on it: it repeats the change after the loss of the leader, and waits for all nodes.
 const CHANGE_WITHIN: Duration = Duration::from_secs(120);

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::cluster;
 use crate::authority::id_of;
 use crate::catalog::{from_hex, quoted};
-use crate::cli::{CertInCluster, CertRevoke, CertRotate};
+use crate::cli::cert::{CertInCluster, CertRevoke, CertRotate};
 use crate::config::Id;
 use crate::consent::confirmed;
 use crate::exit::Failure;

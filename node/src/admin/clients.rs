@@ -5,7 +5,7 @@ use serde::Serialize;
 use tenure_sdk::Admin;
 
 use super::leases::{PAGE, id16};
-use crate::cli::ClientList;
+use crate::cli::operator::ClientList;
 use crate::exit::Failure;
 use crate::output::{Report, count, table};
 

@@ -8,13 +8,12 @@ use rpc::proto::v1 as pb;
 use serde::Serialize;
 use tenure_sdk::Admin;
 
-use super::addresses::AddressReport;
-use super::status::ClusterReport;
-use super::survey::report;
-use super::{doctor_shares, fence_report};
+use super::{doctor_fences, doctor_shares};
 use crate::exit::Failure;
-use crate::nodes;
 use crate::output::{Report, table};
+use crate::status::addresses::AddressReport;
+use crate::status::survey::report;
+use crate::status::{ClusterReport, nodes};
 
 /// How long a node may take to answer, and to ask the others.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
@@ -74,7 +73,7 @@ pub(super) async fn examine(cluster: &Admin) -> Result<Diagnosis, Failure> {
         statuses.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()?))).collect();
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let mut findings = whole(&report(first, &answers, &fencing));
-    findings.extend(fencing.values().flatten().flat_map(fence_report::of_node));
+    findings.extend(fencing.values().flatten().flat_map(doctor_fences::of_node));
     findings.extend(doctor_shares::differences(&answers, &described));
     findings.extend(ignored_files(&patient, addresses.iter().filter(|(node, _)| answers.contains_key(node))).await);
     for (node, address) in &addresses {

@@ -4,7 +4,7 @@ use smb::domain::Domain;
 
 use super::doctor::{Diagnosis, Finding, Verdict};
 use crate::catalog::Kind;
-use crate::cli;
+use crate::cli::domain as cli;
 use crate::config::Config;
 use crate::exit::Failure;
 use crate::output::print;
@@ -22,7 +22,7 @@ pub(crate) async fn domain(verb: cli::Domain) -> Result<(), Failure> {
 /// It reads the node's configuration and the domain that the node has stored, and needs no running node.
 async fn check(asked: cli::DomainCheck) -> Result<(), Failure> {
     let config = Config::load(Some(&asked.config), asked.overrides)?;
-    let (stored, Config { node, smb, .. }) = (crate::kept::domain(&config), config);
+    let (stored, Config { node, smb, .. }) = (crate::catalog_files::domain(&config), config);
     let Some((domain, pool)) = smb.and_then(|smb| Some((stored.or(smb.domain)?, smb.addresses))) else {
         return Err(Failure::Usage(
             "the node is not configured for a domain: run tenure domain set, or set smb.domain.keytab, as docs/domain.md says"

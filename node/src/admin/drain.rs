@@ -7,11 +7,10 @@ use raft::types::NodeId;
 use tenure_sdk::Admin;
 
 use super::members::Done;
-use super::status::ClusterReport;
-use super::survey::survey;
-use crate::cli::NodeOne;
+use crate::cli::cluster::NodeOne;
 use crate::exit::Failure;
-use crate::nodes;
+use crate::status::survey::survey;
+use crate::status::{ClusterReport, nodes};
 
 /// How long a node may take to say who it is.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);

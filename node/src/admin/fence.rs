@@ -8,12 +8,12 @@ use tenure_sdk::Admin;
 use tokio::time::{Instant, sleep};
 
 use super::members::Done;
-use super::survey::survey;
-use crate::cli::{Fence, FenceOne};
+use crate::cli::fence::{Fence, FenceOne};
 use crate::consent::confirmed;
 use crate::exit::Failure;
-use crate::nodes;
 use crate::output::{count, print};
+use crate::status::nodes;
+use crate::status::survey::survey;
 
 /// How long the command waits for the outcome of a test. A machine's power can take a minute, and the leader may have to change first.
 const OUTCOME_WITHIN: Duration = Duration::from_secs(180);

@@ -6,9 +6,9 @@ use lease::FileKey;
 use rpc::proto::v1 as pb;
 use tenure_sdk::{Admin, AdminError};
 
-use crate::cli::FileName;
+use crate::cli::value::FileName;
 use crate::exit::Failure;
-use crate::file_path;
+use crate::status::file_path;
 
 /// The files with a path.
 pub(super) struct Named {
@@ -59,7 +59,7 @@ pub(super) async fn named(cluster: &Admin, written: &str, stale: bool) -> Result
 
 /// Asks all nodes, since their shares and mount points may differ. The first node that finds a file decides.
 async fn in_shares(cluster: &Admin, asked: &pb::FindFileRequest) -> Result<pb::FindFileResponse, Failure> {
-    let (_, nodes) = crate::nodes::members(cluster).await.map_err(Failure::unanswered)?;
+    let (_, nodes) = crate::status::nodes::members(cluster).await.map_err(Failure::unanswered)?;
     let mut answers: FuturesUnordered<_> = nodes.values().map(|node| cluster.find_file(node, asked.clone())).collect();
     let (mut all, mut silent) = (pb::FindFileResponse::default(), None);
     let mut answered = false;
@@ -91,7 +91,7 @@ pub(super) async fn one(cluster: &Admin, name: Option<&FileName>, stale: bool) -
     let Named { existing: mut keys, open } = named(cluster, path, stale).await?;
     if keys.is_empty() {
         let files = open.files.iter().filter_map(|entry| entry.file.as_ref());
-        keys = files.map(|file| FileKey { stream: None, ..super::file_key(file) }).collect();
+        keys = files.map(|file| FileKey { stream: None, ..file_path::file_key(file) }).collect();
         keys.dedup();
     }
     match &keys[..] {

@@ -10,8 +10,8 @@ use tenure_sdk::{Admin, AdminError};
 use tokio::time::Instant;
 
 use crate::exit::Failure;
-use crate::nodes;
 use crate::output::{Report, table};
+use crate::status::nodes;
 
 /// How long to wait before the nodes are asked again: they are not at the same position at the same moment while work goes on.
 const AGAIN_AFTER: Duration = Duration::from_millis(20);

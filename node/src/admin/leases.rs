@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lease::{Caching, ClientGuid, FileId, FileKey, LeaseKey, ServerId, VolumeId};
+use lease::{Caching, ClientGuid, LeaseKey, ServerId};
 use rpc::proto::v1 as pb;
 use serde::Serialize;
 use tenure_sdk::{Admin, LeaseFilter};
@@ -10,6 +10,7 @@ use tenure_sdk::{Admin, LeaseFilter};
 use crate::cli::{LeaseList, LeaseShow};
 use crate::exit::Failure;
 use crate::output::{Report, count, roughly, table};
+use crate::status::file_path::file_key;
 
 /// Leases that are asked for at a time.
 pub(super) const PAGE: u32 = 1000;
@@ -107,13 +108,6 @@ impl LeaseReport {
 
 pub(super) fn file_name(file: &pb::FileKey) -> String {
     file_key(file).to_string()
-}
-
-/// The file of the wire.
-pub(crate) fn file_key(file: &pb::FileKey) -> FileKey {
-    let id: [u8; 16] = file.file.as_slice().try_into().unwrap_or_default();
-    let stream = file.stream.as_deref().map(Into::into);
-    FileKey { volume: VolumeId::new(file.volume), file: FileId::from_bytes(id), stream }
 }
 
 /// See `tenure lease list`.

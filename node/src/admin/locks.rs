@@ -5,10 +5,11 @@ use rpc::proto::v1 as pb;
 use serde::Serialize;
 use tenure_sdk::{Admin, LockFilter};
 
-use super::leases::{PAGE, file_key, file_name, id16};
+use super::leases::{PAGE, file_name, id16};
 use crate::cli::LockList;
 use crate::exit::Failure;
 use crate::output::{Report, count, table};
+use crate::status::file_path::file_key;
 
 /// `tenure file who` shows at most so many locks of a file, as it does opens.
 const LOCKS_OF_FILE_MAX: usize = 1000;

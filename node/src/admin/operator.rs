@@ -6,7 +6,7 @@ use tenure_sdk::Admin;
 
 use super::clients::ClientReport;
 use super::leases::{LeaseReport, only};
-use crate::cli::{ClientEvict, LeaseBreak};
+use crate::cli::operator::{ClientEvict, LeaseBreak};
 use crate::consent::confirmed;
 use crate::exit::Failure;
 use crate::output::{Report, count};
@@ -105,7 +105,7 @@ fn has(client: &ClientReport) -> String {
 
 /// What a client has.
 async fn find(cluster: &Admin, asked: &ClientEvict) -> Result<ClientReport, Failure> {
-    let list = crate::cli::ClientList { limit: usize::MAX, stale: false, remote: asked.remote.clone() };
+    let list = crate::cli::operator::ClientList { limit: usize::MAX, stale: false, remote: asked.remote.clone() };
     let client = asked.client.to_string();
     let found = super::clients::list(cluster, &list).await?.clients.into_iter().find(|report| report.client == client);
     found.ok_or_else(|| Failure::Refused(format!("no client {client} is known")))

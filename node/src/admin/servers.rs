@@ -6,9 +6,9 @@ use lease::ServerId;
 use serde::Serialize;
 use tenure_sdk::Admin;
 
-use super::survey;
 use crate::exit::Failure;
 use crate::output::{Report, count, table};
+use crate::status::survey::survey;
 
 /// An SMB server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

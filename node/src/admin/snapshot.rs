@@ -12,12 +12,12 @@ use serde::Serialize;
 use tempfile::NamedTempFile;
 use tenure_sdk::Admin;
 
-use super::status::TableReport;
-use crate::cli::{SnapshotRestore, SnapshotSave};
+use crate::cli::snapshot::{SnapshotRestore, SnapshotSave};
 use crate::config::{Config, Size};
 use crate::exit::Failure;
 use crate::output::{Report, count};
 use crate::serve::cluster_id;
+use crate::status::TableReport;
 
 /// What a snapshot holds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

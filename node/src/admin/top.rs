@@ -12,11 +12,14 @@ use rpc::proto::v1::TrafficSample;
 use tenure_sdk::{Admin, LeaseFilter};
 use tokio::time::sleep;
 
+use super::contended;
+use super::leases::pages;
 use super::watch::EventReport;
-use super::{Overview, contended, overview, pages, survey};
-use crate::cli::{Format, Remote};
+use crate::cli::Remote;
 use crate::exit::Failure;
-use crate::output::{Report, axis_top, bytes, printable, table};
+use crate::output::{Format, Report, axis_top, bytes, printable, table};
+use crate::status::overview::{Overview, ShareOverview, overview};
+use crate::status::survey::survey;
 
 /// The pause between two looks at the cluster.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -116,7 +119,7 @@ impl Screen {
 
     fn of_file_server(overview: Overview) -> Screen {
         let columns = ["SHARE", "SERVED", "USED#", "FREE#", "CONNECTIONS#", "REQUESTS#", "READ#", "WRITTEN#"];
-        let shares = table(&columns, overview.shares.iter().take(ROWS).map(overview::ShareOverview::row));
+        let shares = table(&columns, overview.shares.iter().take(ROWS).map(ShareOverview::row));
         let title = format!("{}: {} (q ends)", printable(&overview.cluster), overview.summary());
         Screen { parts: vec![(title, shares), ("Clients".to_owned(), overview.sessions.for_people())], samples: overview.samples }
     }

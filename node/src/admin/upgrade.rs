@@ -9,9 +9,9 @@ use rpc::proto::v1 as pb;
 use tenure_sdk::Admin;
 
 use super::doctor::{Diagnosis, Finding, LAG_MAX, Verdict};
-use super::status::{ClusterReport, MemberReport};
-use super::survey::ask;
 use crate::exit::Failure;
+use crate::status::survey::ask;
+use crate::status::{ClusterReport, MemberReport};
 
 /// Asks every node, and judges by what they say.
 pub(super) async fn check(cluster: &Admin, timeout: Duration) -> Result<Diagnosis, Failure> {

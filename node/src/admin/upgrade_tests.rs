@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 
-use super::super::doctor::{Diagnosis, Verdict};
-use super::super::survey::report;
 use super::judge;
+use crate::admin::doctor::{Diagnosis, Verdict};
+use crate::status::survey::report;
 
 /// Three nodes, the first of which leads; whoever is not named is down.
 fn judged(versions: &[(u64, &str, u32)], change: impl Fn(&mut pb::StatusResponse)) -> Diagnosis {

@@ -6,9 +6,9 @@ use rpc::proto::v1::{EventKind, WatchEventsResponse};
 use serde::Serialize;
 use tenure_sdk::Admin;
 
-use crate::cli::{Format, Watch};
+use crate::cli::cluster::Watch;
 use crate::exit::Failure;
-use crate::output::{clock, line};
+use crate::output::{Format, clock, line};
 
 /// How long to wait before other nodes are asked.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);

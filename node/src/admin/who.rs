@@ -11,7 +11,7 @@ use tenure_sdk::Admin;
 
 use super::leases::{LeaseReport, file_name, id16};
 use super::locks::{self, LockReport};
-use crate::cli::FileWho;
+use crate::cli::files::FileWho;
 use crate::exit::Failure;
 use crate::output::{Report, count, table};
 
@@ -206,7 +206,7 @@ pub(super) async fn who(cluster: &Admin, asked: &FileWho) -> Result<WhoReport, F
 async fn names_of(cluster: &Admin, sids: BTreeSet<String>) -> BTreeMap<String, String> {
     let mut names = BTreeMap::new();
     if !sids.is_empty()
-        && let Ok((_, nodes)) = crate::nodes::members(cluster).await
+        && let Ok((_, nodes)) = crate::status::nodes::members(cluster).await
     {
         let mut answers: FuturesUnordered<_> =
             nodes.values().map(|node| cluster.look_up_sids(node, sids.iter().cloned().collect())).collect();

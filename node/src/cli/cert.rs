@@ -5,8 +5,9 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use rpc::tls::Role;
 
+use super::Remote;
+use super::operator::Consent;
 use super::value::role;
-use super::{Consent, Remote};
 use crate::config::Period;
 
 /// The subcommands of `tenure cert`.

@@ -4,8 +4,10 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use super::{Changing, DomainSet, Format, Remote};
+use super::Remote;
+use super::catalog::{Changing, DomainSet};
 use crate::config::Overrides;
+use crate::output::Format;
 
 /// The subcommands of `tenure domain`.
 #[derive(Debug, Subcommand)]

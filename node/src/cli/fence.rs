@@ -2,7 +2,8 @@
 
 use clap::{Args, Subcommand};
 
-use super::{Consent, Remote};
+use super::Remote;
+use super::operator::Consent;
 use crate::config::Id;
 
 /// The subcommands of `tenure fence`.

@@ -3,7 +3,8 @@
 use clap::{Args, Subcommand};
 use lease::OpenId;
 
-use super::{Consent, Remote, value};
+use super::operator::Consent;
+use super::{Remote, value};
 
 /// The subcommands of `tenure file`.
 #[derive(Debug, Subcommand)]

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::Format;
 use crate::config::{DEFAULT_FILE, Period};
+use crate::output::Format;
 
 /// The arguments of `tenure init`.
 #[derive(Debug, Args)]

@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use super::{Format, Remote};
+use super::Remote;
 use crate::config::Overrides;
+use crate::output::Format;
 
 /// The subcommands of `tenure snapshot`.
 #[derive(Debug, Subcommand)]

@@ -7,26 +7,9 @@ use clap::{Arg, Command};
 use lease::{Caching, ClientGuid, FileKey, LeaseKey, ServerId};
 use rpc::tls::Role;
 
-use crate::config::Id;
-
 /// Text as ids are written.
 fn plain(text: &str) -> String {
     text.trim().to_ascii_lowercase()
-}
-
-/// Reads `host:port`, and forgives the scheme and the slash that people copy along. Whether there is TLS the certificates say.
-pub(crate) fn endpoint(text: &str) -> Result<String, String> {
-    let address = text.trim();
-    let schemes = ["http", "https", "grpc", "grpcs"];
-    let bare = address.split_once("://").filter(|(scheme, _)| schemes.contains(&plain(scheme).as_str())).map(|(_, bare)| bare);
-    let address = bare.unwrap_or(address).trim_end_matches('/');
-    if crate::config::is_address(address) { Ok(address.to_owned()) } else { Err("write host:port, as in 10.0.0.1:7101".to_owned()) }
-}
-
-/// Reads `n2=host:port`.
-pub(crate) fn peer_address(text: &str) -> Result<(Id, String), String> {
-    let (id, address) = text.split_once('=').ok_or("write the node, = and the address, as in n2=127.0.0.1:7202")?;
-    Ok((id.parse()?, endpoint(address)?))
 }
 
 /// Reads `RWH`, with the letters in any order.
@@ -82,7 +65,7 @@ pub(crate) enum FileName {
 
 /// Reads an id. Anything else is a path.
 pub(crate) fn file_name(text: &str) -> Result<FileName, String> {
-    file(text).map(FileName::Id).or_else(|_| match crate::file_path::parse(text) {
+    file(text).map(FileName::Id).or_else(|_| match crate::status::file_path::parse(text) {
         Ok(_) => Ok(FileName::Path(text.to_owned())),
         Err(failure) => Err(failure.to_string()),
     })

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use crate::catalog::Kind;
+use crate::exit::Failure;
 
 /// Why the node does not start with this configuration. Each text says where and, if it can be known, what to write instead.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -102,4 +103,12 @@ fn advice(key: &str, near: Option<&str>) -> String {
         },
     );
     of_catalog.or_else(|| near.map(|near| format!("; did you mean '{near}'?"))).unwrap_or_default()
+}
+
+impl From<ConfigError> for Failure {
+    fn from(error: ConfigError) -> Failure {
+        let why = error.to_string();
+        // Name servers can be away for a while, and the service manager starts the node again.
+        if matches!(error, ConfigError::Nowhere { .. }) { Failure::Unavailable(why) } else { Failure::Usage(why) }
+    }
 }

@@ -45,6 +45,6 @@ impl LocalNode {
     pub(crate) fn operator(&self) -> Option<PathBuf> {
         // For a user who may not look into it, the command then says so.
         let is_there = |folder: &PathBuf| folder.try_exists().unwrap_or(true);
-        Some(self.tls.as_ref()?.join(crate::authority::OPERATOR_FOLDER)).filter(is_there)
+        Some(self.tls.as_ref()?.join(crate::credentials::OPERATOR_FOLDER)).filter(is_there)
     }
 }

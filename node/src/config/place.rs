@@ -129,6 +129,18 @@ fn with_port<'de, D: Deserializer<'de>>(deserializer: D, port: u16) -> Result<Pl
     bare.or_else(|_| text.parse()).map_err(de::Error::custom)
 }
 
+/// Reads `host:port`, and forgives the scheme and the slash that people copy along. Whether there is TLS the certificates say.
+pub(crate) fn endpoint(text: &str) -> Result<String, String> {
+    let address = text.trim();
+    let schemes = ["http", "https", "grpc", "grpcs"];
+    let bare = address
+        .split_once("://")
+        .filter(|(scheme, _)| schemes.iter().any(|known| known.eq_ignore_ascii_case(scheme.trim())))
+        .map(|(_, bare)| bare);
+    let address = bare.unwrap_or(address).trim_end_matches('/');
+    if is_address(address) { Ok(address.to_owned()) } else { Err("write host:port, as in 10.0.0.1:7101".to_owned()) }
+}
+
 #[cfg(test)]
 #[path = "place_tests.rs"]
 mod tests;

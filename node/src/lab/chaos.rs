@@ -46,11 +46,10 @@ use super::signals::Interrupts;
 use super::testbed::watch::caught_up;
 use super::testbed::{Scene, Testbed};
 use super::timeline::Timeline;
-use crate::admin::certificates;
-use crate::cli::Format;
 use crate::config::Period;
+use crate::credentials::load_tls;
 use crate::exit::Failure;
-use crate::output::print;
+use crate::output::{Format, print};
 
 /// How long a client has to answer a break here: longer than a server lives without the cluster, so that whoever cannot be told has lost its
 /// connection by then.
@@ -288,10 +287,10 @@ async fn recovered(testbed: &Testbed, made: Result<(), Failure>) -> Result<(), F
 async fn attached(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> Result<Figures, Failure> {
     let asked: BTreeMap<usize, String> = chaos.attach.iter().cloned().enumerate().collect();
     let mut addresses = BTreeMap::new();
-    let tls = certificates(chaos.tls.as_deref())?;
+    let tls = load_tls(chaos.tls.as_deref())?;
     let dialer = tls.as_ref().map(Tls::dialer);
     let cluster = Admin::new(&chaos.attach, PATIENCE).through(dialer.clone());
-    for (place, answer) in crate::nodes::statuses(&cluster, &asked).await {
+    for (place, answer) in crate::status::nodes::statuses(&cluster, &asked).await {
         addresses.insert(answer.map_err(Failure::unanswered)?.node, asked[&place].clone());
     }
     let breaks = !chaos.faults.is_empty();

@@ -13,7 +13,7 @@ use super::parameters::not_carried;
 use super::share::Share;
 use crate::admin::catalog::{Changed, change};
 use crate::catalog::{dialect, document, quoted};
-use crate::cli::Changing;
+use crate::cli::catalog::Changing;
 use crate::exit::Failure;
 use crate::output::{self, Report, printable};
 

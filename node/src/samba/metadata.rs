@@ -10,7 +10,7 @@ use smb::samba::{Direction, Formats};
 
 use crate::admin::{cluster, records};
 use crate::catalog::{Kind, Record, folder_of, quoted, share_spec};
-use crate::cli::SomeShares;
+use crate::cli::catalog::SomeShares;
 use crate::exit::Failure;
 use crate::output::{self, Report, count, printable};
 

@@ -11,8 +11,8 @@ use rustix::fs::Access;
 use smb::auth::Users;
 use smb::files::{Abilities, History};
 
+use super::args::Serve;
 use super::{folder, life, security};
-use crate::cli::Serve;
 use crate::config::{Config, NamedShare};
 use crate::exit::Failure;
 use crate::{output, telemetry};
@@ -68,7 +68,7 @@ impl Findings {
             .smb
             .as_ref()
             .and_then(|smb| smb.users.as_deref())
-            .filter(|_| !crate::kept::files_imported(&config.data))
+            .filter(|_| !crate::catalog_files::files_imported(&config.data))
             .map(Users::load)
         {
             Some(Err(error)) => self.faults.push(format!("smb.users: {error}")),

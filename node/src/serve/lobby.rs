@@ -16,7 +16,7 @@ use tonic::{Request, Response, Status};
 
 use super::forming::Said;
 use crate::exit::Failure;
-use crate::nodes;
+use crate::status::nodes;
 
 /// How long another node may take to say who it is.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);

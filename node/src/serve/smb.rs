@@ -14,14 +14,14 @@ use tokio_util::sync::CancellationToken;
 
 use super::catalog::{CatalogNode, Front, file_specs};
 use super::security::Security;
+use crate::catalog_files;
 use crate::config::Config;
 use crate::exit::Failure;
-use crate::kept;
 
 /// What the front end is to be, if there is one. What is wrong with it is known before anything runs.
 pub(super) fn read(config: &Config) -> Result<Option<smb::Config>, Failure> {
     let Some(wanted) = &config.smb else { return Ok(None) };
-    let users = match wanted.users.as_ref().filter(|_| !kept::files_imported(&config.data)) {
+    let users = match wanted.users.as_ref().filter(|_| !catalog_files::files_imported(&config.data)) {
         None => Users::default(),
         Some(path) => Users::load(path).map_err(|error| Failure::Usage(error.to_string()))?,
     };
@@ -47,7 +47,7 @@ pub(super) fn read(config: &Config) -> Result<Option<smb::Config>, Failure> {
 
 /// Makes the front end's shares and pool, and lets the node's services show them.
 pub(super) fn served(front: Option<&smb::Config>, config: &Config, options: &mut ServeOptions) -> Option<Served> {
-    let (front, wanted, files_count) = (front?, config.smb.as_ref()?, !kept::files_imported(&config.data));
+    let (front, wanted, files_count) = (front?, config.smb.as_ref()?, !catalog_files::files_imported(&config.data));
     let shares = Arc::new(Shares::new(&front.shares));
     shares.replace(if files_count { file_specs(config) } else { Vec::new() });
     let addresses = if files_count { wanted.addresses.clone() } else { Vec::new() };

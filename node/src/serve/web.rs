@@ -29,13 +29,14 @@ use tenure_sdk::Admin;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
+use self::seldom::Seldom;
 use super::catalog::CatalogNode;
 use super::chronicle::Chronicle;
 use super::fencing::FenceNode;
-use crate::admin::{ClusterReport, Overview, overview, survey};
 use crate::exit::Failure;
-use crate::file_path;
-use seldom::Seldom;
+use crate::status::overview::{Overview, overview};
+use crate::status::survey::survey;
+use crate::status::{ClusterReport, file_path};
 
 /// How often the other nodes are asked how they are, and how often all files are looked through for one, however many want to know.
 const EVERY: Duration = Duration::from_secs(1);
@@ -139,7 +140,7 @@ async fn refuse_foreign_host(request: Request, next: Next) -> axum::response::Re
 pub(super) async fn serve(listener: TcpListener, web: Web, is_public: bool) {
     let routes = Router::new()
         .route("/", get(show))
-        .route("/page.css", get(([(CONTENT_TYPE, "text/css; charset=utf-8")], [crate::html::STYLE, page::STYLE].concat())))
+        .route("/page.css", get(([(CONTENT_TYPE, "text/css; charset=utf-8")], [crate::output::html::STYLE, page::STYLE].concat())))
         .route("/live.js", get(([(CONTENT_TYPE, "text/javascript; charset=utf-8")], include_str!("web/live.js"))))
         .route("/livez", get("alive\n"))
         .route("/readyz", get(ready))

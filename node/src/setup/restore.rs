@@ -19,14 +19,15 @@ use toml::{Table, Value};
 
 use super::{PORT, SetUp, cannot, give_to_owner, make_room, own_address, write};
 use crate::admin::snapshot;
-use crate::authority::{self, Authority, OPERATOR_FOLDER};
+use crate::authority::Authority;
 use crate::catalog::certificates::Authorities;
 use crate::catalog::{Draft, Kind};
-use crate::cli::{DEFAULT_STATE, Machine, Restore};
+use crate::cli::setup::{DEFAULT_STATE, Machine, Restore};
+use crate::credentials::token::{self, Token};
+use crate::credentials::{self, OPERATOR_FOLDER};
 use crate::exit::Failure;
 use crate::output;
 use crate::serve::cluster_id;
-use crate::token::{self, Token};
 
 /// How long a node of the old cluster may take to say that it still serves.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -56,7 +57,7 @@ pub(crate) async fn restore(asked: &Restore) -> Result<(), Failure> {
     let identity = Identity { cluster: cluster_id(&authority.cluster, restore_id), node };
     snapshot::restore_into(backup, &unfinished, identity, Member { address: listen.to_string() }).await?;
     replace_data(&state, &unfinished, &machine.config).map_err(|error| cannot(&state, &error))?;
-    authority::write(&state.join("tls").join(OPERATOR_FOLDER), &of_operator)?;
+    credentials::write(&state.join("tls").join(OPERATOR_FOLDER), &of_operator)?;
     let members = format!(
         "members = {{ {node} = {} }}\nrestore_id = {}",
         Value::from(listen.to_string()),
@@ -105,7 +106,7 @@ fn place(machine: &Machine, former: Option<&Table>) -> Result<(SocketAddr, PathB
 /// Fails if a member in the saved table still has a leader. Two clusters on one storage would not know each other's leases.
 async fn refuse_if_serving(backup: &Backup, authority: &Authority) -> Result<(), Failure> {
     let folder = tempfile::tempdir().map_err(|error| cannot(&std::env::temp_dir(), &error))?;
-    authority::write(folder.path(), &authority.issue(&[Role::Viewer], Duration::from_secs(60))?)?;
+    credentials::write(folder.path(), &authority.issue(&[Role::Viewer], Duration::from_secs(60))?)?;
     let tls = Tls::load(folder.path()).map_err(|error| Failure::Refused(error.to_string()))?;
     let addresses: Vec<String> = backup.members().into_iter().map(|(_, member)| member.address).collect();
     let old = Admin::new(&addresses, ANSWER_WITHIN).through(Some(tls.dialer()));

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use clap::builder::EnumValueParser;
 use clap::{Args, ValueEnum};
 
-use crate::cli::Format;
-use crate::cli::value::{Trimmed, endpoint};
-use crate::config::Period;
+use crate::cli::value::Trimmed;
+use crate::config::{Period, endpoint};
+use crate::output::Format;
 
 /// The arguments of `tenure chaos`.
 #[derive(Debug, Args)]

@@ -15,9 +15,9 @@ use super::figures::{Figures, SHOWN_MAX, outages};
 use super::record::{Happened, Happening, History};
 use super::reigns::{Reign, interregna};
 use crate::exit::Failure;
-use crate::html::{STYLE, escaped};
 use crate::lab::testbed::cannot;
 use crate::lab::timeline::spoken;
+use crate::output::html::{STYLE, escaped};
 
 const PICTURE_STYLE: &str = include_str!("report.css");
 

@@ -18,7 +18,7 @@ use super::args::Fault;
 use super::faults::Faults;
 use super::trouble::STILL;
 use crate::exit::Failure;
-use crate::nodes;
+use crate::status::nodes;
 
 /// Between two faults, in milliseconds.
 const CALM: std::ops::Range<u64> = 1000..3000;

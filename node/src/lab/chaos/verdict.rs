@@ -9,7 +9,8 @@ use tenure_sdk::LeaseFilter;
 use super::Target;
 use super::client::{Workload, key};
 use super::server::Rested;
-use crate::admin::{compare, pages};
+use crate::admin::hash::compare;
+use crate::admin::leases::pages;
 use crate::lab::ledger::Ledger;
 
 /// How long a look at the nodes may take.

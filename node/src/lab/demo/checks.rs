@@ -6,10 +6,12 @@ use std::time::Duration;
 use raft::types::NodeId;
 use tenure_sdk::{Admin, LeaseFilter};
 
-use crate::admin::{compare, pages, survey};
+use crate::admin::hash::compare;
+use crate::admin::leases::pages;
 use crate::exit::Failure;
 use crate::lab::ledger::{Ledger, incoherent};
 use crate::lab::timeline::Timeline;
+use crate::status::survey::survey;
 
 /// How long a check may take.
 const WITHIN: Duration = Duration::from_secs(10);

@@ -8,10 +8,11 @@ use smb::pool::{self, PoolAddress};
 use tenure_sdk::Admin;
 
 use super::actors::within;
-use crate::admin::{move_address, survey};
+use crate::admin::addresses::move_address;
 use crate::exit::Failure;
 use crate::lab::testbed::Testbed;
 use crate::lab::timeline::{Mood, Timeline};
+use crate::status::survey::survey;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 const RETRY: Duration = Duration::from_millis(100);

@@ -10,7 +10,7 @@ use tenure_sdk::Admin;
 
 use super::Testbed;
 use crate::exit::Failure;
-use crate::nodes;
+use crate::status::nodes;
 
 /// How often the nodes are asked; the time without a leader is measured no finer than this.
 const ASK_EVERY: Duration = Duration::from_millis(5);

@@ -64,7 +64,7 @@ impl CatalogNode {
                     written_bytes: rate(now.written_bytes, before.written_bytes, time),
                     sessions: 0,
                 };
-                crate::admin::add_sample(&mut all, &sample);
+                crate::status::overview::add_sample(&mut all, &sample);
                 activity.shares.insert(id, (now, sample));
             }
             if activity.samples.len() == SAMPLES_MAX {

@@ -17,7 +17,7 @@ use super::CatalogNode;
 use crate::authority::{Authority, der, pem_blocks};
 use crate::catalog::certificates::Authorities;
 use crate::catalog::{Draft, Kind, Record};
-use crate::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, Token};
+use crate::credentials::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, Token};
 
 const NO_SUCH_TOKEN: &str =
     "the token is unknown, used or older than an hour: tenure token on a node of the cluster makes a new one";

@@ -17,8 +17,8 @@ use tonic::Status;
 
 use super::{CatalogNode, Front};
 use crate::catalog::{Accounts, Kind, Record, address_of, quoted, server_rules, share_record, share_spec};
+use crate::catalog_files;
 use crate::config::Config;
-use crate::kept;
 
 /// A node that has not followed the log for so long stops serving. It is the life of an SMB server without a renewal.
 const BEHIND_MAX: Duration = Duration::from_secs(5);
@@ -113,7 +113,7 @@ impl CatalogNode {
         }
         let is_new = |kind: Kind| followed.as_ref().is_none_or(|followed| catalog.may_differ(followed, kind as u8));
         let domain = tokio::task::block_in_place(|| {
-            if imported && let Err(error) = kept::note_files_imported(&self.config.data) {
+            if imported && let Err(error) = catalog_files::note_files_imported(&self.config.data) {
                 tracing::warn!(%error, "cannot note in the data folder that the node's files no longer count; tenure user may go on editing them");
             }
             if is_new(Kind::Domain) { self.domain(front, &catalog) } else { front.users.domain() }
@@ -191,10 +191,10 @@ impl CatalogNode {
 
     /// Stores and loads the catalog's domain. The loaded one stays if only the keytab is new, because it remembers the tickets that it has seen.
     fn domain(&self, front: &Front, catalog: &Catalog) -> Option<Domain> {
-        let loaded = kept::store_domain(&self.config.data, Record::find(catalog, Kind::Domain, "").as_ref())
+        let loaded = catalog_files::store_domain(&self.config.data, Record::find(catalog, Kind::Domain, "").as_ref())
             .map_err(|error| error.to_string())
             .and_then(|()| {
-                let Some(config) = kept::domain(&self.config) else { return Ok(None) };
+                let Some(config) = catalog_files::domain(&self.config) else { return Ok(None) };
                 match front.users.domain().filter(|domain| *domain.config() == config) {
                     Some(domain) => domain.reload().map(|()| Some(domain)),
                     None => Domain::load(config).map(Some),

@@ -9,9 +9,10 @@ use rpc::Tls;
 use rpc::tls::{Peer, Role};
 
 use super::CatalogNode;
-use crate::authority::{self, CertificateFile, OPERATOR_FOLDER, der, id_of, pem_blocks};
+use crate::authority::{self, CertificateFile, der, id_of, pem_blocks};
 use crate::catalog::certificates::{Authorities, Restrictions};
 use crate::catalog::{Draft, Kind, Record};
+use crate::credentials::{self, OPERATOR_FOLDER};
 
 /// One folder of certificates, as it is.
 struct Folder {
@@ -118,7 +119,7 @@ impl CatalogNode {
         self.require_membership().await.map_err(|status| status.message().to_owned())?;
         for folder in read().iter().filter(|folder| !wanted.is_met_by(folder)) {
             let files = self.files_for(&wanted, folder).await?;
-            tokio::task::block_in_place(|| authority::write(&folder.path, &files)).map_err(|failure| failure.to_string())?;
+            tokio::task::block_in_place(|| credentials::write(&folder.path, &files)).map_err(|failure| failure.to_string())?;
             if files.iter().any(|(name, ..)| *name == "tls.crt") {
                 tracing::info!(holder = %folder.holder, "the node has renewed a certificate");
             }

@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{Facts, Message};
-use crate::admin::certificates;
+use crate::credentials::load_tls;
 use crate::exit::Failure;
 
 /// How long a report may take. Soon after that the life ends by itself.
@@ -82,7 +82,7 @@ async fn report(facts: &Facts, removed: Vec<String>) -> Result<(), Failure> {
     }
     let incarnation = facts.incarnation.unwrap_or_default();
     let request = pb::ReportDeathRequest { node: facts.node, server: facts.server, incarnation, removed };
-    let cluster = Admin::new(&facts.others, REPORT_WITHIN).through(certificates(facts.tls.as_deref())?.map(|tls| tls.dialer()));
+    let cluster = Admin::new(&facts.others, REPORT_WITHIN).through(load_tls(facts.tls.as_deref())?.map(|tls| tls.dialer()));
     let reports = facts.others.iter().map(|other| cluster.report_death(other, request.clone()));
     if incarnation == 0 {
         // The report only hastens an election. Each node answers it at once, and each may be the one that has to stand.

@@ -6,10 +6,10 @@ use rpc::proto::v1::TrafficSample;
 
 use super::chart::{Chart, Line};
 use super::page::{ROWS_MAX, table, table_of_html};
-use crate::admin::Overview;
-use crate::html::escaped;
+use crate::output::html::escaped;
 use crate::output::{bytes, count};
 use crate::serve::catalog::SAMPLE_EVERY;
+use crate::status::overview::Overview;
 
 /// Adds nothing for a cluster whose nodes run no SMB server.
 pub(super) fn file_server(page: &mut String, overview: &Overview) {

@@ -9,10 +9,10 @@ use rpc::Event;
 
 use super::Web;
 use super::chart::{Chart, Line};
-use crate::admin::ClusterReport;
-use crate::html::escaped;
+use crate::output::html::escaped;
 use crate::output::{clock, count, roughly};
 use crate::serve::chronicle::{SAMPLE_EVERY, Sample};
+use crate::status::ClusterReport;
 
 pub(super) const STYLE: &str = include_str!("status.css");
 

@@ -11,13 +11,13 @@ use tenure::history::Moment;
 use super::check::{Finding, Score, Verdict};
 use super::event::{Event, What};
 use crate::exit::Failure;
-use crate::html::escaped;
 use crate::lab::chaos::args::{Chaos, Fault, ShareKind};
 use crate::lab::chaos::figures::{SHOWN_MAX, Spread, by_kind, millis};
 use crate::lab::chaos::record::Happening;
 use crate::lab::chaos::reigns::{Reign, interregna};
 use crate::lab::chaos::report::{self, Marks, Page};
 use crate::lab::timeline::spoken;
+use crate::output::html::escaped;
 use crate::output::{Report, count, table};
 
 /// The picture marks requests that take longer.

@@ -1,4 +1,4 @@
-//! Questions to particular nodes, as opposed to the cluster: who each is, how far, and what its table hashes to.
+//! Sends one request to each of several nodes at once.
 
 use std::collections::BTreeMap;
 

@@ -9,10 +9,9 @@ use rpc::proto::v1 as pb;
 use tenure_sdk::{Admin, AdminError};
 
 use super::addresses::MemberAddress;
-use super::fence_report::FenceReport;
-use super::status::{ClusterReport, FailoverReport, MemberReport, Reach, ShareReport, TableReport};
+use super::fences::FenceReport;
+use super::{ClusterReport, FailoverReport, MemberReport, Reach, ShareReport, TableReport, nodes};
 use crate::exit::Failure;
-use crate::nodes;
 
 /// How long a node may take before it counts as down.
 const UP_WITHIN: Duration = Duration::from_secs(1);
@@ -23,7 +22,7 @@ pub(crate) async fn survey(cluster: &Admin, timeout: Duration) -> Result<Cluster
 }
 
 /// The same, with what each node that is up says of itself.
-pub(super) async fn ask(cluster: &Admin, timeout: Duration) -> Result<(ClusterReport, BTreeMap<u64, pb::StatusResponse>), Failure> {
+pub(crate) async fn ask(cluster: &Admin, timeout: Duration) -> Result<(ClusterReport, BTreeMap<u64, pb::StatusResponse>), Failure> {
     let (first, addresses) = nodes::members(cluster).await.map_err(Failure::unanswered)?;
     let answers = nodes::statuses(&cluster.clone().within(UP_WITHIN.min(timeout)), &addresses).await;
     let answers: BTreeMap<u64, pb::StatusResponse> =
@@ -40,7 +39,7 @@ fn leader(answers: &BTreeMap<u64, pb::StatusResponse>) -> Option<&pb::StatusResp
 }
 
 /// What the answers come to together.
-pub(super) fn report(
+pub(crate) fn report(
     first: pb::StatusResponse,
     answers: &BTreeMap<u64, pb::StatusResponse>,
     fencing: &BTreeMap<u64, Result<pb::DescribeFencingResponse, AdminError>>,

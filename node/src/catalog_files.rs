@@ -1,7 +1,6 @@
 //! The parts of the catalog that a node keeps as files in its data folder, for its next start, for `kinit` and for commands on its machine.
 
-use std::io::{self, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
+use std::io;
 use std::path::Path;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -10,6 +9,7 @@ use smb::domain::DomainConfig;
 
 use crate::catalog::{Kind, Record};
 use crate::config::Config;
+use crate::credentials::replace;
 
 const FILES_IMPORTED: &str = "files-imported";
 const KEYTAB: &str = "domain.keytab";
@@ -48,15 +48,4 @@ pub(crate) fn domain(config: &Config) -> Option<DomainConfig> {
         controllers: record.list("controllers").to_vec(),
         winbind: record.flag("winbind"),
     })
-}
-
-/// Writes a file durably and in one step, so that a reader finds the old one or the new one.
-pub(crate) fn replace(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let mut file = tempfile::NamedTempFile::new_in(folder)?;
-    file.write_all(bytes)?;
-    file.as_file().set_permissions(std::fs::Permissions::from_mode(mode))?;
-    file.as_file().sync_all()?;
-    file.persist(path)?;
-    std::fs::File::open(folder)?.sync_all()
 }

@@ -1,11 +1,10 @@
-//! How a node is started.
+//! The arguments of `tenure serve`.
 
 use std::path::PathBuf;
 
 use clap::Args;
 
-use super::value::peer_address;
-use crate::config::{Id, Overrides};
+use crate::config::{Id, Overrides, endpoint};
 
 /// The arguments of `tenure serve`.
 #[derive(Debug, Args)]
@@ -27,4 +26,10 @@ pub(crate) struct Serve {
     pub(crate) peer_addresses: Vec<(Id, String)>,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
+}
+
+/// Reads `n2=host:port`.
+fn peer_address(text: &str) -> Result<(Id, String), String> {
+    let (id, address) = text.split_once('=').ok_or("write the node, = and the address, as in n2=127.0.0.1:7202")?;
+    Ok((id.parse()?, endpoint(address)?))
 }

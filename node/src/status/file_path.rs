@@ -1,10 +1,9 @@
 //! The path of a file as people have it, and what the nodes have found there.
 
-use lease::FileKey;
+use lease::{FileId, FileKey, VolumeId};
 use percent_encoding::percent_decode_str;
 use rpc::proto::v1 as pb;
 
-use crate::admin::file_key;
 use crate::exit::Failure;
 
 const EXAMPLES: &str = r"write '\\nas\share\a.txt', smb://nas/share/a.txt, the path on a node, or the path within the share";
@@ -71,6 +70,13 @@ pub(crate) fn missing(asked: &pb::FindFileRequest, found: &pb::FindFileResponse)
         [place] => format!("no such file: the share {} has no '{}'", place.share, place.path),
         _ => format!("no such file: no share has '{path}'"),
     }))
+}
+
+/// The file of the wire.
+pub(crate) fn file_key(file: &pb::FileKey) -> FileKey {
+    let id: [u8; 16] = file.file.as_slice().try_into().unwrap_or_default();
+    let stream = file.stream.as_deref().map(Into::into);
+    FileKey { volume: VolumeId::new(file.volume), file: FileId::from_bytes(id), stream }
 }
 
 #[cfg(test)]

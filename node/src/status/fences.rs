@@ -1,6 +1,5 @@
 //! Fences in `tenure status`, `tenure doctor` and the status page.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -8,11 +7,8 @@ use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use serde::Serialize;
 
-use super::doctor::{Finding, Verdict, finding};
 use crate::output::{count, printable, roughly};
 
-/// Shares that a line names.
-const NAMED_MAX: usize = 5;
 /// A node that answers releases its files sooner, as after each reconnect of a client.
 const WORTH_A_WORD: Duration = Duration::from_secs(1);
 
@@ -37,7 +33,7 @@ pub(crate) struct FenceReport {
 
 impl FenceReport {
     /// The fences that the leader describes.
-    pub(super) fn all(leader: &pb::DescribeFencingResponse) -> Vec<FenceReport> {
+    pub(crate) fn all(leader: &pb::DescribeFencingResponse) -> Vec<FenceReport> {
         let pending =
             leader.pending.iter().filter(|fence| fence.under_way || Duration::from_millis(fence.waited_ms) >= WORTH_A_WORD);
         let report = |pb::PendingFence { node, under_way, waited_ms, files, requests, paths, problem }| {
@@ -55,7 +51,7 @@ impl FenceReport {
     }
 
     /// The state in a few words.
-    pub(super) fn headline(&self) -> String {
+    pub(crate) fn headline(&self) -> String {
         match self.state {
             "waiting" => format!("files wait for calls of {} to the storage", self.node),
             "failed" => format!("the fence of {} has failed", self.node),
@@ -74,41 +70,4 @@ impl fmt::Display for FenceReport {
         let Some(problem) = &self.problem else { return Ok(()) };
         write!(f, ". The leader tries again: {problem}. Or turn the machine off, and then run: tenure fence confirm {}", self.node)
     }
-}
-
-/// The findings of `doctor` for one node: the fence of each share, and the changes that have landed late.
-pub(super) fn of_node(described: &pb::DescribeFencingResponse) -> Vec<Finding> {
-    let mut alike: BTreeMap<(bool, &str, &str), Vec<&str>> = BTreeMap::new();
-    for share in &described.shares {
-        alike.entry((share.protected, &share.how, &share.warning)).or_default().push(&share.name);
-    }
-    let mut findings = Vec::new();
-    let mut say = |verdict, check, found| findings.push(finding(verdict, described.node, check, found));
-    for ((protected, how, warning), names) in alike {
-        let more =
-            names.len().checked_sub(NAMED_MAX).filter(|more| *more > 0).map(|more| format!(" and {more} more")).unwrap_or_default();
-        let names = format!("'{}'{more}", names[..names.len().min(NAMED_MAX)].join("', '"));
-        match (protected, warning) {
-            (true, "") => say(Verdict::Ok, "fence", format!("a fence protects {names}: {how}")),
-            (true, _) => say(Verdict::Warning, "fence", format!("a fence protects {names}, but {warning}")),
-            (false, _) => say(
-                Verdict::Warning,
-                "fence",
-                format!("no fence protects {names}, so a write of a lost machine can land late: {how}"),
-            ),
-        }
-    }
-    for pb::LateChange { at, share, path, offset, length } in &described.late {
-        let what = if *length == 0 { "a change".to_owned() } else { format!("a write of {length} bytes at offset {offset}") };
-        let at = chrono::DateTime::from_timestamp((*at).cast_signed(), 0).unwrap_or_default();
-        say(
-            Verdict::Warning,
-            "late write",
-            format!("{what} has landed late in '{}' of '{share}', at {at}: check that file", printable(path)),
-        );
-    }
-    if let Some(more) = described.late_count.checked_sub(described.late.len() as u64).filter(|more| *more > 0) {
-        say(Verdict::Warning, "late write", format!("the node's log has {more} more"));
-    }
-    findings
 }

@@ -9,9 +9,9 @@ use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use tenure_sdk::Admin;
 
+use super::nodes;
 use super::sessions::{self, SessionsReport};
 use crate::exit::Failure;
-use crate::nodes;
 use crate::output::{bytes, count};
 
 /// How long a node may take before it is left out.

@@ -1,11 +1,21 @@
-//! `tenure status`: who leads, who follows how closely, and what the cluster survives.
+//! The state of a running cluster: which node leads, how far the others lag, and how many failures it survives.
+//!
+//! The commands and the status page both ask the nodes through this module.
+
+pub(crate) mod addresses;
+pub(crate) mod fences;
+pub(crate) mod file_path;
+pub(crate) mod nodes;
+pub(crate) mod overview;
+pub(crate) mod sessions;
+pub(crate) mod survey;
 
 use std::time::Duration;
 
 use rpc::{ENDANGERS_DATA, Ready};
 use serde::Serialize;
 
-use super::fence_report::FenceReport;
+use self::fences::FenceReport;
 use crate::output::{Report, count, roughly, table};
 
 /// The cluster as one node sees it.
@@ -63,7 +73,7 @@ pub(crate) struct MemberReport {
     /// The shares for which its configuration names a folder.
     pub(crate) shares: Vec<ShareReport>,
     /// The addresses of the pool in its configuration.
-    pub(crate) addresses: Vec<super::addresses::MemberAddress>,
+    pub(crate) addresses: Vec<addresses::MemberAddress>,
 }
 
 /// One share on one member.
@@ -254,7 +264,7 @@ fn listed(members: &[MemberReport]) -> String {
 
 /// See `tenure member list`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(super) struct MembersReport {
+pub(crate) struct MembersReport {
     members: Vec<MemberReport>,
     /// The report of a node that belongs to no cluster yet.
     #[serde(skip)]

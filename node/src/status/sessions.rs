@@ -1,4 +1,4 @@
-//! `tenure session list` and `tenure file close`.
+//! The SMB sessions of all nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,10 +11,9 @@ use rpc::proto::v1 as pb;
 use serde::Serialize;
 use tenure_sdk::{Admin, AdminError};
 
-use crate::cli::FileClose;
+use super::nodes;
 use crate::exit::Failure;
-use crate::nodes;
-use crate::output::{Report, printable, roughly, table};
+use crate::output::{Report, roughly, table};
 
 /// How long one node may take for a page.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -79,13 +78,13 @@ impl Report for SessionsReport {
 }
 
 /// See `tenure session list`.
-pub(super) async fn list(cluster: &Admin, limit: usize) -> Result<SessionsReport, Failure> {
+pub(crate) async fn list(cluster: &Admin, limit: usize) -> Result<SessionsReport, Failure> {
     let (_, addresses) = nodes::members(cluster).await.map_err(Failure::unanswered)?;
     Ok(of_nodes(&cluster.clone().within(ANSWER_WITHIN), &addresses, limit).await)
 }
 
 /// At most `limit` sessions of these nodes, by user.
-pub(super) async fn of_nodes(cluster: &Admin, addresses: &BTreeMap<u64, String>, limit: usize) -> SessionsReport {
+pub(crate) async fn of_nodes(cluster: &Admin, addresses: &BTreeMap<u64, String>, limit: usize) -> SessionsReport {
     let (mut sessions, mut unanswered) = (Vec::new(), Vec::new());
     for (node, answer) in addresses.keys().zip(join_all(addresses.values().map(|address| of_node(cluster, address, limit))).await) {
         let node = NodeId::new(*node).to_string();
@@ -119,30 +118,4 @@ async fn of_node(cluster: &Admin, address: &str, limit: usize) -> Result<Vec<pb:
             return Ok(sessions);
         }
     }
-}
-
-/// An open that an operator has closed.
-#[derive(Debug, Serialize)]
-pub(super) struct Closed {
-    open: String,
-    file: String,
-}
-
-impl Report for Closed {
-    fn for_people(&self) -> String {
-        format!("The open {} of {} is closed.", self.open, printable(&self.file))
-    }
-}
-
-/// See `tenure file close`.
-pub(super) async fn close(cluster: &Admin, asked: &FileClose) -> Result<Closed, Failure> {
-    let open = asked.open;
-    crate::consent::confirmed(
-        &asked.consent,
-        &format!("This closes {open}, and its client loses the changes that it has only cached."),
-    )?;
-    let request = pb::CloseOpenRequest { open: open.get(), reason: asked.consent.reason.clone() };
-    let patient = cluster.clone().within(asked.remote.timeout.0 + ANSWER_WITHIN * 5);
-    let closed = cluster.repeating(|endpoint| patient.close_open(endpoint, request.clone())).await?;
-    Ok(Closed { open: open.to_string(), file: closed.file })
 }
