@@ -1,38 +1,50 @@
-//! The command line.
+//! The list of all commands, and the function that runs each.
 
-pub(crate) mod catalog;
-pub(crate) mod cert;
-pub(crate) mod cluster;
-pub(crate) mod domain;
-pub(crate) mod fence;
-pub(crate) mod files;
-pub(crate) mod operator;
-pub(crate) mod setup;
-pub(crate) mod snapshot;
-pub(crate) mod user;
-pub(crate) mod value;
+mod generate;
 
+use std::ffi::OsStr;
 use std::path::PathBuf;
 
-use clap::{Args, Parser, Subcommand};
-use lease::{Caching, ClientGuid, LeaseKey, ServerId};
+use clap::builder::Resettable;
+use clap::{Arg, Command, CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use self::catalog::{Apply, Convert, Export, Group, Import, Share};
-use self::cert::Cert;
-use self::cluster::{Address, Break, Bundle, Node, Server, StatusArgs, Upgrade, Watch};
-use self::domain::Domain;
-use self::fence::Fence;
-use self::files::{File, Session};
-use self::operator::{Client, LeaseBreak};
-use self::setup::{Init, Join, Restore};
-use self::snapshot::Snapshot;
-use self::user::User;
-use self::value::{FileName, caching, client, file_name, key, server};
-use crate::config::{Id, Period, endpoint};
+use crate::commands::address::Address;
+use crate::commands::apply::Apply;
+use crate::commands::breaks::Break;
+use crate::commands::bundle::Bundle;
+use crate::commands::cert::Cert;
+use crate::commands::client::Client;
+use crate::commands::domain::Domain;
+use crate::commands::export::Export;
+use crate::commands::fence::Fence;
+use crate::commands::file::File;
+use crate::commands::group::Group;
+use crate::commands::import::Import;
+use crate::commands::leader::Leader;
+use crate::commands::lease::Lease;
+use crate::commands::lock::Lock;
+use crate::commands::member::Member;
+use crate::commands::node::Node;
+use crate::commands::remote::Remote;
+use crate::commands::samba::Convert;
+use crate::commands::server::Server;
+use crate::commands::session::Session;
+use crate::commands::setup::{Init, Join, Restore};
+use crate::commands::share::Share;
+use crate::commands::snapshot::Snapshot;
+use crate::commands::state::State;
+use crate::commands::status::StatusArgs;
+use crate::commands::upgrade::Upgrade;
+use crate::commands::user::User;
+use crate::commands::watch::Watch;
+use crate::commands::{self, block_on};
+use crate::config::Period;
+use crate::exit::Failure;
+use crate::lab::chaos;
 use crate::lab::chaos::args::Chaos;
-use crate::lab::demo::Demo;
-use crate::output::Format;
+use crate::lab::demo::{self, Demo};
 use crate::serve::args::Serve;
+use crate::{output, serve};
 
 /// Tenure: leases of SMB clients that survive the loss of a server
 #[derive(Debug, Parser)]
@@ -42,9 +54,6 @@ pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) verb: Verb,
 }
-
-/// The node that a command asks, unless the machine's own configuration names another.
-pub(crate) const DEFAULT_ENDPOINT: &str = "127.0.0.1:7101";
 
 const EXIT_CODES: &str = "\
 Exit codes: 0 done, 1 refused or failed, 2 wrong use or configuration, 3 the cluster or a node could not be reached in time.";
@@ -174,179 +183,70 @@ pub(crate) enum Verb {
     },
 }
 
-/// How to reach the cluster, and how to print what it says.
-#[derive(Debug, Clone, Args)]
-pub(crate) struct Remote {
-    /// A node, as host:port; give several in case one is down. After tenure init or join, the default is this machine's node
-    #[arg(
-        long = "endpoint",
-        short = 'e',
-        env = "TENURE_ENDPOINTS",
-        value_name = "HOST:PORT",
-        value_delimiter = ',',
-        default_value = DEFAULT_ENDPOINT,
-        value_parser = endpoint
-    )]
-    pub(crate) endpoints: Vec<String>,
-    /// Folder with ca.crt, tls.crt and tls.key, for a cluster with TLS
-    #[arg(long, env = "TENURE_TLS", value_name = "FOLDER")]
-    pub(crate) tls: Option<PathBuf>,
-    /// How long to wait for the cluster
-    #[arg(long, value_name = "TIME", default_value = "5s")]
-    pub(crate) timeout: Period,
-    /// A table for people, or JSON for scripts
-    #[arg(long, short, value_name = "FORMAT", default_value = "table", ignore_case = true)]
-    pub(crate) output: Format,
+/// Reads the arguments of this process. It exits if they are wrong, or ask for help.
+pub(crate) fn parse() -> Verb {
+    Cli::from_arg_matches(&heed(Cli::command()).get_matches()).unwrap_or_else(|error| error.exit()).verb
 }
 
-/// The subcommands of `tenure lease`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum Lease {
-    /// List leases
-    #[command(alias = "ls")]
-    List(LeaseList),
-    /// Show one lease
-    Show(LeaseShow),
-    /// Break a lease, as a conflicting open would
-    Break(LeaseBreak),
+/// The command without the variables of the environment that are set to nothing: scripts that start containers leave one out like that.
+fn heed(command: Command) -> Command {
+    let is_empty = |name: &OsStr| std::env::var_os(name).is_some_and(|value| value.is_empty());
+    let said = |argument: Arg| if argument.get_env().is_some_and(is_empty) { argument.env(Resettable::Reset) } else { argument };
+    command.mut_args(said).mut_subcommands(heed)
 }
 
-/// See [`Lease::List`].
-#[derive(Debug, Args)]
-pub(crate) struct LeaseList {
-    /// Only leases of this client (32 hexadecimal digits)
-    #[arg(long, value_name = "GUID", value_parser = client)]
-    pub(crate) client: Option<ClientGuid>,
-    /// Only leases on this file: a path as for `file who`, or vol1/<32 hexadecimal digits>
-    #[arg(long, value_name = "FILE", value_parser = file_name)]
-    pub(crate) file: Option<FileName>,
-    /// Only leases whose client is reached through this SMB server, such as srv4
-    #[arg(long, value_name = "ID", value_parser = server)]
-    pub(crate) server: Option<ServerId>,
-    /// Only leases with exactly this caching, such as RWH
-    #[arg(long, value_name = "STATE", value_parser = caching)]
-    pub(crate) state: Option<Caching>,
-    /// Only leases that are being broken
-    #[arg(long)]
-    pub(crate) breaking: bool,
-    /// Only leases that have been held for longer than this
-    #[arg(long, value_name = "TIME")]
-    pub(crate) older_than: Option<Period>,
-    /// Show at most this many
-    #[arg(long, value_name = "N", default_value = "1000")]
-    pub(crate) limit: usize,
-    /// Accept the answer of a single node, even if it is behind or cut off from the majority
-    #[arg(long)]
-    pub(crate) stale: bool,
-    #[command(flatten)]
-    pub(crate) remote: Remote,
+/// The variables of the environment that the commands read.
+fn variables() -> Vec<String> {
+    let command = Cli::command();
+    let arguments = command.get_subcommands().flat_map(Command::get_arguments);
+    arguments.filter_map(|argument| Some(argument.get_env()?.to_string_lossy().into_owned())).collect()
 }
 
-/// See [`Lease::Show`].
-#[derive(Debug, Args)]
-pub(crate) struct LeaseShow {
-    /// The lease key (32 hexadecimal digits)
-    #[arg(value_name = "KEY", value_parser = key)]
-    pub(crate) key: LeaseKey,
-    /// The client; needed if two clients use the key
-    #[arg(long, value_name = "GUID", value_parser = client)]
-    pub(crate) client: Option<ClientGuid>,
-    /// Accept the answer of a single node, even if it is behind or cut off from the majority
-    #[arg(long)]
-    pub(crate) stale: bool,
-    #[command(flatten)]
-    pub(crate) remote: Remote,
-}
-
-/// The subcommands of `tenure lock`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum Lock {
-    /// List held and waiting byte-range locks, in order of arrival
-    #[command(alias = "ls")]
-    List(LockList),
-}
-
-/// See [`Lock::List`].
-#[derive(Debug, Args)]
-pub(crate) struct LockList {
-    /// Only locks of this client (32 hexadecimal digits)
-    #[arg(long, value_name = "GUID", value_parser = client)]
-    pub(crate) client: Option<ClientGuid>,
-    /// Only locks on this file: a path as for `file who`, or vol1/<32 hexadecimal digits>
-    #[arg(long, value_name = "FILE", value_parser = file_name)]
-    pub(crate) file: Option<FileName>,
-    /// Only lock requests that are waiting
-    #[arg(long)]
-    pub(crate) waiting: bool,
-    /// Show at most this many
-    #[arg(long, value_name = "N", default_value = "1000")]
-    pub(crate) limit: usize,
-    /// Accept the answer of a single node, even if it is behind or cut off from the majority
-    #[arg(long)]
-    pub(crate) stale: bool,
-    #[command(flatten)]
-    pub(crate) remote: Remote,
-}
-
-/// The subcommands of `tenure member`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum Member {
-    /// List the nodes of the cluster and their state
-    #[command(alias = "ls")]
-    List(Remote),
-    /// Add a running node as a learner: it receives the log and does not vote
-    Add(MemberAdd),
-    /// Promote a learner to a voter
-    Promote(MemberOne),
-    /// Remove a node permanently: its id can never be used again
-    Remove(MemberOne),
-}
-
-/// See [`Member::Add`].
-#[derive(Debug, Args)]
-pub(crate) struct MemberAdd {
-    /// The new node's id, such as n4
-    #[arg(value_name = "ID")]
-    pub(crate) node: Id,
-    /// Where the other nodes reach it, as host:port
-    #[arg(value_name = "HOST:PORT", value_parser = endpoint)]
-    pub(crate) address: String,
-    #[command(flatten)]
-    pub(crate) remote: Remote,
-}
-
-/// See [`Member::Promote`] and [`Member::Remove`].
-#[derive(Debug, Args)]
-pub(crate) struct MemberOne {
-    /// The node's id, such as n2
-    #[arg(value_name = "ID")]
-    pub(crate) node: Id,
-    #[command(flatten)]
-    pub(crate) remote: Remote,
-}
-
-/// The subcommands of `tenure leader`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum Leader {
-    /// Make another node the leader
-    Transfer(Transfer),
-}
-
-/// See [`Leader::Transfer`].
-#[derive(Debug, Args)]
-pub(crate) struct Transfer {
-    /// The new leader; by default, the node with the most up-to-date log
-    #[arg(long, value_name = "ID")]
-    pub(crate) to: Option<Id>,
-    #[command(flatten)]
-    pub(crate) remote: Remote,
-}
-
-/// The subcommands of `tenure state`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum State {
-    /// Print each node's hash of the lease table, taken at the same position of the log
-    Hash(Remote),
+/// Runs the command to its end.
+pub(crate) fn run(verb: Verb) -> Result<(), Failure> {
+    match verb {
+        Verb::Demo(demo) => demo::run(&demo),
+        Verb::Chaos(chaos) => chaos::run(&chaos),
+        Verb::Init(asked) => commands::setup::init(&asked),
+        Verb::Join(asked) => block_on(commands::setup::join(&asked)),
+        Verb::Restore(asked) => block_on(commands::setup::restore(&asked)),
+        Verb::Token(remote) => block_on(commands::token::run(&remote)),
+        Verb::Share(verb) => block_on(commands::share::run(verb)),
+        Verb::Group(verb) => block_on(commands::group::run(verb)),
+        Verb::Export(asked) => block_on(commands::export::run(&asked)),
+        Verb::Apply(asked) => block_on(commands::apply::run(&asked)),
+        Verb::Import(verb) => block_on(commands::import::run(&verb)),
+        Verb::Convert(verb) => block_on(commands::samba::run(&verb)),
+        Verb::Session(verb) => block_on(commands::session::run(&verb)),
+        Verb::Serve(serve) => serve::run(*serve, &variables()),
+        Verb::Status(asked) => block_on(commands::status::run(&asked)),
+        Verb::Doctor(remote) => block_on(commands::doctor::run(&remote)),
+        Verb::Upgrade(verb) => block_on(commands::upgrade::run(&verb)),
+        Verb::Top(remote) => block_on(commands::top::run(&remote)),
+        Verb::Watch(asked) => block_on(commands::watch::run(&asked)),
+        Verb::Bundle(asked) => block_on(commands::bundle::run(&asked)),
+        Verb::Lease(verb) => block_on(commands::lease::run(&verb)),
+        Verb::Break(verb) => block_on(commands::breaks::run(&verb)),
+        Verb::Client(verb) => block_on(commands::client::run(&verb)),
+        Verb::File(verb) => block_on(commands::file::run(&verb)),
+        Verb::Lock(verb) => block_on(commands::lock::run(&verb)),
+        Verb::Server(verb) => block_on(commands::server::run(verb)),
+        Verb::Address(verb) => block_on(commands::address::run(verb)),
+        Verb::Node(verb) => block_on(commands::node::run(&verb)),
+        Verb::Fence(verb) => block_on(commands::fence::run(&verb)),
+        Verb::Member(verb) => block_on(commands::member::run(&verb)),
+        Verb::Leader(verb) => block_on(commands::leader::run(&verb)),
+        Verb::State(verb) => block_on(commands::state::run(&verb)),
+        Verb::Snapshot(verb) => block_on(commands::snapshot::run(verb)),
+        Verb::Cert(verb) => commands::cert::run(&verb),
+        Verb::User(verb) => block_on(commands::user::run(verb)),
+        Verb::Domain(verb) => block_on(commands::domain::run(verb)),
+        Verb::Version => output::line(concat!("tenure ", env!("CARGO_PKG_VERSION"))),
+        Verb::Completions { shell } => generate::completions(shell),
+        Verb::Man { folder } => generate::manual(&folder),
+        Verb::WatchParent { parent } => block_on(serve::watch_parent(parent)),
+        Verb::PauseParent { time } => serve::pause_parent(time.0),
+    }
 }
 
 #[cfg(test)]

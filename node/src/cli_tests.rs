@@ -2,8 +2,9 @@
 
 use clap::{CommandFactory, Parser};
 
-use super::value::file;
-use super::{Cli, Lease, Verb};
+use super::{Cli, Verb};
+use crate::commands::lease::Lease;
+use crate::commands::value::file;
 use crate::config::endpoint;
 
 #[test]
@@ -89,7 +90,7 @@ fn what_can_mean_one_thing_only_is_taken() {
 
 #[test]
 fn a_path_that_only_looks_like_an_id_stays_a_path() {
-    let Verb::File(super::files::File::Who(who)) = Cli::parse_from(["tenure", "file", "who", "VOL1/7"]).verb else {
+    let Verb::File(crate::commands::file::File::Who(who)) = Cli::parse_from(["tenure", "file", "who", "VOL1/7"]).verb else {
         panic!("another verb")
     };
     assert_eq!(who.key(), None);

@@ -37,7 +37,7 @@ impl Table {
     /// Runs a command such as `share set a allow=x`.
     fn run(&mut self, command: &str) -> Result<u64, String> {
         let words: Vec<&str> = command.split(' ').collect();
-        let settings = words[3..].iter().map(|word| crate::cli::catalog::setting(word).unwrap()).collect();
+        let settings = words[3..].iter().map(|word| crate::commands::catalog::setting(word).unwrap()).collect();
         let record = pb::CatalogRecord { kind: words[0].to_owned(), name: words[2].to_owned(), settings };
         self.change(|draft| match words[1] {
             "add" => draft.add(&record),

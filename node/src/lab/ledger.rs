@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use lease::{Caching, ClientGuid, Grant, LeaseKey, OpenId};
 
-use crate::admin::leases::LeaseReport;
+use crate::commands::lease::LeaseReport;
 
 /// Every lease that was granted and not given back, by client and key in their text forms, and every open that was answered.
 #[derive(Debug, Default)]

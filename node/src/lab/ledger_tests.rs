@@ -3,7 +3,7 @@
 use lease::{Caching, ClientGuid, Grant, LeaseKey, OpenId};
 
 use super::{Ledger, incoherent};
-use crate::admin::leases::LeaseReport;
+use crate::commands::lease::LeaseReport;
 
 fn lease(client: u128, key: u128, file: &str, state: &str) -> LeaseReport {
     LeaseReport {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::builder::EnumValueParser;
 use clap::{Args, ValueEnum};
 
-use crate::cli::value::Trimmed;
+use crate::commands::value::Trimmed;
 use crate::config::{Period, endpoint};
 use crate::output::Format;
 

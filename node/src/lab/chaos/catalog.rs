@@ -7,9 +7,9 @@ use rpc::proto::v1::change_catalog_request::Change;
 use tenure_sdk::Admin;
 use tokio_util::sync::CancellationToken;
 
-use crate::admin::catalog::make_change;
-use crate::admin::records::read;
 use crate::catalog::Kind;
+use crate::commands::catalog::make_change;
+use crate::commands::catalog::records::read;
 use crate::exit::Failure;
 
 /// The pause between two changes.

@@ -28,7 +28,7 @@ use super::args::{Chaos, ShareKind};
 use super::record::{Happened, Happening, Happenings};
 use super::watch::Watch;
 use super::{PATIENCE, form, recovered, seed_of};
-use crate::admin::hash::compare;
+use crate::commands::state::compare;
 use crate::config::Period;
 use crate::exit::Failure;
 use crate::lab::testbed::Scene;

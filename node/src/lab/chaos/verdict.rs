@@ -9,8 +9,8 @@ use tenure_sdk::LeaseFilter;
 use super::Target;
 use super::client::{Workload, key};
 use super::server::Rested;
-use crate::admin::hash::compare;
-use crate::admin::leases::pages;
+use crate::commands::lease::pages;
+use crate::commands::state::compare;
 use crate::lab::ledger::Ledger;
 
 /// How long a look at the nodes may take.

@@ -6,8 +6,8 @@ use std::time::Duration;
 use raft::types::NodeId;
 use tenure_sdk::{Admin, LeaseFilter};
 
-use crate::admin::hash::compare;
-use crate::admin::leases::pages;
+use crate::commands::lease::pages;
+use crate::commands::state::compare;
 use crate::exit::Failure;
 use crate::lab::ledger::{Ledger, incoherent};
 use crate::lab::timeline::Timeline;

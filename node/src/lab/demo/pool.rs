@@ -8,7 +8,7 @@ use smb::pool::{self, PoolAddress};
 use tenure_sdk::Admin;
 
 use super::actors::within;
-use crate::admin::addresses::move_address;
+use crate::commands::address::move_address;
 use crate::exit::Failure;
 use crate::lab::testbed::Testbed;
 use crate::lab::timeline::{Mood, Timeline};

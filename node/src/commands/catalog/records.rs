@@ -1,0 +1,132 @@
+//! The commands that list and show records of the catalog.
+
+use lease::case;
+use rpc::proto::v1 as pb;
+use serde::ser::{Serialize, SerializeMap as _, Serializer};
+use tenure_sdk::Admin;
+
+use crate::catalog::{Kind, Record, Type, document, quoted};
+use crate::commands::remote::{Remote, cluster};
+use crate::exit::Failure;
+use crate::output::{self, Report, table};
+
+/// A record with all its keys but the secret ones.
+struct Shown {
+    record: Record,
+    /// It is in the file of the node that has answered, and not in the catalog.
+    from_file: bool,
+}
+
+impl Shown {
+    fn keys(&self) -> impl Iterator<Item = (&'static str, Type, &[String])> {
+        self.record
+            .kind
+            .keys()
+            .iter()
+            .filter(|(_, of_type)| !of_type.is_secret())
+            .map(|(key, of_type)| (*key, *of_type, self.record.list(key)))
+    }
+}
+
+impl Serialize for Shown {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut map = serializer.serialize_map(None)?;
+        if !self.record.kind.is_single() {
+            map.serialize_entry("name", &self.record.name)?;
+        }
+        // Only `group show` looks for the members.
+        for (key, of_type, values) in self.keys().filter(|(key, _, values)| *key != "members" || !values.is_empty()) {
+            let is_unset = values.is_empty() && !of_type.is_list() && !matches!(of_type, Type::Flag(_));
+            map.serialize_entry(key, &(!is_unset).then(|| document::value(of_type, values)))?;
+        }
+        if matches!(self.record.kind, Kind::Share | Kind::Address) {
+            map.serialize_entry("from_file", &self.from_file)?;
+        }
+        map.end()
+    }
+}
+
+impl Report for Shown {
+    fn for_people(&self) -> String {
+        let value = |key, of_type, values: &[String]| {
+            if let Type::Flag(_) = of_type { self.record.flag(key).to_string() } else { values.join(", ") }
+        };
+        let name = (!self.record.kind.is_single()).then(|| vec!["name".to_owned(), self.record.name.clone()]);
+        let rows = self.keys().map(|(key, of_type, values)| vec![key.to_owned(), value(key, of_type, values)]);
+        table(&["KEY", "VALUE"], name.into_iter().chain(rows)) + if self.from_file { FROM_FILES } else { "" }
+    }
+}
+
+const FROM_FILES: &str = "\nThe node's file has this, and not the catalog: tenure import files moves it there.";
+
+/// The records of one kind, by name.
+struct Listed(Kind, Vec<Shown>);
+
+impl Serialize for Listed {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map([(format!("{}s", self.0.name()), &self.1)])
+    }
+}
+
+impl Report for Listed {
+    fn for_people(&self) -> String {
+        let Listed(kind, records) = self;
+        let keys: &[&str] = [(Kind::Share, &["id", "path"][..]), (Kind::User, &["sid", "groups"])]
+            .iter()
+            .find(|(of, _)| of == kind)
+            .map_or(&["sid"], |(_, keys)| keys);
+        let others = |shown: &Shown| {
+            let set = shown.keys().filter(|(key, _, values)| !keys.contains(key) && !values.is_empty());
+            let from_file = shown.from_file.then(|| "(in the node's file)".to_owned());
+            set.map(|(key, _, values)| format!("{key}={}", values.join(","))).chain(from_file).collect::<Vec<_>>().join(" ")
+        };
+        let has_others = *kind == Kind::Share;
+        let row = |shown: &Shown| {
+            let values = keys.iter().map(|key| shown.record.list(key).join(","));
+            std::iter::once(shown.record.name.clone()).chain(values).chain(has_others.then(|| others(shown))).collect()
+        };
+        let titles: Vec<String> =
+            ["name"].iter().chain(keys).chain(has_others.then_some(&"settings")).map(|key| key.to_ascii_uppercase()).collect();
+        table(&titles.iter().map(String::as_str).collect::<Vec<_>>(), records.iter().map(row))
+    }
+}
+
+/// The records of a kind, or the one with this name.
+pub(crate) async fn read(cluster: &Admin, kind: Kind, name: &str) -> Result<Vec<(Record, bool)>, Failure> {
+    let mut request = pb::ReadCatalogRequest { kind: kind.name().to_owned(), name: name.to_owned(), page_token: String::new() };
+    let mut records = Vec::new();
+    loop {
+        let page =
+            cluster.repeating(|endpoint| cluster.read_catalog(endpoint, request.clone())).await.map_err(Failure::unanswered)?;
+        records.extend(
+            page.records
+                .into_iter()
+                .map(|record| (page.from_files.contains(&record.name), Record::of_message(kind, record)))
+                .map(|(from_file, record)| (record, from_file)),
+        );
+        if page.next_page_token.is_empty() {
+            return Ok(records);
+        }
+        request.page_token = page.next_page_token;
+    }
+}
+
+pub(crate) async fn list(kind: Kind, remote: &Remote) -> Result<(), Failure> {
+    let mut records: Vec<Shown> =
+        read(&cluster(remote)?, kind, "").await?.into_iter().map(|(record, from_file)| Shown { record, from_file }).collect();
+    records.sort_by_cached_key(|shown| case::fold(&shown.record.name));
+    output::print(&Listed(kind, records), remote.output)
+}
+
+pub(crate) async fn show(kind: Kind, name: &str, remote: &Remote) -> Result<(), Failure> {
+    let found = read(&cluster(remote)?, kind, name).await?.pop().filter(|_| kind.is_single() || !name.is_empty());
+    let (record, from_file) =
+        found.or_else(|| (kind == Kind::Server).then(|| (Record::new(kind, ""), false))).ok_or_else(|| {
+            Failure::Refused(format!(
+                "the catalog has no {}{}",
+                kind.name(),
+                if kind.is_single() { String::new() } else { format!(" {}", quoted(name)) }
+            ))
+        })?;
+    output::print(&Shown { record, from_file }, remote.output)
+}

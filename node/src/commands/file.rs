@@ -1,0 +1,30 @@
+//! `tenure file`.
+
+mod close;
+pub(super) mod find;
+mod who;
+
+use clap::Subcommand;
+
+use self::close::FileClose;
+use self::who::FileWho;
+use super::remote::cluster;
+use crate::exit::Failure;
+use crate::output::print;
+
+/// The subcommands of `tenure file`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum File {
+    /// Show who has a file open: its opens, leases, oplocks and waiting requests
+    Who(FileWho),
+    /// Close one open; its client loses the changes that it has only cached
+    Close(FileClose),
+}
+
+/// `tenure file`.
+pub(crate) async fn run(verb: &File) -> Result<(), Failure> {
+    match verb {
+        File::Who(who) => print(&who::who(&cluster(&who.remote)?, who).await?, who.remote.output),
+        File::Close(asked) => print(&close::close(&cluster(&asked.remote)?, asked).await?, asked.remote.output),
+    }
+}

@@ -1,0 +1,32 @@
+//! `tenure import`.
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+use rpc::proto::v1::change_catalog_request::Change;
+
+use super::catalog::{Changing, change_and_print};
+use crate::exit::Failure;
+
+/// The subcommands of `tenure import`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Import {
+    /// Move the shares, users and addresses in the files of all nodes into the catalog; the files no longer count afterwards
+    Files(Changing),
+    /// Add the shares, users and groups of a Samba server to the catalog; run it as root on that server
+    Samba {
+        /// Samba's configuration, such as /etc/samba/smb.conf
+        #[arg(value_name = "SMB_CONF")]
+        file: PathBuf,
+        #[command(flatten)]
+        how: Changing,
+    },
+}
+
+/// `tenure import`.
+pub(crate) async fn run(verb: &Import) -> Result<(), Failure> {
+    match verb {
+        Import::Files(how) => change_and_print(Change::ImportFiles(true), how, false).await,
+        Import::Samba { file, how } => super::samba::import(file, how).await,
+    }
+}

@@ -1,0 +1,41 @@
+//! The move from Samba and back: `tenure import samba`, `tenure convert samba` and `tenure export samba` (docs/from-samba.md).
+
+mod accounts;
+mod config;
+mod hosts;
+mod import;
+mod metadata;
+mod parameters;
+mod share;
+#[cfg(test)]
+mod tests;
+
+use clap::{Args, Subcommand};
+use smb::samba::Direction;
+
+pub(super) use self::import::import;
+pub(super) use self::metadata::convert;
+use super::remote::Remote;
+use crate::exit::Failure;
+
+/// The subcommands of `tenure convert`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Convert {
+    /// Copy Samba's streams, extended attributes, Finder info and resource forks; run it as root on a node
+    Samba(SomeShares),
+}
+
+/// The shares whose files a command converts.
+#[derive(Debug, Args)]
+pub(crate) struct SomeShares {
+    /// The shares; all if none is named
+    #[arg(value_name = "SHARE")]
+    pub(crate) names: Vec<String>,
+    #[command(flatten)]
+    pub(crate) remote: Remote,
+}
+
+/// `tenure convert`.
+pub(crate) async fn run(Convert::Samba(shares): &Convert) -> Result<(), Failure> {
+    convert(shares, Direction::FromSamba).await
+}

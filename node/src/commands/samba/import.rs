@@ -1,0 +1,167 @@
+//! `tenure import samba`: adds the shares, users and groups of a Samba server to the catalog, in one change.
+
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+use rpc::proto::v1::change_catalog_request::Change;
+use serde::Serialize;
+use toml::{Table, Value};
+
+use super::accounts::Accounts;
+use super::config::{Config, Section, run, sections};
+use super::parameters::not_carried;
+use super::share::Share;
+use crate::catalog::{dialect, document, quoted};
+use crate::commands::catalog::{Changed, Changing, change};
+use crate::exit::Failure;
+use crate::output::{self, Report, printable};
+
+/// A parameter that is not carried over, or the reason for which a share is left out.
+#[derive(Debug, Serialize)]
+pub(super) struct Note {
+    pub(super) section: String,
+    pub(super) text: String,
+}
+
+/// The records that a configuration gives.
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Plan {
+    #[serde(skip)]
+    pub(super) shares: Vec<Table>,
+    #[serde(skip)]
+    pub(super) server: Table,
+    pub(super) not_carried: Vec<Note>,
+    pub(super) left_out: Vec<Note>,
+}
+
+#[derive(Serialize)]
+struct Imported {
+    #[serde(flatten)]
+    plan: Plan,
+    #[serde(flatten)]
+    changed: Changed,
+}
+
+impl Report for Imported {
+    fn for_people(&self) -> String {
+        let mut text = String::new();
+        for (head, notes) in [("not carried over from", &self.plan.not_carried), ("left out", &self.plan.left_out)] {
+            for Note { section, text: note } in notes {
+                writeln!(text, "{head} [{}]: {}", printable(section), printable(note)).expect("writing to a string");
+            }
+        }
+        text + &self.changed.for_people()
+    }
+}
+
+impl Plan {
+    /// `limited` has the shares whose own access list keeps somebody out.
+    pub(super) fn of(config: &Config, accounts: &mut Accounts, limited: &[String]) -> Plan {
+        let (mut plan, none) = (Plan::default(), Section::new());
+        let server = config.of(&none);
+        plan.note("global", not_carried(&config.global));
+        // A share that lies in another needs that one first.
+        let (mut all, mut folders) = (config.shares.iter().collect::<Vec<_>>(), Vec::new());
+        all.sort_by_key(|(_, section)| Path::new(config.of(section).text("path")));
+        for (name, section) in all {
+            let mut notes = not_carried(section);
+            let mut share = Share { name, own: config.of(section), server, folders: &folders, accounts, notes: &mut notes };
+            let record = if limited.contains(name) {
+                Err("it has an access list of its own: see sharesec".to_owned())
+            } else {
+                share.record()
+            };
+            match record {
+                Ok(record) => {
+                    folders.extend(record.get("path").and_then(Value::as_str).map(PathBuf::from));
+                    plan.shares.push(record);
+                    notes.dedup();
+                    plan.note(name, notes);
+                }
+                Err(text) => plan.left_out.push(Note { section: name.clone(), text }),
+            }
+        }
+        let lowest = match server.text("server min protocol") {
+            "SMB2" => Some("2.1"),
+            "SMB3" => Some("3.1.1"),
+            name => dialect(name).filter(|name| *name != "2.0.2"),
+        };
+        plan.server.extend(lowest.map(|name| ("min_dialect".to_owned(), name.into())));
+        plan.server.extend(
+            (!server.is("map to guest", &["never", "bad uid"])).then(|| ("unknown_users_as_guests".to_owned(), true.into())),
+        );
+        plan
+    }
+
+    fn note(&mut self, section: &str, notes: Vec<String>) {
+        self.not_carried.extend(notes.into_iter().map(|text| Note { section: section.to_owned(), text }));
+    }
+
+    fn document(&self, (users, groups): &(Vec<Value>, Vec<Value>)) -> Change {
+        let parts = [
+            (document::PARTIAL, Value::from(true)),
+            ("server", self.server.clone().into()),
+            ("share", self.shares.clone().into()),
+            ("user", users.clone().into()),
+            ("group", groups.clone().into()),
+        ];
+        Change::Document(parts.into_iter().map(|(key, value)| (key.to_owned(), value)).collect::<Table>().to_string())
+    }
+
+    /// Leaves out the share that a refusal names first. False if it names none.
+    fn leave_out(&mut self, refusal: &str) -> bool {
+        let name = |share: &Table| share.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
+        let named = self
+            .shares
+            .iter()
+            .enumerate()
+            .filter_map(|(place, share)| Some((refusal.find(&format!("share {}", quoted(&name(share))))?, place)));
+        let Some((_, place)) = named.min() else { return false };
+        let (section, text) = (name(&self.shares.remove(place)), refusal.trim_end_matches(". Nothing was changed").to_owned());
+        self.left_out.push(Note { section, text });
+        true
+    }
+}
+
+/// The shares whose own access list does not give everyone everything.
+fn limited_shares(file: &Path) -> Result<Vec<String>, String> {
+    let is_limited = |lines: &[(String, String)]| {
+        !lines.iter().filter(|(name, _)| name == "acl").map(|(_, entry)| &**entry).eq(["S-1-1-0:ALLOWED/0x0/FULL"])
+    };
+    Ok(sections(&run("sharesec", file, &["--view-all"])?, ':')
+        .into_iter()
+        .filter(|(_, lines)| is_limited(lines))
+        .map(|(name, _)| name)
+        .collect())
+}
+
+pub(crate) async fn import(file: &Path, how: &Changing) -> Result<(), Failure> {
+    let file = std::path::absolute(file).and_then(|file| file.metadata().map(|_| file));
+    let file = file.map_err(|error| {
+        Failure::Usage(format!("cannot read Samba's configuration: {error}; name it as in /etc/samba/smb.conf"))
+    })?;
+    let (config, mut notes) = (Config::read(&file).map_err(Failure::Usage)?, Vec::new());
+    let read = Accounts::read(&file, &mut notes).and_then(|accounts| Ok((accounts, limited_shares(&file)?)));
+    let (mut accounts, limited) = match read {
+        Ok(read) => read,
+        Err(why) if config.of(&Section::new()).flag("clustering") => {
+            notes.push(format!("local users, and the shares' own access lists: they can be read only while CTDB runs ({why})"));
+            (Accounts::default(), Vec::new())
+        }
+        Err(why) => {
+            return Err(Failure::Refused(format!("{why}. Run the import as root on the Samba server. Nothing was changed")));
+        }
+    };
+    let mut plan = Plan::of(&config, &mut accounts, &limited);
+    plan.note("global", notes);
+    let records = accounts.records().map_err(Failure::Refused)?;
+    let changed = loop {
+        match change(plan.document(&records), how, true).await {
+            Err(Failure::Refused(why) | Failure::Usage(why)) if plan.leave_out(&why) => {}
+            changed => break changed?,
+        }
+    };
+    let imported = Imported { plan, changed };
+    output::print(&imported, how.remote.output)?;
+    imported.changed.end()
+}

@@ -1,0 +1,70 @@
+//! `tenure share`.
+
+mod avahi;
+mod snapshot;
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use rpc::proto::v1::change_catalog_request::Change;
+
+use self::avahi::ShareAvahi;
+use super::catalog::{RecordAdd, RecordChange, RecordOne, RecordSet, change_and_print, record, records, remove, set, setting};
+use super::remote::Remote;
+use crate::catalog::Kind;
+use crate::exit::Failure;
+
+/// The subcommands of `tenure share`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Share {
+    /// Serve a folder that all nodes have mounted
+    Add(ShareAdd),
+    /// Change keys of a share, as in: tenure share set projects read_only=true allow+=staff
+    Set(RecordSet),
+    /// Disconnect a share's clients and stop serving it; its files stay as they are
+    #[command(alias = "rm")]
+    Remove(RecordChange),
+    /// List the shares
+    #[command(alias = "ls")]
+    List(Remote),
+    /// Show all keys of a share
+    Show(RecordOne),
+    /// Have clients write back their caches, and take a snapshot of a share
+    Snapshot(RecordOne),
+    /// Print the Avahi service file by which Macs find the shares for Time Machine
+    Avahi(ShareAvahi),
+}
+
+/// The arguments of `tenure share add`.
+#[derive(Debug, Args)]
+pub(crate) struct ShareAdd {
+    /// The folder, below one of the share_roots of every node
+    #[arg(long, value_name = "DIR")]
+    pub(crate) path: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) record: RecordAdd,
+}
+
+/// `tenure share`.
+pub(crate) async fn run(verb: Share) -> Result<(), Failure> {
+    match verb {
+        Share::Add(asked) => {
+            let (mut settings, named) = (asked.record.settings, asked.record.record);
+            let path =
+                asked.path.map(|path| path.to_str().map(|path| format!("path={path}")).ok_or("--path is no UTF-8 text".to_owned()));
+            settings.extend(path.map(|path| setting(&path?)).transpose().map_err(Failure::Usage)?);
+            if !settings.iter().any(|setting| Kind::Share.key(&setting.key).is_ok_and(|(key, _)| key == "path")) {
+                return Err(Failure::Usage(
+                    "name the share's folder, as in: tenure share add projects --path /srv/projects".to_owned(),
+                ));
+            }
+            change_and_print(Change::Add(record(Kind::Share, &named.name, settings)), &named.how, false).await
+        }
+        Share::Set(asked) => set(Kind::Share, &asked.record.name, asked.settings, &asked.record.how).await,
+        Share::Remove(asked) => remove(Kind::Share, &asked.name, &asked.how).await,
+        Share::List(remote) => records::list(Kind::Share, &remote).await,
+        Share::Show(asked) => records::show(Kind::Share, &asked.name, &asked.remote).await,
+        Share::Snapshot(asked) => snapshot::take(&asked.name, &asked.remote).await,
+        Share::Avahi(asked) => avahi::print(&asked).await,
+    }
+}

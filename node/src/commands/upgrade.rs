@@ -1,0 +1,132 @@
+//! `tenure upgrade check`: whether a node can be taken down now, which one comes next, and which lease rules hold.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use clap::Subcommand;
+use raft::types::NodeId;
+use rpc::proto::v1 as pb;
+use tenure_sdk::Admin;
+
+use super::doctor::{Diagnosis, Finding, LAG_MAX, Verdict};
+use super::remote::{Remote, cluster};
+use crate::exit::Failure;
+use crate::output::print;
+use crate::status::survey::ask;
+use crate::status::{ClusterReport, MemberReport};
+
+/// The subcommands of `tenure upgrade`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Upgrade {
+    /// Show whether a node can be stopped now, which one to upgrade next, and which level of the lease rules applies
+    Check(Remote),
+}
+
+/// Asks every node, and judges by what they say.
+pub(super) async fn check(cluster: &Admin, timeout: Duration) -> Result<Diagnosis, Failure> {
+    let (report, answers) = ask(cluster, timeout).await?;
+    Ok(judge(&report, &answers))
+}
+
+fn judge(report: &ClusterReport, answers: &BTreeMap<u64, pb::StatusResponse>) -> Diagnosis {
+    let mut findings = vec![quorum(report)];
+    findings.extend(report.members.iter().flat_map(member));
+    findings.push(versions(report));
+    findings.extend(next(report));
+    findings.extend(rules(report, answers));
+    Diagnosis::of(findings)
+}
+
+fn about(verdict: Verdict, subject: &str, check: &'static str, found: String) -> Finding {
+    Finding { verdict, subject: subject.to_owned(), check, found }
+}
+
+/// Whoever takes a node down needs one to spare.
+fn quorum(report: &ClusterReport) -> Finding {
+    let (verdict, why) = match report.survives_failures {
+        None | Some(0) => (Verdict::Bad, ": the cluster cannot grant anything if another node stops"),
+        Some(_) => (Verdict::Ok, ""),
+    };
+    about(verdict, "cluster", "quorum", format!("{}{why}", report.summary))
+}
+
+/// What of a member speaks against taking down another.
+fn member(member: &MemberReport) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut say = |verdict, check, found| findings.push(about(verdict, &member.node, check, found));
+    if !member.up {
+        say(Verdict::Warning, "answers", format!("no answer from {}", member.address));
+    }
+    if let Some(why) = member.serving.as_ref().filter(|serving| *serving != "ready") {
+        // A voter that answers us may be one that the leader does not reach.
+        let spared = member.is_drained() || member.role == "learner";
+        say(if spared { Verdict::Warning } else { Verdict::Bad }, "serves", why.clone());
+    }
+    if let Some(lag) = member.lag.filter(|lag| *lag > LAG_MAX) {
+        say(Verdict::Bad, "table", format!("{lag} entries behind: wait until it has caught up"));
+    }
+    findings
+}
+
+fn versions(report: &ClusterReport) -> Finding {
+    let mut nodes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for member in &report.members {
+        if let Some(version) = &member.version {
+            nodes.entry(version).or_default().push(&member.node);
+        }
+    }
+    let found: Vec<String> = nodes.iter().map(|(version, nodes)| format!("{version} on {}", nodes.join(", "))).collect();
+    about(Verdict::Ok, "cluster", "versions", found.join("; "))
+}
+
+/// The numbers of a version, so that 0.10 comes after 0.9.
+fn numbers(version: &str) -> Vec<u64> {
+    version.split(|character: char| !character.is_ascii_digit()).filter_map(|part| part.parse().ok()).collect()
+}
+
+/// In which order to go on: who runs an older version than others, or everybody; the leader last, so that leadership moves once.
+fn next(report: &ClusterReport) -> Option<Finding> {
+    let version = |member: &MemberReport| member.version.as_deref().map(numbers);
+    let newest = report.members.iter().filter_map(version).max()?;
+    let up: Vec<&MemberReport> = report.members.iter().filter(|member| member.up).collect();
+    let behind: Vec<&MemberReport> = up.iter().copied().filter(|member| version(member).as_ref() != Some(&newest)).collect();
+    let all = behind.is_empty();
+    let mut order = if all { up } else { behind };
+    order.sort_by_key(|member| (member.role == "leader", Reverse(member.role == "learner")));
+    let names: Vec<&str> = order.iter().map(|member| member.node.as_str()).collect();
+    let whom = if all { "all nodes run the same version; order for the next upgrade: " } else { "" };
+    Some(about(Verdict::Ok, "cluster", "order", format!("{whom}{}", names.join(", then "))))
+}
+
+/// Which rules the table follows, and who keeps newer ones back. Builds from before there were levels say nothing: theirs is the first.
+fn rules(report: &ClusterReport, answers: &BTreeMap<u64, pb::StatusResponse>) -> Option<Finding> {
+    let followed = answers.values().map(|answer| answer.rule_level.max(1)).max()?;
+    let takes_part = |answer: &pb::StatusResponse| answer.rule_level_max.max(1);
+    let newest = answers.values().map(takes_part).max()?;
+    // Who does not answer may know less.
+    let down = report.members.iter().filter(|member| !member.up).map(|member| member.node.clone());
+    let behind = answers.values().filter(|answer| takes_part(answer) < newest).map(|answer| NodeId::new(answer.node).to_string());
+    let back: BTreeSet<String> = down.chain(behind).collect();
+    let found = if followed >= newest {
+        format!("level {followed}; nodes cannot be downgraded to a version without this level")
+    } else if back.is_empty() {
+        format!("level {followed}; changing to {newest} shortly, because every node supports it")
+    } else {
+        let back: Vec<&str> = back.iter().map(String::as_str).collect();
+        format!("level {followed}; level {newest} waits for {}", back.join(" and "))
+    };
+    Some(about(Verdict::Ok, "cluster", "lease rules", found))
+}
+
+/// `tenure upgrade`.
+pub(crate) async fn run(verb: &Upgrade) -> Result<(), Failure> {
+    let Upgrade::Check(remote) = verb;
+    let diagnosis = check(&cluster(remote)?, remote.timeout.0).await?;
+    print(&diagnosis, remote.output)?;
+    diagnosis.end()
+}
+
+#[cfg(test)]
+#[path = "upgrade_tests.rs"]
+mod tests;
