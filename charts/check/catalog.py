@@ -55,7 +55,7 @@ def check_document(chart: Chart) -> list[str]:
 
 def check_keys() -> list[str]:
     """The schema takes each key that the nodes know, except for secrets."""
-    source, schema = (ROOT / "node/src/catalog/keys.rs").read_text(), json.loads((CHARTS / "tenure/values.schema.json").read_text())
+    source, schema = (ROOT / "node/catalog/src/keys.rs").read_text(), json.loads((CHARTS / "tenure/values.schema.json").read_text())
     found = []
     for kind in ("share", "user", "group", "address", "server"):
         keys = re.findall(r'\("(\w+)", ', re.findall(rf"const OF_{kind.upper()}:.*?\];", source, re.DOTALL)[0])

@@ -6,8 +6,8 @@ use std::path::Path;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use prost::Message as _;
 use smb::domain::DomainConfig;
+use tenure_catalog::{Kind, Record};
 
-use crate::catalog::{Kind, Record};
 use crate::config::Config;
 use crate::credentials::replace;
 

@@ -9,7 +9,6 @@ mod file;
 mod local;
 pub(crate) mod log_filter;
 mod loose;
-mod near;
 mod nfs;
 mod overrides;
 mod place;
@@ -19,7 +18,6 @@ mod share;
 mod smb;
 mod smb_limits;
 mod snapshots;
-mod units;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -30,22 +28,21 @@ use std::time::Duration;
 use lease::{Settings, ShareId};
 use raft::types::NodeId;
 
+use self::place::Place;
+use self::placeholder::filled;
+use self::share::Share;
+
 pub(crate) use self::check::CLUSTER_BYTES_MAX;
 pub(crate) use error::ConfigError;
 pub(crate) use fence::FenceCommands;
 pub(crate) use file::{File, Id, LogFormat};
 pub(crate) use local::{DEFAULT_FILE, LocalNode};
-pub(crate) use near::nearest;
 pub(crate) use overrides::{Overrides, suspicious_variables};
-use place::Place;
 pub(crate) use place::{endpoint, is_address};
-use placeholder::filled;
-pub(crate) use read::invisible_character;
-pub(crate) use share::NamedShare;
-use share::Share;
+pub(crate) use share::{NamedShare, share_record};
 pub(crate) use smb::Smb;
 pub(crate) use snapshots::SnapshotCommands;
-pub(crate) use units::{Capacity, Period, Size, truth};
+pub(crate) use tenure_catalog::{Period, Size, truth};
 
 /// What a node runs with. Each value is possible, and they go together.
 #[derive(Debug, Clone, PartialEq, Eq)]

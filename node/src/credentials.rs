@@ -8,8 +8,10 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use rpc::Tls;
+use rpc::tls::is_trust_domain;
+use tenure_catalog::authority::{Authority, CertificateFile};
 
-use crate::authority::CertificateFile;
+use crate::config::CLUSTER_BYTES_MAX;
 use crate::exit::Failure;
 
 /// Below a node's `tls` folder: the certificate that commands on its machine use.
@@ -40,4 +42,26 @@ pub(crate) fn replace(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     file.as_file().sync_all()?;
     file.persist(path)?;
     std::fs::File::open(folder)?.sync_all()
+}
+
+impl From<rcgen::Error> for Failure {
+    fn from(error: rcgen::Error) -> Failure {
+        Failure::Refused(format!("cannot make a certificate: {error}"))
+    }
+}
+
+/// Makes the authority of a cluster, or says why certificates cannot have this name.
+pub(crate) fn new_authority(cluster: &str) -> Result<Authority, Failure> {
+    if cluster.len() > CLUSTER_BYTES_MAX {
+        return Err(Failure::Usage(format!(
+            "--cluster has {} bytes, and a node accepts at most {CLUSTER_BYTES_MAX}",
+            cluster.len()
+        )));
+    }
+    if !is_trust_domain(cluster) {
+        return Err(Failure::Usage(format!(
+            "--cluster '{cluster}' may have only lower case letters, digits, '.', '-' and '_', because it is used in certificates"
+        )));
+    }
+    Ok(Authority::new(cluster)?)
 }

@@ -1,7 +1,5 @@
 //! The binary `tenure`: a node (`serve`), the operator's commands (`commands`), and clusters on one machine (`lab`).
 
-mod authority;
-mod catalog;
 mod catalog_files;
 mod cli;
 mod commands;

@@ -12,6 +12,8 @@ use time::OffsetDateTime;
 
 use crate::exit::Failure;
 
+pub(crate) use tenure_catalog::printable;
+
 /// How to print.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
@@ -61,11 +63,6 @@ pub(crate) fn table(columns: &[&str], rows: impl IntoIterator<Item = Vec<String>
         }
     }
     table.lines().map(|line| line.trim_end().to_owned()).collect::<Vec<_>>().join("\n")
-}
-
-/// Escapes control characters, with which a name that a user has chosen could steer the terminal.
-pub(crate) fn printable(text: &str) -> String {
-    text.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
 }
 
 /// Makes each line of a text safe for a terminal, and keeps the line breaks.

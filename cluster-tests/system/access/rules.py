@@ -70,7 +70,7 @@ OTHER_KEYS = """
 
 
 def check_each_way_and_each_key_is_in_the_table() -> None:
-    listed = (ROOT / "node/src/catalog/keys.rs").read_text().split("const OF_SHARE")[1].split("];")[0]
+    listed = (ROOT / "node/catalog/src/keys.rs").read_text().split("const OF_SHARE")[1].split("];")[0]
     keys = {rule.action.split("=")[0] for rule in RULES if rule.action not in ACTIONS}
     equal(set(re.findall(r'\("(\w+)",', listed)) ^ {*keys, *OTHER_KEYS.split()}, set())
     for folder, (known, others) in ways.FRONT_ENDS.items():

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::tree::root;
 
 /// The members of the workspace that each member may use outside its tests.
-const ALLOWED: [(&str, &[&str]); 15] = [
+const ALLOWED: [(&str, &[&str]); 16] = [
     ("fuzz-input", &[]),
     ("lease", &[]),
     ("raft", &["lease"]),
@@ -22,7 +22,8 @@ const ALLOWED: [(&str, &[&str]); 15] = [
     ("smb-pool", &["lease", "rpc", "tenure-sdk", "smb-service"]),
     ("nfs", &["lease", "rpc", "smb-logon", "smb-service", "smb-pool"]),
     ("smb", &["lease", "rpc", "tenure-sdk", "smb-wire", "smb-files", "smb-logon", "smb-service", "smb-pool"]),
-    ("tenure", &["lease", "raft", "rpc", "tenure-sdk", "smb", "nfs"]),
+    ("tenure-catalog", &["lease", "raft", "rpc", "smb"]),
+    ("tenure", &["lease", "raft", "rpc", "tenure-sdk", "smb", "nfs", "tenure-catalog"]),
     ("cluster-tests", &["lease", "raft", "rpc", "smb", "tenure"]),
 ];
 

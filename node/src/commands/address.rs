@@ -7,12 +7,12 @@ use clap::{Args, Subcommand};
 use lease::ServerId;
 use raft::types::NodeId;
 use rpc::proto::v1::change_catalog_request::Change;
+use tenure_catalog::Kind;
 use tenure_sdk::Admin;
 
 use super::catalog::{self, Changing, RecordChange, RecordOne, RecordSet, change_and_print, record, records, setting};
 use super::member;
 use super::remote::{Remote, cluster};
-use crate::catalog::Kind;
 use crate::config::Id;
 use crate::exit::Failure;
 use crate::output::print;

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 use rpc::proto::v1::change_catalog_request::Change;
+use tenure_catalog::document;
 
 use super::catalog::{Changing, change, change_and_print, read};
 use super::consent;
-use crate::catalog::document;
 use crate::exit::Failure;
 
 /// The arguments of `tenure apply`.

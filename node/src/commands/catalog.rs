@@ -12,10 +12,10 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::CatalogSetting;
 use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
+use tenure_catalog::{Kind, document, quoted};
 use tenure_sdk::Admin;
 
 use super::remote::{Remote, cluster};
-use crate::catalog::{Kind, document, quoted};
 use crate::config::LocalNode;
 use crate::exit::Failure;
 use crate::output::{self, Report, count, printable};

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use rpc::tls::{Role, Tls, trust_domain};
+use tenure_catalog::authority::{Authority, CertificateFile};
 
 use self::cluster::CertInCluster;
 use super::value::role;
-use crate::authority::{Authority, CertificateFile};
 use crate::credentials;
 use crate::exit::Failure;
 use crate::output::line;
@@ -65,7 +65,7 @@ pub(crate) fn run(verb: &Cert) -> Result<(), Failure> {
 
 fn init(asked: &CertInit) -> Result<(), Failure> {
     let CertInit { cluster, out } = asked;
-    let authority = Authority::new(cluster)?;
+    let authority = credentials::new_authority(cluster)?;
     let (certificate, key) = (out.join("ca.crt"), out.join("ca.key"));
     if let Some(there) = [&certificate, &key].into_iter().find(|path| path.exists()) {
         return Err(Failure::Refused(format!(

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use clap::{Args, Subcommand};
 use rpc::proto::v1::CatalogSetting;
+use tenure_catalog::Kind;
 
 use super::catalog::{Changing, read, set, setting};
 use super::doctor::{Diagnosis, Finding, Verdict};
 use super::remote::Remote;
-use crate::catalog::Kind;
 use crate::config::{Config, Overrides};
 use crate::exit::Failure;
 use crate::output::{Format, print};

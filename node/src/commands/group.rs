@@ -2,10 +2,10 @@
 
 use clap::Subcommand;
 use rpc::proto::v1::change_catalog_request::Change;
+use tenure_catalog::Kind;
 
 use super::catalog::{RecordAdd, RecordChange, RecordOne, RecordSet, change_and_print, record, records, remove, set};
 use super::remote::Remote;
-use crate::catalog::Kind;
 use crate::exit::Failure;
 
 /// The subcommands of `tenure group`.

@@ -6,11 +6,11 @@ use clap::{Args, Subcommand};
 use lease::ServerId;
 use rpc::proto::v1::CatalogSetting;
 use serde::Serialize;
+use tenure_catalog::Kind;
 use tenure_sdk::Admin;
 
 use super::catalog::{self, Changing, records, setting};
 use super::remote::{Remote, cluster};
-use crate::catalog::Kind;
 use crate::exit::Failure;
 use crate::output::{Report, count, print, table};
 use crate::status::survey::survey;

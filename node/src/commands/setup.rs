@@ -12,11 +12,11 @@ use raft::types::NodeId;
 use rcgen::{KeyPair, PublicKeyData as _};
 use rpc::tls::{Role, ask_as_newcomer};
 use serde::Serialize;
+use tenure_catalog::authority::{self, CertificateFile};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 use toml::Value;
 
-use crate::authority::{self, Authority, CertificateFile};
 use crate::config::{DEFAULT_FILE, LocalNode, Period};
 use crate::credentials::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, Token};
 use crate::credentials::{self, OPERATOR_FOLDER};
@@ -128,7 +128,7 @@ pub(crate) fn init(asked: &Init) -> Result<(), Failure> {
     if lifetime < LIFETIME_MIN {
         return Err(Failure::Usage(format!("--certificate-lifetime must be at least {LIFETIME_MIN:?}; the default is a year")));
     }
-    let authority = Authority::new(&asked.cluster)?;
+    let authority = credentials::new_authority(&asked.cluster)?;
     let listen = machine.listen.map_or_else(|| own_address().map(|ip| SocketAddr::new(ip, PORT)), Ok)?;
     let state = prepare(machine, listen)?;
     let token = Token::new(&authority, listen.to_string());

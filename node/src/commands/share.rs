@@ -7,11 +7,11 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use rpc::proto::v1::change_catalog_request::Change;
+use tenure_catalog::Kind;
 
 use self::avahi::ShareAvahi;
 use super::catalog::{RecordAdd, RecordChange, RecordOne, RecordSet, change_and_print, record, records, remove, set, setting};
 use super::remote::Remote;
-use crate::catalog::Kind;
 use crate::exit::Failure;
 
 /// The subcommands of `tenure share`.

@@ -10,11 +10,11 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
 use smb::auth::{USERS_FILE_BYTES_MAX, check_user_name, nt_hash};
+use tenure_catalog::{Kind, hex};
 
 use self::file::UsersFile;
 use super::catalog::{self, Changed, Changing, RecordAdd, RecordChange, RecordOne, RecordSet, records};
 use super::remote::{Remote, with_defaults_of};
-use crate::catalog::{Kind, hex};
 use crate::config::{DEFAULT_FILE, LocalNode};
 use crate::exit::Failure;
 use crate::output::{self, Report};

@@ -14,8 +14,7 @@ use super::nfs::Nfs;
 use super::place::{self, Place, is_address};
 use super::share::{NamedShare, shares};
 use super::smb::Smb;
-use super::units::{Period, Size};
-use super::{Config, ConfigError, Traces, exposure, log_filter};
+use super::{Config, ConfigError, Period, Size, Traces, exposure, log_filter};
 
 pub(super) const RULE_LEVEL: NonZeroU32 = NonZeroU32::new(lease::RULE_LEVEL).expect("not zero");
 pub(super) const SCAN_INTERVAL: Duration = Duration::from_secs(1);

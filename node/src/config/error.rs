@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use crate::catalog::Kind;
+use tenure_catalog::Kind;
+
 use crate::exit::Failure;
 
 /// Why the node does not start with this configuration. Each text says where and, if it can be known, what to write instead.

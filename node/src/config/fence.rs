@@ -7,8 +7,7 @@ use raft::types::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::check::Faults;
-use super::units::Period;
-use super::{Config, Id, filled};
+use super::{Config, Id, Period, filled};
 
 const TIMEOUT: Period = Period(Duration::from_secs(60));
 const TIMEOUT_MAX: Duration = Duration::from_secs(3600);

@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use super::place::{self, Place};
 use super::share::Share;
 use super::smb_limits::SmbLimits;
-use super::units::{Period, Size};
+use super::{Period, Size};
 
 /// The file, and after merging with environment and flags the whole configuration. Its keys are documented in
 /// docs/configuration.md.

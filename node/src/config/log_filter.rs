@@ -1,10 +1,10 @@
 //! The filter of the log: levels, and the names of the parts that they are for.
 
+use tenure_catalog::nearest;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::EnvFilter;
 
 use super::ConfigError;
-use super::near::nearest;
 
 /// The level of parts that the filter does not name.
 pub(super) const DEFAULT: &str = "info";

@@ -6,7 +6,7 @@ use toml::de::{DeArray, DeTable, DeValue};
 use toml::{Spanned, Value};
 
 use super::read::retain;
-use super::units::truth;
+use super::truth;
 
 /// Gives every value the kind that its key has, where it is clear what was meant; what is not is left for the error that names it. An empty text
 /// says nothing, as if its key were not there.

@@ -6,10 +6,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::Config;
 use super::check::Faults;
 use super::place::{self, Place};
-use super::units::Period;
+use super::{Config, Period};
 
 const LEASE_TIME: Duration = Duration::from_secs(90);
 /// The table keeps an open without its client for at most five minutes.

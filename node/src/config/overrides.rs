@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::file::{File, Id, LogFormat};
 use super::place::Place;
-use super::units::{Period, Size, truth};
+use super::{Period, Size, truth};
 
 /// One key of the configuration each; a flag wins over the environment, and both over the file.
 #[derive(Debug, Clone, Default, clap::Args)]
@@ -182,7 +182,7 @@ pub(crate) fn suspicious_variables(known: &[String], set: impl IntoIterator<Item
         .filter(|name| name.starts_with("TENURE_") && known().all(|other| other != name))
         .filter_map(|name| {
             let lower: Vec<String> = known().map(str::to_ascii_lowercase).collect();
-            let near = super::near::nearest(&name, lower.iter().map(String::as_str))?.to_ascii_uppercase();
+            let near = tenure_catalog::nearest(&name, lower.iter().map(String::as_str))?.to_ascii_uppercase();
             Some((name, near))
         })
         .collect()

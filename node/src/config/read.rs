@@ -3,27 +3,18 @@
 use std::path::Path;
 
 use serde::Deserialize as _;
+use tenure_catalog::{invisible_character, nearest};
 use toml::de::{DeString, DeTable, DeValue};
 use toml::{Spanned, Value};
 
 use super::error::ConfigError;
 use super::file::File;
 use super::loose::settle;
-use super::near::nearest;
 
 /// How many faults are looked for. Each is taken out of what was read, to find the next.
 const FAULTS_MAX: usize = 64;
 /// The quotation marks that people and their editors put around a text.
 const QUOTES: [char; 8] = ['"', '\'', '“', '”', '„', '‘', '’', '`'];
-
-/// Characters without width, which cannot be seen and are no spaces.
-const UNSEEN: [char; 5] = ['\u{200b}', '\u{200c}', '\u{200d}', '\u{2060}', '\u{feff}'];
-
-/// Advice for a line with a character such as the no-break space, which text copied from a web page often has.
-pub(crate) fn invisible_character(line: &str) -> Option<String> {
-    let unseen = line.chars().find(|char| (char.is_whitespace() && !char.is_ascii()) || UNSEEN.contains(char))?;
-    Some(format!("the line has a character that cannot be seen (U+{:04X}): type it again", u32::from(unseen)))
-}
 
 /// Where something is wrong.
 struct Source<'a> {

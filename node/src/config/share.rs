@@ -8,9 +8,9 @@ use std::time::Duration;
 use lease::limits::SHARES_MAX;
 use lease::{ShareId, ShareSettings};
 use serde::{Deserialize, Serialize};
+use tenure_catalog::{Kind, Record};
 
-use super::ConfigError;
-use super::units::Period;
+use super::{ConfigError, Period};
 
 /// The name of a share is printed in messages.
 const NAME_BYTES_MAX: usize = 256;
@@ -252,4 +252,43 @@ pub(super) fn shares(written: Vec<Share>) -> Result<BTreeMap<ShareId, NamedShare
 fn overlap(known: &NamedShare, other: &NamedShare) -> Option<(String, String)> {
     let (a, b) = (&known.served.as_ref()?.path, &other.served.as_ref()?.path);
     (a.starts_with(b) || b.starts_with(a)).then(|| (known.name.clone(), b.display().to_string()))
+}
+
+/// A share of a node's file as a record.
+pub(crate) fn share_record(id: ShareId, share: &NamedShare) -> Record {
+    let NamedShare { name, settings, served } = share;
+    let mut record = Record::new(Kind::Share, name).with("id", id.get());
+    let mut flags = vec![
+        ("force_level2_oplock", settings.force_level2_oplock),
+        ("restrict_exclusive_opens", settings.restrict_exclusive_opens),
+        ("force_shared_delete", settings.force_shared_delete),
+        ("continuously_available", settings.continuously_available),
+        ("scale_out", settings.scale_out),
+        ("stages_share_epoch", settings.stages_share_epoch),
+    ];
+    if let Some(served) = served {
+        record = record.with("path", served.path.components().collect::<PathBuf>().display());
+        if record.text("path").is_some_and(|path| path.contains("%U") || path.contains("%D")) {
+            record = record.with("literal_path", true);
+        }
+        record.set_list("permissions", served.permissions.iter().map(ToString::to_string).collect());
+        flags.extend([
+            ("anonymous", served.anonymous),
+            ("read_only", served.read_only),
+            ("follow_symlinks", served.follow_symlinks),
+            ("hide_if_denied", served.hide_if_denied),
+            ("early_answers", served.early_answers),
+        ]);
+    }
+    let times = [
+        ("break_timeout", settings.break_timeout),
+        ("persistent_lease_break_timeout", settings.persistent_lease_break_timeout),
+        ("persistent_oplock_break_timeout", settings.persistent_oplock_break_timeout),
+        ("durable_timeout", settings.durable_timeout),
+    ];
+    let record = flags.into_iter().filter(|(_, on)| *on).fold(record, |record, (key, on)| record.with(key, on));
+    times
+        .into_iter()
+        .filter_map(|(key, time)| Some((key, Period(time?))))
+        .fold(record, |record, (key, time)| record.with(key, time))
 }

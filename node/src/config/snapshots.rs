@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::Config;
 use super::check::Faults;
-use super::units::Period;
+use super::{Config, Period};
 
 const TIMEOUT: Period = Period(Duration::from_secs(60));
 const TIMEOUT_MAX: Duration = Duration::from_secs(3600);

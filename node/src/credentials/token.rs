@@ -5,9 +5,8 @@ use std::time::Duration;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-
-use crate::authority::{Authority, der};
-use crate::catalog::{Kind, Record, hex};
+use tenure_catalog::authority::{Authority, der};
+use tenure_catalog::{Kind, Record, hex};
 
 /// How long a token works.
 pub(crate) const LASTS: Duration = Duration::from_secs(60 * 60);

@@ -3,9 +3,9 @@
 use lease::case;
 use rpc::proto::v1 as pb;
 use serde::ser::{Serialize, SerializeMap as _, Serializer};
+use tenure_catalog::{Kind, Record, Type, document, quoted};
 use tenure_sdk::Admin;
 
-use crate::catalog::{Kind, Record, Type, document, quoted};
 use crate::commands::remote::{Remote, cluster};
 use crate::exit::Failure;
 use crate::output::{self, Report, table};

@@ -8,11 +8,11 @@ use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use rpc::tls::Peer;
 use serde::Serialize;
+use tenure_catalog::authority::id_of;
+use tenure_catalog::{from_hex, quoted};
 use tenure_sdk::Admin;
 use tokio::time::{Instant, sleep};
 
-use crate::authority::id_of;
-use crate::catalog::{from_hex, quoted};
 use crate::commands::consent::{Consent, confirmed};
 use crate::commands::remote::{Remote, cluster};
 use crate::config::{Id, Period};

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use lease::case;
 use nix::unistd::{Gid, Group, User};
 use smb::unix::{UnixId, ids_on_host};
+use tenure_catalog::{from_hex, quoted};
 use toml::{Table, Value};
 
 use super::config::{run, sections};
-use crate::catalog::{from_hex, quoted};
 
 #[derive(Debug, Default)]
 pub(super) struct SambaUser {

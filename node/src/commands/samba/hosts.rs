@@ -1,9 +1,9 @@
 //! Turns `hosts allow` and `hosts deny` into one list of networks.
 
 use ipnet::IpNet;
+use tenure_catalog::network;
 
 use super::config::Parameters;
-use crate::catalog::network;
 
 const ALL: [&str; 2] = ["0.0.0.0/0", "::/0"];
 const LOOPBACK: [&str; 2] = ["127.0.0.1/32", "::1/128"];

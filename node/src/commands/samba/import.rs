@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 
 use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
+use tenure_catalog::{dialect, document, quoted};
 use toml::{Table, Value};
 
 use super::accounts::Accounts;
 use super::config::{Config, Section, run, sections};
 use super::parameters::not_carried;
 use super::share::Share;
-use crate::catalog::{dialect, document, quoted};
 use crate::commands::catalog::{Changed, Changing, change};
 use crate::exit::Failure;
 use crate::output::{self, Report, printable};

@@ -7,9 +7,9 @@ use lease::{Catalog, case};
 use serde::Serialize;
 use smb::ShareSpec;
 use smb::samba::{Direction, Formats};
+use tenure_catalog::{Kind, Record, folder_of, quoted, share_spec};
 
 use super::SomeShares;
-use crate::catalog::{Kind, Record, folder_of, quoted, share_spec};
 use crate::commands::catalog::records;
 use crate::commands::remote::cluster;
 use crate::exit::Failure;

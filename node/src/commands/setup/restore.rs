@@ -15,13 +15,13 @@ use raft::store::Identity;
 use raft::types::{Member, NodeId};
 use rpc::Tls;
 use rpc::tls::Role;
+use tenure_catalog::authority::Authority;
+use tenure_catalog::certificates::Authorities;
+use tenure_catalog::{Draft, Kind};
 use tenure_sdk::Admin;
 use toml::{Table, Value};
 
 use super::{DEFAULT_STATE, Machine, PORT, SetUp, cannot, give_to_owner, make_room, own_address, write};
-use crate::authority::Authority;
-use crate::catalog::certificates::Authorities;
-use crate::catalog::{Draft, Kind};
 use crate::commands::snapshot;
 use crate::credentials::token::{self, Token};
 use crate::credentials::{self, OPERATOR_FOLDER};

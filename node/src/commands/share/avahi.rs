@@ -2,8 +2,8 @@
 
 use clap::Args;
 use serde::Serialize;
+use tenure_catalog::{Kind, quoted};
 
-use crate::catalog::{Kind, quoted};
 use crate::commands::catalog::records;
 use crate::commands::remote::{Remote, cluster};
 use crate::exit::Failure;

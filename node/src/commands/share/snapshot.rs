@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use rpc::proto::v1 as pb;
 use serde::Serialize;
+use tenure_catalog::quoted;
 
-use crate::catalog::quoted;
 use crate::commands::remote::{Remote, cluster};
 use crate::exit::Failure;
 use crate::output::{self, Report, count, printable};

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rpc::proto::v1::change_catalog_request::Change;
+use tenure_catalog::Kind;
 use tenure_sdk::Admin;
 use tokio_util::sync::CancellationToken;
 
-use crate::catalog::Kind;
 use crate::commands::catalog::make_change;
 use crate::commands::catalog::records::read;
 use crate::exit::Failure;

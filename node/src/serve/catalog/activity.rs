@@ -9,10 +9,10 @@ use lease::{OpenId, Order};
 use raft::Consistency;
 use rpc::proto::v1 as pb;
 use smb::TrafficTotals;
+use tenure_catalog::{Kind, Record, quoted};
 use tonic::Status;
 
 use super::CatalogNode;
-use crate::catalog::{Kind, Record, quoted};
 use crate::output::count;
 
 /// The time between two samples. All nodes take them at the same seconds, so that a chart can add them up.

@@ -8,13 +8,14 @@ use rpc::EventKind;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::certificate_service_server::CertificateService;
 use rpc::tls::Role;
+use tenure_catalog::authority::{Authority, der, id_of};
+use tenure_catalog::certificates::{Authorities, Restrictions, revoked_name};
+use tenure_catalog::{Draft, GUARDS_SINCE, Kind, Record, from_hex, hex, quoted};
 use tonic::{Request, Response, Status};
 
 use super::CatalogNode;
 use super::service::{Answer, Service};
-use crate::authority::{Authority, der, id_of};
-use crate::catalog::certificates::{Authorities, Restrictions, revoked_name};
-use crate::catalog::{Draft, GUARDS_SINCE, Kind, Record, from_hex, hex, quoted};
+use crate::credentials;
 
 impl CatalogNode {
     /// Judges the certificates of all connections by the applied catalog from now on.
@@ -159,7 +160,7 @@ impl CatalogNode {
             })?;
             if authorities.previous.is_none() && authorities.current.id() == request.replaces {
                 let Authority { cluster, restore_id, .. } = &authorities.current;
-                let new = Authority::new(cluster).map_err(|failure| Status::internal(failure.to_string()))?;
+                let new = credentials::new_authority(cluster).map_err(|failure| Status::internal(failure.to_string()))?;
                 authorities.next.get_or_insert(Authority { restore_id: *restore_id, ..new });
                 authorities.proceeds = !request.only_prepare;
                 draft.put(authorities.into_record());

@@ -10,11 +10,11 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use smb::Sid;
 use smb::domain::{Query, look_up};
+use tenure_catalog::{Draft, Kind, Record, Refusal, differences, document, needed_level};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 
 use super::{CatalogNode, aside};
-use crate::catalog::{Draft, Kind, Record, Refusal, differences, document, needed_level};
 
 /// How long the node waits for a leader before it refuses a read or a change.
 const LEADER_WITHIN: Duration = Duration::from_secs(4);

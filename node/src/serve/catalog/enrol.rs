@@ -11,12 +11,12 @@ use rpc::EventKind;
 use rpc::proto::v1 as pb;
 use rpc::tls::Role;
 use smb::domain::now;
+use tenure_catalog::authority::{Authority, der, pem_blocks};
+use tenure_catalog::certificates::Authorities;
+use tenure_catalog::{Draft, Kind, Record};
 use tonic::{Code, Status};
 
 use super::CatalogNode;
-use crate::authority::{Authority, der, pem_blocks};
-use crate::catalog::certificates::Authorities;
-use crate::catalog::{Draft, Kind, Record};
 use crate::credentials::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, Token};
 
 const NO_SUCH_TOKEN: &str =

@@ -11,11 +11,11 @@ use rpc::proto::v1 as pb;
 use rustix::fs::Access;
 use smb::auth::Users;
 use smb::files::{History, MountTable};
+use tenure_catalog::{Draft, Kind, Record, Refusal, address_of, folder_of, overlap, quoted, user_record};
 use tonic::Status;
 
 use super::{CatalogNode, aside};
-use crate::catalog::{Draft, Kind, Record, Refusal, address_of, folder_of, overlap, quoted, share_record, user_record};
-use crate::config::Period;
+use crate::config::{Period, share_record};
 
 /// How long the file systems of the changed shares may take to answer.
 const FOLDERS_WITHIN: Duration = Duration::from_secs(5);

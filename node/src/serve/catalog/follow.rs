@@ -12,13 +12,13 @@ use rpc::proto::v1 as pb;
 use smb::domain::Domain;
 use smb::pool::{PoolAddress, interface_for};
 use smb::{ShareSource, ShareSpec};
+use tenure_catalog::{Accounts, Kind, Record, address_of, quoted, server_rules, share_spec};
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 
 use super::{CatalogNode, Front};
-use crate::catalog::{Accounts, Kind, Record, address_of, quoted, server_rules, share_record, share_spec};
 use crate::catalog_files;
-use crate::config::Config;
+use crate::config::{Config, share_record};
 
 /// A node that has not followed the log for so long stops serving. It is the life of an SMB server without a renewal.
 const BEHIND_MAX: Duration = Duration::from_secs(5);

@@ -8,12 +8,12 @@ use lease::ServerInfo;
 use raft::types::NodeId;
 use raft::{Consistency, MemberStatus};
 use rpc::proto::v1 as pb;
+use tenure_catalog::{Draft, Kind, Record, Refusal};
 use tenure_sdk::AdminError;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 use super::CatalogNode;
-use crate::catalog::{Draft, Kind, Record, Refusal};
 
 /// How long a change waits for a member that serves clients. One that is cut off from the log stops serving sooner.
 const ANSWER_WITHIN: Duration = Duration::from_secs(12);

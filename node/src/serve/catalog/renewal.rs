@@ -7,11 +7,11 @@ use lease::Catalog;
 use rcgen::{KeyPair, PublicKeyData as _};
 use rpc::Tls;
 use rpc::tls::{Peer, Role};
+use tenure_catalog::authority::{self, CertificateFile, der, id_of, pem_blocks};
+use tenure_catalog::certificates::{Authorities, Restrictions};
+use tenure_catalog::{Draft, Kind, Record};
 
 use super::CatalogNode;
-use crate::authority::{self, CertificateFile, der, id_of, pem_blocks};
-use crate::catalog::certificates::{Authorities, Restrictions};
-use crate::catalog::{Draft, Kind, Record};
 use crate::credentials::{self, OPERATOR_FOLDER};
 
 /// One folder of certificates, as it is.

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use lease::Catalog;
 use rpc::proto::v1 as pb;
+use tenure_catalog::{Draft, Kind, Record, Schedule};
 use tokio::task::JoinHandle;
 
 use super::CatalogNode;
-use crate::catalog::{Draft, Kind, Record, Schedule};
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The leader tries a snapshot that has failed again after this time, or in the next interval.

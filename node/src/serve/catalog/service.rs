@@ -13,11 +13,11 @@ use rpc::proto::v1::file_server_service_server::{FileServerService, FileServerSe
 use rpc::proto::v1::member_service_server::{MemberService, MemberServiceServer};
 use rpc::proto::v1::rate_service_server::RateServiceServer;
 use rpc::tls::Role;
+use tenure_catalog::{Draft, Kind, Record, document, quoted};
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
 use super::{CatalogNode, aside};
-use crate::catalog::{Draft, Kind, Record, document, quoted};
 
 /// Records in one page.
 const RECORDS_PER_PAGE: usize = 5000;

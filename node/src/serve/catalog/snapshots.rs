@@ -10,11 +10,11 @@ use chrono::Utc;
 use futures::future::join_all;
 use rpc::proto::v1 as pb;
 use smb::{LateClient, Snapshotting};
+use tenure_catalog::{Kind, Record, Schedule, folder_of, meets, quoted, snapshot_folder};
 use tenure_sdk::AdminError;
 use tonic::Status;
 
 use super::CatalogNode;
-use crate::catalog::{Kind, Record, Schedule, folder_of, meets, quoted, snapshot_folder};
 
 /// How long a member may take to finish the writes under way, and to take a snapshot with the longest time limit of a command.
 const WRITES_WITHIN: Duration = Duration::from_secs(4);

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use raft::types::{Member, NodeId};
 use raft::{MemberStatus, Role};
+use tenure_catalog::{Draft, Kind, Record};
 
 use super::CatalogNode;
-use crate::catalog::{Draft, Kind, Record};
 
 /// The pause between two rounds.
 const EVERY: Duration = Duration::from_millis(250);

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::catalog::quoted;
+use tenure_catalog::quoted;
+
 use crate::config::SnapshotCommands;
 use crate::serve::program;
 

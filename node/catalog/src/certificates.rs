@@ -7,8 +7,8 @@ use lease::Catalog;
 use raft::types::NodeId;
 use rpc::tls::{Peer, Role};
 
+use super::authority::{Authority, der, id_of};
 use super::{Draft, Kind, Record};
-use crate::authority::{Authority, der, id_of};
 
 /// The authority in the catalog. A rotation goes through these steps:
 ///
@@ -18,23 +18,23 @@ use crate::authority::{Authority, der, id_of};
 /// | 2 | has that one as `current`, and the old one as `previous` | renews its certificates, and reports that |
 /// | 3 | has no `previous` one; that is revoked | stops trusting it |
 #[derive(Clone)]
-pub(crate) struct Authorities {
-    pub(crate) current: Authority,
-    pub(crate) next: Option<Authority>,
+pub struct Authorities {
+    pub current: Authority,
+    pub next: Option<Authority>,
     /// False while an operator wants the rotation to stay at step 1.
-    pub(crate) proceeds: bool,
+    pub proceeds: bool,
     /// A certificate in PEM.
-    pub(crate) previous: Option<String>,
+    pub previous: Option<String>,
     /// How long the certificates of machines last.
-    pub(crate) lifetime: Duration,
+    pub lifetime: Duration,
 }
 
 impl Authorities {
-    pub(crate) fn new(current: Authority, lifetime: Duration) -> Authorities {
+    pub fn new(current: Authority, lifetime: Duration) -> Authorities {
         Authorities { current, next: None, proceeds: false, previous: None, lifetime }
     }
 
-    pub(crate) fn of(catalog: &Catalog) -> Option<Authorities> {
+    pub fn of(catalog: &Catalog) -> Option<Authorities> {
         let record = Record::find(catalog, Kind::Authority, "")?;
         let text = |key| record.text(key).map(str::to_owned);
         let authority = |certificate, key| {
@@ -50,7 +50,7 @@ impl Authorities {
         })
     }
 
-    pub(crate) fn into_record(self) -> Record {
+    pub fn into_record(self) -> Record {
         let Authorities { current: Authority { cluster, certificate, key, restore_id }, next, proceeds, previous, lifetime } = self;
         let mut record = Record::new(Kind::Authority, "").with("cluster", cluster).with("lifetime_seconds", lifetime.as_secs());
         record.set_list("restore_id", restore_id.iter().map(ToString::to_string).collect());
@@ -62,19 +62,19 @@ impl Authorities {
     }
 
     /// The certificates in PEM that a member has to trust, the newest first, each with its state for operators.
-    pub(crate) fn trusted(&self) -> impl Iterator<Item = (&str, &'static str)> {
+    pub fn trusted(&self) -> impl Iterator<Item = (&str, &'static str)> {
         let next = self.next.as_ref().map(|next| (next.certificate.as_str(), "next"));
         next.into_iter()
             .chain([(self.current.certificate.as_str(), "valid")])
             .chain(self.previous.as_deref().map(|old| (old, "previous")))
     }
 
-    pub(crate) fn newest_id(&self) -> String {
+    pub fn newest_id(&self) -> String {
         self.next.as_ref().unwrap_or(&self.current).id()
     }
 
     /// Those of these members that have not reported the present step of a rotation.
-    pub(crate) fn waiting_for(&self, catalog: &Catalog, members: impl Iterator<Item = NodeId>) -> Vec<NodeId> {
+    pub fn waiting_for(&self, catalog: &Catalog, members: impl Iterator<Item = NodeId>) -> Vec<NodeId> {
         let (key, wanted) = (if self.next.is_some() { "trusts" } else { "follows" }, self.newest_id());
         let has_reported = |node: &NodeId| {
             Record::find(catalog, Kind::Machine, &node.to_string()).is_some_and(|own| own.text(key) == Some(&wanted))
@@ -84,13 +84,13 @@ impl Authorities {
 }
 
 /// The name of the record that revokes a key or an authority with this id.
-pub(crate) fn revoked_name(id: &str) -> String {
+pub fn revoked_name(id: &str) -> String {
     format!("id/{id}")
 }
 
 impl Draft {
     /// Revokes a key or an authority.
-    pub(crate) fn revoke(&mut self, id: &str, holder: &str, machine: Option<NodeId>) {
+    pub fn revoke(&mut self, id: &str, holder: &str, machine: Option<NodeId>) {
         if self.get(Kind::Revoked, &revoked_name(id)).is_none() {
             let record = Record::new(Kind::Revoked, revoked_name(id)).with("holder", holder);
             self.put(machine.iter().fold(record, |record, node| record.with("machine", node)));
@@ -98,7 +98,7 @@ impl Draft {
     }
 
     /// Revokes the role of a removed node, and the operator's keys on its machine.
-    pub(crate) fn retire(&mut self, cluster: &str, node: NodeId) {
+    pub fn retire(&mut self, cluster: &str, node: NodeId) {
         let (role, machine) = (Role::Node(node).to_string(), self.get(Kind::Machine, &node.to_string()));
         self.put(Record::new(Kind::Revoked, &role).with("holder", &role).with("machine", node).with("cluster", cluster));
         for id in machine.iter().flat_map(|machine| machine.list("operator_keys")) {
@@ -108,7 +108,7 @@ impl Draft {
     }
 
     /// Takes the next step of a rotation.
-    pub(crate) fn rotate(&mut self, mut authorities: Authorities) {
+    pub fn rotate(&mut self, mut authorities: Authorities) {
         if let Some(previous) = authorities.previous.take() {
             self.revoke(&id_of(&der(&previous)), "authority", None);
         } else if let Some(next) = authorities.next.take() {
@@ -119,7 +119,7 @@ impl Draft {
         self.put(authorities.into_record());
     }
 
-    pub(crate) fn delete_all(&mut self, kind: Kind) {
+    pub fn delete_all(&mut self, kind: Kind) {
         for record in self.all(kind) {
             self.delete(kind, &record.name);
         }
@@ -128,7 +128,7 @@ impl Draft {
 
 /// The part of the catalog by which a node judges the certificates of others.
 #[derive(Debug, Default)]
-pub(crate) struct Restrictions {
+pub struct Restrictions {
     /// The names of the records of [`Kind::Revoked`].
     revoked: BTreeSet<String>,
     /// The cluster's own authorities, in DER.
@@ -138,7 +138,7 @@ pub(crate) struct Restrictions {
 }
 
 impl Restrictions {
-    pub(crate) fn of(catalog: &Catalog, cluster: &str) -> Restrictions {
+    pub fn of(catalog: &Catalog, cluster: &str) -> Restrictions {
         // A table that was restored under another name has the node ids of another cluster.
         let revoked = Record::all(catalog, Kind::Revoked).filter(|record| record.text("cluster").is_none_or(|of| of == cluster));
         let authorities = Authorities::of(catalog).filter(|authorities| authorities.current.cluster == cluster);
@@ -149,12 +149,12 @@ impl Restrictions {
         }
     }
 
-    pub(crate) fn has_revoked(&self, key_or_authority: &[u8]) -> bool {
+    pub fn has_revoked(&self, key_or_authority: &[u8]) -> bool {
         self.revoked.contains(&revoked_name(&id_of(key_or_authority)))
     }
 
     /// The roles that a certificate has, or none if it is revoked. `trusted` is the node's ca.crt, and `signer` has signed the node's certificate.
-    pub(crate) fn roles(&self, peer: &Peer, (trusted, signer): (&[Vec<u8>], &[u8])) -> Option<Vec<Role>> {
+    pub fn roles(&self, peer: &Peer, (trusted, signer): (&[Vec<u8>], &[u8])) -> Option<Vec<Role>> {
         let is_own = self.own.contains(&peer.authority);
         let is_from_before_restore = is_own && self.mark.as_ref().is_some_and(|mark| !peer.ids.contains(mark));
         let mut roles = peer.roles.clone();

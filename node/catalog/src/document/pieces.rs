@@ -5,7 +5,7 @@ use std::ops::Range;
 use toml_parser::Source;
 use toml_parser::lexer::TokenKind;
 
-use crate::catalog::Refusal;
+use crate::Refusal;
 
 /// A piece ends at the first record that begins after so many bytes.
 const PIECE_BYTES: usize = 64 << 10;

@@ -7,13 +7,10 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PublicKeyData, SanType,
 };
-use rpc::tls::{Role, is_trust_domain};
+use rpc::tls::Role;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use time::{Duration, OffsetDateTime};
-
-use crate::config::CLUSTER_BYTES_MAX;
-use crate::exit::Failure;
 
 /// How long an authority lasts.
 const AUTHORITY_LASTS: Duration = Duration::days(3650);
@@ -24,51 +21,40 @@ const BEFORE: Duration = Duration::HOUR;
 
 /// An authority, in PEM. It has no `Debug`, because of its key.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Authority {
-    pub(crate) cluster: String,
-    pub(crate) certificate: String,
-    pub(crate) key: String,
+pub struct Authority {
+    pub cluster: String,
+    pub certificate: String,
+    pub key: String,
     /// Set in a cluster that `tenure restore` has made.
     #[serde(default)]
-    pub(crate) restore_id: Option<NonZeroU32>,
+    pub restore_id: Option<NonZeroU32>,
 }
 
 const PEM_BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 
 /// The first certificate of a text in PEM.
-pub(crate) fn der(pem: &str) -> Vec<u8> {
+pub fn der(pem: &str) -> Vec<u8> {
     let body = pem.split_once(PEM_BEGIN).and_then(|(_, rest)| rest.split('-').next()).unwrap_or_default();
     BASE64_STANDARD.decode(body.split_whitespace().collect::<String>()).unwrap_or_default()
 }
 
 /// Cuts a text in PEM before each certificate.
-pub(crate) fn pem_blocks(text: &str) -> impl Iterator<Item = &str> {
+pub fn pem_blocks(text: &str) -> impl Iterator<Item = &str> {
     let starts = || text.match_indices(PEM_BEGIN).map(|(start, _)| start);
     std::iter::once(0).chain(starts()).zip(starts().chain([text.len()])).map(|(start, end)| &text[start..end])
 }
 
 /// The id of a key or of an authority's certificate, for operators and in the catalog: the first half of its SHA-256.
-pub(crate) fn id_of(der: &[u8]) -> String {
-    crate::catalog::hex(&Sha256::digest(der)[..16])
+pub fn id_of(der: &[u8]) -> String {
+    crate::hex(&Sha256::digest(der)[..16])
 }
 
 /// The name, the text and the mode of a file.
-pub(crate) type CertificateFile = (&'static str, String, u32);
+pub type CertificateFile = (&'static str, String, u32);
 
 impl Authority {
-    /// Makes a new one.
-    pub(crate) fn new(cluster: &str) -> Result<Authority, Failure> {
-        if cluster.len() > CLUSTER_BYTES_MAX {
-            return Err(Failure::Usage(format!(
-                "--cluster has {} bytes, and a node accepts at most {CLUSTER_BYTES_MAX}",
-                cluster.len()
-            )));
-        }
-        if !is_trust_domain(cluster) {
-            return Err(Failure::Usage(format!(
-                "--cluster '{cluster}' may have only lower case letters, digits, '.', '-' and '_', because it is used in certificates"
-            )));
-        }
+    /// Makes a new one. The name of the cluster must be a trust domain ([`rpc::tls::is_trust_domain`]).
+    pub fn new(cluster: &str) -> Result<Authority, rcgen::Error> {
         let mut params = params(&format!("{cluster} authority"), &[format!("spiffe://{cluster}")], AUTHORITY_LASTS)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
@@ -81,22 +67,17 @@ impl Authority {
         })
     }
 
-    pub(crate) fn id(&self) -> String {
+    pub fn id(&self) -> String {
         id_of(&der(&self.certificate))
     }
 
     /// The URI that tells the certificates of a restored cluster from those of its lost machines.
-    pub(crate) fn mark(&self) -> Option<String> {
+    pub fn mark(&self) -> Option<String> {
         self.restore_id.map(|id| format!("spiffe://{}/restore/{id}", self.cluster))
     }
 
     /// A certificate for the holder of this key, in PEM.
-    pub(crate) fn sign(
-        &self,
-        key: &impl PublicKeyData,
-        roles: &[Role],
-        lasts: std::time::Duration,
-    ) -> Result<String, rcgen::Error> {
+    pub fn sign(&self, key: &impl PublicKeyData, roles: &[Role], lasts: std::time::Duration) -> Result<String, rcgen::Error> {
         let issuer = Issuer::from_ca_cert_pem(&self.certificate, KeyPair::from_pem(&self.key)?)?;
         let names: Vec<String> = roles.iter().map(ToString::to_string).collect();
         let ids: Vec<String> = roles.iter().map(|role| role.id(&self.cluster)).chain(self.mark()).collect();
@@ -111,14 +92,14 @@ impl Authority {
     }
 
     /// The files of a folder of certificates, with a new key.
-    pub(crate) fn issue(&self, roles: &[Role], lasts: std::time::Duration) -> Result<[CertificateFile; 3], rcgen::Error> {
+    pub fn issue(&self, roles: &[Role], lasts: std::time::Duration) -> Result<[CertificateFile; 3], rcgen::Error> {
         let key = KeyPair::generate()?;
         Ok(files(self.certificate.clone(), &key, self.sign(&key, roles, lasts)?))
     }
 }
 
 /// The files of a folder of certificates.
-pub(crate) fn files(authority: String, key: &KeyPair, certificate: String) -> [CertificateFile; 3] {
+pub fn files(authority: String, key: &KeyPair, certificate: String) -> [CertificateFile; 3] {
     [("ca.crt", authority, 0o644), ("tls.key", key.serialize_pem(), 0o600), ("tls.crt", certificate, 0o644)]
 }
 
@@ -136,10 +117,4 @@ fn params(name: &str, ids: &[String], lasts: Duration) -> Result<CertificatePara
     let now = OffsetDateTime::now_utc();
     (params.not_before, params.not_after) = (now - BEFORE, now.checked_add(lasts).ok_or(rcgen::Error::Time)?);
     Ok(params)
-}
-
-impl From<rcgen::Error> for Failure {
-    fn from(error: rcgen::Error) -> Failure {
-        Failure::Refused(format!("cannot make a certificate: {error}"))
-    }
 }

@@ -3,13 +3,12 @@
 use lease::limits::{ADDRESSES_MAX, SHARES_MAX};
 use lease::{CatalogKey, case};
 
-use super::{Refusal, quoted};
-use crate::config::nearest;
+use super::{Refusal, nearest, quoted};
 
 /// A kind of record. The table stores its number, so that must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
-pub(crate) enum Kind {
+pub enum Kind {
     Share = 1,
     Group = 2,
     Address = 3,
@@ -36,7 +35,7 @@ pub(crate) enum Kind {
 
 /// The type of a key's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Type {
+pub enum Type {
     /// With its default.
     Flag(bool),
     /// A number from 1 on.
@@ -76,11 +75,11 @@ pub(crate) enum Type {
 }
 
 impl Type {
-    pub(crate) fn is_list(self) -> bool {
+    pub fn is_list(self) -> bool {
         matches!(self, Type::Names | Type::Networks | Type::Hosts | Type::Choices(_) | Type::Patterns)
     }
 
-    pub(crate) fn is_secret(self) -> bool {
+    pub fn is_secret(self) -> bool {
         matches!(self, Type::Hash | Type::Keytab | Type::Password)
     }
 }
@@ -161,9 +160,9 @@ const OF_DOMAIN: &[(&str, Type)] =
 
 impl Kind {
     /// The kinds that operators edit, in the order of an export.
-    pub(crate) const OF_OPERATORS: [Kind; 6] = [Kind::Server, Kind::Domain, Kind::Share, Kind::Address, Kind::Group, Kind::User];
+    pub const OF_OPERATORS: [Kind; 6] = [Kind::Server, Kind::Domain, Kind::Share, Kind::Address, Kind::Group, Kind::User];
 
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Kind::Share => "share",
             Kind::Group => "group",
@@ -183,7 +182,7 @@ impl Kind {
     }
 
     /// The kind that an operator names, in any case, and also in the plural.
-    pub(crate) fn named(text: &str) -> Result<Kind, Refusal> {
+    pub fn named(text: &str) -> Result<Kind, Refusal> {
         let name = text.trim().to_ascii_lowercase();
         let is_meant = |kind: &Kind| name.strip_prefix(kind.name()).is_some_and(|end| ["", "s", "es"].contains(&end));
         Kind::OF_OPERATORS.into_iter().find(is_meant).ok_or_else(|| {
@@ -196,7 +195,7 @@ impl Kind {
     }
 
     /// True if the catalog has at most one such record, without a name.
-    pub(crate) fn is_single(self) -> bool {
+    pub fn is_single(self) -> bool {
         matches!(self, Kind::Server | Kind::Domain | Kind::Cluster | Kind::Authority)
     }
 
@@ -215,7 +214,7 @@ impl Kind {
     }
 
     /// The keys that operators set.
-    pub(crate) fn keys(self) -> &'static [(&'static str, Type)] {
+    pub fn keys(self) -> &'static [(&'static str, Type)] {
         match self {
             Kind::Share => OF_SHARE,
             Kind::User => OF_USER,
@@ -235,7 +234,7 @@ impl Kind {
     }
 
     /// The key that an operator names, in any case, with `-` or spaces for `_`.
-    pub(crate) fn key(self, text: &str) -> Result<(&'static str, Type), String> {
+    pub fn key(self, text: &str) -> Result<(&'static str, Type), String> {
         let name = text.trim().to_ascii_lowercase().replace(['-', ' '], "_").replace("browsable", "browseable");
         self.keys().iter().find(|(key, _)| *key == name).copied().ok_or_else(|| {
             let names = || self.keys().iter().map(|(key, _)| *key);
@@ -248,7 +247,7 @@ impl Kind {
     }
 
     /// Where the table stores the record with this name. An address is known by its IP alone.
-    pub(crate) fn place(self, name: &str) -> CatalogKey {
+    pub fn place(self, name: &str) -> CatalogKey {
         let ip = || name.split(['/', ' ']).next()?.trim_matches(['[', ']']).parse::<std::net::IpAddr>().ok();
         match (self == Kind::Address).then(ip).flatten() {
             Some(ip) => CatalogKey::new(self as u8, &ip.to_canonical().to_string()),

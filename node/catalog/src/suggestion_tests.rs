@@ -1,6 +1,6 @@
 //! Slips of the hand find what was meant; other words find nothing.
 
-use super::nearest;
+use crate::nearest;
 
 const KNOWN: [&str; 5] = ["break_timeout", "cluster", "data", "node", "scan_interval"];
 

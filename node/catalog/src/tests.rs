@@ -11,6 +11,12 @@ use smb::auth::{Directory as _, Users};
 
 use super::{Accounts, Draft, Kind, Record, Refusal, differences, document, share_spec};
 
+/// Reads `KEY=VALUE`.
+fn setting(word: &str) -> pb::CatalogSetting {
+    let (key, value) = word.split_once('=').unwrap();
+    pb::CatalogSetting { key: key.to_owned(), values: vec![value.to_owned()] }
+}
+
 struct Table(State);
 
 impl Table {
@@ -37,7 +43,7 @@ impl Table {
     /// Runs a command such as `share set a allow=x`.
     fn run(&mut self, command: &str) -> Result<u64, String> {
         let words: Vec<&str> = command.split(' ').collect();
-        let settings = words[3..].iter().map(|word| crate::commands::catalog::setting(word).unwrap()).collect();
+        let settings = words[3..].iter().map(|word| setting(word)).collect();
         let record = pb::CatalogRecord { kind: words[0].to_owned(), name: words[2].to_owned(), settings };
         self.change(|draft| match words[1] {
             "add" => draft.add(&record),

@@ -6,32 +6,31 @@ use std::time::Duration;
 use smb::ShareSpec;
 use smb::files::SnapshotFolder;
 
-use super::{Draft, Kind, Record, Refusal, folder_of, quoted};
-use crate::config::{Capacity, Period};
+use super::{Capacity, Draft, Kind, Period, Record, Refusal, folder_of, quoted};
 
 /// Only the share that has the volume can have these keys.
 const OF_VOLUME: [&str; 3] = ["snapshots", "snapshot_every", "snapshot_keep"];
 
 /// The schedule of a share's snapshots.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Schedule {
-    pub(crate) every: Duration,
-    pub(crate) keep: usize,
+pub struct Schedule {
+    pub every: Duration,
+    pub keep: usize,
 }
 
 impl Schedule {
-    pub(crate) fn of(share: &Record) -> Option<Schedule> {
+    pub fn of(share: &Record) -> Option<Schedule> {
         Some(Schedule { every: share.parsed::<Period>("snapshot_every")?.0, keep: share.parsed("snapshot_keep")? })
     }
 }
 
 /// The share's folder of snapshots, if it names one.
-pub(crate) fn snapshot_folder(share: &Record) -> Option<Result<SnapshotFolder, &'static str>> {
+pub fn snapshot_folder(share: &Record) -> Option<Result<SnapshotFolder, &'static str>> {
     Some(SnapshotFolder::parse(share.text("snapshots")?, &folder_of(share)?))
 }
 
 /// True if the snapshots, whose folder is at `path`, lie in a share or have it in them.
-pub(crate) fn meets(folder: &SnapshotFolder, path: &Path, share: &Path) -> bool {
+pub fn meets(folder: &SnapshotFolder, path: &Path, share: &Path) -> bool {
     path.starts_with(share) || share.strip_prefix(path).is_ok_and(|below| folder.has(below))
 }
 

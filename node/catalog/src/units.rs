@@ -8,20 +8,20 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// A length of time, written as a number and its unit: `50ms`, `35s`, `1.5s`, `2m`, `1h`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Period(pub(crate) Duration);
+pub struct Period(pub Duration);
 
 /// A number of bytes, written as a number and its unit: `512KiB`, `64MiB`, `1GiB`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Size(pub(crate) u64);
+pub struct Size(pub u64);
 
 /// The size of a share in bytes, written as `500GiB`, `500G` or `2TB`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Capacity(pub(crate) u64);
+pub struct Capacity(pub u64);
 
 /// A text that is no value of the expected kind.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("'{text}' is not a {kind}")]
-pub(crate) struct NotAValue {
+pub struct NotAValue {
     text: String,
     kind: &'static str,
 }
@@ -104,7 +104,7 @@ fn unscaled(value: u64, units: &[Unit], f: &mut fmt::Formatter<'_>) -> fmt::Resu
 /// # Errors
 ///
 /// It says neither.
-pub(crate) fn truth(text: &str) -> Result<bool, String> {
+pub fn truth(text: &str) -> Result<bool, String> {
     match text.trim().to_ascii_lowercase().as_str() {
         "true" | "yes" | "on" | "1" => Ok(true),
         "false" | "no" | "off" | "0" => Ok(false),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Period, Size};
+use crate::{Period, Size};
 
 #[test]
 fn periods_are_read_and_printed() {
@@ -69,7 +69,7 @@ fn sizes_are_read_and_printed() {
 #[test]
 fn yes_and_no_have_several_words() {
     for (text, says) in [("true", true), ("Yes", true), ("on", true), ("1", true), ("FALSE", false), ("off", false), ("0", false)] {
-        assert_eq!(super::truth(text), Ok(says), "{text}");
+        assert_eq!(crate::truth(text), Ok(says), "{text}");
     }
-    assert!(super::truth("maybe").is_err());
+    assert!(crate::truth("maybe").is_err());
 }

@@ -25,7 +25,7 @@ fn trimmed(name: &str) -> &str {
 
 impl Draft {
     /// Adds a record. A user that exists gets the settings, as in a file of users.
-    pub(crate) fn add(&mut self, asked: &pb::CatalogRecord) -> Result<(), Refusal> {
+    pub fn add(&mut self, asked: &pb::CatalogRecord) -> Result<(), Refusal> {
         let (kind, name) = (Kind::named(&asked.kind)?, trimmed(&asked.name));
         match self.get(kind, name) {
             Some(record) if kind == Kind::User => self.write(record, &asked.settings),
@@ -34,7 +34,7 @@ impl Draft {
         }
     }
 
-    pub(crate) fn set(&mut self, asked: &pb::CatalogRecord) -> Result<(), Refusal> {
+    pub fn set(&mut self, asked: &pb::CatalogRecord) -> Result<(), Refusal> {
         let kind = Kind::named(&asked.kind)?;
         let mut record = if kind.is_single() { self.single(kind) } else { self.existing(kind, &asked.name)? };
         if kind == Kind::Address && asked.name.contains('/') {
@@ -43,7 +43,7 @@ impl Draft {
         self.write(record, &asked.settings)
     }
 
-    pub(crate) fn remove(&mut self, asked: &pb::CatalogRecord) -> Result<(), Refusal> {
+    pub fn remove(&mut self, asked: &pb::CatalogRecord) -> Result<(), Refusal> {
         let record = self.existing(Kind::named(&asked.kind)?, &asked.name)?;
         self.delete(record.kind, &record.name);
         self.forget(&[record], &BTreeSet::new());
@@ -51,7 +51,7 @@ impl Draft {
     }
 
     /// Makes the records of each kind that the document describes equal to those in it. Ids, SIDs and secrets that it leaves out stay.
-    pub(crate) fn apply(&mut self, document: &Document) -> Result<(), Refusal> {
+    pub fn apply(&mut self, document: &Document) -> Result<(), Refusal> {
         let (mut listed, mut members) = (BTreeSet::new(), Members::new());
         for (kind, asked) in &document.records {
             let (name, before) = (trimmed(&asked.name), self.get(*kind, trimmed(&asked.name)));

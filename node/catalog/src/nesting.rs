@@ -14,7 +14,7 @@ use super::{Draft, Kind, Record, Refusal};
 const OF_VOLUME: [&str; 5] = ["permissions", "follow_symlinks", "early_answers", "scale_out", "show_dot_files"];
 
 /// The part of a share's path that is the same for all users.
-pub(crate) fn folder_of(share: &Record) -> Option<PathBuf> {
+pub fn folder_of(share: &Record) -> Option<PathBuf> {
     let is_fixed = |name: &&std::ffi::OsStr| !name.to_str().is_some_and(|name| name.contains("%U") || name.contains("%D"));
     // A share of an older version may have such a name in its path, and keeps it.
     let path = Path::new(share.text("path")?);

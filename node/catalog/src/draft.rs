@@ -10,36 +10,36 @@ use super::{Kind, Record, Refusal, shares};
 
 /// The catalog as it would be after a change.
 #[derive(Debug, Clone)]
-pub(crate) struct Draft {
+pub struct Draft {
     pub(super) base: Catalog,
     /// The new records with their kinds. None removes one.
     pub(super) edits: BTreeMap<CatalogKey, (Kind, Option<Record>)>,
 }
 
 impl Draft {
-    pub(crate) fn new(base: Catalog) -> Draft {
+    pub fn new(base: Catalog) -> Draft {
         Draft { base, edits: BTreeMap::new() }
     }
 
-    pub(crate) fn base(&self) -> &Catalog {
+    pub fn base(&self) -> &Catalog {
         &self.base
     }
 
-    pub(crate) fn get(&self, kind: Kind, name: &str) -> Option<Record> {
+    pub fn get(&self, kind: Kind, name: &str) -> Option<Record> {
         self.edits.get(&kind.place(name)).map_or_else(|| Record::find(&self.base, kind, name), |(_, record)| record.clone())
     }
 
     /// The one record of a kind, with its defaults if there is none.
-    pub(crate) fn single(&self, kind: Kind) -> Record {
+    pub fn single(&self, kind: Kind) -> Record {
         self.get(kind, "").unwrap_or_else(|| Record::new(kind, ""))
     }
 
-    pub(crate) fn all(&self, kind: Kind) -> Vec<Record> {
+    pub fn all(&self, kind: Kind) -> Vec<Record> {
         self.all_with(kind, "")
     }
 
     /// The records of a kind in which this text may occur. It decodes no others, since there may be 100,000.
-    pub(crate) fn all_with(&self, kind: Kind, text: &str) -> Vec<Record> {
+    pub fn all_with(&self, kind: Kind, text: &str) -> Vec<Record> {
         let has_text = |bytes: &[u8]| text.is_empty() || bytes.windows(text.len()).any(|part| part == text.as_bytes());
         let stored = self
             .base
@@ -54,22 +54,22 @@ impl Draft {
         edits.filter_map(|(_, (_, record))| record.as_ref())
     }
 
-    pub(crate) fn put(&mut self, record: Record) {
+    pub fn put(&mut self, record: Record) {
         let (kind, key) = (record.kind, record.place());
         self.edits.insert(key, (kind, Some(record).filter(|record| !kind.is_single() || !record.has_defaults())));
     }
 
-    pub(crate) fn delete(&mut self, kind: Kind, name: &str) {
+    pub fn delete(&mut self, kind: Kind, name: &str) {
         self.edits.insert(kind.place(name), (kind, None));
     }
 
     /// True if the nodes' files no longer count after this change.
-    pub(crate) fn files_imported(&self) -> bool {
+    pub fn files_imported(&self) -> bool {
         self.single(Kind::Cluster).flag("files_imported")
     }
 
     /// Each record that differs after the change, as it was and as it will be.
-    pub(crate) fn changed(&self) -> impl Iterator<Item = (Option<Record>, Option<&Record>)> {
+    pub fn changed(&self) -> impl Iterator<Item = (Option<Record>, Option<&Record>)> {
         let both = self
             .edits
             .iter()
@@ -78,7 +78,7 @@ impl Draft {
     }
 
     /// Checks the limits and how the records go together. `file_shares` are the shares in the node's file.
-    pub(crate) fn check(&mut self, file_shares: &[Record]) -> Result<(), Refusal> {
+    pub fn check(&mut self, file_shares: &[Record]) -> Result<(), Refusal> {
         let file_shares = if self.files_imported() { &[] } else { file_shares };
         self.check_limits(file_shares.len())?;
         self.check_accounts()?;
@@ -116,7 +116,7 @@ impl Draft {
     }
 
     /// The change for the table. None if nothing differs.
-    pub(crate) fn into_change(self, id: u64) -> Option<CatalogChange> {
+    pub fn into_change(self, id: u64) -> Option<CatalogChange> {
         let mut change = CatalogChange::default();
         (change.id, change.base) = (id, self.base.version());
         if self.edits.values().any(|(kind, _)| matches!(kind, Kind::Share | Kind::Cluster)) {

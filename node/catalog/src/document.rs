@@ -9,19 +9,18 @@ use lease::{Catalog, case};
 use rpc::proto::v1 as pb;
 use toml::Value;
 
-use super::{Kind, Record, Refusal, Type, quoted};
-use crate::config::invisible_character;
+use super::{Kind, Record, Refusal, Type, invisible_character, quoted};
 
 /// The size limit of a document, in bytes.
-pub(crate) const BYTES_MAX: usize = 64 << 20;
+pub const BYTES_MAX: usize = 64 << 20;
 /// The key that lists the kinds of which the document has every record, even if that is none.
 const COMPLETE: &str = "complete";
 /// The key which says that the records that the document lacks stay.
-pub(crate) const PARTIAL: &str = "partial";
+pub const PARTIAL: &str = "partial";
 const EXAMPLE: &str = "a right file has lines such as [[share]], name = \"projects\" and path = \"/srv/projects\"";
 
 /// A document whose records are not checked yet.
-pub(crate) struct Document {
+pub struct Document {
     /// The kinds that it describes. The records of the others stay as they are.
     pub(super) kinds: BTreeSet<Kind>,
     /// It only adds and replaces records, and sets keys of the server and the domain.
@@ -30,7 +29,7 @@ pub(crate) struct Document {
 }
 
 /// The whole catalog. It has password hashes and the keytab only with `secrets`.
-pub(crate) fn write(catalog: &Catalog, secrets: bool) -> String {
+pub fn write(catalog: &Catalog, secrets: bool) -> String {
     let mut text = "# tenure apply removes the records of these kinds that this file lacks.\n".to_owned();
     writeln!(text, "{COMPLETE} = {}", Value::from(Kind::OF_OPERATORS.map(Kind::name).to_vec())).expect("writing to a string");
     for kind in Kind::OF_OPERATORS {
@@ -54,7 +53,7 @@ pub(crate) fn write(catalog: &Catalog, secrets: bool) -> String {
 }
 
 /// The values of a key with the type that TOML and JSON give them.
-pub(crate) fn value(of_type: Type, values: &[String]) -> Value {
+pub fn value(of_type: Type, values: &[String]) -> Value {
     let text = values.first().map_or("", String::as_str);
     if let Type::Flag(default) = of_type {
         text.parse().unwrap_or(default).into()
@@ -68,7 +67,7 @@ pub(crate) fn value(of_type: Type, values: &[String]) -> Value {
 }
 
 /// True if a line of a document may set a password, its hash or a keytab. It is quick, and errs towards yes.
-pub(crate) fn may_set_secret(line: &str) -> bool {
+pub fn may_set_secret(line: &str) -> bool {
     let is_secret = |key: &str| {
         ["password", "hash", "keytab"]
             .iter()
@@ -78,7 +77,7 @@ pub(crate) fn may_set_secret(line: &str) -> bool {
 }
 
 /// Reads a document. No error quotes a line, since that may have a secret.
-pub(crate) fn read(text: &str) -> Result<Document, Refusal> {
+pub fn read(text: &str) -> Result<Document, Refusal> {
     if text.len() > BYTES_MAX {
         return Err(Refusal::Invalid(format!("the file has more than {} MiB", BYTES_MAX >> 20)));
     }

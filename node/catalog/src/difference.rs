@@ -10,7 +10,7 @@ const SHOWN_MAX: usize = 1000;
 const VALUE_CHARS_MAX: usize = 400;
 
 /// The first differences, in the order of an export, and the number of all. If there are more, removals come first.
-pub(crate) fn differences(draft: &Draft) -> (Vec<pb::CatalogDifference>, u64) {
+pub fn differences(draft: &Draft) -> (Vec<pb::CatalogDifference>, u64) {
     let mut all: Vec<_> = draft.changed().filter_map(|(before, after)| difference(before.as_ref(), after)).collect();
     let count = all.len() as u64;
     all.sort_by(|one, other| (one.0, &one.1.name).cmp(&(other.0, &other.1.name)));

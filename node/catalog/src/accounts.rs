@@ -24,7 +24,7 @@ impl Draft {
     }
 
     /// The users in a group, which is named as its record has it.
-    pub(crate) fn members(&self, group: &str) -> Vec<Record> {
+    pub fn members(&self, group: &str) -> Vec<Record> {
         let mut users = self.all_with(Kind::User, group);
         users.retain(|user| user.list("groups").iter().any(|known| case::same(known, group)));
         users
@@ -157,7 +157,7 @@ pub(super) fn group_sids(catalog: &Catalog, user: &Record) -> Vec<Sid> {
 }
 
 /// A user of a file as a record.
-pub(crate) fn user_record(user: &DirectoryUser) -> Record {
+pub fn user_record(user: &DirectoryUser) -> Record {
     let mut record = Record::new(Kind::User, &user.name).with("sid", &user.sid).with("password_hash", hex(&user.hash));
     // The first Unix group is the primary one, so the order of those stays.
     let (mut groups, mut seen) = (user.groups.iter().collect::<Vec<_>>(), BTreeSet::new());
@@ -168,7 +168,7 @@ pub(crate) fn user_record(user: &DirectoryUser) -> Record {
 
 /// The accounts of one version of the catalog, for logons. Each lookup decodes only the records that it needs.
 #[derive(Debug)]
-pub(crate) struct Accounts {
+pub struct Accounts {
     catalog: Catalog,
     domain: Option<Domain>,
     files_imported: bool,
@@ -176,7 +176,7 @@ pub(crate) struct Accounts {
 }
 
 impl Accounts {
-    pub(crate) fn new(catalog: Catalog, domain: Option<Domain>) -> Accounts {
+    pub fn new(catalog: Catalog, domain: Option<Domain>) -> Accounts {
         let files_imported = Record::single(&catalog, Kind::Cluster).flag("files_imported");
         let admits_guests = Record::single(&catalog, Kind::Server).flag("unknown_users_as_guests");
         Accounts { catalog, domain, files_imported, admits_guests }

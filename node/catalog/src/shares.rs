@@ -8,8 +8,7 @@ use smb::pool::PoolAddress;
 use smb::{DIALECT_NAMES, ServerRules, ShareConfig, ShareSpec, Sid};
 
 use super::nesting::{folder_of, place};
-use super::{Draft, Kind, Record, Refusal, quoted, values};
-use crate::config::{Capacity, NamedShare, Period};
+use super::{Capacity, Draft, Kind, Period, Record, Refusal, quoted, values};
 
 /// The keys that name users and groups.
 pub(super) const LISTS: [&str; 6] = ["allow", "read", "deny", "write", "deny_write", "admins"];
@@ -31,14 +30,14 @@ impl Draft {
     }
 
     /// The names in the shares' lists that a node has to look up: those of the domain, of a file of users, and well-known ones.
-    pub(crate) fn foreign_names(&self) -> BTreeSet<String> {
+    pub fn foreign_names(&self) -> BTreeSet<String> {
         let unresolved = self.written(Kind::Share).flat_map(|share| listed(share).filter(|name| resolved(share, name).is_none()));
         let is_removed = |name: &str| [Kind::User, Kind::Group].iter().any(|kind| self.base.get(kind.place(name)).is_some());
         unresolved.filter(|name| self.is_foreign(name) && !is_removed(name)).cloned().collect()
     }
 
     /// Stores the SIDs of those names with the shares.
-    pub(crate) fn resolve(&mut self, found: &BTreeMap<String, Sid>) -> Result<(), Refusal> {
+    pub fn resolve(&mut self, found: &BTreeMap<String, Sid>) -> Result<(), Refusal> {
         for mut share in self.written(Kind::Share).cloned().collect::<Vec<_>>() {
             let mut pairs = BTreeSet::new();
             for name in listed(&share).filter(|name| self.is_foreign(name)) {
@@ -58,7 +57,7 @@ impl Draft {
     }
 
     /// The ids of the shares that the change alters or removes.
-    pub(crate) fn replaced_shares(&self) -> Vec<u64> {
+    pub fn replaced_shares(&self) -> Vec<u64> {
         let differs = |share: &Record| self.edits.get(&share.place()).is_some_and(|(_, after)| after.as_ref() != Some(share));
         Record::all(&self.base, Kind::Share).filter(differs).filter_map(|share| share.parsed("id")).collect()
     }
@@ -112,7 +111,7 @@ impl Draft {
 }
 
 /// A key of the share that nodes below a rule level would ignore, with that level.
-pub(crate) fn needed_level(share: &Record) -> Option<(&'static str, u32)> {
+pub fn needed_level(share: &Record) -> Option<(&'static str, u32)> {
     let of_rates = ["max_iops", "max_bandwidth"].into_iter().find(|key| share.text(key).is_some());
     of_rates.map(|key| (key, super::GUARDS_SINCE)).or_else(|| Some((super::snapshots::needs_macs_level(share)?, lease::MACS_SINCE)))
 }
@@ -133,7 +132,7 @@ fn check_nfs(share: &Record) -> Result<(), Refusal> {
 }
 
 /// Two of these whose paths are equal, or of which the first contains the second.
-pub(crate) fn overlap<T: Copy>(mut paths: Vec<(&Path, T)>) -> Option<(T, T)> {
+pub fn overlap<T: Copy>(mut paths: Vec<(&Path, T)>) -> Option<(T, T)> {
     paths.sort_by_key(|(path, _)| *path);
     paths.windows(2).find(|pair| pair[1].0.starts_with(pair[0].0)).map(|pair| (pair[0].1, pair[1].1))
 }
@@ -157,7 +156,7 @@ pub(super) fn lease_settings(share: &Record) -> Option<(ShareId, ShareSettings)>
 }
 
 /// The settings for the SMB server. None for a share without a path, which only other SMB servers serve.
-pub(crate) fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
+pub fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
     let id = share.parsed("id")?;
     let mut spec = ShareSpec::from(ShareConfig {
         name: share.name.clone(),
@@ -201,52 +200,13 @@ pub(crate) fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec>
     Some(spec)
 }
 
-/// A share of a node's file as a record.
-pub(crate) fn share_record(id: ShareId, share: &NamedShare) -> Record {
-    let NamedShare { name, settings, served } = share;
-    let mut record = Record::new(Kind::Share, name).with("id", id.get());
-    let mut flags = vec![
-        ("force_level2_oplock", settings.force_level2_oplock),
-        ("restrict_exclusive_opens", settings.restrict_exclusive_opens),
-        ("force_shared_delete", settings.force_shared_delete),
-        ("continuously_available", settings.continuously_available),
-        ("scale_out", settings.scale_out),
-        ("stages_share_epoch", settings.stages_share_epoch),
-    ];
-    if let Some(served) = served {
-        record = record.with("path", served.path.components().collect::<PathBuf>().display());
-        if record.text("path").is_some_and(|path| path.contains("%U") || path.contains("%D")) {
-            record = record.with("literal_path", true);
-        }
-        record.set_list("permissions", served.permissions.iter().map(ToString::to_string).collect());
-        flags.extend([
-            ("anonymous", served.anonymous),
-            ("read_only", served.read_only),
-            ("follow_symlinks", served.follow_symlinks),
-            ("hide_if_denied", served.hide_if_denied),
-            ("early_answers", served.early_answers),
-        ]);
-    }
-    let times = [
-        ("break_timeout", settings.break_timeout),
-        ("persistent_lease_break_timeout", settings.persistent_lease_break_timeout),
-        ("persistent_oplock_break_timeout", settings.persistent_oplock_break_timeout),
-        ("durable_timeout", settings.durable_timeout),
-    ];
-    let record = flags.into_iter().filter(|(_, on)| *on).fold(record, |record, (key, on)| record.with(key, on));
-    times
-        .into_iter()
-        .filter_map(|(key, time)| Some((key, Period(time?))))
-        .fold(record, |record, (key, time)| record.with(key, time))
-}
-
 /// The address of a record. Its interface is empty if each node is to choose its own.
-pub(crate) fn address_of(record: &Record) -> Option<PoolAddress> {
+pub fn address_of(record: &Record) -> Option<PoolAddress> {
     let interface = record.text("interface").unwrap_or_default().to_owned();
     Some(PoolAddress { interface, ..values::parse_without_interface(&record.name).ok()? })
 }
 
-pub(crate) fn server_rules(catalog: &Catalog) -> ServerRules {
+pub fn server_rules(catalog: &Catalog) -> ServerRules {
     let (server, mut rules) = (Record::single(catalog, Kind::Server), ServerRules::default());
     rules.encrypt = server.flag("encrypt");
     rules.min_dialect =

@@ -15,8 +15,7 @@ use smb::files::Pattern;
 use smb::pool::PoolAddress;
 use smb::{DIALECT_NAMES, ShareConfig, Sid};
 
-use super::{Kind, Record, Type, quoted};
-use crate::config::{Capacity, Period, truth};
+use super::{Capacity, Kind, Period, Record, Type, quoted, truth};
 
 /// The items of one list.
 pub(super) const LIST_ITEMS_MAX: usize = 1024;
@@ -212,7 +211,7 @@ pub(super) fn mode(text: &str) -> Option<u32> {
 }
 
 /// Reads `3.1.1`, and Samba's `SMB3_11` and `SMB3`.
-pub(crate) fn dialect(text: &str) -> Option<&'static str> {
+pub fn dialect(text: &str) -> Option<&'static str> {
     let digits = |text: &str| text.chars().filter(char::is_ascii_digit).collect::<String>().trim_end_matches('0').to_owned();
     let is_plain = text.to_ascii_lowercase().trim_start_matches("smb").chars().all(|c| c.is_ascii_digit() || "._ ".contains(c));
     let wanted = if digits(text) == "2" { "202".to_owned() } else { digits(text) };
@@ -220,7 +219,7 @@ pub(crate) fn dialect(text: &str) -> Option<&'static str> {
 }
 
 /// Reads an address, a network with its prefix, or one with its mask.
-pub(crate) fn network(text: &str) -> Option<IpNet> {
+pub fn network(text: &str) -> Option<IpNet> {
     let (ip, rest) = text.split_once('/').map_or((text, None), |(ip, rest)| (ip, Some(rest)));
     let ip: IpAddr = ip.trim_matches(['[', ']']).parse().ok()?;
     let Some(rest) = rest else { return Some(ip.to_canonical().into()) };
@@ -239,14 +238,14 @@ fn keytab(text: &str) -> Result<String, String> {
     check_keytab(&bytes).map(|()| BASE64_STANDARD.encode(&bytes)).map_err(|why| format!("cannot be used: {why}"))
 }
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
+pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
         write!(text, "{byte:02x}").expect("writing to a string");
         text
     })
 }
 
-pub(crate) fn from_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
+pub fn from_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
     let is_hex = text.len() == 2 * N && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     is_hex.then(|| std::array::from_fn(|place| u8::from_str_radix(&text[2 * place..2 * place + 2], 16).unwrap_or_default()))
 }

@@ -10,9 +10,9 @@ use super::{Kind, Type, quoted};
 
 /// A record with checked values in their usual spelling. It lacks the keys that have their default.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Record {
-    pub(crate) kind: Kind,
-    pub(crate) name: String,
+pub struct Record {
+    pub kind: Kind,
+    pub name: String,
     /// Sorted by key. A map would take ten times the memory, and a change can have 200,000 records.
     values: Vec<(String, Vec<String>)>,
 }
@@ -32,31 +32,31 @@ impl fmt::Debug for Record {
 }
 
 impl Record {
-    pub(crate) fn new(kind: Kind, name: impl Into<String>) -> Record {
+    pub fn new(kind: Kind, name: impl Into<String>) -> Record {
         Record { kind, name: name.into(), values: Vec::new() }
     }
 
     /// The record with this name, in any case.
-    pub(crate) fn find(catalog: &Catalog, kind: Kind, name: &str) -> Option<Record> {
+    pub fn find(catalog: &Catalog, kind: Kind, name: &str) -> Option<Record> {
         Record::decode(kind, catalog.get(kind.place(name))?)
     }
 
     /// The one record of a kind, with its defaults if the catalog has none.
-    pub(crate) fn single(catalog: &Catalog, kind: Kind) -> Record {
+    pub fn single(catalog: &Catalog, kind: Kind) -> Record {
         Record::find(catalog, kind, "").unwrap_or_else(|| Record::new(kind, ""))
     }
 
     /// All records of a kind, in no useful order.
-    pub(crate) fn all(catalog: &Catalog, kind: Kind) -> impl Iterator<Item = Record> {
+    pub fn all(catalog: &Catalog, kind: Kind) -> impl Iterator<Item = Record> {
         catalog.from(CatalogKey::first_of(kind as u8)).filter_map(move |(_, bytes)| Record::decode(kind, bytes))
     }
 
-    pub(crate) fn decode(kind: Kind, bytes: &[u8]) -> Option<Record> {
+    pub fn decode(kind: Kind, bytes: &[u8]) -> Option<Record> {
         pb::CatalogRecord::decode(bytes).ok().map(|message| Record::of_message(kind, message))
     }
 
     /// Takes a message from a node, without checking it.
-    pub(crate) fn of_message(kind: Kind, message: pb::CatalogRecord) -> Record {
+    pub fn of_message(kind: Kind, message: pb::CatalogRecord) -> Record {
         let mut values: Vec<_> = message.settings.into_iter().map(|setting| (setting.key, setting.values)).collect();
         values.sort_by(|one, other| one.0.cmp(&other.0));
         values.dedup_by(|one, other| one.0 == other.0);
@@ -64,24 +64,25 @@ impl Record {
     }
 
     /// The whole record, with its secrets.
-    pub(crate) fn into_message(self) -> pb::CatalogRecord {
+    pub fn into_message(self) -> pb::CatalogRecord {
         let settings = self.values.into_iter().map(|(key, values)| pb::CatalogSetting { key, values }).collect();
         pb::CatalogRecord { kind: self.kind.name().to_owned(), name: self.name, settings }
     }
 
     /// Only the keys that operators may see.
-    pub(crate) fn without_secrets(mut self) -> Record {
+    #[must_use]
+    pub fn without_secrets(mut self) -> Record {
         let keys = self.kind.keys();
         self.values.retain(|(name, _)| keys.iter().any(|(key, of_type)| key == name && !of_type.is_secret()));
         self
     }
 
-    pub(crate) fn has_secret(&self) -> bool {
+    pub fn has_secret(&self) -> bool {
         self.kind == Kind::Authority
             || self.kind.keys().iter().any(|(key, of_type)| of_type.is_secret() && !self.list(key).is_empty())
     }
 
-    pub(crate) fn place(&self) -> CatalogKey {
+    pub fn place(&self) -> CatalogKey {
         self.kind.place(&self.name)
     }
 
@@ -89,24 +90,24 @@ impl Record {
         self.values.is_empty()
     }
 
-    pub(crate) fn list(&self, key: &str) -> &[String] {
+    pub fn list(&self, key: &str) -> &[String] {
         self.values.iter().find(|(known, _)| known == key).map_or(&[], |(_, values)| values)
     }
 
-    pub(crate) fn text(&self, key: &str) -> Option<&str> {
+    pub fn text(&self, key: &str) -> Option<&str> {
         self.list(key).first().map(String::as_str)
     }
 
-    pub(crate) fn parsed<T: std::str::FromStr>(&self, key: &str) -> Option<T> {
+    pub fn parsed<T: std::str::FromStr>(&self, key: &str) -> Option<T> {
         self.text(key)?.parse().ok()
     }
 
-    pub(crate) fn flag(&self, key: &str) -> bool {
+    pub fn flag(&self, key: &str) -> bool {
         self.parsed(key).unwrap_or_else(|| self.kind.keys().contains(&(key, Type::Flag(true))))
     }
 
     /// Sets a key. No values set its default.
-    pub(crate) fn set_list(&mut self, key: &str, values: Vec<String>) {
+    pub fn set_list(&mut self, key: &str, values: Vec<String>) {
         match (self.values.binary_search_by(|(known, _)| known.as_str().cmp(key)), values.is_empty()) {
             (Ok(place), true) => drop(self.values.remove(place)),
             (Ok(place), false) => self.values[place].1 = values,
@@ -119,7 +120,8 @@ impl Record {
     }
 
     /// The record with one more value.
-    pub(crate) fn with(mut self, key: &str, value: impl fmt::Display) -> Record {
+    #[must_use]
+    pub fn with(mut self, key: &str, value: impl fmt::Display) -> Record {
         self.set_list(key, vec![value.to_string()]);
         self
     }

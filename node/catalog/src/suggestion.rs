@@ -2,7 +2,7 @@
 
 /// The one of `known` that is nearest to `typed`, if it is near enough to be a slip of the hand: one edit for short names, up to a
 /// third of the letters for long ones. An edit is a letter added, dropped, changed, or swapped with its neighbour.
-pub(crate) fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let typed = typed.to_ascii_lowercase().replace('-', "_");
     let bound = (typed.chars().count() / 3).max(1);
     let ranked = known.into_iter().map(|name| (edits(&typed, name), name));
@@ -29,5 +29,5 @@ fn edits(left: &str, right: &str) -> usize {
 }
 
 #[cfg(test)]
-#[path = "near_tests.rs"]
+#[path = "suggestion_tests.rs"]
 mod tests;

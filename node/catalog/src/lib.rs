@@ -1,0 +1,62 @@
+//! The records of the cluster's catalog: their keys, the checks of a change, and their form as TOML. Nothing here does I/O.
+//!
+//! The lease table stores them as bytes ([`lease::Catalog`]). The daemon (`node/src/serve/catalog`) makes changes through the log, and follows them.
+//! Only the program `tenure` uses this crate, so it has no stable API.
+#![doc(hidden)]
+
+mod accounts;
+pub mod authority;
+pub mod certificates;
+mod difference;
+pub mod document;
+mod draft;
+mod edit;
+mod keys;
+mod members;
+mod nesting;
+mod permissions;
+mod record;
+mod shares;
+mod snapshots;
+mod suggestion;
+#[cfg(test)]
+mod tests;
+mod text;
+mod units;
+mod values;
+
+pub use self::shares::{address_of, needed_level, overlap, server_rules, share_spec};
+pub use accounts::{Accounts, user_record};
+pub use difference::differences;
+pub use draft::Draft;
+pub use keys::{Kind, Type};
+pub use nesting::folder_of;
+pub use record::Record;
+pub use snapshots::{Schedule, meets, snapshot_folder};
+pub use suggestion::nearest;
+pub use text::{invisible_character, printable, quoted};
+pub use units::{Capacity, NotAValue, Period, Size, truth};
+pub use values::{dialect, from_hex, hex, network};
+
+/// Nodes that know this rule level heed revoked certificates and rate limits.
+pub const GUARDS_SINCE: u32 = lease::FENCING_SINCE;
+
+/// Why a change was refused, as a sentence for operators. It never has a secret.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// A key, a name or a value is wrong in itself.
+    #[error("{0}")]
+    Invalid(String),
+    /// The change does not fit the catalog as it is.
+    #[error("{0}")]
+    Conflict(String),
+}
+
+impl From<Refusal> for tonic::Status {
+    fn from(refusal: Refusal) -> tonic::Status {
+        match refusal {
+            Refusal::Invalid(why) => tonic::Status::invalid_argument(why + ". Nothing was changed"),
+            Refusal::Conflict(why) => tonic::Status::failed_precondition(why + ". Nothing was changed"),
+        }
+    }
+}
