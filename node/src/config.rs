@@ -36,7 +36,7 @@ pub(crate) use self::check::CLUSTER_BYTES_MAX;
 pub(crate) use error::ConfigError;
 pub(crate) use fence::FenceCommands;
 pub(crate) use file::{File, Id, LogFormat};
-pub(crate) use local::{DEFAULT_FILE, LocalNode};
+pub(crate) use local::{DEFAULT_FILE, LocalNode, OPERATOR_FOLDER};
 pub(crate) use overrides::{Overrides, suspicious_variables};
 pub(crate) use place::{endpoint, is_address};
 pub(crate) use share::{NamedShare, share_record};

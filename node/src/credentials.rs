@@ -14,9 +14,6 @@ use tenure_catalog::authority::{Authority, CertificateFile};
 use crate::config::CLUSTER_BYTES_MAX;
 use crate::exit::Failure;
 
-/// Below a node's `tls` folder: the certificate that commands on its machine use.
-pub(crate) const OPERATOR_FOLDER: &str = "operator";
-
 /// Writes files into a folder, which only its owner can enter if it is new.
 pub(crate) fn write(folder: &Path, files: &[CertificateFile]) -> Result<(), Failure> {
     let made = DirBuilder::new().recursive(true).mode(0o700).create(folder);

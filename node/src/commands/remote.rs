@@ -46,7 +46,7 @@ const ADDED_WITHIN: Duration = Duration::from_secs(10);
 pub(crate) fn cluster(remote: &Remote) -> Result<Admin, Failure> {
     let remote = with_defaults_of(&LocalNode::of_machine(), remote, false);
     if let Some(folder) =
-        remote.tls.as_deref().filter(|folder| folder.ends_with(Path::new("tls").join(crate::credentials::OPERATOR_FOLDER)))
+        remote.tls.as_deref().filter(|folder| folder.ends_with(Path::new("tls").join(crate::config::OPERATOR_FOLDER)))
     {
         await_first_certificate(folder, remote.timeout.0 + ADDED_WITHIN)?;
     }

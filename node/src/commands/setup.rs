@@ -17,9 +17,10 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 use toml::Value;
 
+use crate::config::OPERATOR_FOLDER;
 use crate::config::{DEFAULT_FILE, LocalNode, Period};
+use crate::credentials;
 use crate::credentials::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, Token};
-use crate::credentials::{self, OPERATOR_FOLDER};
 use crate::exit::Failure;
 use crate::output::{self, Format, Report};
 

@@ -8,6 +8,9 @@ use super::{ConfigError, read};
 /// The configuration of the packaged service.
 pub(crate) const DEFAULT_FILE: &str = "/etc/tenure/tenure.toml";
 
+/// Below a node's `tls` folder: the certificate that commands on its machine use.
+pub(crate) const OPERATOR_FOLDER: &str = "operator";
+
 /// The node of this machine.
 #[derive(Debug, Default)]
 pub(crate) struct LocalNode {
@@ -45,6 +48,6 @@ impl LocalNode {
     pub(crate) fn operator(&self) -> Option<PathBuf> {
         // For a user who may not look into it, the command then says so.
         let is_there = |folder: &PathBuf| folder.try_exists().unwrap_or(true);
-        Some(self.tls.as_ref()?.join(crate::credentials::OPERATOR_FOLDER)).filter(is_there)
+        Some(self.tls.as_ref()?.join(OPERATOR_FOLDER)).filter(is_there)
     }
 }

@@ -1,18 +1,12 @@
-//! The catalog in a running node: changes through the log, the SMB server that follows them, and the machines that join with a token.
+//! The catalog in a running node: changes through the log, and the SMB server that follows them.
 
 mod activity;
-mod certificates;
 mod change;
-mod enrol;
 mod files;
 mod follow;
 mod members;
 mod rates;
-mod renewal;
-mod schedule;
-mod service;
-mod snapshots;
-mod upkeep;
+pub(super) mod service;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -39,29 +33,29 @@ use crate::exit::Failure;
 
 /// The catalog's view of this node.
 pub(super) struct CatalogNode {
-    config: Config,
+    pub(super) config: Config,
     /// The file that the configuration came from. No share may contain it.
     config_file: Option<PathBuf>,
-    coordinator: Coordinator,
+    pub(super) coordinator: Coordinator,
     /// Asks other nodes.
-    others: Admin,
-    options: ServeOptions,
+    pub(super) others: Admin,
+    pub(super) options: ServeOptions,
     /// The catalog as this node has applied it. Only a linearizable read shows that it is the newest.
-    applied: watch::Receiver<Catalog>,
-    front: Option<Front>,
+    pub(super) applied: watch::Receiver<Catalog>,
+    pub(super) front: Option<Front>,
     /// The catalog that the SMB server follows. None until the node has caught up once.
     followed: tokio::sync::Mutex<Option<Catalog>>,
     /// Held during a change, so that the changes through one node do not refute each other.
     changing: tokio::sync::Mutex<()>,
     /// The folders of the shares without symbolic links, by id.
-    real_paths: Mutex<BTreeMap<u64, PathBuf>>,
+    pub(super) real_paths: Mutex<BTreeMap<u64, PathBuf>>,
     activity: Mutex<activity::Activity>,
     /// The catalog by which the node judges certificates.
-    restricted: Mutex<Catalog>,
+    pub(super) restricted: Mutex<Catalog>,
     /// This node's use of the shares' rate limits in the last second.
     rates: Mutex<Vec<rpc::proto::v1::ShareRates>>,
     /// For each share by its id, a lock that is held while this node takes a snapshot of it.
-    snapshotting: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<()>>>>,
+    pub(super) snapshotting: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 /// The parts of the node's SMB server.
@@ -142,12 +136,12 @@ impl CatalogNode {
     }
 
     /// The catalog as this node has applied it.
-    fn applied(&self) -> Catalog {
+    pub(super) fn applied(&self) -> Catalog {
         self.applied.borrow().clone()
     }
 }
 
 /// Runs work on a thread that serves no client. It must not wait for a share.
-async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, tonic::Status> {
+pub(super) async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, tonic::Status> {
     tokio::task::spawn_blocking(work).await.map_err(|_| tonic::Status::unavailable("the node is stopping"))
 }

@@ -23,8 +23,9 @@ use toml::{Table, Value};
 
 use super::{DEFAULT_STATE, Machine, PORT, SetUp, cannot, give_to_owner, make_room, own_address, write};
 use crate::commands::snapshot;
+use crate::config::OPERATOR_FOLDER;
+use crate::credentials;
 use crate::credentials::token::{self, Token};
-use crate::credentials::{self, OPERATOR_FOLDER};
 use crate::exit::Failure;
 use crate::output;
 use crate::serve::cluster_id;

@@ -31,7 +31,7 @@ async fn pause() {
 
 impl CatalogNode {
     /// The catalog with every change that any node has answered.
-    pub(super) async fn newest(&self) -> Result<Catalog, Status> {
+    pub(in crate::serve) async fn newest(&self) -> Result<Catalog, Status> {
         let deadline = Instant::now() + LEADER_WITHIN;
         loop {
             let coordinator = self.coordinator.clone();
@@ -66,7 +66,7 @@ impl CatalogNode {
     }
 
     /// Fails unless every member knows a feature.
-    pub(super) async fn require_level(&self, feature: &str, needed: u32) -> Result<(), Status> {
+    pub(in crate::serve) async fn require_level(&self, feature: &str, needed: u32) -> Result<(), Status> {
         self.require_rule_level().await?;
         let level = self.coordinator.progress().borrow().rule_level;
         if level >= needed {
@@ -79,7 +79,7 @@ impl CatalogNode {
     /// Makes the change that `prepare` drafts, and drafts it again whenever another change was quicker.
     ///
     /// Returns the catalog afterwards, and the result of the last draft. That is none if an earlier call with this id has made the change.
-    pub(super) async fn transact<T, F: Future<Output = Result<(Draft, T), Status>>>(
+    pub(in crate::serve) async fn transact<T, F: Future<Output = Result<(Draft, T), Status>>>(
         &self,
         id: u64,
         prepare: impl Fn(Draft) -> F,

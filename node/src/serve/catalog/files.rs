@@ -25,7 +25,7 @@ const IMPORT_FIRST: &str =
     "run tenure import files first, which moves the shares, users and addresses of all nodes into the catalog";
 
 impl CatalogNode {
-    pub(super) fn file_shares(&self) -> Vec<Record> {
+    pub(in crate::serve) fn file_shares(&self) -> Vec<Record> {
         self.config.shares.iter().map(|(id, share)| share_record(*id, share)).collect()
     }
 
@@ -76,7 +76,7 @@ impl CatalogNode {
     }
 
     /// The folder of a share without symbolic links, if the catalog may name it. It blocks.
-    pub(super) fn allowed_folder(&self, path: &Path) -> Result<PathBuf, String> {
+    pub(in crate::serve) fn allowed_folder(&self, path: &Path) -> Result<PathBuf, String> {
         let real = path.canonicalize().map_err(|error| format!("its folder {} cannot be used: {error}", path.display()))?;
         let resolved = |path: &Path| path.canonicalize().or_else(|_| std::path::absolute(path)).unwrap_or_else(|_| path.to_owned());
         // An imported share stays where the node's own file has it. Only a root that may be meant is resolved, since another one may hang.

@@ -35,7 +35,7 @@ enum Heard<T> {
 }
 
 impl CatalogNode {
-    pub(super) async fn members(&self) -> Result<Vec<MemberStatus>, Status> {
+    pub(in crate::serve) async fn members(&self) -> Result<Vec<MemberStatus>, Status> {
         self.coordinator.status().await.map(|status| status.members).map_err(|why| rpc::status::unavailable(&why))
     }
 
@@ -116,7 +116,7 @@ impl CatalogNode {
     }
 
     /// Waits until each member follows the catalog, or serves no client. Returns their problems, and the members that may lag behind.
-    pub(super) async fn await_members(&self, request: pb::AwaitCatalogRequest) -> (Vec<String>, Vec<String>) {
+    pub(in crate::serve) async fn await_members(&self, request: pb::AwaitCatalogRequest) -> (Vec<String>, Vec<String>) {
         let (request, others) = (&request, &self.others.clone().within(ANSWER_WITHIN));
         let Ok(members) = self.members().await else { return (Vec::new(), vec!["another node".to_owned()]) };
         let ids = &members.iter().map(|member| member.node).collect();

@@ -22,10 +22,10 @@ use super::{CatalogNode, aside};
 /// Records in one page.
 const RECORDS_PER_PAGE: usize = 5000;
 
-pub(super) type Answer<T> = Result<Response<T>, Status>;
+pub(in crate::serve) type Answer<T> = Result<Response<T>, Status>;
 
 #[derive(Debug, Clone)]
-pub(super) struct Service(pub(super) Arc<CatalogNode>);
+pub(in crate::serve) struct Service(pub(in crate::serve) Arc<CatalogNode>);
 
 impl CatalogNode {
     /// These services, and those of certificates and rate limits.

@@ -11,8 +11,9 @@ use tenure_catalog::authority::{self, CertificateFile, der, id_of, pem_blocks};
 use tenure_catalog::certificates::{Authorities, Restrictions};
 use tenure_catalog::{Draft, Kind, Record};
 
-use super::CatalogNode;
-use crate::credentials::{self, OPERATOR_FOLDER};
+use crate::config::OPERATOR_FOLDER;
+use crate::credentials;
+use crate::serve::catalog::CatalogNode;
 
 /// One folder of certificates, as it is.
 struct Folder {
@@ -104,7 +105,7 @@ impl CatalogNode {
         Record::find(catalog, Kind::Machine, &name).unwrap_or_else(|| Record::new(Kind::Machine, name))
     }
 
-    pub(super) async fn keep_certificates(&self, tls: &Tls, top: &Path) -> Result<(), String> {
+    pub(in crate::serve) async fn keep_certificates(&self, tls: &Tls, top: &Path) -> Result<(), String> {
         let node = Role::Node(self.config.node);
         let read = || [Folder::read(top.to_owned(), node), Folder::read(top.join(OPERATOR_FOLDER), Role::Admin)];
         let applied = self.applied();
@@ -121,7 +122,7 @@ impl CatalogNode {
             let files = self.files_for(&wanted, folder).await?;
             tokio::task::block_in_place(|| credentials::write(&folder.path, &files)).map_err(|failure| failure.to_string())?;
             if files.iter().any(|(name, ..)| *name == "tls.crt") {
-                tracing::info!(holder = %folder.holder, "the node has renewed a certificate");
+                tracing::info!(target: "tenure::serve::catalog::renewal", holder = %folder.holder, "the node has renewed a certificate");
             }
         }
         tls.reload(node).map_err(|error| error.to_string())?;

@@ -7,7 +7,7 @@ use raft::types::{Member, NodeId};
 use raft::{MemberStatus, Role};
 use tenure_catalog::{Draft, Kind, Record};
 
-use super::CatalogNode;
+use crate::serve::catalog::CatalogNode;
 
 /// The pause between two rounds.
 const EVERY: Duration = Duration::from_millis(250);
@@ -22,7 +22,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
 impl CatalogNode {
     /// Runs until the process ends. It logs each new problem once.
-    pub(super) async fn keep_up(self: Arc<Self>) {
+    pub(in crate::serve) async fn keep_up(self: Arc<Self>) {
         let (Some(tls), Some(folder)) = (&self.options.tls, &self.config.tls) else { return };
         let (mut founded, mut logged, mut round, mut seen) = (false, None, 0, lease::Catalog::default());
         loop {
@@ -48,7 +48,7 @@ impl CatalogNode {
             };
             match work.await {
                 Err(problem) if logged.as_ref() != Some(&problem) => {
-                    tracing::warn!("{}; the node tries again", logged.insert(problem));
+                    tracing::warn!(target: "tenure::serve::catalog::upkeep", "{}; the node tries again", logged.insert(problem));
                 }
                 Err(_) | Ok(()) => {}
             }
@@ -76,7 +76,7 @@ impl CatalogNode {
         let has_joined = |member: &MemberStatus| newcomers.iter().any(|newcomer| newcomer.name == member.node.to_string());
         for node in to_promote(&members, has_joined) {
             self.coordinator.promote(node).await.map_err(|error| format!("cannot make {node} a voter: {error}"))?;
-            tracing::info!(%node, "a node that has joined with a token votes now");
+            tracing::info!(target: "tenure::serve::catalog::upkeep", %node, "a node that has joined with a token votes now");
         }
         Ok(())
     }
@@ -86,7 +86,7 @@ impl CatalogNode {
         if status.is_ok_and(|status| status.node == node.get() && status.ready && !status.formed) {
             let added = self.coordinator.add_learner(node, Member { address: address.to_owned() }).await;
             added.map_err(|error| format!("cannot add {node} at {address}: {error}"))?;
-            tracing::info!(%node, address, "a node that has joined with a token is a learner now");
+            tracing::info!(target: "tenure::serve::catalog::upkeep", %node, address, "a node that has joined with a token is a learner now");
         }
         Ok(())
     }

@@ -13,13 +13,13 @@ use tenure_catalog::certificates::{Authorities, Restrictions, revoked_name};
 use tenure_catalog::{Draft, GUARDS_SINCE, Kind, Record, from_hex, hex, quoted};
 use tonic::{Request, Response, Status};
 
-use super::CatalogNode;
-use super::service::{Answer, Service};
 use crate::credentials;
+use crate::serve::catalog::CatalogNode;
+use crate::serve::catalog::service::{Answer, Service};
 
 impl CatalogNode {
     /// Judges the certificates of all connections by the applied catalog from now on.
-    pub(super) fn restrict(&self) {
+    pub(in crate::serve) fn restrict(&self) {
         let Some(tls) = &self.options.tls else { return };
         let mut restricted = self.restricted.lock();
         let catalog = self.applied();
@@ -31,7 +31,7 @@ impl CatalogNode {
     }
 
     /// Runs until the process ends. Unlike the SMB server's settings, this waits for no leader and no share.
-    pub(super) async fn follow_restrictions(self: Arc<Self>) {
+    pub(in crate::serve) async fn follow_restrictions(self: Arc<Self>) {
         let mut applied = self.applied.clone();
         while applied.changed().await.is_ok() {
             self.restrict();
@@ -43,7 +43,7 @@ impl CatalogNode {
     }
 
     /// The leader revokes the certificates of removed machines, and takes the next step of a rotation once all members are ready for it.
-    pub(super) async fn lead_certificates(&self) -> Result<(), Status> {
+    pub(in crate::serve) async fn lead_certificates(&self) -> Result<(), Status> {
         let prepare = |mut draft: Draft| async move {
             let Some(authorities) = Authorities::of(draft.base()).filter(|own| own.current.cluster == self.config.cluster) else {
                 return Ok((draft, Vec::new()));

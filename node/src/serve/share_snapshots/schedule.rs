@@ -9,7 +9,7 @@ use rpc::proto::v1 as pb;
 use tenure_catalog::{Draft, Kind, Record, Schedule};
 use tokio::task::JoinHandle;
 
-use super::CatalogNode;
+use crate::serve::catalog::CatalogNode;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The leader tries a snapshot that has failed again after this time, or in the next interval.
@@ -29,7 +29,7 @@ fn schedules(catalog: &Catalog) -> Vec<(u64, Schedule)> {
 
 impl CatalogNode {
     /// Runs until the process ends.
-    pub(super) async fn keep_schedules(self: Arc<Self>) {
+    pub(in crate::serve) async fn keep_schedules(self: Arc<Self>) {
         let (mut known, mut running) = (None::<(Catalog, Vec<(u64, Schedule)>)>, BTreeMap::<u64, JoinHandle<()>>::new());
         let turns = Arc::new(tokio::sync::Semaphore::new(AT_ONCE));
         loop {
@@ -65,9 +65,9 @@ impl CatalogNode {
             // An earlier leader has had it taken.
             Ok(taken) if taken.name.is_empty() => {}
             Ok(pb::TakeSnapshotResponse { name, share, node, late, warnings }) => {
-                tracing::info!(share, name, node, "a scheduled snapshot is taken");
+                tracing::info!(target: "tenure::serve::catalog::schedule", share, name, node, "a scheduled snapshot is taken");
                 for pb::LateClient { client, user, path, files } in late {
-                    tracing::warn!(
+                    tracing::warn!(target: "tenure::serve::catalog::schedule",
                         share,
                         name,
                         client,
@@ -78,11 +78,11 @@ impl CatalogNode {
                     );
                 }
                 for warning in warnings {
-                    tracing::warn!(share, name, "{warning}");
+                    tracing::warn!(target: "tenure::serve::catalog::schedule", share, name, "{warning}");
                 }
             }
             Err(status) => {
-                tracing::error!(
+                tracing::error!(target: "tenure::serve::catalog::schedule",
                     share = request.share,
                     "a scheduled snapshot has failed, and the leader tries again: {}",
                     status.message()
@@ -94,7 +94,7 @@ impl CatalogNode {
     }
 
     /// Claims an interval, or gives the claim up. False if that changes nothing.
-    pub(super) async fn claim_interval(&self, request: pb::TakeOwnSnapshotRequest, claims: bool) -> Result<bool, String> {
+    pub(in crate::serve) async fn claim_interval(&self, request: pb::TakeOwnSnapshotRequest, claims: bool) -> Result<bool, String> {
         let name = request.share.to_string();
         let prepare = |mut draft: Draft| {
             let last = last_interval(draft.get(Kind::Schedule, &name));

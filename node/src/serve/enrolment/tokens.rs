@@ -16,15 +16,15 @@ use tenure_catalog::certificates::Authorities;
 use tenure_catalog::{Draft, Kind, Record};
 use tonic::{Code, Status};
 
-use super::CatalogNode;
 use crate::credentials::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, Token};
+use crate::serve::catalog::CatalogNode;
 
 const NO_SUCH_TOKEN: &str =
     "the token is unknown, used or older than an hour: tenure token on a node of the cluster makes a new one";
 
 impl CatalogNode {
     /// The authority in the catalog. None unless it is the one that this node trusts.
-    pub(super) fn authorities(&self, catalog: &Catalog) -> Option<Authorities> {
+    pub(in crate::serve) fn authorities(&self, catalog: &Catalog) -> Option<Authorities> {
         let authorities = Authorities::of(catalog).filter(|authorities| authorities.current.cluster == self.config.cluster)?;
         let file = std::fs::read_to_string(self.config.tls.as_ref()?.join("ca.crt")).ok()?;
         let trusted: Vec<Vec<u8>> = pem_blocks(&file).map(der).collect();
@@ -33,7 +33,7 @@ impl CatalogNode {
     }
 
     /// Moves the authority and the first token of `tenure init` into the catalog, unless that is done.
-    pub(super) async fn found(&self) -> Result<(), Status> {
+    pub(in crate::serve) async fn found(&self) -> Result<(), Status> {
         let Some(path) = self.config.tls.as_ref().map(|tls| tls.join(FOUNDING_FILE)) else { return Ok(()) };
         let unusable = |why: &dyn std::fmt::Display| Status::failed_precondition(format!("cannot use {}: {why}", path.display()));
         let is_gone = |error: &std::io::Error| error.kind() == std::io::ErrorKind::NotFound;
@@ -56,7 +56,7 @@ impl CatalogNode {
     }
 
     /// Carries out `CreateToken`.
-    pub(super) async fn create_token(&self) -> Result<pb::CreateTokenResponse, Status> {
+    pub(in crate::serve) async fn create_token(&self) -> Result<pb::CreateTokenResponse, Status> {
         self.found().await?;
         let prepare = |mut draft: Draft| async move {
             let authorities = self.authorities(draft.base()).ok_or_else(|| {
@@ -83,7 +83,7 @@ impl CatalogNode {
     }
 
     /// Answers a machine that wants to join.
-    pub(super) async fn receive(self: Arc<Self>, request: Vec<u8>) -> Vec<u8> {
+    pub(in crate::serve) async fn receive(self: Arc<Self>, request: Vec<u8>) -> Vec<u8> {
         let response = match serde_json::from_slice(&request) {
             Err(_) => JoinResponse::Refused("the request cannot be read: run the cluster's version of tenure".to_owned()),
             Ok(request) => match self.admit(&request).await {

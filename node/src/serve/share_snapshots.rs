@@ -1,6 +1,7 @@
 //! Takes a snapshot of a share on one node that serves it, after the clients of all nodes have written back their caches.
 
 mod command;
+mod schedule;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use tenure_catalog::{Kind, Record, Schedule, folder_of, meets, quoted, snapshot_
 use tenure_sdk::AdminError;
 use tonic::Status;
 
-use super::CatalogNode;
+use super::catalog::CatalogNode;
 
 /// How long a member may take to finish the writes under way, and to take a snapshot with the longest time limit of a command.
 const WRITES_WITHIN: Duration = Duration::from_secs(4);
