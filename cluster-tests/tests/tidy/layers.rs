@@ -1,9 +1,9 @@
-//! The direction of imports within the SMB server and its file service.
+//! The direction of imports within the SMB server, its file service and the program.
 
 use super::tree::{Source, none, sources};
 
 /// The modules of the crate `smb`. Each may import only those before it.
-const ORDER: [&str; 20] = [
+const SMB: [&str; 20] = [
     "limits",
     "admission",
     "buffers",
@@ -26,8 +26,12 @@ const ORDER: [&str; 20] = [
     "fuzz",
 ];
 
+/// The modules of the program `tenure`, in the same way. So the daemon imports no command, and neither imports the lab.
+const NODE: [&str; 12] =
+    ["exit", "output", "config", "credentials", "catalog_files", "status", "telemetry", "serve", "commands", "lab", "cli", "main"];
+
 /// In a folder, only these files may name a text, for a reason.
-const CONFINED: [(&str, &str, &[&str], &str); 8] = [
+const CONFINED: [(&str, &str, &[&str], &str); 15] = [
     ("smb/src/", "smb_files", &["lib.rs"], "a handler reaches files through the file service"),
     ("smb/src/", "client::Server;", &[], "only the file service asks the lease table"),
     ("smb/src/", "CallError", &[], "only the file service asks the lease table"),
@@ -36,6 +40,13 @@ const CONFINED: [(&str, &str, &[&str], &str); 8] = [
     ("files/src/", "spawn_blocking", &["shares/describe.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
     ("files/src/", "block_in_place", &["shares/cluster.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
     ("smb/", "PoisonError", &[], "locks are those of parking_lot"),
+    ("files/", "PoisonError", &[], "locks are those of parking_lot"),
+    ("nfs/", "PoisonError", &[], "locks are those of parking_lot"),
+    ("node/pool/", "PoisonError", &[], "locks are those of parking_lot"),
+    ("node/src/serve", "tenure::history", &[], "that module of the library belongs to the lab"),
+    ("node/src/serve", "tenure::local", &[], "that module of the library belongs to the lab"),
+    ("node/src/commands", "tenure::history", &[], "that module of the library belongs to the lab"),
+    ("node/src/commands", "tenure::local", &[], "that module of the library belongs to the lab"),
 ];
 
 /// The lines of a file without its comments.
@@ -54,12 +65,12 @@ fn named_modules(line: &str, is_at_top: bool) -> impl Iterator<Item = &str> {
     })
 }
 
-#[test]
-fn a_module_of_smb_imports_only_those_below_it() {
+/// Fails if a module in `folder` imports one that comes after it in `order`.
+fn keeps_order(folder: &str, order: &[&str]) {
     let (mut found, mut imports) = (Vec::new(), 0);
     for source in sources().iter().filter(|source| source.is_rust() && !source.is_test()) {
-        let Some(path) = source.path.strip_prefix("smb/src/").filter(|path| *path != "lib.rs") else { continue };
-        let rank = |module: &str| ORDER.iter().position(|known| *known == module);
+        let Some(path) = source.path.strip_prefix(folder).filter(|path| *path != "lib.rs") else { continue };
+        let rank = |module: &str| order.iter().position(|known| *known == module);
         let own =
             path.split(['/', '.']).next().and_then(rank).unwrap_or_else(|| panic!("{path} needs a place in this test's list"));
         for module in code(source).flat_map(|line| named_modules(line, !path.contains('/'))) {
@@ -71,6 +82,16 @@ fn a_module_of_smb_imports_only_those_below_it() {
     }
     assert!(imports > 100, "the test has found only {imports} imports");
     none("imports against the order of modules", &found);
+}
+
+#[test]
+fn a_module_of_smb_imports_only_those_below_it() {
+    keeps_order("smb/src/", &SMB);
+}
+
+#[test]
+fn the_daemon_imports_no_command_and_neither_imports_the_lab() {
+    keeps_order("node/src/", &NODE);
 }
 
 #[test]
