@@ -66,7 +66,7 @@ pub(super) fn limit() -> u64 {
 pub(crate) fn note_refusal(client: &dyn std::fmt::Display) {
     let (count, limit) = (REFUSALS.fetch_add(1, Ordering::Relaxed) + 1, limit());
     if count.is_power_of_two() {
-        tracing::warn!(%client, limit, count, "a client was refused at the limit of open files; raise LimitNOFILE or ulimit -Hn");
+        tracing::warn!(target: "smb_service::budget", %client, limit, count, "a client was refused at the limit of open files; raise LimitNOFILE or ulimit -Hn");
     }
 }
 
