@@ -1,4 +1,7 @@
 //! `State` made durable and replicated.
+//!
+//! Start at [`coordinator`]. `router`, `proposer` and `clock` bring requests into the log, [`machine`] applies them, `ticker` watches deadlines,
+//! and `pace` batches entries for learners. `store` has the log, the Raft snapshots and the checkpoint.
 
 mod blocking;
 mod clock;

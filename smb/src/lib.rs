@@ -1,4 +1,17 @@
 //! The SMB 2.1 to 3.1.1 front end: a directory served to SMB clients, every decision about caching and sharing made by the lease table.
+//!
+//! A request passes down through these modules. Each imports only those below it.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `server`, `accept` | start, stop and listeners |
+//! | `dispatch` | reads frames, and passes the requests of a compound to their handlers |
+//! | `handler` | one file for each SMB command, which decodes it, calls the file service and encodes the result |
+//! | `request` | one request: its session, its signature, its response, and STATUS_PENDING |
+//! | `life` | the connections and sessions of one incarnation, and the breaks and changes of the catalog that reach them |
+//! | `session`, `open`, `connection` | the state that MS-SMB2 keeps for each |
+//! | `dcerpc` | pipes and the witness |
+//! | `tcp`, `ntstatus`, `config`, `limits` | TCP timers, the service's errors as NTSTATUS, settings and limits |
 
 mod accept;
 mod admission;
