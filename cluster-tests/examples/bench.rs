@@ -1,7 +1,7 @@
 //! Measures Tenure on this machine: three node processes, a load generator, and etcd beside it when it is installed.
 //!
 //! ```text
-//! cargo run --release -p cluster-tests --example bench -- --etcd
+//! cargo run --profile dist -p cluster-tests --example bench -- --etcd
 //! ```
 
 use std::collections::BTreeSet;
@@ -62,7 +62,7 @@ struct Arguments {
     /// Write the figures as JSON here too.
     #[arg(long)]
     json: Option<PathBuf>,
-    /// Update the rows of this page, such as docs/performance.md. Needs the profile `release`.
+    /// Update the rows of this page, such as docs/performance.md. Needs the profile `dist` or `release`.
     #[arg(long, conflicts_with = "smoke")]
     page: Option<PathBuf>,
 }
@@ -186,7 +186,7 @@ async fn measure(arguments: &Arguments) -> Result<Report> {
 async fn run(arguments: &Arguments) -> Result<ExitCode> {
     let read = |path: &PathBuf| std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()));
     if let Some(path) = &arguments.page {
-        ensure_release().context("--page publishes figures of `cargo run --release` only")?;
+        ensure_release().context("--page publishes only figures of optimised programs: use `cargo run --profile dist`")?;
         page::parts(&read(path)?)?;
     }
     let mut report = tokio::select! {

@@ -44,12 +44,13 @@ pub fn sim() -> Result<&'static Path> {
     found.as_deref().map_err(|error| anyhow!("no program to run seeds with: {error}"))
 }
 
-/// Fails unless this program and the binary under test are of the profile `release`.
+/// Fails unless this program and the binary under test are of the profile `dist` or `release`.
 pub fn ensure_release() -> Result<()> {
     let own = find(|folder| Ok(folder.to_owned())).map_err(|error| anyhow!(error))?;
     let named = env::var_os(VARIABLE).map(fs::canonicalize).transpose().with_context(|| format!("{VARIABLE} names no file"))?;
     for folder in [Some(own.as_path()), named.as_deref().and_then(Path::parent)].into_iter().flatten() {
-        ensure!(profile(folder) == "release", "the programs in {} are not of the profile `release`", folder.display());
+        let is_release = matches!(profile(folder), "dist" | "release");
+        ensure!(is_release, "the programs in {} are not of the profile `dist` or `release`", folder.display());
     }
     Ok(())
 }
