@@ -42,7 +42,11 @@ pub struct TooManyWaiting;
 /// The front end's side of a request. The service reports its progress here, since protocols differ in what they tell a waiting client.
 pub trait Waiter: Debug + Send + Sync {
     /// The client's connection. None for the node's own work, which no share keeps out.
-    fn origin(&self) -> Option<&Origin>;
+    ///
+    /// A front end that keeps this default has to check itself whom a share admits.
+    fn origin(&self) -> Option<&Origin> {
+        None
+    }
 
     /// True while the client has to answer a break of this open's lease or oplock.
     fn is_breaking(&self, _open: &Open) -> bool {
@@ -102,11 +106,7 @@ pub trait Waiter: Debug + Send + Sync {
 #[derive(Debug, Clone, Copy)]
 pub struct SilentWaiter;
 
-impl Waiter for SilentWaiter {
-    fn origin(&self) -> Option<&Origin> {
-        None
-    }
-}
+impl Waiter for SilentWaiter {}
 
 impl Caller<'_> {
     /// Fails unless the share's present keys let this request in.

@@ -104,7 +104,7 @@ async fn accept(listener: TcpListener, clients: Clients, pool: Arc<Pool>) {
         };
         // Without a life the connection is dropped, and the client tries again.
         let Some((life, ended)) = clients.0.borrow().clone() else { continue };
-        let Some(descriptors) = Descriptors::take(budget::OF_CONNECTION, &peer) else { continue };
+        let Some(descriptors) = Descriptors::for_connection(budget::OF_CONNECTION, &peer) else { continue };
         let mut counted = counts.lock();
         if counted.values().sum::<usize>() >= CONNECTIONS_MAX || counted.get(&peer.ip()) >= Some(&CONNECTIONS_PER_ADDRESS_MAX) {
             tracing::debug!(%peer, "refusing an NFS connection: there are too many");

@@ -55,7 +55,7 @@ impl Acceptor {
                     continue;
                 }
             };
-            let Some(descriptors) = Descriptors::take(budget::OF_CONNECTION, &peer) else { continue };
+            let Some(descriptors) = Descriptors::for_connection(budget::OF_CONNECTION, &peer) else { continue };
             // Without a life the connection is dropped, and the client tries another node.
             if let Some(life) = self.life.borrow().clone() {
                 let (pool, closing) = (Arc::clone(&self.pool), self.closing.clone());

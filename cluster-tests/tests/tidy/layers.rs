@@ -107,3 +107,16 @@ fn each_layer_keeps_to_its_job() {
     }
     none("files that cross a layer", &found);
 }
+
+/// `Waiter::origin` has a default, because programs of others implement the trait. With it, no share keeps the client out.
+#[test]
+fn each_front_end_tells_the_file_service_where_its_client_is() {
+    let mut waiters = sources();
+    waiters.retain(|source| {
+        source.is_rust() && !source.is_test() && !source.path.starts_with("files/") && source.text.contains(" Waiter for ")
+    });
+    assert!(waiters.len() >= 2, "the test has found only {} front ends", waiters.len());
+    let found: Vec<_> =
+        waiters.into_iter().filter(|source| !source.text.contains("fn origin(")).map(|source| source.path).collect();
+    none("front ends without `Waiter::origin`", &found);
+}

@@ -29,10 +29,20 @@ static REFUSALS: AtomicU64 = AtomicU64::new(0);
 pub struct Descriptors(Charge);
 
 impl Descriptors {
+    /// Counts descriptors that a client is about to use, in the node's budget only. None if they would reach into the reserve.
+    pub fn take(count: u64, client: &dyn std::fmt::Display) -> Option<Descriptors> {
+        Descriptors::take_or_refuse(count, None, client)
+    }
+
     /// Counts the descriptors of a new connection. None if its client may have no more.
-    pub fn take(count: u64, peer: &SocketAddr) -> Option<Descriptors> {
-        Descriptors::try_take(count, Some(&Client::at(peer.ip()))).or_else(|| {
-            note_refusal(peer);
+    #[doc(hidden)]
+    pub fn for_connection(count: u64, peer: &SocketAddr) -> Option<Descriptors> {
+        Descriptors::take_or_refuse(count, Some(&Client::at(peer.ip())), peer)
+    }
+
+    fn take_or_refuse(count: u64, client: Option<&Arc<Client>>, name: &dyn std::fmt::Display) -> Option<Descriptors> {
+        Descriptors::try_take(count, client).or_else(|| {
+            note_refusal(name);
             None
         })
     }

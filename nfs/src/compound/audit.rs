@@ -68,6 +68,6 @@ impl Compound {
     /// Writes one line.
     pub(super) fn log(&self, share: &str, audited: &Audited, status: Status) {
         let (user, result) = (format!("uid {}", self.credential.uid), if status == Status::OK { "ok" } else { status.name() });
-        audited.log((share, None), (&user, &self.peer.client.to_string()), result);
+        audited.log(share, (&user, &self.peer.client.to_string()), result);
     }
 }

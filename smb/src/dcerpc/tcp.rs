@@ -35,7 +35,7 @@ pub(crate) async fn serve(listener: TcpListener, config: Arc<Config>, witness: A
         };
         while connections.try_join_next().is_some() {}
         if let Ok(place) = places.take(peer.ip(), &config.limits)
-            && let Some(descriptor) = Descriptors::take(1, &peer)
+            && let Some(descriptor) = Descriptors::for_connection(1, &peer)
         {
             let (config, witness) = (Arc::clone(&config), Arc::clone(&witness));
             connections.spawn(async move {

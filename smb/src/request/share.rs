@@ -71,7 +71,7 @@ impl Context {
     pub(crate) fn log_audited(&self, share: (&str, Option<&str>), audited: &Audited, status: NtStatus) {
         let user = self.session.as_ref().map_or("", |session| session.user_name());
         let result = if status == NtStatus::SUCCESS { "ok".into() } else { std::borrow::Cow::from(status.to_string()) };
-        audited.log(share, (user, &self.connection.peer), &result);
+        audited.log_with_home(share, (user, &self.connection.peer), &result);
     }
 }
 
