@@ -250,5 +250,4 @@ pub(crate) fn run(verb: Verb) -> Result<(), Failure> {
 }
 
 #[cfg(test)]
-#[path = "cli_tests.rs"]
 mod tests;

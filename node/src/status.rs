@@ -307,5 +307,4 @@ impl Report for ClusterReport {
 }
 
 #[cfg(test)]
-#[path = "status_tests.rs"]
 mod tests;
