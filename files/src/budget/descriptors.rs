@@ -28,6 +28,10 @@ static REFUSALS: AtomicU64 = AtomicU64::new(0);
 #[derive(Debug)]
 pub struct Descriptors(Charge);
 
+// Programs may rely on this. It changes only atomic counters.
+impl std::panic::UnwindSafe for Descriptors {}
+impl std::panic::RefUnwindSafe for Descriptors {}
+
 impl Descriptors {
     /// Counts descriptors that a client is about to use, in the node's budget only. None if they would reach into the reserve.
     pub fn take(count: u64, client: &dyn std::fmt::Display) -> Option<Descriptors> {

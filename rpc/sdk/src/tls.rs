@@ -72,6 +72,10 @@ pub struct Tls {
     policy: Arc<watch::Sender<Option<Policy>>>,
 }
 
+// Programs may rely on this. Each shared value is replaced in one step.
+impl std::panic::UnwindSafe for Tls {}
+impl std::panic::RefUnwindSafe for Tls {}
+
 impl fmt::Debug for Tls {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Tls").field("folder", &self.folder).finish_non_exhaustive()
