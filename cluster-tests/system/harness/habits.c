@@ -1,12 +1,12 @@
 /* A FUSE view of a local folder with the bad habits of cluster file systems. Several views of one folder stand for the mounts of several nodes.
  *
- *     habits FOLDER MOUNT-POINT [no-xattrs | no-sync | own-inodes | stale-once | -oFUSE-OPTION]
+ *     habits FOLDER MOUNT-POINT [no-xattrs | no-sync | own-inodes | stale-once | late-journal | -oFUSE-OPTION]
  *
  * The kernel caches contents, attributes, names and missing names for a minute. There is no RENAME_NOREPLACE and no time of birth. flock succeeds without
  * reaching other views. Calls that change names are slow, and close waits for this program. Each fsync prints the path that it is for.
  *
  * The next close or fsync of a file fails with ENOSPC if the file has the attribute user.fail-close or user.fail-fsync. With stale-once, the first read of
- * a probe's ledger returns zeroes. */
+ * a probe's ledger returns zeroes. With late-journal, the first mkdir of the change journal's folder fails with ENOENT. */
 
 #define _GNU_SOURCE
 #define FUSE_USE_VERSION 34
@@ -26,7 +26,7 @@ typedef struct fuse_file_info info;
 
 /* The kernel's number for a file is an O_PATH descriptor of it. The root is descriptor 1, as FUSE wants. */
 static struct { ino_t inode; uint64_t lookups; } nodes[NODES_MAX];
-static bool no_xattrs, no_sync, stale_once;
+static bool no_xattrs, no_sync, stale_once, late_journal;
 static ino_t inode_offset;
 static char buffer[1 << 20];
 
@@ -120,7 +120,8 @@ static void on_create(fuse_req_t call, fuse_ino_t folder, const char *name, mode
 static void on_mkdir(fuse_req_t call, fuse_ino_t folder, const char *name, mode_t mode)
 {
     dawdle();
-    if (!failed(call, mkdirat(folder, name, mode))) on_lookup(call, folder, name);
+    if (late_journal && !strcmp(name, "journal")) late_journal = false, fuse_reply_err(call, ENOENT);
+    else if (!failed(call, mkdirat(folder, name, mode))) on_lookup(call, folder, name);
 }
 
 static void on_link(fuse_req_t call, fuse_ino_t node, fuse_ino_t folder, const char *name)
@@ -212,12 +213,13 @@ static void on_init(void *unused, struct fuse_conn_info *connection) { connectio
 int main(int count, char **arguments)
 {
     if (count < 3 || dup2(open(arguments[1], O_PATH), FUSE_ROOT_ID) < 0) {
-        fprintf(stderr, "usage: habits FOLDER MOUNT-POINT [no-xattrs | no-sync | own-inodes | stale-once | -oFUSE-OPTION]\n");
+        fprintf(stderr, "usage: habits FOLDER MOUNT-POINT [no-xattrs | no-sync | own-inodes | stale-once | late-journal | -oFUSE-OPTION]\n");
         return 2;
     }
     no_xattrs = count > 3 && !strcmp(arguments[3], "no-xattrs");
     no_sync = count > 3 && !strcmp(arguments[3], "no-sync");
     stale_once = count > 3 && !strcmp(arguments[3], "stale-once");
+    late_journal = count > 3 && !strcmp(arguments[3], "late-journal");
     char *options[] = {arguments[0], count > 3 && arguments[3][0] == '-' ? arguments[3] : NULL, NULL};
     inode_offset = count > 3 && !strcmp(arguments[3], "own-inodes") ? (ino_t)1 << 40 : 0;
     setrlimit(RLIMIT_NOFILE, &(struct rlimit){NODES_MAX, NODES_MAX});

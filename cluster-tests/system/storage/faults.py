@@ -19,6 +19,7 @@ from harness.mounts import gluster_volume, view
 from harness.nodes import Nodes
 
 from storage.folders import established
+from storage.three_clients import case_changes_are_notified
 
 DISK_FULL = 0xC000007F
 STALE = "does not show what another node has written"
@@ -52,6 +53,13 @@ def check_late_errors_reach_the_client() -> None:
             equal([status(file.open.flush), status(file.open.flush)], [DISK_FULL] * 2)
         equal(status(failing("close", "close").open.close), DISK_FULL)
         client.open("close", shared=0).open.close()
+
+
+def check_changes_are_notified_after_the_journal_could_not_be_made() -> None:
+    path = folder("share")
+    (path / "d").mkdir()
+    with Nodes([view(path, "late-journal"), view(path, "late-journal")]) as nodes:
+        case_changes_are_notified(nodes.client(0), nodes.client(1), nodes.client(1), "d")
 
 
 def check_one_stale_read_counts_until_the_mount_changes() -> None:

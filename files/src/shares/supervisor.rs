@@ -285,7 +285,11 @@ impl Supervisor<'_> {
                 History::note_probed(path)?;
             }
             let volume = Volume::open_as(path, id, setting, host_view)?;
-            Ok((Share::journal_of(&volume), volume))
+            match Share::journal_of(&volume) {
+                // These errors are temporary, so the next look tries again. GlusterFS reports a folder as missing while another node makes it.
+                Some(Err(error @ (files::Error::NotFound | files::Error::Busy | files::Error::Exhausted))) => Err(error),
+                journal => Ok((journal, volume)),
+            }
         });
         let (journal, volume) = opened.await?;
         // A user of the host may have put a symbolic link into the path since the last look.
