@@ -114,11 +114,20 @@ class Cluster(contextlib.ExitStack):
 
     def settle(self) -> None:
         """Starts the nodes that do not run, and waits until all serve and can take each address."""
-        for node in set(NODES) - set(self.running):
+        stopped = set(NODES) - set(self.running)
+        for node in stopped:
             self.start(node)
         until("all nodes serve", lambda: all(page(node, "/readyz/shares") for node in NODES))
         until("the rules are raised", lambda: any("newer lease rules" in self.log(node) for node in NODES))
         until("all nodes offer all addresses", lambda: all(one["node"] and len(one["standby"]) == 2 for one in self.addresses()))
+        if stopped:
+            # The first node takes all addresses. Those that move to a later node reset their connections.
+            until("the addresses are spread", self.is_spread)
+
+    def is_spread(self) -> bool:
+        owners = [one["node"] for one in self.addresses()]
+        counts = [owners.count(f"n{node}") for node in NODES]
+        return all(owners) and max(counts) - min(counts) <= 1
 
     def watchers(self, node: int) -> list[int]:
         found = subprocess.run(["pgrep", "--parent", str(self.running[node].pid)], capture_output=True, check=False)
