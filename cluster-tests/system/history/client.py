@@ -140,6 +140,8 @@ class Client(abc.ABC):
         # The number of requests that it has sent again.
         self.repeats = 0
         self.files: set[File] = set()
+        # The paths of files that it may have open without knowing the open, so that it cannot close them.
+        self.unclosable: set[str] = set()
 
     def __str__(self) -> str:
         return f"{self.name} ({type(self).__name__.upper()} {self.host}/{self.share})"

@@ -108,6 +108,9 @@ class Nfs(Client):
             self.slots.put_nowait(slot)
         if is_repeated and (status == FAILS_IF_DONE.get(request) or (request, status) == ("open", "EXIST")):
             raise Unknown(status)
+        if is_repeated and (request, status) == ("open", "ACCESS"):
+            # The ACL may have changed after the first try had succeeded. That open stays (docs/nfs.md).
+            self.unclosable.add(path)
         if status != "OK":
             raise Refused(self, request, path, status, is_repeated)
         return reply

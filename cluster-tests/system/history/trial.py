@@ -107,7 +107,8 @@ class Trial:
         for file in [file for client in world.clients for file in client.files]:
             await self.loops.attempt(file.close)
         for path in world.files:
-            await self.loops.attempt(partial(open_alone, path))
+            if not any(path in client.unclosable for client in world.clients):
+                await self.loops.attempt(partial(open_alone, path))
         for step in world.endings:
             await self.loops.attempt(partial(world.surely, step))
 
