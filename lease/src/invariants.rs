@@ -300,7 +300,7 @@ fn locks_are_compatible(key: &FileKey, file: &File) -> Result<(), Violation> {
 
 /// No two opens get in each other's way (MS-FSA 2.1.5.1.2.2).
 fn share_modes_are_compatible(key: &FileKey, file: &File) -> Result<(), Violation> {
-    let mut both = [0_u16; 3];
+    let mut both = [0_u32; 3];
     for open in file.opens() {
         let (need, deny) = open.share.against(open.access);
         (0..3).filter(|bit| (need & deny) >> bit & 1 == 1).for_each(|bit| both[bit] += 1);

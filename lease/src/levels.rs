@@ -19,7 +19,8 @@
 /// | 11 | for Macs, an open can have a [long timeout](crate::Open::with_long_timeout) and [rename a directory](crate::Open::renaming_as_posix) with open files; a server that an NFS client has left cannot change its locks |
 /// | 12 | a change of names is a transaction under an [intent](crate::Intent); the streams of a file share its deletion |
 /// | 13 | the files that a silent server may still change wait until its machine is [fenced](crate::FenceOrder) |
-pub const RULE_LEVEL: u32 = 13;
+/// | 14 | a file can have [more opens](crate::limits::opens_per_file_max); nodes signal the writes to their change journals |
+pub const RULE_LEVEL: u32 = 14;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -56,3 +57,8 @@ pub const INTENTS_SINCE: u32 = 12;
 pub(crate) const STREAMS_SHARE_DELETION_SINCE: u32 = 12;
 /// From this rule level on the table knows [fences](crate::FenceOrder).
 pub const FENCING_SINCE: u32 = 13;
+/// From this rule level on a file can have an open for each client of the largest sites.
+pub(crate) const MANY_OPENS_SINCE: u32 = 14;
+/// From this rule level on every node signals the writes to its change journals.
+#[doc(hidden)]
+pub const SIGNALS_SINCE: u32 = 14;

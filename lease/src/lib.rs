@@ -43,12 +43,12 @@ pub use id::{
     NfsOwnerId, NodeId, NoticeNumber, OpenId, RequestId, Sequence, ServerId, SessionId, ShareId, VolumeId,
 };
 pub use intent::{Action, ActionEntry, Intent, IntentCommand, NameChange, NewName, Settlement};
-#[doc(hidden)]
-pub use levels::STORED_IDS_SINCE;
 pub use levels::{
     CATALOG_SINCE, CUSTODY_SINCE, FAILOVER_SINCE, FENCING_SINCE, FREE_USE_SINCE, INTENTS_SINCE, LASTING_SINCE, MACS_SINCE,
     NFS_EVICTION_SINCE, PROMISES_SINCE, RULE_LEVEL, SEED_SINCE,
 };
+#[doc(hidden)]
+pub use levels::{SIGNALS_SINCE, STORED_IDS_SINCE};
 pub use oplock::{OPLOCK_LEVEL_LEASE, OplockLevel};
 pub use order::Order;
 pub use outcome::{CreateAction, Durable, Grant, GrantV2, Limit, OpenedAs, Outcome, Rejection};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::levels::LONG_PATHS_SINCE;
+use crate::levels::{LONG_PATHS_SINCE, MANY_OPENS_SINCE};
 
 /// SMB servers that the cluster knows.
 pub const SERVERS_MAX: usize = 1024;
@@ -12,8 +12,10 @@ pub const ADDRESSES_MAX: usize = 64;
 pub const SESSIONS_PER_SERVER_MAX: usize = 65_536;
 /// Connections that one client has to all servers together.
 pub const CONNECTIONS_PER_CLIENT_MAX: usize = 64;
-/// Opens of one stream of one file.
+/// Opens of one stream of one file, below rule level 14.
 pub const OPENS_PER_FILE_MAX: usize = 16_384;
+/// The same from rule level 14 on. Each of 50,000 clients may have the root of a share open several times.
+const MANY_OPENS_PER_FILE_MAX: usize = 262_144;
 /// Requests that wait on one stream of one file.
 pub const PARKED_OPENS_PER_FILE_MAX: usize = 1024;
 /// Opens below a directory that its rename waits for. With more it is refused as if one of them would not go.
@@ -93,4 +95,9 @@ pub const BREAK_TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 /// Bytes of a path at a level of the rules, in UTF-8.
 pub const fn path_bytes_max(rule_level: u32) -> usize {
     if rule_level >= LONG_PATHS_SINCE { PATH_BYTES_MAX } else { NAME_BYTES_MAX }
+}
+
+/// Opens of one stream of one file at a level of the rules.
+pub const fn opens_per_file_max(rule_level: u32) -> usize {
+    if rule_level >= MANY_OPENS_SINCE { MANY_OPENS_PER_FILE_MAX } else { OPENS_PER_FILE_MAX }
 }

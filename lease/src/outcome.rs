@@ -277,7 +277,7 @@ pub enum Limit {
     SessionsPerServer,
     /// [`CONNECTIONS_PER_CLIENT_MAX`](crate::limits::CONNECTIONS_PER_CLIENT_MAX)
     ConnectionsPerClient,
-    /// [`OPENS_PER_FILE_MAX`](crate::limits::OPENS_PER_FILE_MAX)
+    /// [`opens_per_file_max`](crate::limits::opens_per_file_max)
     OpensPerFile,
     /// [`PARKED_OPENS_PER_FILE_MAX`](crate::limits::PARKED_OPENS_PER_FILE_MAX)
     ParkedOpensPerFile,

@@ -25,6 +25,7 @@ mod opens;
 mod remembered;
 mod requests;
 mod seed;
+mod shortcuts;
 mod snapshot;
 mod streams;
 mod text;

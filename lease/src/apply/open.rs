@@ -12,7 +12,7 @@ use crate::command::{Delegation, Disposition, LeaseRequest, Open};
 use crate::free::FreeUse;
 use crate::id::{ClientGuid, LeaseKey, OpenId, RequestId};
 use crate::levels::FREE_USE_BESIDE_NFS_SINCE;
-use crate::limits::OPENS_PER_FILE_MAX;
+use crate::limits::opens_per_file_max;
 use crate::oplock::OplockLevel;
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::state::{Answer, File, Handle, HoldId, Keyed, Needs, OpenRecord, Scope, Session, State, Under, Waiting};
@@ -124,7 +124,7 @@ impl Step<'_> {
         let taken = self.take(&open.file, by, |state| {
             state.room_for_open(client)?;
             let file = state.file(&open.file);
-            file.map_or(Ok(()), |file| within_limits(file, open))?;
+            file.map_or(Ok(()), |file| within_limits(file, open, state.rule_level()))?;
             state.check_streams(open)?;
             let Some(file) = file else { return Ok(Demands::default()) };
             demands_of_open(file, open, file.own(Some(client), own))
@@ -250,13 +250,13 @@ impl Step<'_> {
     }
 }
 
-fn within_limits(file: &File, open: &Open) -> Result<(), Rejection> {
+fn within_limits(file: &File, open: &Open, rule_level: u32) -> Result<(), Rejection> {
     if file.directory() != open.directory {
         return Err(Rejection::InvalidParameter);
     }
     // Before anything else is looked at, and before anybody is broken in vain (LS-142).
     file.deleting().map_or(Ok(()), |deleting| Err(deleting.refusal()))?;
-    if file.opens().len() >= OPENS_PER_FILE_MAX {
+    if file.opens().len() >= opens_per_file_max(rule_level) {
         return Err(Rejection::LimitReached(Limit::OpensPerFile));
     }
     Ok(())

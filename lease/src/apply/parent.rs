@@ -58,7 +58,8 @@ impl Step<'_> {
     /// Takes what was noted.
     pub(super) fn settle_claims(&mut self) {
         while let Some(Claim { file, spared, reason }) = self.claims.pop_front() {
-            let Some(record) = self.state.file(&file) else { continue };
+            // Thousands of clients may keep leases on a folder that have lost their caching.
+            let Some(record) = self.state.file(&file).filter(|record| record.others_cache(Own::default())) else { continue };
             // The file that was to be deleted may have gone meanwhile, and another have come in its place.
             if reason == Reason::Handle && record.deleting().or_else(|| self.state.file_of_stream(&file)?.deleting()).is_none() {
                 continue;

@@ -128,8 +128,7 @@ impl Step<'_> {
         let Some(hold) = hold.filter(|hold| !hold.current().handles()) else { return };
         let known = asked.and_then(|asked| asked.v2).map(|v2| v2.epoch);
         let Some(known) = known.filter(|known| hold.epoch().is_some_and(|epoch| known.is_newer_than(epoch))) else { return };
-        let mut others = record.opens().iter().filter(|other| other.id != open && other.hold() == Some(hold.id));
-        if others.any(|other| other.session.is_some()) {
+        if record.opens_under(hold.id).filter(|other| other.id != open).any(|other| other.session.is_some()) {
             return;
         }
         let mut hold = hold.clone();

@@ -11,10 +11,6 @@ impl State {
         if hold.is_delegation() {
             return settings.recall_timeout;
         }
-        // No share has its own, and no open is more than open: the opens need no look. There may be thousands, and as many holds.
-        if settings.shares.values().all(|share| share.break_timeout.is_none()) && file.handles().next().is_none() {
-            return settings.break_timeout;
-        }
         let timeouts = file.opens_under(hold).map(|open| self.timeout_of(file, open, hold));
         timeouts.max().unwrap_or(settings.break_timeout)
     }

@@ -6,6 +6,7 @@ use crate::command::{Access, Share};
 use crate::free::FreeUse;
 use crate::id::{ClientGuid, FileId, FileKey, LeaseKey, OpenId, RequestId, SessionId, ShareId};
 use crate::range::LockOwner;
+use crate::state::crowd::Crowd;
 use crate::state::deleting::{Deleter, Deleting};
 use crate::state::handles::Handles;
 use crate::state::hold::{Hold, HoldId, LeaseId};
@@ -103,6 +104,7 @@ pub(crate) struct File {
     /// The hash of its own record as it was last added to the digest, if it was kept: in bytes, for these need no alignment.
     pub(super) head_hash: Option<[u8; 16]>,
     opens: List<OpenRecord>,
+    crowd: Crowd,
     holds: List<Hold>,
     parked: List<Box<Parked>>,
     /// Mostly there are none, and no locks.
@@ -130,6 +132,7 @@ impl File {
             touched: 0,
             head_hash: None,
             opens: List::Empty,
+            crowd: Crowd::default(),
             holds: List::Empty,
             parked: List::Empty,
             handles: None,
@@ -240,6 +243,11 @@ impl File {
         self.find_open(id).ok().map(|at| &self.opens()[at])
     }
 
+    /// The opens under a hold.
+    pub(crate) fn opens_under(&self, hold: HoldId) -> impl Iterator<Item = &OpenRecord> {
+        self.crowd.under(hold, self.opens())
+    }
+
     /// The client that a hold is of.
     pub(crate) fn client_under(&self, id: HoldId) -> Option<ClientGuid> {
         match id {
@@ -293,6 +301,7 @@ impl File {
         self.tally.add_open(&open);
         let at = self.opens().partition_point(|other| other.id < open.id);
         self.opens.insert(at, open);
+        self.crowd.add(&open, self.opens.as_slice());
     }
 
     /// Replaces an open by one with the same id, hold, access and share.
@@ -317,8 +326,7 @@ impl File {
     pub(crate) fn restore_hold(&mut self, mut hold: Hold) -> bool {
         let is_new = self.hold(hold.id).is_none();
         if is_new {
-            let opens = self.opens().iter().filter(|open| open.hold() == Some(hold.id)).count();
-            hold.opens = u32::try_from(opens).unwrap_or(u32::MAX);
+            hold.opens = u32::try_from(self.opens_under(hold.id).count()).unwrap_or(u32::MAX);
             self.put_hold(hold);
         }
         is_new
@@ -336,6 +344,7 @@ impl File {
     pub(super) fn remove_open(&mut self, id: OpenId) -> Option<OpenRecord> {
         let at = self.find_open(id).ok()?;
         let open = self.opens.remove(at);
+        self.crowd.remove(&open, self.opens.as_slice());
         self.count_open(open.hold(), |opens| opens - 1);
         self.tally.remove_open(&open);
         Some(open)

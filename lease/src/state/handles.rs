@@ -1,7 +1,7 @@
 //! What only some opens have: those that survive the loss of their connection, and those that can be found by what a client or an
 //! application calls them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -87,17 +87,22 @@ pub(crate) enum Untold {
 }
 
 /// The handles of a file's opens.
-pub(crate) type Handles = BTreeMap<OpenId, Handle>;
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Handles {
+    all: BTreeMap<OpenId, Handle>,
+    /// The persistent opens that wait for their clients. Each new open of the file asks for them.
+    persistent_adrift: BTreeSet<OpenId>,
+}
 
 impl File {
     /// What is kept beside an open, if anything.
     pub(crate) fn handle(&self, open: OpenId) -> Option<&Handle> {
-        self.handles.as_ref()?.get(&open)
+        self.handles.as_ref()?.all.get(&open)
     }
 
     /// What is kept beside opens.
     pub(crate) fn handles(&self) -> impl Iterator<Item = (OpenId, &Handle)> {
-        self.handles.iter().flat_map(|handles| handles.iter()).map(|(open, handle)| (*open, handle))
+        self.handles.iter().flat_map(|handles| &handles.all).map(|(open, handle)| (*open, handle))
     }
 
     /// As what an open was opened that something is kept beside.
@@ -107,20 +112,14 @@ impl File {
         Some(OpenedAs { file: self.key().clone(), name: Arc::clone(self.name()), access, options, action, position })
     }
 
-    /// The opens under a hold.
-    pub(crate) fn opens_under(&self, hold: HoldId) -> impl Iterator<Item = &OpenRecord> {
-        self.opens().iter().filter(move |open| open.hold() == Some(hold))
-    }
-
     /// The persistent opens that wait for their client.
     pub(crate) fn persistent_adrift(&self) -> impl Iterator<Item = &OpenRecord> {
-        let adrift = self.handles().filter(|(_, handle)| handle.is_persistent() && handle.until.is_some());
-        adrift.filter_map(|(open, _)| self.open(open))
+        self.handles.iter().flat_map(|handles| &handles.persistent_adrift).filter_map(|open| self.open(*open))
     }
 
     /// Whether an open under this hold is persistent and waits for its client: then a break waits with it.
     pub(crate) fn awaits_holder(&self, hold: HoldId) -> bool {
-        self.handles.is_some() && self.persistent_adrift().any(|open| open.hold() == Some(hold))
+        self.handles.as_ref().is_some_and(|handles| self.opens_under(hold).any(|open| handles.persistent_adrift.contains(&open.id)))
     }
 
     /// What becomes of a break of a hold that can not be told.
@@ -148,13 +147,20 @@ impl File {
 
     /// Adds or replaces a handle, and hands back the one before.
     pub(super) fn put_handle(&mut self, open: OpenId, handle: Handle) -> Option<Handle> {
-        self.handles.get_or_insert_default().insert(open, handle)
+        let handles = self.handles.get_or_insert_default();
+        if handle.is_persistent() && handle.until.is_some() {
+            handles.persistent_adrift.insert(open);
+        } else {
+            handles.persistent_adrift.remove(&open);
+        }
+        handles.all.insert(open, handle)
     }
 
     pub(super) fn remove_handle(&mut self, open: OpenId) -> Option<Handle> {
         let handles = self.handles.as_mut()?;
-        let removed = handles.remove(&open);
-        if handles.is_empty() {
+        handles.persistent_adrift.remove(&open);
+        let removed = handles.all.remove(&open);
+        if handles.all.is_empty() {
             self.handles = None;
         }
         removed

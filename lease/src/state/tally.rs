@@ -23,8 +23,8 @@ pub(crate) struct Tally {
     level_two: u32,
     delegations: u32,
     /// Opens that need a right to be shared, and opens that deny it: of read, write and delete.
-    need: [u16; 3],
-    deny: [u16; 3],
+    need: [u32; 3],
+    deny: [u32; 3],
     /// Opens through which their servers may read without asking, and those through which they may write.
     free: [u32; 2],
     /// Breaks that run, by ordinal. Mostly there are none.
@@ -60,7 +60,7 @@ impl Tally {
         (reads, writes)
     }
 
-    fn count_open(&mut self, open: &OpenRecord, count: impl Fn(u16) -> u16) {
+    fn count_open(&mut self, open: &OpenRecord, count: impl Fn(u32) -> u32) {
         let (need, deny) = open.share.against(open.access);
         for bit in 0..3 {
             if need >> bit & 1 == 1 {
@@ -129,7 +129,7 @@ impl Tally {
 
     /// Whether any two opens of these are in each other's way: one needs what another, and not only itself, denies. `both` counts the opens
     /// that need what they deny.
-    pub(crate) fn any_conflict(&self, both: [u16; 3]) -> bool {
+    pub(crate) fn any_conflict(&self, both: [u32; 3]) -> bool {
         (0..3).any(|bit| u64::from(self.need[bit]) * u64::from(self.deny[bit]) > u64::from(both[bit]))
     }
 }

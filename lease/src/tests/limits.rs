@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use super::world::{World, file, key, leased, open};
+use crate::levels::MANY_OPENS_SINCE;
 use crate::limits::{
-    LEASES_PER_CLIENT_MAX, LOCKS_PER_CLIENT_MAX, NAME_BYTES_MAX, OPENS_PER_CLIENT_MAX, PARKED_PER_CLIENT_MAX, PATH_BYTES_MAX,
-    RANGES_PER_REQUEST_MAX, USER_BYTES_MAX,
+    LEASES_PER_CLIENT_MAX, LOCKS_PER_CLIENT_MAX, NAME_BYTES_MAX, OPENS_PER_CLIENT_MAX, OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX,
+    PATH_BYTES_MAX, RANGES_PER_REQUEST_MAX, USER_BYTES_MAX,
 };
 use crate::{
-    ByteRange, Caching, Command, ConnectionId, Effect, Limit, Lock, Open, OpenId, Operation, Outcome, RangeLock, Rejection,
+    Access, ByteRange, Caching, Command, ConnectionId, Effect, Limit, Lock, Open, OpenId, Operation, Outcome, RangeLock, Rejection,
     SessionId,
 };
 
@@ -131,4 +132,19 @@ fn a_user_has_a_name_of_a_length() {
     };
     assert_eq!(world.outcome(1, named(USER_BYTES_MAX + 1)), Err(Rejection::LimitReached(Limit::NameBytes)));
     assert!(matches!(world.outcome(1, named(USER_BYTES_MAX)), Ok(Outcome::SessionStarted { .. })));
+}
+
+/// Each client of a large site has the root of a share open, under a lease that one new file breaks.
+#[test]
+fn a_folder_has_an_open_for_each_client_of_a_large_site() {
+    for (level, taken) in [(MANY_OPENS_SINCE - 1, OPENS_PER_FILE_MAX), (MANY_OPENS_SINCE, 70_000)] {
+        let mut world = World::under(level);
+        let (session, maker) = (world.session(1, 1, 1), world.session(2, 2, 1));
+        let root = |lease| Open { file: file(100), directory: true, access: Access(1), ..leased(session, lease, Caching::RH) };
+        let granted = (1..=70_000).filter(|lease| world.unchecked(1, Command::Open(root(*lease))).is_ok()).count();
+        assert_eq!(granted, taken);
+        let effects = world.unlooked(2, Command::Open(Open { created: true, parent: Some(file(100).file), ..open(maker) }));
+        assert_eq!(effects.iter().filter(|effect| matches!(effect, Effect::Break(_))).count(), taken);
+        world.state.check().unwrap();
+    }
 }

@@ -1,0 +1,52 @@
+//! The checks by which a server saves its client a wait for the log. The server reads them from its node's copy of the table (docs/caching.md).
+
+use crate::custody::Folder;
+use crate::id::{FileKey, OpenId, RequestId};
+use crate::range::LockOwner;
+use crate::state::{File, Handle, HoldId, Own, State, directory};
+
+impl State {
+    /// True if the close of this open would change nothing but who has the file open. Only its server knows whether it has `written`.
+    /// `known_folder` is the file's folder, if this copy shows all leases on it.
+    ///
+    /// If the server is lost before the table has the close, a durable open stays until its lease breaks. So it has to be the last one under that
+    /// lease, because a client's own lease does not break for it.
+    #[doc(hidden)]
+    pub fn closes_quietly(&self, file: &FileKey, open: OpenId, written: bool, known_folder: Option<Folder>) -> bool {
+        let Some((record, open)) = self.file(file).and_then(|record| Some((record, record.open(open)?))) else { return false };
+        let handle = record.handle(open.id);
+        let is_durable = handle.is_some_and(|handle| handle.survival.is_some());
+        let hold = open.hold().and_then(|hold| record.hold(hold));
+        let changes_folder = written || open.modified;
+        let breaks_no_lease = |folder: Folder| {
+            let is_uncached = |of: &File| !of.others_cache(Own::hold(open.parent_lease().map(HoldId::Lease)));
+            Some(folder.id) == open.parent && self.file(&directory(file, folder.id)).is_none_or(is_uncached)
+        };
+        !handle.is_some_and(Handle::outlives_caching)
+            && !open.delete_on_close
+            && record.deleting().is_none()
+            && record.parked().is_empty()
+            && record.locks().is_none_or(|locks| locks.len_of(LockOwner::Open(open.id)) == 0)
+            && hold.is_none_or(|hold| hold.breaking().is_none() && (!is_durable || hold.opens == 1))
+            && (!changes_folder || known_folder.is_some_and(breaks_no_lease))
+    }
+
+    /// True if a file and its streams have no lock, no pending deletion, and no opens but those that are `closed`.
+    #[doc(hidden)]
+    pub fn is_closed(&self, file: &FileKey, closed: impl Fn(OpenId) -> bool) -> bool {
+        let is_closed = |record: &File| {
+            record.locks().is_none() && record.deleting().is_none() && record.opens().iter().all(|open| closed(open.id))
+        };
+        self.index.streams_of(file.clone()).all(|stream| self.file(&stream).is_none_or(is_closed))
+    }
+
+    /// True if the intent of this request stands, and no client has its files open. An open for the change would then have been granted too.
+    #[doc(hidden)]
+    pub fn holds_unopened(&self, request: RequestId) -> bool {
+        let granted = self.index.intents_asked.get(&request).and_then(|number| self.intent(*number));
+        granted.filter(|granted| granted.stands()).is_some_and(|granted| {
+            let mut files = [Some(granted.intent.file.clone()), granted.intent.replaced()].into_iter().flatten();
+            files.all(|file| self.is_closed(&file, |_| false) && !self.awaits_return(&file, Some(request.server)))
+        })
+    }
+}
