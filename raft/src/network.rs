@@ -189,8 +189,9 @@ impl Link {
     /// Passes on what a follower has got by a stream that began at this entry, unless that is so little that he is to get a snapshot: after an
     /// error, consensus looks what he needs. Who has got nothing may be getting one already.
     fn keeps_up(&self, result: StreamAppendResult<TypeConfig>, began_at: u64) -> Result<StreamAppendResult<TypeConfig>, RpcError> {
-        let has = result.as_ref().ok().and_then(|matched| matched.map(|id| id.index)).filter(|has| *has > began_at);
-        match has.filter(|has| *has < self.left_behind.load(Ordering::Relaxed)) {
+        let has = result.as_ref().ok().and_then(|matched| matched.map(|id| id.index));
+        has.inspect(|has| self.pace.answered(self.target, *has));
+        match has.filter(|has| *has > began_at && *has < self.left_behind.load(Ordering::Relaxed)) {
             None => Ok(result),
             Some(has) => {
                 tracing::warn!(follower = %self.target, has, "a follower cannot keep up with the Raft log and will get a snapshot");

@@ -1,142 +1,195 @@
-//! Lets the leader send entries to learners in batches.
+//! Lets the leader send a follower at once only what somebody waits for.
 //!
-//! No commit waits for a learner, and each message costs the learner a write to its disk. So a learner gets its entries every [`BATCH_EVERY`], and at
-//! once if one of its SMB servers waits for them.
+//! Each message costs both nodes a turn of their threads, and entries cost a write to the disk too. A commit needs only a majority, so the other
+//! followers get their entries in batches. The news of a commit travels with the next entries, unless an SMB server of that follower waits for it.
 
-use std::collections::BTreeMap;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt};
-use lease::{Action, ActionEntry, Command, Effect, Operation, ServerId};
+use lease::{ActionEntry, Effect, ServerId};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::AppendEntriesRequest;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::machine::Raft;
 use crate::types::{NodeId, TypeConfig};
 
-/// The longest time for which the leader keeps a committed entry from a learner.
-const BATCH_EVERY: Duration = Duration::from_millis(50);
+/// The longest time for which the leader keeps an entry or a commit from a learner.
+const LEARNER_PAUSE: Duration = Duration::from_millis(50);
+/// The same for a voter. A commit is late by this much if the voter that it counts on fails.
+const VOTER_PAUSE: Duration = Duration::from_millis(8);
+/// The leader does not count on a voter that takes longer to store entries.
+const QUICK: Duration = Duration::from_millis(4);
 
-/// The learners, and the nodes that SMB servers are attached to. Clones share them.
+type Append = AppendEntriesRequest<TypeConfig>;
+
+/// The followers, and the nodes that SMB servers are attached to. Clones share them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Pace(Arc<Mutex<Known>>);
 
 #[derive(Debug, Default)]
 struct Known {
-    /// Each with the signal that ends its pause.
-    learners: BTreeMap<NodeId, Arc<Notify>>,
-    /// The learner that has last forwarded a request of each server.
+    followers: BTreeMap<NodeId, Follower>,
+    /// The other voters. The one that has last forwarded a request is first, because it needs the entry at once anyway.
+    voters: Vec<NodeId>,
+    /// How many of them a commit needs.
+    needed: usize,
+    /// The follower that has last forwarded a request of each server.
     attached: BTreeMap<ServerId, NodeId>,
+}
+
+#[derive(Debug, Default)]
+struct Follower {
+    /// Ends its pause.
+    hurry: Arc<Notify>,
+    /// The last index and the time of each request with entries that has no answer yet.
+    unanswered: VecDeque<(u64, Instant)>,
+    /// Its last answer came within [`QUICK`].
+    was_quick: bool,
+}
+
+impl Follower {
+    fn is_quick(&self) -> bool {
+        self.was_quick && self.unanswered.front().is_none_or(|(_, sent)| sent.elapsed() < QUICK)
+    }
+}
+
+impl Known {
+    /// How long a follower may wait for entries, and how long for the news of a commit.
+    fn pauses(&self, node: NodeId) -> (Duration, Duration) {
+        let Some(rank) = self.voters.iter().position(|voter| *voter == node) else {
+            return if self.followers.contains_key(&node) { (LEARNER_PAUSE, LEARNER_PAUSE) } else { Default::default() };
+        };
+        let quick_ahead = self.voters[..rank].iter().filter(|voter| self.followers[voter].is_quick()).count();
+        (if quick_ahead >= self.needed { VOTER_PAUSE } else { Duration::ZERO }, VOTER_PAUSE)
+    }
+
+    fn hurry(&self, node: NodeId) {
+        self.followers.get(&node).inspect(|follower| follower.hurry.notify_one());
+    }
 }
 
 impl Pace {
     /// Follows the membership until consensus ends.
-    pub(crate) async fn follow(self, raft: Raft) {
+    pub(crate) async fn follow(self, own: NodeId, raft: Raft) {
         let mut metrics = raft.server_metrics();
         loop {
-            let learners: Vec<NodeId> = metrics.borrow_and_update().membership_config.membership().learner_ids().collect();
-            self.set_learners(&learners);
+            let stored = Arc::clone(&metrics.borrow_and_update().membership_config);
+            let membership = stored.membership();
+            let is_changing = membership.get_joint_config().len() > 1;
+            self.set_members(own, membership.voter_ids().collect(), membership.learner_ids(), is_changing);
             if metrics.changed().await.is_err() {
                 return;
             }
         }
     }
 
-    fn set_learners(&self, learners: &[NodeId]) {
+    fn set_members(&self, own: NodeId, mut voters: Vec<NodeId>, learners: impl Iterator<Item = NodeId>, is_changing: bool) {
         self.hurry_all();
-        let mut known = self.0.lock();
-        known.learners = learners.iter().map(|node| (*node, known.learners.get(node).cloned().unwrap_or_default())).collect();
-        known.attached.retain(|_, node| learners.contains(node));
+        let known = &mut *self.0.lock();
+        let majority = voters.len() / 2 + 1 - usize::from(voters.contains(&own));
+        voters.retain(|voter| *voter != own);
+        // A change of the voters needs two majorities.
+        known.needed = if is_changing { voters.len() } else { majority };
+        let mut before = std::mem::take(&mut known.followers);
+        known.followers =
+            voters.iter().copied().chain(learners).map(|node| (node, before.remove(&node).unwrap_or_default())).collect();
+        known.attached.retain(|_, node| known.followers.contains_key(node));
+        known.voters = voters;
     }
 
     /// Notes the node through which these requests have come.
     pub(crate) fn forwarded(&self, from: NodeId, entries: &[ActionEntry]) {
         let mut known = self.0.lock();
-        let is_learner = known.learners.contains_key(&from);
         for server in entries.iter().filter_map(|entry| Some(entry.request?.id.server)) {
-            if is_learner && known.attached.len() < lease::limits::SERVERS_MAX {
+            if known.attached.len() < lease::limits::SERVERS_MAX || known.attached.contains_key(&server) {
                 known.attached.insert(server, from);
-            } else {
-                known.attached.remove(&server);
+            }
+        }
+        if let Some(rank) = known.voters.iter().position(|voter| *voter == from) {
+            known.voters[..=rank].rotate_right(1);
+            if rank >= known.needed {
+                known.hurry(from);
             }
         }
     }
 
-    /// Ends the pause of each learner that has to know of an entry which this node has applied.
-    pub(crate) fn applied(&self, entry: &ActionEntry, effects: &[Effect]) {
-        // Every node answers opens for attributes from its own table, and these have to see a pending deletion.
-        if matches!(entry.action, Action::Command(Command::Operate { operation: Operation::Dispose { .. }, .. })) {
+    /// Ends the pause of each follower that has to know of an entry which this node has applied.
+    pub(crate) fn applied(&self, effects: &[Effect], concerns_all: bool) {
+        if concerns_all {
             return self.hurry_all();
         }
         let known = self.0.lock();
-        for effect in effects.iter().filter(|_| !known.attached.is_empty()) {
-            if let Some(hurry) = known.attached.get(&effect.server().0).and_then(|node| known.learners.get(node)) {
-                hurry.notify_one();
-            }
+        effects.iter().filter_map(|effect| known.attached.get(&effect.server().0)).for_each(|node| known.hurry(*node));
+    }
+
+    /// Ends the pause of all followers.
+    pub(crate) fn hurry_all(&self) {
+        self.0.lock().followers.values().for_each(|follower| follower.hurry.notify_one());
+    }
+
+    /// Notes that a follower has stored the entries up to this index.
+    pub(crate) fn answered(&self, node: NodeId, index: u64) {
+        let mut known = self.0.lock();
+        let Some(follower) = known.followers.get_mut(&node) else { return };
+        while let Some((_, sent)) = follower.unanswered.front().copied().filter(|(last, _)| *last <= index) {
+            follower.unanswered.pop_front();
+            follower.was_quick = sent.elapsed() < QUICK;
         }
     }
 
-    /// Ends the pause of all learners.
-    pub(crate) fn hurry_all(&self) {
-        self.0.lock().learners.values().for_each(|hurry| hurry.notify_one());
-    }
-
-    /// The requests for a node, with a pause after each if it is a learner. Consensus puts all entries that gather meanwhile into the next one.
-    pub(crate) fn paced<S>(&self, node: NodeId, requests: S) -> impl Stream<Item = S::Item> + Send + use<S>
+    /// The requests of a new stream to a follower, with pauses. Consensus puts all entries that gather meanwhile into the next one.
+    pub(crate) fn paced<S>(&self, node: NodeId, requests: S) -> impl Stream<Item = Append> + Send + use<S>
     where
-        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin,
+        S: Stream<Item = Append> + Send + Unpin,
     {
-        futures::stream::unfold((self.clone(), requests, false), move |(pace, mut requests, pauses)| async move {
-            let hurry = pace.0.lock().learners.get(&node).filter(|_| pauses).cloned();
-            if let Some(hurry) = hurry {
-                tokio::time::timeout(BATCH_EVERY, hurry.notified()).await.ok();
+        if let Some(follower) = self.0.lock().followers.get_mut(&node) {
+            (follower.unanswered, follower.was_quick) = Default::default();
+        }
+        futures::stream::unfold((self.clone(), requests.fuse(), None), move |(pace, mut requests, pauses_from)| async move {
+            let request = pace.next_request(node, &mut requests, pauses_from).await?;
+            let last = request.entries.last().map(|entry| entry.log_id);
+            if let Some((last, follower)) = last.zip(pace.0.lock().followers.get_mut(&node)) {
+                follower.unanswered.push_back((last.index, Instant::now()));
             }
-            let request = requests.next().await?;
-            // A learner that catches up gets no pause.
-            let has_all = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id) >= request.leader_commit;
-            Some((request, (pace, requests, has_all)))
+            // A follower that catches up gets no pause.
+            let has_all = last.or(request.prev_log_id) >= request.leader_commit;
+            Some((request, (pace, requests, has_all.then(Instant::now))))
         })
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use lease::{Incarnation, LogTime, NoticeNumber, Request, RequestId, Sequence};
-    use openraft::Vote;
-    use tokio::time::Instant;
-
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn only_a_learner_that_nobody_waits_for_gets_batches() {
-        let (pace, voter, learner) = (Pace::default(), NodeId::new(2), NodeId::new(4));
-        pace.set_learners(&[learner]);
-        let heartbeat = || AppendEntriesRequest {
-            vote: Vote::new(1, NodeId::new(1)),
-            prev_log_id: None,
-            entries: Vec::new(),
-            leader_commit: None,
+    async fn next_request(
+        &self,
+        node: NodeId,
+        requests: &mut (impl Stream<Item = Append> + Unpin),
+        pauses_from: Option<Instant>,
+    ) -> Option<Append> {
+        let (hurry, (entries_pause, commit_pause)) = {
+            let known = self.0.lock();
+            (known.followers.get(&node).map(|follower| Arc::clone(&follower.hurry)), known.pauses(node))
         };
-        let [mut to_voter, mut to_learner] =
-            [voter, learner].map(|node| pace.paced(node, futures::stream::repeat_with(heartbeat)).boxed());
-        let pause = async |requests: &mut futures::stream::BoxStream<'_, _>| {
-            let begun = Instant::now();
-            requests.next().await;
-            begun.elapsed()
+        let Some((hurry, from)) = hurry.zip(pauses_from) else {
+            return requests.next().await;
         };
-        assert_eq!([pause(&mut to_voter).await, pause(&mut to_voter).await], [Duration::ZERO; 2]);
-        assert_eq!([pause(&mut to_learner).await, pause(&mut to_learner).await], [Duration::ZERO, BATCH_EVERY]);
-
-        let id = RequestId { server: ServerId::new(7), incarnation: Incarnation::new(1), sequence: Sequence::new(1) };
-        let request = Some(Request { id, floor: Sequence::new(1), notices_seen: NoticeNumber::new(0) });
-        let entry = ActionEntry::new(LogTime::ZERO, request, Command::RenewServer.into());
-        for (through, expected) in [(learner, Duration::ZERO), (voter, BATCH_EVERY)] {
-            pace.forwarded(through, std::slice::from_ref(&entry));
-            pace.applied(&entry, &[Effect::Parked { to: id }]);
-            assert_eq!(pause(&mut to_learner).await, expected, "a request through {through}");
+        let is_hurried = !entries_pause.is_zero() && timeout_at(from + entries_pause, hurry.notified()).await.is_ok();
+        let mut request = requests.next().await?;
+        let until = Instant::now() + commit_pause;
+        // A request without entries tells of a commit, and the next request tells of it too.
+        while request.entries.is_empty() && !is_hurried {
+            tokio::select! {
+                biased;
+                Some(next) = requests.next() => request = next,
+                () = hurry.notified() => break,
+                () = sleep_until(until) => break,
+            }
         }
+        Some(request)
     }
 }

@@ -1,10 +1,11 @@
 //! What a node answers other nodes.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
-use futures::StreamExt;
 use futures::stream::BoxStream;
+use futures::{FutureExt, Stream, StreamExt};
 use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest, VoteRequest};
 use openraft::type_config::alias::InstantOf;
@@ -24,6 +25,9 @@ use crate::receive::receive;
 use crate::store::{SnapshotFile, SnapshotStore};
 use crate::transport::Verb;
 use crate::types::{Batch, NodeId, TypeConfig, Vote};
+
+/// Far less than the second after which a leader gives a stream up.
+const REPEAT_HELD_FOR: Duration = Duration::from_millis(50);
 
 type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotFile>;
 
@@ -95,6 +99,7 @@ impl PeerEndpoint {
             }
             Err(fatal) => Err(stopping(fatal)),
         });
+        let results = with_repeats_held(results.boxed());
         let last = futures::stream::once(async move {
             let error = unreadable.lock().take();
             error.map(|error: CodecError| Err(PeerError::Malformed(error.to_string())))
@@ -184,6 +189,21 @@ impl PeerEndpoint {
         self.pace.hurry_all();
         Ok(ReadIndexRecord { index }.encode())
     }
+}
+
+/// Holds back a response that says the same as the one before, so that it travels with the next. It answers the news of a commit, and would wake the
+/// leader for nothing.
+fn with_repeats_held<T: Clone + PartialEq + Send + 'static, E: Send + 'static>(
+    responses: BoxStream<'static, Result<T, E>>,
+) -> impl Stream<Item = Result<T, E>> {
+    futures::stream::unfold((Box::pin(responses.peekable()), None), |(mut responses, last)| async move {
+        let response = responses.next().await?;
+        let said = response.as_ref().ok().cloned();
+        if said.is_some() && said == last {
+            tokio::time::timeout(REPEAT_HELD_FOR, responses.as_mut().peek().map(drop)).await.ok();
+        }
+        Some((response, (responses, said)))
+    })
 }
 
 /// Up to where a reader must have applied to see all that was answered before now. Asks a majority; only the leader can.

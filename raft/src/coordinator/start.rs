@@ -76,7 +76,7 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
     tasks.spawn(parts.watchdog(&log, &fatal).run(stop.clone()));
     tasks.spawn(watch_end(raft.clone(), fatal.clone(), stop.clone()));
     tasks.spawn(stop.clone().run_until_cancelled_owned(finish_changes(raft.clone(), leadership.clone())));
-    tasks.spawn(stop.clone().run_until_cancelled_owned(pace.clone().follow(raft.clone())));
+    tasks.spawn(stop.clone().run_until_cancelled_owned(pace.clone().follow(config.node, raft.clone())));
     let rules = parts.rules(Arc::clone(&transport));
     tasks.spawn(rules.clone().keep(proposer.clone(), config.request_timeout, stop.clone()));
     let peer = {
@@ -228,23 +228,11 @@ fn watch_leader(
 
 /// Reports when consensus has ended by itself.
 async fn watch_end(raft: Raft, fatal: FatalSignal, stop: CancellationToken) {
-    let mut metrics = raft.metrics();
-    loop {
-        let ended = metrics.borrow_and_update().running_state.clone().err();
-        if let Some(error) = ended {
-            if !stop.is_cancelled() {
-                fatal.report(error.to_string());
-            }
-            return;
-        }
-        tokio::select! {
-            () = stop.cancelled() => return,
-            changed = metrics.changed() => if changed.is_err() {
-                if !stop.is_cancelled() {
-                    fatal.report("the Raft task has stopped unexpectedly".to_owned());
-                }
-                return;
-            }
-        }
+    // The full metrics change several times for each entry, and would wake this task and a second thread each time.
+    let mut roles = raft.server_metrics();
+    let ended = stop.run_until_cancelled(async { while roles.changed().await.is_ok() {} }).await;
+    if ended.is_some() && !stop.is_cancelled() {
+        let error = raft.metrics().borrow_watched().running_state.clone().err();
+        fatal.report(error.map_or_else(|| "the Raft task has stopped unexpectedly".to_owned(), |error| error.to_string()));
     }
 }

@@ -3,7 +3,7 @@
 use std::io;
 
 use futures::{Stream, StreamExt};
-use lease::{ActionEntry, Effect};
+use lease::{Action, ActionEntry, Command, Effect, Operation};
 use openraft::EntryPayload;
 use openraft::storage::EntryResponder;
 
@@ -94,8 +94,11 @@ impl Machine {
     }
 
     fn apply_action(&mut self, entry: ActionEntry) -> Vec<Effect> {
+        let deleting = self.state.deleting();
         let effects = self.state.apply_action(&entry);
-        self.pace.applied(&entry, &effects);
+        // Every node answers opens for attributes from its own table, and these have to see a pending deletion.
+        let disposes = matches!(entry.action, Action::Command(Command::Operate { operation: Operation::Dispose { .. }, .. }));
+        self.pace.applied(&effects, disposes || self.state.deleting() > deleting);
         if let Some(observer) = &self.observer {
             match entry.into_entry() {
                 Ok(entry) => observer.carried_out(&entry, &effects, &self.state),
@@ -145,6 +148,6 @@ impl Machine {
     /// Changes the state behind the log's back, as a bad memory chip or a wrong `apply` would.
     pub(crate) fn spoil(&mut self) {
         let settings = lease::Settings { timeouts_until_barred: 77, ..lease::Settings::default() };
-        drop(self.state.apply(&lease::Entry { at: self.state.now(), request: None, command: lease::Command::Configure(settings) }));
+        drop(self.state.apply(&lease::Entry { at: self.state.now(), request: None, command: Command::Configure(settings) }));
     }
 }
