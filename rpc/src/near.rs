@@ -63,6 +63,12 @@ pub trait NearShares: Debug + Send + Sync {
         Box::pin(std::future::ready(pb::FindFileResponse::default()))
     }
 
+    /// Carries out `AwaitChanges`. By default the server writes to no journal.
+    #[doc(hidden)]
+    fn await_changes(&self, request: pb::AwaitChangesRequest) -> BoxFuture<'_, pb::AwaitChangesResponse> {
+        no_changes(request)
+    }
+
     /// Carries out `ProbeShare`. The error is a sentence for operators.
     fn probe(&self, request: pb::ProbeShareRequest) -> BoxFuture<'_, Result<pb::ProbeShareResponse, String>>;
 
@@ -80,6 +86,14 @@ pub trait NearShares: Debug + Send + Sync {
     fn compare_users(&self, _request: pb::CompareUsersRequest) -> BoxFuture<'_, Result<pb::CompareUsersResponse, String>> {
         Box::pin(std::future::ready(Ok(pb::CompareUsersResponse::default())))
     }
+}
+
+/// The answer to `AwaitChanges` of a node that has no journals.
+pub(crate) fn no_changes(request: pb::AwaitChangesRequest) -> BoxFuture<'static, pb::AwaitChangesResponse> {
+    Box::pin(async move {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        pb::AwaitChangesResponse { run: request.run, count: request.count, volumes: Vec::new() }
+    })
 }
 
 /// The domain of the SMB server in a node's process.

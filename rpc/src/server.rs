@@ -30,12 +30,13 @@ use crate::limits::{HEADER_BYTES_MAX, MESSAGE_BYTES_MAX, PEER_MESSAGE_BYTES_MAX,
 use crate::near::{NearNames, NearPool, NearShares};
 use crate::proto::peer::peer_service_server::PeerServiceServer;
 use crate::proto::v1::admin_service_server::AdminServiceServer;
+use crate::proto::v1::change_service_server::ChangeServiceServer;
 use crate::proto::v1::file_service_server::FileServiceServer;
 use crate::proto::v1::intent_service_server::IntentServiceServer;
 use crate::proto::v1::lease_service_server::LeaseServiceServer;
 use crate::proto::v1::share_service_server::ShareServiceServer;
 use crate::readiness::Readiness;
-use crate::service::{Admin, Breakage, Files, Leases, Peers, Shares};
+use crate::service::{Admin, Breakage, Changes, Files, Leases, Peers, Shares};
 use crate::tls::Tls;
 use access::Access;
 pub use access::{Listener, caller, for_caller};
@@ -257,6 +258,7 @@ fn router<'a>(
             .add_service(intents)
             .add_service(admin)
             .add_service(FileServiceServer::new(Files(options.shares.clone())).max_decoding_message_size(MESSAGE_BYTES_MAX))
+            .add_service(ChangeServiceServer::new(Changes(options.shares.clone(), shutdown.clone())))
             .add_service(peers))
     }
     .boxed()

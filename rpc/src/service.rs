@@ -2,6 +2,7 @@
 
 mod admin;
 mod attach;
+mod changes;
 mod files;
 mod leases;
 mod peers;
@@ -10,6 +11,7 @@ mod stopwatch;
 
 pub(crate) use admin::Admin;
 pub use admin::{AuditedCommand, Breakage};
+pub(crate) use changes::Changes;
 pub(crate) use files::Files;
 pub(crate) use leases::Leases;
 pub(crate) use peers::{Peers, verb_to};

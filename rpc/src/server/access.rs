@@ -37,6 +37,7 @@ fn is_served(listener: Listener, service: &str, call: &str) -> bool {
             | "tenure.v1.IntentService"
             | "tenure.v1.MemberService"
             | "tenure.v1.RateService"
+            | "tenure.v1.ChangeService"
             | "tenure.peer.v1.PeerService",
         ) => false,
         (Listener::Only | Listener::Members | Listener::Operators, _) => true,
@@ -76,7 +77,9 @@ fn looks(call: &str) -> bool {
 fn allows(role: Role, service: &str, call: &str) -> bool {
     match service {
         "grpc.health.v1.Health" | "grpc.reflection.v1.ServerReflection" => true,
-        "tenure.peer.v1.PeerService" | "tenure.v1.MemberService" | "tenure.v1.RateService" => matches!(role, Role::Node(_)),
+        "tenure.peer.v1.PeerService" | "tenure.v1.MemberService" | "tenure.v1.RateService" | "tenure.v1.ChangeService" => {
+            matches!(role, Role::Node(_))
+        }
         "tenure.v1.CertificateService" if looks(call) => matches!(role, Role::Admin | Role::Viewer),
         "tenure.v1.CertificateService" => matches!(call, "RevokeCertificate" | "RotateAuthority") && role == Role::Admin,
         // ExportCatalog looks at the role again before it shows secrets.

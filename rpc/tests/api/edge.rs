@@ -288,6 +288,7 @@ async fn reflection_lists_every_service() {
         "tenure.v1.AdminService",
         "tenure.v1.CatalogService",
         "tenure.v1.CertificateService",
+        "tenure.v1.ChangeService",
         "tenure.v1.FenceService",
         "tenure.v1.FileServerService",
         "tenure.v1.FileService",

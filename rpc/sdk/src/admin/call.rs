@@ -65,22 +65,16 @@ impl Admin {
 
     /// One call to one node.
     pub(super) async fn once<Q, A>(&self, address: &str, deadline: Instant, request: Q, call: Call<Q, A>) -> Called<A> {
-        let kept = || self.kept.as_ref().map(|kept| kept.lock());
-        let channel = match kept().and_then(|mut kept| kept.remove(address)) {
-            Some(channel) => channel,
-            None => match self.connect(address, deadline).await {
-                Ok(channel) => channel,
-                Err(why) => return Called::Unreachable(why),
-            },
+        let channel = match self.channel(address, deadline).await {
+            Ok(channel) => channel,
+            Err(why) => return Called::Unreachable(why),
         };
         let mut client = AdminServiceClient::new(channel.clone())
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX);
         match timeout_at(deadline, call(&mut client, request)).await {
             Ok(Ok(response)) => {
-                if let Some(mut kept) = kept() {
-                    kept.insert(address.to_owned(), channel);
-                }
+                self.keep(address, channel);
                 Called::Answered(response.into_inner())
             }
             Ok(Err(status)) => Called::Refused(status),
@@ -97,14 +91,26 @@ impl Admin {
         async move {
             let deadline = Instant::now() + self.timeout;
             let channel =
-                self.connect(endpoint, deadline).await.map_err(|why| AdminError::Unavailable(format!("{endpoint}: {why}")))?;
-            let answer = timeout_at(deadline, call(channel)).await.map_err(|_| AdminError::Unknown(self.silence(endpoint)))?;
+                self.channel(endpoint, deadline).await.map_err(|why| AdminError::Unavailable(format!("{endpoint}: {why}")))?;
+            let answer = timeout_at(deadline, call(channel.clone())).await;
+            let answer = answer.map_err(|_| AdminError::Unknown(self.silence(endpoint)))?.inspect(|_| self.keep(endpoint, channel));
             answer.map(tonic::Response::into_inner).map_err(|status| self.as_error(endpoint, &status))
         }
         .boxed()
     }
 
-    async fn connect(&self, address: &str, deadline: Instant) -> Result<Channel, String> {
+    /// Keeps a connection that has worked, if this client keeps any.
+    fn keep(&self, address: &str, channel: Channel) {
+        if let Some(kept) = &self.kept {
+            kept.lock().insert(address.to_owned(), channel);
+        }
+    }
+
+    /// Takes the kept connection to a node, or makes one.
+    async fn channel(&self, address: &str, deadline: Instant) -> Result<Channel, String> {
+        if let Some(kept) = self.kept.as_ref().and_then(|kept| kept.lock().remove(address)) {
+            return Ok(kept);
+        }
         let broken = |error: tonic::transport::Error| reason(&Status::from_error(error.into()));
         let endpoint = endpoint(address).map_err(broken)?.connect_timeout(CONNECT_WITHIN);
         let connected = timeout_at(deadline.min(Instant::now() + CONNECT_WITHIN), dialer::connect(&endpoint, self.dialer.as_ref()));

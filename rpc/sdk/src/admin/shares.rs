@@ -4,6 +4,7 @@ use futures::FutureExt as _;
 
 use super::{Admin, Asked};
 use crate::proto::v1 as pb;
+use crate::proto::v1::change_service_client::ChangeServiceClient;
 use crate::proto::v1::file_service_client::FileServiceClient;
 use crate::proto::v1::share_service_client::ShareServiceClient;
 
@@ -11,6 +12,12 @@ impl Admin {
     /// Looks a path up in the shares of one node.
     pub fn find_file<'a>(&'a self, endpoint: &'a str, request: pb::FindFileRequest) -> Asked<'a, pb::FindFileResponse> {
         self.on_channel(endpoint, |channel| async { FileServiceClient::new(channel).find_file(request).await }.boxed())
+    }
+
+    /// Waits until one node has written to a change journal.
+    #[doc(hidden)]
+    pub fn await_changes<'a>(&'a self, endpoint: &'a str, seen: pb::AwaitChangesRequest) -> Asked<'a, pb::AwaitChangesResponse> {
+        self.on_channel(endpoint, move |channel| async move { ChangeServiceClient::new(channel).await_changes(seen).await }.boxed())
     }
 
     /// The settings and the space of one node's shares.

@@ -50,6 +50,7 @@ const TABLE: &str = "
     tenure.v1.CertificateService/ListCertificates          admin viewer
     tenure.v1.CertificateService/RevokeCertificate         admin
     tenure.v1.CertificateService/RotateAuthority           admin
+    tenure.v1.ChangeService/AwaitChanges                   node
     tenure.v1.FenceService/AwaitCalls                      node
     tenure.v1.FenceService/ConfirmFence                    admin
     tenure.v1.FenceService/DescribeFencing                 node admin viewer
@@ -149,6 +150,7 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             | "tenure.v1.IntentService"
             | "tenure.v1.MemberService"
             | "tenure.v1.RateService"
+            | "tenure.v1.ChangeService"
             | "tenure.peer.v1.PeerService" => {
                 assert!(members && !operators, "{call}");
             }
