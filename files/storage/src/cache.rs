@@ -6,6 +6,7 @@ pub(crate) mod budget;
 pub(crate) mod cached_names;
 pub(crate) mod name_cache;
 pub(crate) mod read_ahead;
+mod settled_pages;
 
 use std::collections::HashMap;
 use std::os::fd::AsFd;
@@ -20,6 +21,7 @@ use rustix::fs::Statx;
 use self::budget::Reservation;
 use self::cached_names::CachedNames;
 use self::read_ahead::Windows;
+use self::settled_pages::SettledPages;
 use crate::cluster::Term;
 use crate::data::late_errors::LateErrors;
 use crate::error::Result;
@@ -40,6 +42,7 @@ pub(super) struct Items {
     by_id: Mutex<HashMap<FileId, Arc<Item>>>,
     /// The id that each inode had last. The item of that id tells whether it still has.
     ids: Mutex<HashMap<u64, FileId>>,
+    pub(super) settled: SettledPages,
 }
 
 /// The cache of one file or folder.
@@ -166,10 +169,18 @@ impl Volume {
     /// Notes that a write has failed. The kernel's pages and attributes may show it all the same.
     pub(super) fn forget_data(&self, id: FileId) {
         self.items().by_id.lock().get(&id).inspect(|item| item.note_pages(None));
+        self.items().settled.forget(id);
         self.note_change(id, |facts| {
             (facts.refreshed, facts.has_new_pages) = (Cache::Coherent, false);
             std::mem::take(&mut facts.windows)
         });
+    }
+
+    /// Notes the attributes after a refresh or a write, for the time when the file's promise has ended.
+    pub(super) fn note_fresh_pages(&self, id: FileId, facts: &Statx) {
+        if self.mount().keeps_written_pages() {
+            self.items().settled.note(id, facts);
+        }
     }
 
     /// Frees the items that have expired, and closes their folders. To be called every second or so.

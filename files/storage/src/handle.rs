@@ -1,6 +1,7 @@
 //! An open file, and its times and attributes.
 
 use std::fs::File;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -31,7 +32,7 @@ use crate::volume::Volume;
 #[derive(Debug)]
 pub struct Handle {
     pub(super) volume: Volume,
-    pub(super) file: HostFile,
+    pub(super) file: Arc<HostFile>,
     pub(super) kind: Kind,
     /// Whether the host let the file be opened for writing.
     pub(super) writable: bool,
@@ -43,6 +44,7 @@ pub struct Handle {
     pub(super) location: Mutex<Location>,
     /// Keeps the threads of this handle apart in [`alone`](Handle::alone). They share one descriptor, and so one lock of the host.
     pub(super) one_thread: SyscallMutex<()>,
+    pub(super) large_write: SyscallMutex<()>,
     /// The security descriptors that were kept with the directories above it when it was opened, from the root of the share on.
     pub(super) above: Vec<Vec<u8>>,
     /// When the data was last written is what was said through this handle, whatever is written through it (MS-FSA 2.1.1.6,
@@ -101,7 +103,7 @@ impl Handle {
     }
 
     pub(super) fn with_id(volume: Volume, opened: OpenEntry, (id, kind): (FileId, Kind), place: Location) -> Handle {
-        let (file, place, keeps_written) = (HostFile::new(opened.fd, &volume), Mutex::new(place), AtomicBool::new(false));
+        let (file, place, keeps_written) = (Arc::new(HostFile::new(opened.fd, &volume)), Mutex::new(place), AtomicBool::new(false));
         let writable = opened.writable || kind == Kind::Directory;
         let (above, new_name) = (Vec::new(), AtomicBool::new(false));
         Handle {
@@ -114,6 +116,7 @@ impl Handle {
             stream: None,
             location: place,
             one_thread: SyscallMutex::default(),
+            large_write: SyscallMutex::default(),
             above,
             keeps_written,
             kept: KeptTimes::default(),

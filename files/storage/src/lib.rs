@@ -39,6 +39,8 @@ mod threads;
 mod volume;
 
 pub use cluster::{Cluster, ClusterLock, Term};
+#[doc(hidden)]
+pub use data::host_file::SharedFile;
 pub use data::late_errors::SyncMark;
 pub use data::streams::{STREAMS_PER_FILE_MAX, StreamInfo};
 pub use error::{Error, Result};

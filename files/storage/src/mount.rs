@@ -86,6 +86,8 @@ pub struct Mount {
     pub(super) drops_old_pages: bool,
     /// Another node sees other inode numbers for the same files.
     inodes_differ: AtomicBool,
+    /// It has refused `RENAME_NOREPLACE`. Each further refusal would cost a round trip.
+    lacks_noreplace: AtomicBool,
     caches: RwLock<Caches>,
 }
 
@@ -111,6 +113,7 @@ impl Mount {
             coherent: false,
             drops_old_pages: false,
             inodes_differ: false.into(),
+            lacks_noreplace: false.into(),
             caches,
         }
     }
@@ -149,6 +152,14 @@ impl Mount {
 
     pub(super) fn note_remote_below(&self) {
         self.remote_below.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn lacks_noreplace(&self) -> bool {
+        self.lacks_noreplace.load(Ordering::Relaxed) && self.remote && !self.remote_below.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn note_lacks_noreplace(&self) {
+        self.lacks_noreplace.store(true, Ordering::Relaxed);
     }
 
     pub(super) fn note_other_inodes(&self) {

@@ -15,7 +15,7 @@ use crate::mutation::Mutation;
 impl Handle {
     /// Returns once the data is on the disk, as far as the host can tell.
     pub fn flush(&self) -> Result<()> {
-        self.sync(|| self.stream.as_ref().map_or(&self.file, |stream| &stream.file).sync_data())
+        self.sync(|| self.stream.as_ref().map_or(&*self.file, |stream| &stream.file).sync_data())
     }
 
     fn sync(&self, sync: impl FnOnce() -> std::io::Result<()>) -> Result<()> {

@@ -6,8 +6,10 @@
 use std::fs::File;
 use std::ops::Deref;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::sync::Arc;
 
 use crate::error::Error;
+use crate::handle::Handle;
 use crate::metadata::identity;
 use crate::metadata::stat::STAT_BLOCK_BYTES;
 use crate::mount;
@@ -33,6 +35,34 @@ impl HostFile {
     pub(crate) fn closes_quickly(&self) -> bool {
         self.volume.answers_at_once()
             && identity::facts(self).is_ok_and(|facts| facts.stx_blocks <= QUICK_BYTES_MAX / STAT_BLOCK_BYTES)
+    }
+}
+
+/// The descriptor of a handle, for other handles of the same file.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct SharedFile {
+    file: Arc<HostFile>,
+    writable: bool,
+}
+
+impl Handle {
+    /// Its descriptor. No handle that shares it may write, because a failed write is reported to a descriptor only once.
+    #[doc(hidden)]
+    pub fn shared_file(&self) -> SharedFile {
+        SharedFile { file: Arc::clone(&self.file), writable: self.writable }
+    }
+
+    /// Closes its own descriptor and uses this one, if that still works and is of the same inode.
+    #[doc(hidden)]
+    pub fn adopt(&mut self, shared: &SharedFile) -> bool {
+        let inode =
+            |file: &HostFile| identity::facts(file).ok().map(|facts| (facts.stx_dev_major, facts.stx_dev_minor, facts.stx_ino));
+        let is_same = shared.writable == self.writable && inode(&shared.file).is_some_and(|known| Some(known) == inode(&self.file));
+        if is_same {
+            self.file = Arc::clone(&shared.file);
+        }
+        is_same
     }
 }
 

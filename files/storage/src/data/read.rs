@@ -105,7 +105,7 @@ impl Handle {
 
     /// The attributes of one of this handle's descriptors, with all changes that other nodes have published.
     pub(crate) fn refresh(&self, file: &File) -> Result<Statx> {
-        let item = std::ptr::eq(file, &raw const *self.file).then(|| self.volume.cached(self.id, self.kind)).flatten();
+        let item = std::ptr::eq(file, &raw const **self.file).then(|| self.volume.cached(self.id, self.kind)).flatten();
         self.volume.refresh(file, item.as_deref(), self.mount_cache(), &self.late_errors)
     }
 
@@ -116,9 +116,16 @@ impl Handle {
         }
         let turn = self.without_old_pages(item)?;
         if turn.is_some() && item.is_none() {
-            self.volume.refresh(self.data()?, None, self.mount_cache(), &self.late_errors)?;
+            let facts = self.volume.refresh(self.data()?, None, self.mount_cache(), &self.late_errors)?;
+            self.note_fresh_pages(&facts);
         }
         Ok(turn)
+    }
+
+    pub(crate) fn note_fresh_pages(&self, facts: &Statx) {
+        if self.stream.is_none() {
+            self.volume.note_fresh_pages(self.id, facts);
+        }
     }
 
     /// Drops the kernel's pages of the data if they can be old. No other thread of this node reads new ones in until the result is dropped.
@@ -128,12 +135,20 @@ impl Handle {
         }
         let (file, turn) = (self.data()?, self.volume.in_process_locks().wait(self.id, REMOTE_WAIT_MAX));
         let drop_pages = || if Mutation::KeepsCachedPages.is_on() { Ok(()) } else { mount::drop_pages(file) };
-        let Some(item) = item else { return drop_pages().map(|()| Some(turn)) };
-        if !item.facts().has_new_pages {
-            let facts = self.volume.refresh(file, Some(item), self.mount_cache(), &self.late_errors)?;
-            if !item.has_pages_of(&facts) {
+        let are_settled =
+            |present: &dyn Fn() -> Option<Statx>| self.stream.is_none() && self.volume.items().settled.has(self.id, present);
+        let Some(item) = item else {
+            if !are_settled(&|| self.volume.refresh(file, None, self.mount_cache(), &self.late_errors).ok()) {
                 drop_pages()?;
             }
+            return Ok(Some(turn));
+        };
+        if !item.facts().has_new_pages {
+            let facts = self.volume.refresh(file, Some(item), self.mount_cache(), &self.late_errors)?;
+            if !item.has_pages_of(&facts) && !are_settled(&|| Some(facts)) {
+                drop_pages()?;
+            }
+            self.note_fresh_pages(&facts);
             item.note_pages(Some(&facts));
             item.facts().has_new_pages = true;
         }

@@ -13,13 +13,20 @@ use crate::metadata::identity;
 use crate::metadata::stat::STAT_BLOCK_BYTES;
 use crate::mutation::Mutation;
 
+/// A longer write holds the lock of its file for a noticeable time.
+const SPINS_FROM_BYTES: usize = 64 << 10;
+
 impl Handle {
     /// Writes all of it at `offset`; the stream grows as needed. Once it returns, every node reads what was written.
     ///
     /// # Errors
     /// [`Error::DiskFull`], after which a part may have been written; [`Error::AccessDenied`] if the host lets the file only be read.
     pub fn write_at(&self, bytes: &[u8], offset: u64) -> Result<()> {
-        self.change_data(|file| Ok(file.write_all_at(bytes, offset)?))
+        self.change_data(|file| {
+            // The kernel lets one thread write a file at a time, and the others would spin on its lock.
+            let _turn = (bytes.len() > SPINS_FROM_BYTES).then(|| self.large_write.lock());
+            Ok(file.write_all_at(bytes, offset)?)
+        })
     }
 
     /// Writes all of it where the stream ends, and says where that was. What others append at the same time comes before it or behind it.
@@ -104,6 +111,7 @@ impl Handle {
         let changed = changed?;
         if let Some(facts) = published.or_else(|error| Mutation::DropsErrorAtWrite.is_on().then_some(None).ok_or(error))? {
             self.volume.note_inode(self.id, item.as_deref(), &facts);
+            item.inspect(|_| self.note_fresh_pages(&facts));
         }
         match before {
             Some(before) => set_written(&self.file, &before)?,

@@ -21,6 +21,7 @@ use crate::error::{Error, Result};
 use crate::handle::{Handle, Location};
 use crate::metadata::identity;
 use crate::metadata::stat::Kind;
+use crate::mount::Mount;
 use crate::mutation::Mutation;
 use crate::volume::Volume;
 
@@ -152,7 +153,7 @@ impl Volume {
 
     fn rename_locked(&self, source: &Directory, old: &Name, target: &Target<'_>, occupant: Occupant) -> Result<()> {
         match occupant {
-            Occupant::None => rename_to_free(source, old, target),
+            Occupant::None => rename_to_free(self.mount(), source, old, target),
             Occupant::OtherCase => change_case(target, old),
             Occupant::Itself(_) if source.id == target.parent.id && old.as_str() == target.name.as_str() => Ok(()),
             // The host takes a rename onto another name of the same file for done; the client wants the old name gone.
@@ -292,11 +293,14 @@ fn lock_both<'a>(one: &'a Directory, other: &'a Directory) -> Result<BothLocks<'
     })
 }
 
-fn rename_to_free(source: &impl AsFd, old: &Name, target: &Target<'_>) -> Result<()> {
+fn rename_to_free(mount: &Mount, source: &impl AsFd, old: &Name, target: &Target<'_>) -> Result<()> {
     let (old, new) = (old.on_host(), target.name.on_host());
-    let done = match renameat_with(source, old, &target.parent, new, RenameFlags::NOREPLACE) {
+    let tried = (!mount.lacks_noreplace()).then(|| renameat_with(source, old, &target.parent, new, RenameFlags::NOREPLACE));
+    let done = match tried.unwrap_or(Err(Errno::NOSYS)) {
         // Where the file system does not know this kind of rename, the lock alone keeps others from taking the name.
-        Err(Errno::NOSYS | Errno::OPNOTSUPP | Errno::INVAL) => renameat(source, old, &target.parent, new),
+        Err(Errno::NOSYS | Errno::OPNOTSUPP | Errno::INVAL) => {
+            renameat(source, old, &target.parent, new).inspect(|()| mount.note_lacks_noreplace())
+        }
         other => other,
     };
     match done {
