@@ -7,6 +7,7 @@
 
 mod address;
 mod announce;
+mod channels;
 mod clients;
 mod holder;
 mod netlink;
@@ -26,10 +27,12 @@ use rpc::proto::v1 as pb;
 use rpc::{NearPool, NearTable, Ready};
 use smb_service::Service;
 use tenure_sdk::Admin;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
 
 pub use self::address::PoolAddress;
+#[doc(hidden)]
+pub use self::channels::{Link, Offer, Selector};
 use self::clients::Handover;
 pub use self::clients::{Client, reset};
 pub use self::netlink::remove;
@@ -39,11 +42,23 @@ pub use self::network::{check, interface_for};
 pub const RESET_AFTER: Duration = Duration::from_millis(250);
 /// The longest that a connection stays open without being served. Its client goes on reading from its cache until then.
 pub const RESET_WITHIN: Duration = Duration::from_secs(1);
+/// Connections that may wait for a listener, as far as `net.core.somaxconn` allows. All clients of a lost node come at once, and one that finds the
+/// queue full waits a second.
+const BACKLOG: u32 = 65_535;
 /// How long a node that is drained or stops waits until it has given its addresses away.
 const DRAIN_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// The local and the client's end of each connection, by the node that has reported it.
 type Reported = BTreeMap<NodeId, Vec<(SocketAddr, SocketAddr)>>;
+
+/// A listener for clients, with a long queue.
+#[doc(hidden)]
+pub fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
+}
 
 /// The pool of one node. It may have no addresses.
 #[derive(Debug)]
@@ -59,6 +74,7 @@ pub struct Pool {
     problems: watch::Sender<BTreeMap<IpAddr, String>>,
     holdings: watch::Sender<Holdings>,
     reported: Mutex<Reported>,
+    channels: channels::Channels,
 }
 
 // Programs may rely on this. The list of reported connections is only a hint.
@@ -97,8 +113,18 @@ impl Holdings {
 impl Pool {
     /// The pool of an SMB server, whose node says through `ready` whether it follows the log.
     pub fn new(addresses: Vec<PoolAddress>, server: ServerId, ready: watch::Receiver<Ready>) -> Pool {
-        let (drained, offering, problems, holdings, reported) = Default::default();
-        Pool { addresses: watch::Sender::new(addresses.into()), server, ready, drained, offering, problems, holdings, reported }
+        let (drained, offering, problems, holdings, reported, channels) = Default::default();
+        Pool {
+            addresses: watch::Sender::new(addresses.into()),
+            server,
+            ready,
+            drained,
+            offering,
+            problems,
+            holdings,
+            reported,
+            channels,
+        }
     }
 
     /// The addresses that any node may take.

@@ -4,6 +4,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::OwnedFd;
 
+use ipnet::IpNet;
 use netlink_packet_core::{NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_REPLACE, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload};
 use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressHeaderFlags, AddressMessage, AddressScope, CacheInfo};
 use netlink_packet_route::link::{AfSpecInet, AfSpecUnspec, InetDevConf, LinkAttribute, LinkMessage};
@@ -24,12 +25,27 @@ const LIFETIME_SECONDS_MAX: u32 = 10;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Present {
     pub(super) ip: IpAddr,
-    prefix: u8,
-    interface: u32,
-    /// The interface had another IPv4 address with this network and prefix first: the primary one.
-    secondary: bool,
+    pub(super) prefix: u8,
+    pub(super) interface: u32,
+    /// The interface had another IPv4 address with this network and prefix first: the primary one. For IPv6 the same flag marks a temporary address.
+    pub(super) secondary: bool,
     /// It has a short lifetime and is deprecated, as [`add`] makes it.
     pub(super) of_pool: bool,
+}
+
+impl Present {
+    pub(super) fn network(&self) -> Option<IpNet> {
+        IpNet::new(self.ip, self.prefix).ok()
+    }
+
+    /// True if other machines can reach it, and it is likely to stay. keepalived and its like add secondary addresses, or ones without a network.
+    pub(super) fn is_steady(&self) -> bool {
+        let is_local = match self.ip {
+            IpAddr::V4(ip) => ip.is_loopback() || ip.is_link_local() || self.prefix == 32,
+            IpAddr::V6(ip) => ip.is_loopback() || ip.is_unicast_link_local(),
+        };
+        !is_local && !self.secondary && !self.of_pool
+    }
 }
 
 /// The addresses of an interface in the network of a pool address.

@@ -24,8 +24,6 @@ const BEFORE_FENCE: Duration = Duration::from_millis(750);
 const ANNOUNCE_AFTER_MS: [u64; 6] = [0, 100, 500, 600, 1000, 3000];
 /// How long the connections of an address may take to end before it is removed.
 const LEAVE_WITHIN: Duration = Duration::from_secs(2);
-/// Connections that may wait for a listener.
-const BACKLOG: u32 = 1024;
 
 pub(super) struct OwnedAddress {
     pub(super) pool: Arc<Pool>,
@@ -78,7 +76,7 @@ impl OwnedAddress {
         // It listens before the address is there, so that no client is refused.
         sockopt::set_ip_freebind(&socket, true)?;
         socket.bind(SocketAddr::new(ip, own.port()))?;
-        socket.listen(BACKLOG).map(Some)
+        socket.listen(super::BACKLOG).map(Some)
     }
 
     /// Adds the address, and renews it with each renewal of the life.
