@@ -6,6 +6,7 @@ mod descriptors;
 mod listings;
 mod memory;
 mod queues;
+mod readers;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -24,6 +25,7 @@ use self::listings::Listings;
 pub(crate) use self::memory::memory_limit;
 pub use self::memory::{Memory, MemoryAccount, memory_in_use, memory_waits};
 pub(crate) use self::queues::Queues;
+pub(crate) use self::readers::{Reader, Readers};
 use crate::posix::Searches;
 
 /// A waiting request checks the budget this often even if nothing is freed, because its limit may have risen.
@@ -95,6 +97,11 @@ impl Drop for Client {
 fn is_fair(total: u64, used: u64, own: u64) -> bool {
     let left = (total - total / 8).saturating_sub(used);
     used <= total && (own <= (total / 128).max(16) || own <= left.saturating_mul(3))
+}
+
+/// True once the node uses an eighth of the descriptors that its clients may have.
+fn are_descriptors_scarce() -> bool {
+    Budget::Descriptors.ledger().used.load(Ordering::Relaxed) > Budget::Descriptors.total() / 8
 }
 
 /// An amount that counts as used until this is dropped.

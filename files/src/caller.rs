@@ -39,6 +39,17 @@ pub struct Caller<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TooManyWaiting;
 
+/// The only request that a client sends through a new open before it closes that.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Purpose {
+    /// None but the close.
+    Close,
+    /// A rename.
+    Rename,
+}
+
 /// The front end's side of a request. The service reports its progress here, since protocols differ in what they tell a waiting client.
 pub trait Waiter: Debug + Send + Sync {
     /// The client's connection. None for the node's own work, which no share keeps out.
@@ -61,6 +72,12 @@ pub trait Waiter: Debug + Send + Sync {
     /// True if the client has asked for Apple's extensions.
     fn is_mac(&self) -> bool {
         false
+    }
+
+    /// The purpose of the open that this request asks for, if the front end has its close already and answers both together.
+    #[doc(hidden)]
+    fn purpose(&self) -> Option<Purpose> {
+        None
     }
 
     /// Ends a wait for other clients early.
@@ -122,7 +139,7 @@ impl Caller<'_> {
 
     /// Counts the descriptors of an open that the client is about to get as that client's.
     pub(crate) fn hold(&self, open: &Open) {
-        self.client().inspect(|client| open.descriptors.assign(client));
+        self.client().inspect(|client| open.descriptors().assign(client));
     }
 
     /// [`Share::run`] for this client.

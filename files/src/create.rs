@@ -2,6 +2,7 @@
 
 mod again;
 mod ask;
+mod brief;
 mod find;
 mod link;
 mod look;
@@ -139,6 +140,11 @@ impl Share {
             if target.may_be_new && !self.config().early_answers {
                 caller.service.await_maker(&target.handle.key(), target.handle.parent()).await;
             }
+            if caller.waiter.purpose().is_some()
+                && let Some(created) = Box::pin(brief::open(caller, self, wanted, &target)).await?
+            {
+                return Ok(ControlFlow::Break(created));
+            }
             ask::ask(caller, self, wanted, &target).await.map(ControlFlow::Continue)
         };
         let (opened, has_moved) = match asked.await {
@@ -200,7 +206,8 @@ async fn settle(
     (opened, begun): (Opened, Instant),
 ) -> Result<Option<Created>> {
     let (made, rights) = (target.made, target.rights);
-    let mut open = Open::new(opened.open, share, Arc::clone(&target.handle), rights.granted, wanted.options);
+    let mut open = Open::new(opened.open, share, Arc::clone(&target.handle), rights.granted, wanted.options)
+        .with_reader(target.reader.clone());
     (open.lease, open.linked, open.create_guid) = (opened.lease.map(|lease| lease.key), target.linked, wanted.create_guid());
     open.is_posix = wanted.posix.is_some();
     let lets_enter = wanted.share_access.contains(ShareAccess::WRITE) && !rights.granted.contains(AccessMask::DELETE);

@@ -35,6 +35,8 @@ mod terms;
 mod traffic;
 
 pub use audit::{AUDIT_TARGET, Audited};
+#[doc(hidden)]
+pub use caller::Purpose;
 pub use caller::{Caller, SilentWaiter, TooManyWaiting, Waiter};
 pub use config::{PIPES, ShareConfig};
 pub use create::{Created, PosixOpen, Reconnecting, Wanted};

@@ -39,8 +39,16 @@ pub(crate) enum By {
     Open(OpenId),
     /// An SMB client, whose open is of another file.
     Smb,
+    /// An SMB client, whose open the table does not know. The service makes the change only if nobody has the files open.
+    Unopened,
     /// An NFS client. It expects every change of names on the disk before the answer (RFC 8881, 18.26.4).
     Nfs,
+}
+
+/// True if a change [without an open](By::Unopened) has changed nothing, and the request has to be tried with one.
+pub(crate) fn is_for_open(error: &Error) -> bool {
+    let has_moved = matches!(error, Error::File(files::Error::NotFound | files::Error::PathNotFound | files::Error::Exists));
+    has_moved || matches!(error, Error::Rejected(rejection) if *rejection != Rejection::Cancelled)
 }
 
 impl Entry {

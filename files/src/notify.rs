@@ -6,19 +6,22 @@
 mod event;
 mod message;
 mod relay;
+mod signals;
 #[cfg(test)]
 mod tests;
 mod watch;
+mod watches;
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 pub(crate) use event::Event;
 use lease::FileId;
 use message::Message;
-use parking_lot::Mutex;
 use relay::Relay;
+pub(crate) use signals::Signals;
 use smb_files::SmbPath;
 pub use watch::{Notification, Watch};
+use watches::Watches;
 
 use crate::terms::CompletionFilter;
 
@@ -30,10 +33,6 @@ pub(crate) struct Changes {
     relay: Option<Relay>,
 }
 
-/// What the clients of this node watch.
-#[derive(Debug, Default)]
-struct Watches(Mutex<Vec<Weak<Watch>>>);
-
 impl Changes {
     /// Begins to watch a directory, for as long as the watch is kept. `budget` is how many bytes of changes are kept for the client at most.
     pub(crate) async fn watch(
@@ -43,10 +42,11 @@ impl Changes {
         filter: CompletionFilter,
         budget: usize,
     ) -> Arc<Watch> {
-        let watch = Arc::new(Watch::new(directory, tree, filter, budget));
-        match &self.relay {
-            None => self.watches.add(&watch),
-            Some(relay) => relay.add(&self.watches, &watch).await,
+        // It hears this node at once: what changes from here on may be in no listing.
+        let watch = self.watches.add(directory, |listed| Watch::new(listed, directory.1, (tree, filter), budget));
+        if let Some(relay) = &self.relay {
+            relay.catch_up().await;
+            watch.hear_others();
         }
         watch
     }
@@ -77,35 +77,6 @@ impl Changes {
         self.watches.heed(&message, |_| true);
         if let Some(relay) = &self.relay {
             relay.tell(message);
-        }
-    }
-}
-
-impl Watches {
-    fn add(&self, watch: &Arc<Watch>) {
-        let mut watches = self.0.lock();
-        watches.retain(|watch| watch.strong_count() > 0);
-        watches.push(Arc::downgrade(watch));
-    }
-
-    /// Whether nobody watches anything.
-    fn is_empty(&self) -> bool {
-        self.0.lock().iter().all(|watch| watch.strong_count() == 0)
-    }
-
-    fn heed(&self, message: &Message, hears: fn(&Watch) -> bool) {
-        let watches: Vec<Arc<Watch>> = {
-            let watches = self.0.lock();
-            watches.iter().filter_map(Weak::upgrade).filter(|watch| hears(watch)).collect()
-        };
-        for watch in watches {
-            match message {
-                Message::Happened(events) => watch.tell(events),
-                Message::Deletion(directory) if *directory == watch.directory() => watch.end(),
-                Message::Deletion(_) => {}
-                Message::Moved(old, new) => watch.moved(old, new),
-                Message::Lost => watch.lose(),
-            }
         }
     }
 }

@@ -32,7 +32,7 @@ pub use self::copy::{Copied, Extent};
 pub use self::list::ListRequest;
 pub use self::query::Details;
 pub use self::write::{FILE_BYTES_MAX, WriteAt};
-use crate::budget::Descriptors;
+use crate::budget::{Descriptors, Reader};
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::notify::Watch;
@@ -67,6 +67,8 @@ pub struct Open {
     pub(crate) linked: bool,
     /// Of one that only looks at attributes: what the table calls it, once it knows it.
     pub(crate) look: Option<OnceCell<OpenId>>,
+    /// The service has deleted its file already, since its close follows at once.
+    pub(crate) has_removed: bool,
     /// False if it is known not to forbid a rename into a folder.
     pub(crate) guards_folder: bool,
     /// The symbolic link that the client has opened to delete it, and true if it is to go at the close.
@@ -88,7 +90,9 @@ pub struct Open {
     /// What it wants to hear of its directory.
     watch: OnceCell<Arc<Watch>>,
     /// One for the file, and one for a named stream.
-    pub(crate) descriptors: Descriptors,
+    descriptors: Descriptors,
+    /// The descriptor that it shares with other opens, in place of its own.
+    reader: Option<Arc<Reader>>,
 }
 
 impl Open {
@@ -108,6 +112,7 @@ impl Open {
             handle,
             linked,
             look,
+            has_removed: false,
             guards_folder: true,
             link: None.into(),
             is_posix: false,
@@ -122,7 +127,17 @@ impl Open {
             listing,
             watch,
             descriptors,
+            reader: None,
         }
+    }
+
+    /// Notes that its handle has joined the readers of its file, if it has.
+    pub(crate) fn with_reader(self, reader: Option<Arc<Reader>>) -> Open {
+        if reader.is_some() { Open { reader, descriptors: Descriptors::in_use(0), ..self } } else { self }
+    }
+
+    pub(crate) fn descriptors(&self) -> &Descriptors {
+        self.reader.as_ref().map_or(&self.descriptors, |reader| &reader.descriptors)
     }
 
     /// File or folder. A named stream is a file.

@@ -2,6 +2,7 @@
 //!
 //! When the incarnation ends, all of its sessions and opens end. The next one begins with nothing.
 
+mod closes;
 mod creating;
 mod custody;
 mod deletion;
@@ -56,6 +57,7 @@ pub struct Service {
     runtime: tokio::runtime::Handle,
     looks: looks::Looks,
     locks: locks::Locks,
+    closes: closes::Closes,
     /// Which node the service is attached to.
     attachment: watch::Receiver<Option<Attached>>,
     reports: Arc<Semaphore>,
@@ -99,6 +101,7 @@ impl Service {
             runtime: tokio::runtime::Handle::current(),
             looks,
             locks: unlocked,
+            closes: closes::Closes::default(),
             attachment,
             reports,
             connection_last,

@@ -17,8 +17,8 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::view::View;
 pub use self::view::{Connecting, NotConnected};
-use crate::budget::{self, Descriptors};
-use crate::notify::Changes;
+use crate::budget::{self, Descriptors, Readers};
+use crate::notify::{Changes, Signals};
 use crate::rate::Limiter;
 use crate::rules::ShareSpec;
 use crate::terms::AccessMask;
@@ -50,6 +50,7 @@ pub struct Share {
     pub(crate) listed: Arc<Semaphore>,
     /// Each write to the volume holds it for reading, so that a snapshot can wait for those under way.
     pub(crate) writing: Arc<tokio::sync::RwLock<()>>,
+    pub(crate) readers: Arc<Readers>,
     bundles: Arc<space::Bundles>,
     withdrawn: AtomicBool,
     /// The share whose volume it uses, if it has none of its own.
@@ -86,7 +87,7 @@ impl Share {
         let setting = Setting { mount, cluster: None, follow_symlinks: config.follow_symlinks };
         let volume = Volume::open_as(&config.path, config.volume, setting, config.host_view())?;
         let journal = Share::journal_of(&volume);
-        Ok(Share::new(registration, volume, journal))
+        Ok(Share::new(registration, volume, journal, None))
     }
 
     /// The journal through which nodes tell each other of changes. A read-only mount has none. It blocks.
@@ -94,12 +95,17 @@ impl Share {
         (!volume.is_read_only()).then(|| volume.journal())
     }
 
-    /// Called within the runtime.
-    pub(crate) fn new(registration: Arc<Registration>, volume: Volume, journal: Option<files::Result<Journal>>) -> Share {
+    /// Called within the runtime. Without `signals`, the share polls the journals of other processes.
+    pub(crate) fn new(
+        registration: Arc<Registration>,
+        volume: Volume,
+        journal: Option<files::Result<Journal>>,
+        signals: Option<Arc<Signals>>,
+    ) -> Share {
         let config = Arc::clone(&registration.spec.read());
         let changes = match journal {
             None => Changes::default(),
-            Some(Ok(journal)) => Changes::shared(journal, volume.threads()),
+            Some(Ok(journal)) => Changes::shared(journal, volume.threads(), signals.map(|signals| (signals, volume.id()))),
             Some(Err(error)) => {
                 tracing::warn!(share = config.name, %error, "cannot open the change journal; clients miss other nodes' changes");
                 Changes::default()
@@ -107,9 +113,9 @@ impl Share {
         };
         let names = usize::try_from(budget::memory_limit() / MEMORY_PER_LISTED).map_or(LISTED_MAX, |names| names.min(LISTED_MAX));
         let (listed, descriptors) = (Arc::new(Semaphore::new(names)), Descriptors::in_use(budget::OF_SHARE));
-        let (changes, (writing, bundles, withdrawn, base, view)) = (Arc::new(changes), Default::default());
+        let (changes, (writing, readers, bundles, withdrawn, base, view)) = (Arc::new(changes), Default::default());
         volume.set_snapshot_folder(config.snapshots.as_ref());
-        Share { registration, volume, changes, listed, writing, bundles, withdrawn, base, view, descriptors }
+        Share { registration, volume, changes, listed, writing, readers, bundles, withdrawn, base, view, descriptors }
     }
 
     /// Its settings at this moment.

@@ -43,6 +43,7 @@ pub use self::list::ShareSource;
 pub use self::members::Member;
 pub use self::snapshots::{LateClient, Snapshotting};
 use crate::config::ShareConfig;
+use crate::notify::Signals;
 use crate::rules::{ServerRules, ShareSpec};
 use crate::service::Service;
 use crate::share::{Registration, Share};
@@ -71,6 +72,7 @@ pub struct Shares {
     /// Changes whenever a share is withdrawn.
     withdrawals: watch::Sender<()>,
     running: OnceLock<Running>,
+    signals: Arc<Signals>,
     pub(crate) fencing: fencing::Fencing,
 }
 
@@ -116,7 +118,8 @@ struct State {
 impl Shares {
     /// None of them is served yet.
     pub fn new(configs: &[ShareConfig]) -> Shares {
-        let (list, removed, server_rules, source, members, members_wanted, withdrawals, running, fencing) = Default::default();
+        let (list, removed, server_rules, source, members, members_wanted, withdrawals, running, signals, fencing) =
+            Default::default();
         let no_folder_leases = !configs.is_empty() && configs.iter().all(|config| config.early_answers);
         let shares = Shares {
             list,
@@ -128,6 +131,7 @@ impl Shares {
             members_wanted,
             withdrawals,
             running,
+            signals,
             fencing,
         };
         shares.replace(configs.iter().cloned().map(ShareSpec::from).collect());
@@ -184,7 +188,8 @@ impl Shares {
             service,
         });
         Box::pin(async move {
-            tokio::join!(members::follow(self, &near, &others), supervisor::run_all(self, &cluster, &others));
+            let signals = self.signals.follow(&near, &others);
+            tokio::join!(members::follow(self, &near, &others), supervisor::run_all(self, &cluster, &others), signals);
         })
     }
 }
@@ -276,6 +281,10 @@ impl NearShares for Shares {
     fn custody(&self) -> lease::CustodyCounts {
         let service = self.running.get().and_then(|running| running.service.borrow().clone());
         service.and_then(|service| service.table.with_custodian(|custodian, _| custodian.counts())).unwrap_or_default()
+    }
+
+    fn await_changes(&self, request: pb::AwaitChangesRequest) -> BoxFuture<'_, pb::AwaitChangesResponse> {
+        Box::pin(self.signals.answer(request))
     }
 
     fn find(&self, request: pb::FindFileRequest) -> BoxFuture<'_, pb::FindFileResponse> {

@@ -19,8 +19,8 @@ use crate::session::{Session, SessionId};
 use crate::state::{OpenKey, Part};
 use crate::status::{Result, Status};
 
-const CLIENTS_MAX: usize = 8192;
-const CLIENTS_PER_ADDRESS_MAX: usize = 1024;
+const CLIENTS_MAX: usize = 16_384;
+const CLIENTS_PER_ADDRESS_MAX: usize = 8192;
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
 /// The opens that the node closes at a time.
 const CLOSED_AT_ONCE: usize = 128;

@@ -20,9 +20,9 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use crate::connection;
 use crate::life::Life;
 
-const CONNECTIONS_MAX: usize = 8192;
+const CONNECTIONS_MAX: usize = 65_536;
 /// Linux opens up to 16 connections to a server.
-const CONNECTIONS_PER_ADDRESS_MAX: usize = 1024;
+const CONNECTIONS_PER_ADDRESS_MAX: usize = 16_384;
 /// The pause after the host has failed to hand over a connection.
 const RETRY: Duration = Duration::from_millis(500);
 
@@ -56,8 +56,9 @@ pub struct Clients(watch::Receiver<Option<(Arc<Life>, CancellationToken)>>);
 
 impl NfsServer {
     /// Listens, and serves clients while `service` has an incarnation.
+    #[expect(clippy::unused_async, reason = "programs await it, and it needs the runtime")]
     pub async fn start(config: Config, service: watch::Receiver<Option<Arc<Service>>>, pool: Arc<Pool>) -> io::Result<NfsServer> {
-        let listener = TcpListener::bind(config.listen).await?;
+        let listener = smb_pool::listen(config.listen)?;
         tracing::info!(address = %listener.local_addr()?, "serving NFS");
         let (stop, (present, lives)) = (CancellationToken::new(), watch::channel(None));
         tokio::spawn(stop.clone().run_until_cancelled_owned(live(Arc::new(config), service, present)));

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use smb_service::budget::host;
@@ -13,6 +14,8 @@ use crate::limits::{Limits, Refusal};
 #[derive(Debug, Default)]
 pub(crate) struct ConnectionCounts {
     taken: Mutex<BTreeMap<IpAddr, usize>>,
+    /// Their sum. It changes under the lock.
+    all: AtomicUsize,
 }
 
 /// A connection that counts, for as long as this lives.
@@ -27,7 +30,7 @@ impl ConnectionCounts {
     pub(crate) fn take(self: &Arc<Self>, address: IpAddr, limits: &Limits) -> Result<Admitted, Refusal> {
         let host = host(address);
         let mut taken = self.taken.lock();
-        if taken.values().sum::<usize>() >= limits.connections_max {
+        if self.count() >= limits.connections_max {
             return Err(Refusal::Connections);
         }
         let own = taken.get(&host).copied().unwrap_or_default();
@@ -35,18 +38,20 @@ impl ConnectionCounts {
             return Err(Refusal::ConnectionsPerAddress);
         }
         taken.insert(host, own + 1);
+        self.all.fetch_add(1, Ordering::Relaxed);
         Ok(Admitted { counts: Arc::clone(self), host })
     }
 
     /// How many are taken.
     pub(crate) fn count(&self) -> usize {
-        self.taken.lock().values().sum()
+        self.all.load(Ordering::Relaxed)
     }
 }
 
 impl Drop for Admitted {
     fn drop(&mut self) {
         let mut taken = self.counts.taken.lock();
+        self.counts.all.fetch_sub(1, Ordering::Relaxed);
         if let Some(count) = taken.get_mut(&self.host) {
             *count -= 1;
             if *count == 0 {

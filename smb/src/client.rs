@@ -9,6 +9,7 @@ use lease::{Caching, ClientGuid, CreateGuid, LeaseKey};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
+use crate::wire::change_notify::{ChangeNotifyFlags, ChangeNotifyRequest, CompletionFilter};
 use crate::wire::close::{CloseFlags, CloseRequest};
 use crate::wire::create::contexts::{DurableFlags, DurableReconnectV2, DurableRequestV2};
 use crate::wire::create::{
@@ -22,7 +23,7 @@ use crate::wire::negotiate::{Capabilities, Dialect, NegotiateRequest, NegotiateR
 use crate::wire::oplock_break::{BreakNotification, LeaseAck, LeaseBreak};
 use crate::wire::read::{ReadFlags, ReadRequest, ReadResponse};
 use crate::wire::session_setup::{SessionSetupFlags, SessionSetupRequest};
-use crate::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
+use crate::wire::tree_connect::{ShareCapabilities, TreeConnectFlags, TreeConnectRequest, TreeConnectResponse};
 use crate::wire::write::{WriteFlags, WriteRequest};
 use crate::wire::{Command, FileId, Header, HeaderFlags, NtStatus, Target, WireError};
 
@@ -77,14 +78,22 @@ pub struct Client {
     tree_id: u32,
     server_guid: [u8; 16],
     breaks: VecDeque<LeaseBreak>,
+    /// A CHANGE_NOTIFY has been answered.
+    has_heard: bool,
+    /// The share is continuously available, so its kept opens are persistent.
+    is_available: bool,
 }
 
 impl Client {
     /// Connects and agrees on a dialect: a server that answers this takes clients.
     pub async fn greet(address: SocketAddr, guid: ClientGuid) -> Result<Client, ClientError> {
-        let stream = TcpStream::connect(address).await?;
+        Client::negotiate(TcpStream::connect(address).await?, guid).await
+    }
+
+    async fn negotiate(stream: TcpStream, guid: ClientGuid) -> Result<Client, ClientError> {
         stream.set_nodelay(true)?;
-        let mut client = Client { stream, message_id: 0, session_id: 0, tree_id: 0, server_guid: [0; 16], breaks: VecDeque::new() };
+        let (message_id, session_id, tree_id, server_guid, breaks, has_heard, is_available) = Default::default();
+        let mut client = Client { stream, message_id, session_id, tree_id, server_guid, breaks, has_heard, is_available };
         let (security_mode, capabilities, dialects) = (SIGNING, CAPABILITIES, vec![Dialect::SMB_3_0_2]);
         let negotiate = NegotiateRequest { security_mode, capabilities, client_guid: guid, dialects, contexts: Vec::new() };
         let response = client.ask(Command::Negotiate, |message| negotiate.encode(message)).await?;
@@ -100,7 +109,14 @@ impl Client {
     /// Connects, logs on as nobody, and connects to a share. `previous` is the session that this one takes the place of, as of a client that has
     /// lost its connection and comes back.
     pub async fn connect(address: SocketAddr, guid: ClientGuid, share: &str, previous: Option<u64>) -> Result<Client, ClientError> {
-        let mut client = Client::greet(address, guid).await?;
+        Client::over(TcpStream::connect(address).await?, guid, share, previous).await
+    }
+
+    /// The same over a connection that the caller has made.
+    #[doc(hidden)]
+    pub async fn over(stream: TcpStream, guid: ClientGuid, share: &str, previous: Option<u64>) -> Result<Client, ClientError> {
+        let address = stream.peer_addr()?;
+        let mut client = Client::negotiate(stream, guid).await?;
         let (security_mode, capabilities) = (SIGNING, CAPABILITIES);
         let previous_session_id = previous.unwrap_or_default();
         for token in [NTLM_NEGOTIATE, &ntlm_anonymous()] {
@@ -109,7 +125,9 @@ impl Client {
             client.ask(Command::SessionSetup, |message| setup.encode(message)).await?;
         }
         let tree = TreeConnectRequest { flags: TreeConnectFlags::empty(), path: format!(r"\\{}\{share}", address.ip()) };
-        client.ask(Command::TreeConnect, |message| tree.encode(message)).await?;
+        let response = client.ask(Command::TreeConnect, |message| tree.encode(message)).await?;
+        client.is_available =
+            TreeConnectResponse::decode(&response)?.capabilities.contains(ShareCapabilities::CONTINUOUS_AVAILABILITY);
         Ok(client)
     }
 
@@ -125,9 +143,22 @@ impl Client {
         lease: Option<(LeaseKey, Caching)>,
         handle: Handle,
     ) -> Result<CreateResponse, ClientError> {
+        let access = AccessMask::FILE_GENERIC_READ | AccessMask::FILE_GENERIC_WRITE;
+        self.open_as(name, (access, CreateOptions::NON_DIRECTORY_FILE), lease, handle).await
+    }
+
+    /// The same with these rights and options.
+    #[doc(hidden)]
+    pub async fn open_as(
+        &mut self,
+        name: &str,
+        (desired_access, options): (AccessMask, CreateOptions),
+        lease: Option<(LeaseKey, Caching)>,
+        handle: Handle,
+    ) -> Result<CreateResponse, ClientError> {
         let v2 = Some(LeaseContextV2::default());
         let lease = lease.map(|(key, state)| LeaseContext { key, state: state.bits(), flags: LeaseFlags::empty(), v2 });
-        let flags = DurableFlags::PERSISTENT;
+        let flags = if self.is_available { DurableFlags::PERSISTENT } else { DurableFlags::empty() };
         let (durable_v2, durable_reconnect_v2) = match handle {
             Handle::Plain => (None, None),
             Handle::Kept(create_guid) => (Some(DurableRequestV2 { timeout: 0, flags, create_guid }), None),
@@ -136,11 +167,11 @@ impl Client {
         let request = CreateRequest {
             oplock_level: if lease.is_some() { lease::OPLOCK_LEVEL_LEASE } else { 0 },
             impersonation_level: 2,
-            desired_access: AccessMask::FILE_GENERIC_READ | AccessMask::FILE_GENERIC_WRITE,
+            desired_access,
             attributes: FileAttributes::empty(),
             share_access: ShareAccess::READ | ShareAccess::WRITE | ShareAccess::DELETE,
             disposition: Some(CreateDisposition::OpenIf),
-            options: CreateOptions::NON_DIRECTORY_FILE,
+            options,
             name: name.to_owned(),
             contexts: CreateContexts { lease, durable_v2, durable_reconnect_v2, ..CreateContexts::default() },
         };
@@ -179,6 +210,24 @@ impl Client {
         Ok(())
     }
 
+    /// Asks to hear of new and deleted names in a folder. [`next_news`](Client::next_news) has the answer.
+    #[doc(hidden)]
+    pub async fn watch(&mut self, file_id: FileId) -> Result<(), ClientError> {
+        let filter = CompletionFilter::FILE_NAME | CompletionFilter::DIR_NAME;
+        let request = ChangeNotifyRequest { flags: ChangeNotifyFlags::empty(), output_length: 4096, file_id, filter };
+        self.send(Command::ChangeNotify, |message| request.encode(message)).await.map(drop)
+    }
+
+    /// Takes up one message that the client has not waited for. Returns its lease break, and whether a watch has been answered.
+    #[doc(hidden)]
+    pub async fn next_news(&mut self) -> Result<(Option<LeaseBreak>, bool), ClientError> {
+        if self.breaks.is_empty() && !self.has_heard {
+            let message = self.receive().await?;
+            self.hear(&message)?;
+        }
+        Ok((self.breaks.pop_front(), std::mem::take(&mut self.has_heard)))
+    }
+
     /// The next lease break that the server tells of.
     pub async fn next_break(&mut self) -> Result<LeaseBreak, ClientError> {
         loop {
@@ -207,8 +256,8 @@ impl Client {
         self.session_id
     }
 
-    /// Sends a request and waits for its final response.
-    async fn ask(&mut self, command: Command, body: impl FnOnce(&mut Vec<u8>)) -> Result<Vec<u8>, ClientError> {
+    /// Sends a request, and returns its id.
+    async fn send(&mut self, command: Command, body: impl FnOnce(&mut Vec<u8>)) -> Result<u64, ClientError> {
         let message_id = self.message_id;
         self.message_id += 1;
         let header = Header {
@@ -228,10 +277,16 @@ impl Client {
         body(&mut message);
         let frame = [&prefix(message.len())?, message.as_slice()].concat();
         self.stream.write_all(&frame).await?;
+        Ok(message_id)
+    }
+
+    /// Sends a request and waits for its final response.
+    async fn ask(&mut self, command: Command, body: impl FnOnce(&mut Vec<u8>)) -> Result<Vec<u8>, ClientError> {
+        let message_id = self.send(command, body).await?;
         loop {
             let message = self.receive().await?;
             let header = Header::decode(&message)?;
-            if header.message_id == UNSOLICITED {
+            if header.message_id == UNSOLICITED || header.command == Command::ChangeNotify {
                 self.hear(&message)?;
                 continue;
             }
@@ -253,7 +308,10 @@ impl Client {
     }
 
     fn hear(&mut self, message: &[u8]) -> Result<(), ClientError> {
-        if let BreakNotification::Lease(notice) = BreakNotification::decode(message)? {
+        let header = Header::decode(message)?;
+        if header.command == Command::ChangeNotify {
+            self.has_heard |= header.status != NtStatus::PENDING;
+        } else if let BreakNotification::Lease(notice) = BreakNotification::decode(message)? {
             self.breaks.push_back(notice);
         }
         Ok(())

@@ -107,8 +107,9 @@ pub(crate) struct Setup {
 /// A frame that waits for the socket, and the room that it takes until it is sent.
 #[derive(Debug)]
 pub(crate) struct Outgoing {
+    prefix: [u8; frame::PREFIX_LENGTH],
     frame: Vec<u8>,
-    /// How much of it was sent already.
+    /// How much of both was sent already.
     sent: usize,
     _held: Held,
 }
@@ -117,8 +118,9 @@ pub(crate) struct Outgoing {
 pub(crate) type Held = (Option<Reserved>, Memory);
 
 impl Outgoing {
-    fn unsent(&self) -> &[u8] {
-        self.frame.get(self.sent..).unwrap_or_default()
+    fn unsent(&self) -> [&[u8]; 2] {
+        let rest = self.sent.saturating_sub(self.prefix.len());
+        [self.prefix.get(self.sent..), self.frame.get(rest..)].map(Option::unwrap_or_default)
     }
 }
 
@@ -234,7 +236,7 @@ impl Connection {
     pub(crate) fn send_notification(&self, message: &[u8]) -> bool {
         // Behind others it is sent with them: two breaks of one entry reach the client together.
         let sent = frame::prefix(message.len())
-            .is_ok_and(|prefix| self.queue_behind(&mut self.queued(), ([&prefix, message].concat(), 0), Held::default()).is_ok());
+            .is_ok_and(|prefix| self.queue_behind(&mut self.queued(), (prefix, message.to_vec(), 0), Held::default()).is_ok());
         if sent && self.unacknowledged.load(Ordering::Relaxed) {
             self.end_later();
         }
@@ -271,11 +273,7 @@ impl Connection {
             self.buffers.give_back(message);
             return Ok(());
         }
-        let rest = match sent.checked_sub(prefix.len()) {
-            Some(sent) => (message, sent),
-            None => ([&prefix, message.as_slice()].concat(), sent),
-        };
-        self.queue_behind(&mut queued, rest, held)
+        self.queue_behind(&mut queued, (prefix, message, sent), held)
     }
 
     pub(crate) fn queued(&self) -> MutexGuard<'_, usize> {
@@ -288,8 +286,13 @@ impl Connection {
     }
 
     /// Puts a frame, of which so many bytes were sent already, behind what waits for the socket. A client that has not read so many ends here.
-    fn queue_behind(&self, queued: &mut usize, (frame, sent): (Vec<u8>, usize), held: Held) -> Result<(), Undelivered> {
-        let sent = self.outgoing.try_send(Outgoing { frame, sent, _held: held });
+    fn queue_behind(
+        &self,
+        queued: &mut usize,
+        (prefix, frame, sent): ([u8; frame::PREFIX_LENGTH], Vec<u8>, usize),
+        held: Held,
+    ) -> Result<(), Undelivered> {
+        let sent = self.outgoing.try_send(Outgoing { prefix, frame, sent, _held: held });
         *queued += usize::from(sent.is_ok());
         if let Err(error) = &sent {
             if matches!(error, mpsc::error::TrySendError::Full(_)) && !self.has_ended() {

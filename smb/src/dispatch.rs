@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use smb_service::Share;
+use smb_service::{Purpose, Share};
 use tenure_sdk::TRACE_TARGET;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -22,8 +22,11 @@ use crate::inbound::{Arrival, Requests};
 use crate::life::Life;
 use crate::limits::Refusal;
 use crate::request::{Compound, Context, check_signature, sealing_session, session_of};
+use crate::wire::close::CloseRequest;
 use crate::wire::header::HEADER_LENGTH;
-use crate::wire::{Command, Header, Target};
+use crate::wire::info::{FileClass, InfoType};
+use crate::wire::set_info::SetInfoRequest;
+use crate::wire::{Command, Header, HeaderFlags, Target};
 
 /// The length of a frame has 24 bits (MS-SMB2 2.1).
 const FRAME_BYTES_MAX: usize = 1 << 24;
@@ -70,8 +73,10 @@ async fn receive(
         }
         connection.note_begun(&mut underway);
         let (mut compound, count) = (Compound::new(sealed, underway, memory), requests.len());
+        let mut purpose = purpose_of_open(&frame, &requests);
         for (number, (header, range, cancel)) in requests.into_iter().enumerate() {
             let mut context = Context::new((&life, &connection), (header, frame.clone(), cancel), compound, number + 1 == count);
+            context.purpose = purpose.take();
             let response = answer(&mut context, &frame[range]).await;
             compound = context.finish(response, count == 1);
             if count > 1 && compound.is_too_long() {
@@ -87,6 +92,27 @@ async fn receive(
         return Ok(None);
     }
     Ok(Some(chain))
+}
+
+/// The purpose of the open with which a frame begins, if the frame closes it again.
+fn purpose_of_open(frame: &[u8], requests: &Begun) -> Option<Purpose> {
+    let [(create, ..), between @ .., (close, closing, _)] = requests.as_slice() else { return None };
+    let follows = |header: &Header, command| header.command == command && header.flags.contains(HeaderFlags::RELATED);
+    if create.command != Command::Create
+        || !follows(close, Command::Close)
+        || CloseRequest::decode(&frame[closing.clone()]).is_err()
+    {
+        return None;
+    }
+    let renames =
+        |request: SetInfoRequest<'_>| (request.info_type, request.class) == (InfoType::File as u8, FileClass::Rename as u8);
+    match between {
+        [] => Some(Purpose::Close),
+        [(set, range, _)] if follows(set, Command::SetInfo) && SetInfoRequest::decode(&frame[range.clone()]).is_ok_and(renames) => {
+            Some(Purpose::Rename)
+        }
+        _ => None,
+    }
 }
 
 /// The NEGOTIATE of a client that knows SMB 1 too (MS-SMB2 3.3.5.3.1).

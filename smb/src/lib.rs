@@ -64,5 +64,7 @@ pub mod files {
 
 /// The address pool: addresses that go to another node with their clients.
 pub mod pool {
+    #[doc(hidden)]
+    pub use smb_pool::Selector;
     pub use smb_pool::{Client, Holdings, Pool, PoolAddress, RESET_AFTER, RESET_WITHIN, check, interface_for, remove, reset};
 }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use lease::{ClientGuid, ConnectionId, CreateGuid, Generation, LeaseKey, OpenId, SessionId};
 use parking_lot::{Mutex, MutexGuard};
+use smb_pool::Pool;
 use smb_service::{Open, Service};
 
 use self::channels::Subject;
@@ -30,6 +31,7 @@ use crate::wire::NtStatus;
 pub(crate) struct Life {
     pub(crate) service: Arc<Service>,
     pub(crate) config: Arc<Config>,
+    pub(crate) pool: Arc<Pool>,
     pub(crate) identity: Identity,
     pub(crate) refusals: Arc<Refusals>,
     connections: Mutex<BTreeMap<ConnectionId, Arc<Connection>>>,
@@ -46,10 +48,24 @@ pub(crate) struct Life {
 }
 
 impl Life {
-    pub(crate) fn new(service: Arc<Service>, config: Arc<Config>, refusals: Arc<Refusals>) -> Life {
+    pub(crate) fn new(service: Arc<Service>, (config, pool): (Arc<Config>, Arc<Pool>), refusals: Arc<Refusals>) -> Life {
         let identity = Identity::new(config.guid, service.seed());
         let (connections, sessions, told, unacknowledged, opening, held, queues, buffers) = Default::default();
-        Life { service, config, identity, refusals, connections, sessions, told, unacknowledged, opening, held, queues, buffers }
+        Life {
+            service,
+            config,
+            pool,
+            identity,
+            refusals,
+            connections,
+            sessions,
+            told,
+            unacknowledged,
+            opening,
+            held,
+            queues,
+            buffers,
+        }
     }
 
     fn sessions(&self) -> MutexGuard<'_, sessions::Sessions> {

@@ -42,8 +42,10 @@ pub const UNREACHABLE_MAX: Duration = Duration::from_secs(8 * 3600);
 impl Default for Limits {
     fn default() -> Limits {
         Limits {
-            connections_max: 4096,
-            connections_per_address_max: 1024,
+            // 5,000 clients with four channels each, and as many again from a lost node.
+            connections_max: 65_536,
+            // Behind a load balancer, all clients of a node have one address.
+            connections_per_address_max: 16_384,
             sessions_per_connection_max: 256,
             trees_per_session_max: 1024,
             opens_per_session_max: 16_384,

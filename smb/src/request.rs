@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use lease::{LeaseKey, OpenId};
-use smb_service::{Audited, Caller};
+use smb_service::{Audited, Caller, Purpose};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::find::{check_signature, sealing_session, session_of};
@@ -42,6 +42,8 @@ pub(crate) struct Context {
     outstanding: OnceLock<Outstanding>,
     /// Nothing of its compound follows.
     last: bool,
+    /// Of a CREATE whose frame closes the open again.
+    pub(crate) purpose: Option<Purpose>,
     /// Holds up breaks of what a CREATE is granted.
     opening: Option<OpeningGuard>,
     /// Its actions that the audit log of its share records.
@@ -69,8 +71,23 @@ impl Context {
             compound.related = Related::default();
         }
         let (life, connection) = (Arc::clone(life), Arc::clone(connection));
-        let (session, signer, tree, outstanding, opening, audited) = Default::default();
-        Context { life, connection, header, frame, cancel, session, signer, tree, compound, outstanding, last, opening, audited }
+        let (session, signer, tree, outstanding, purpose, opening, audited) = Default::default();
+        Context {
+            life,
+            connection,
+            header,
+            frame,
+            cancel,
+            session,
+            signer,
+            tree,
+            compound,
+            outstanding,
+            last,
+            purpose,
+            opening,
+            audited,
+        }
     }
 
     /// The request as the file service sees it.

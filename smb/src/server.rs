@@ -82,15 +82,17 @@ pub struct Figures {
 
 impl SmbServer {
     /// Listens, and begins lives of this server until it is stopped. Clients are taken only while there is one: nothing is granted on a guess.
+    #[expect(clippy::unused_async, reason = "programs await it, and it needs the runtime")]
     pub async fn start(config: Config, options: ServerOptions) -> Result<SmbServer, StartError> {
         let shares = Shares::new(&config.shares);
         shares.serve_alone().map_err(|(name, error)| StartError::Share { name, error })?;
         let pool = Pool::new(Vec::new(), options.server, watch::channel(Ready::Yes).1);
-        SmbServer::listen(config, options, (Arc::new(shares), Arc::new(pool))).await
+        SmbServer::listen(config, options, (Arc::new(shares), Arc::new(pool)))
     }
 
     /// Starts the front end of a node. It serves each of the shares only while the other nodes, which it asks through `others`, have the same folder.
     /// The first endpoint in `options` has to be that of the node itself.
+    #[expect(clippy::unused_async, reason = "programs await it, and it needs the runtime")]
     pub async fn start_on_node(
         config: Config,
         options: ServerOptions,
@@ -98,14 +100,14 @@ impl SmbServer {
         (near, others): (NearTable, Admin),
     ) -> Result<SmbServer, StartError> {
         served.1.remove_leftovers();
-        let started = SmbServer::listen(Config { near: Some(near.clone()), ..config }, options, served.clone()).await?;
-        started.start_witness(served.clone(), near.clone()).await?;
+        let started = SmbServer::listen(Config { near: Some(near.clone()), ..config }, options, served.clone())?;
+        started.start_witness(served.clone(), near.clone())?;
         started.supervise(served, near, others);
         Ok(started)
     }
 
     /// Starts the witness and the endpoint mapper, if the node has them. They listen on each address that SMB is served on.
-    async fn start_witness(&self, (shares, pool): Served, near: NearTable) -> Result<(), StartError> {
+    fn start_witness(&self, (shares, pool): Served, near: NearTable) -> Result<(), StartError> {
         let config = &self.acceptor.config;
         let Some(own) = config.witness else { return Ok(()) };
         let ip = match config.listen.ip() {
@@ -120,7 +122,7 @@ impl SmbServer {
             .unwrap_or_else(|| config.names.dns().to_owned());
         let witness = Arc::new(Witness::new(own.ip(), name));
         for address in [MAPPER_PORT, own.port()].map(|port| SocketAddr::new(ip, port)) {
-            let listener = TcpListener::bind(address).await.map_err(|error| StartError::Listen { address, error })?;
+            let listener = smb_pool::listen(address).map_err(|error| StartError::Listen { address, error })?;
             self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(dcerpc::serve(
                 listener,
                 Arc::clone(config),
@@ -144,10 +146,10 @@ impl SmbServer {
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(pool.run(near, others, listeners)));
     }
 
-    async fn listen(config: Config, options: ServerOptions, served: Served) -> Result<SmbServer, StartError> {
+    fn listen(config: Config, options: ServerOptions, served: Served) -> Result<SmbServer, StartError> {
         let address = config.listen;
         let listen = |error| StartError::Listen { address, error };
-        let listener = TcpListener::bind(address).await.map_err(listen)?;
+        let listener = smb_pool::listen(address).map_err(listen)?;
         let address = listener.local_addr().map_err(listen)?;
         tracing::info!(%address, "serving SMB");
         // From here on, `served` has the only list of shares.
@@ -164,7 +166,7 @@ impl SmbServer {
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
         let ((alive, life), (registered, service)) = (watch::channel(None), watch::channel(None));
         let (counts, refusals, closing, connections) = Default::default();
-        let served = (Arc::clone(&config), shares, Arc::clone(&refusals));
+        let served = (Arc::clone(&config), (shares, Arc::clone(&pool)), Arc::clone(&refusals));
         let own = options.endpoints.first().filter(|_| config.near.is_some());
         let own = own.map(|endpoint| OwnNode { endpoint: endpoint.clone(), ready: pool.ready.clone() });
         tasks.spawn(live(served, (options, own), (alive, registered), stop.clone(), tasks.clone()));
@@ -234,7 +236,7 @@ async fn register(
 
 /// Begins one life after the other.
 async fn live(
-    (config, shares, refusals): (Arc<Config>, Arc<Shares>, Arc<Refusals>),
+    (config, (shares, pool), refusals): (Arc<Config>, Served, Arc<Refusals>),
     (options, mut own): (ServerOptions, Option<OwnNode>),
     (alive, registered): (Present<Life>, Present<Service>),
     stop: CancellationToken,
@@ -261,7 +263,7 @@ async fn live(
                 continue;
             }
         };
-        let life = Arc::new(Life::new(Arc::clone(&service), Arc::clone(&config), Arc::clone(&refusals)));
+        let life = Arc::new(Life::new(Arc::clone(&service), (Arc::clone(&config), Arc::clone(&pool)), Arc::clone(&refusals)));
         registered.send_replace(Some(service));
         alive.send_replace(Some(Arc::clone(&life)));
         let heeding = tasks.spawn(Arc::clone(&life).heed(notices));

@@ -93,12 +93,12 @@ impl Sender {
     }
 
     /// Hands bytes over to the host as it takes them.
-    pub(crate) async fn send(&self, mut bytes: &[u8]) -> io::Result<()> {
+    pub(crate) async fn send(&self, mut bytes: &mut [IoSlice<'_>]) -> io::Result<()> {
         while !bytes.is_empty() {
             self.stream().writable().await?;
-            match self.hand_over(&[IoSlice::new(bytes)]) {
+            match self.hand_over(bytes) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-                Ok(count) => bytes = bytes.get(count..).unwrap_or_default(),
+                Ok(count) => IoSlice::advance_slices(&mut bytes, count),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 Err(error) => return Err(error),
             }

@@ -49,19 +49,20 @@ impl Share {
         }
         caller.enter(self)?;
         // Checked first, since a refusal after the table's answer would close the open.
-        drop(caller.await_descriptors().await?);
+        let _descriptors = caller.await_descriptors().await?;
         let path = match path {
             Some(path) if lease.is_some() => Some(self.spelled(caller, path).await?),
             Some(_) | None => None,
         };
-        let mut file = None;
+        let mut found = None;
         if let Some(path) = path.clone() {
             let volume = self.volume.clone();
-            file = match caller.run(self, Cost::Long, move || Ok(volume.open_existing(&path)?.key())).await {
+            found = match caller.run(self, Cost::Short, move || volume.open_existing(&path).map(Box::new)).await {
                 Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied) => None,
-                key => Some(key?),
+                handle => Some(handle?),
             };
         }
+        let file = found.as_ref().map(|handle| handle.key());
         let request = Reconnect { session: caller.session, open, file, create_guid, persistent, lease };
         let mut reconnected = caller.service.table.reconnect(request.clone()).await;
         if let (Err(CallError::Rejected(Rejection::InvalidParameter)), Some(path)) = (&reconnected, &path)
@@ -71,7 +72,7 @@ impl Share {
         }
         let Reconnected { open: id, lease, oplock, durable, before, index, .. } = reconnected?;
         caller.waiter.note_granted(Some((id, index)));
-        serve_again(caller, self, Regranted { id, create_guid, before, lease, oplock, durable: Some(durable) }, path).await
+        serve_again(caller, self, Regranted { id, create_guid, before, lease, oplock, durable: Some(durable) }, (path, found)).await
     }
 }
 
@@ -99,11 +100,16 @@ pub(super) async fn replayed(caller: &mut Caller<'_>, share: &Arc<Share>, wanted
         lease::CreateAction::Superseded => CreateAction::Superseded,
     };
     let regranted = Regranted { id, create_guid: wanted.create_guid(), before, lease, oplock, durable };
-    Ok(Created { action, ..serve_again(caller, share, regranted, None).await? })
+    Ok(Created { action, ..serve_again(caller, share, regranted, (None, None)).await? })
 }
 
-/// Opens the file, unless the session has it open. The open keeps the rights that it was granted, as far as its share still allows them.
-async fn serve_again(caller: &mut Caller<'_>, share: &Arc<Share>, regranted: Regranted, path: Option<SmbPath>) -> Result<Created> {
+/// Opens the file, unless the session has it open or the request has `found` it. The open keeps the rights that it was granted, as far as its share still allows them.
+async fn serve_again(
+    caller: &mut Caller<'_>,
+    share: &Arc<Share>,
+    regranted: Regranted,
+    (path, found): (Option<SmbPath>, Option<Box<Handle>>),
+) -> Result<Created> {
     let Regranted { id, create_guid, before, lease, oplock, durable } = regranted;
     let created = |open, (stat, maximal)| Created { open, action: CreateAction::Opened, lease, oplock, durable, stat, maximal };
     let (of_share, token) = (Arc::clone(share), Arc::clone(&caller.token));
@@ -120,15 +126,20 @@ async fn serve_again(caller: &mut Caller<'_>, share: &Arc<Share>, regranted: Reg
     let paths = path.map(|path| path.to_string().into()).into_iter().chain([Arc::clone(&before.name)]).collect();
     let service = Arc::clone(&caller.service);
     let opened = async {
-        let mut handle = service.open_known(share, &before.file, paths).await?;
-        let describe = move || {
-            let known = look(&handle)?;
-            handle.forget_above();
-            Ok((Arc::new(handle), known))
+        let mut handle = match found.filter(|handle| handle.key() == before.file) {
+            Some(handle) => *handle,
+            None => service.open_known(share, &before.file, paths).await?,
         };
-        share.run(Cost::Long, describe).await
+        let (readers, access) = (Arc::clone(&share.readers), AccessMask::from_bits_retain(before.access.0));
+        let describe = move || {
+            let (stat, maximal) = look(&handle)?;
+            handle.forget_above();
+            let reader = readers.join(&mut handle, access, &stat);
+            Ok((Arc::new(handle), reader, (stat, maximal)))
+        };
+        share.run(Cost::Short, describe).await
     };
-    let (handle, known) = match caller.wait_for_storage(opened).await {
+    let (handle, reader, known) = match caller.wait_for_storage(opened).await {
         Ok(opened) => opened,
         Err(error @ (Io(_) | Busy | Exhausted | Unavailable)) if durable.is_some() => {
             // The file may well be there. With the end of the session, the table keeps the open for the client's next try.
@@ -149,7 +160,7 @@ async fn serve_again(caller: &mut Caller<'_>, share: &Arc<Share>, regranted: Reg
         access &= share.config().allows(&caller.token) | AccessMask::ACCESS_SYSTEM_SECURITY;
         options.remove(CreateOptions::DELETE_ON_CLOSE);
     }
-    let mut open = Open::new(id, share, handle, access, options);
+    let mut open = Open::new(id, share, handle, access, options).with_reader(reader);
     (open.lease, open.create_guid) = (lease.map(|lease| lease.key), create_guid);
     open.note_position(before.position);
     caller.hold(&open);

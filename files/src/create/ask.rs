@@ -42,7 +42,11 @@ pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted,
     caller.waiter.note_granted(None);
     let (service, parent) = (Arc::clone(&caller.service), open.parent);
     // The folder's promise brings one for the file, under which its close need not wait.
-    service.want_promise(Subject::names(Folder::beside(&open.file, handle.parent())));
+    let folder = Folder::beside(&open.file, handle.parent());
+    service.want_promise(Subject::names(folder));
+    if !open.directory && (*made || wanted.desired.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA)) {
+        service.want_promise(Subject::leases(folder));
+    }
     // Another name of the file may lie in a folder that this node does not have.
     let early =
         if share.config().early_answers && !linked && wanted.posix.is_none() { service.open_early(&open).await } else { None };

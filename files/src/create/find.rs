@@ -70,7 +70,7 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
         Err(Error::NotFound) => None,
         Err(error) => return Err(error.into()),
     };
-    if let Some(handle) = existing {
+    if let Some(mut handle) = existing {
         if wanted.replay && !share.is_read_only_for(token) && is_made_by(&handle, wanted)? {
             // Its node was lost before the table knew of it.
             let rights = rights::of_new(share, token, wanted, &handle)?;
@@ -99,8 +99,9 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
             rights => rights?,
         };
         let linked = handle.stream_name().is_none() && stat.links > 1;
+        let reader = share.readers.join(&mut handle, rights.granted, &stat);
         let mut target = Target::new(handle, rights, false, None);
-        (target.linked, target.stat) = (linked, is_final.then_some(stat));
+        (target.linked, target.stat, target.reader) = (linked, is_final.then_some(stat), reader);
         let age = stat.created.elapsed().unwrap_or_else(|ahead| ahead.duration());
         target.may_be_new = stat.size == 0 && age < NEW_FOR && target.handle.stream_name().is_none();
         return Ok(Found::Target(Some(target)));

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use lease::{Access, Operation, OplockLevel};
+use smb_files::Stat;
 
 use super::target::Target;
 use super::{Created, Wanted};
@@ -15,8 +16,13 @@ use crate::terms::{AccessMask, CreateAction, CreateOptions};
 
 /// Whether a request that gets these rights asks for no more than that.
 fn only_looks(wanted: &Wanted, access: AccessMask) -> bool {
+    !wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) && takes_nothing(wanted, access)
+}
+
+/// True if an open with these rights caches nothing, changes no data, and takes no part in share modes.
+pub(super) fn takes_nothing(wanted: &Wanted, access: AccessMask) -> bool {
     let plain = wanted.lease.is_none() && wanted.oplock == OplockLevel::None && wanted.durable.is_none() && wanted.app.is_none();
-    let changes = wanted.overwrites() || wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) || wanted.replay;
+    let changes = wanted.overwrites() || wanted.replay;
     plain && !changes && wanted.allocation.is_none() && Access(access.bits()).is_stat_beside_oplocks()
 }
 
@@ -34,8 +40,7 @@ pub(super) async fn open(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &W
     if caller.service.deletes(&target.handle.key()).await != Some(false) {
         return Ok(None);
     }
-    let mut open = Open::new(caller.service.next_look(), share, Arc::clone(&target.handle), target.rights.granted, wanted.options);
-    (open.look, open.linked) = (Some(tokio::sync::OnceCell::new()), target.linked);
+    let open = unrecorded(caller, share, wanted, target);
     let stat = match target.stat {
         Some(stat) => stat,
         None => open.stat(caller).await?,
@@ -48,8 +53,22 @@ pub(super) async fn open(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &W
         open.report_foreign(caller, &Operation::SetAttributes).await?;
         share.changes.tell(&[Event::added(&target.handle)]);
     }
+    Ok(Some(created(caller, open, target, stat)))
+}
+
+/// An open that the table does not know.
+pub(super) fn unrecorded(caller: &Caller<'_>, share: &Arc<Share>, wanted: &Wanted, target: &Target) -> Open {
+    let mut open = Open::new(caller.service.next_look(), share, Arc::clone(&target.handle), target.rights.granted, wanted.options);
+    (open.look, open.linked) = (Some(tokio::sync::OnceCell::new()), target.linked);
+    open.with_reader(target.reader.clone())
+}
+
+/// Gives such an open to its client. The service records it if it lasts.
+pub(super) fn created(caller: &Caller<'_>, open: Open, target: &Target, stat: Stat) -> Created {
     let open = Arc::new(open);
-    caller.service.add_look(caller.session, &open);
+    if !open.has_removed {
+        caller.service.add_look(caller.session, &open);
+    }
     let action = if target.made { CreateAction::Created } else { CreateAction::Opened };
-    Ok(Some(Created { open, action, lease: None, oplock: OplockLevel::None, durable: None, stat, maximal: target.rights.maximal }))
+    Created { open, action, lease: None, oplock: OplockLevel::None, durable: None, stat, maximal: target.rights.maximal }
 }

@@ -6,6 +6,7 @@ use lease::{Access, Operation, Share as ShareMode};
 use smb_files::{Handle, Kind, Stat};
 
 use super::rights::Rights;
+use crate::budget::Reader;
 use crate::caller::{Caller, SilentWaiter};
 use crate::error::Result;
 use crate::notify::Event;
@@ -26,6 +27,8 @@ pub(super) struct Target {
     pub(super) may_be_new: bool,
     /// What the host says of it, if it was there.
     pub(super) stat: Option<Stat>,
+    /// The shared descriptor that the handle uses.
+    pub(super) reader: Option<Arc<Reader>>,
     /// The file that was made with it, if it is a stream of a new one.
     base: Option<Arc<Handle>>,
 }
@@ -33,7 +36,7 @@ pub(super) struct Target {
 impl Target {
     pub(super) fn new(mut handle: Handle, rights: Rights, made: bool, base: Option<Arc<Handle>>) -> Target {
         handle.forget_above();
-        Target { handle: Arc::new(handle), rights, made, linked: false, may_be_new: false, stat: None, base }
+        Target { handle: Arc::new(handle), rights, made, linked: false, may_be_new: false, stat: None, reader: None, base }
     }
 
     /// Takes back what was made for an open that came to nothing. The client's session may have ended, so the service uses its own.

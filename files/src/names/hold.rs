@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use lease::{Intent, OpenId, Settlement};
+use lease::{Intent, OpenId, Rejection, Settlement};
 use smb_files::{self as files, ChangedFolders, Permit};
 use tenure_sdk::StandingIntent;
 
@@ -70,6 +70,8 @@ impl Share {
         let intent = if let By::Open(open) = by { intent.through(caller.session, open) } else { intent };
         let path = Arc::clone(&intent.path);
         let syncs = matches!(by, By::Nfs) || self.config().continuously_available;
+        // A replaced file loses its blocks in the rename, since nobody has it open.
+        let cost = Cost::short_if(!syncs && !intent.is_folder && intent.new_name().is_none_or(|name| name.replaces.is_none()));
         let (service, until) = (Arc::clone(&caller.service), Instant::now() + EARLY_ANSWER_HOLDS);
         let hold = if let By::Open(open) = by
             && service.table.with_custodian(|custodian, now| custodian.begin_change(&intent, now)) == Some(true)
@@ -77,13 +79,17 @@ impl Share {
             Hold::Early(EarlyChange { service, open, until, done: false })
         } else if service.has_intents() {
             let pending = service.table.begin_intent(Arc::new(intent))?;
-            let sequence = pending.request().sequence;
+            let request = pending.request();
             caller.answer_to(pending).await?;
-            Hold::Intent(service.table.standing_intent(sequence))
+            let intent = service.table.standing_intent(request.sequence);
+            if matches!(by, By::Unopened) && !service.holds_unopened(request).await {
+                return Err(Error::Rejected(Rejection::SharingViolation));
+            }
+            Hold::Intent(intent)
         } else {
             return Box::pin(unheld::change_names(caller, self, &intent, (change, syncs))).await;
         };
-        self.change_under(caller, (hold, path), (change, syncs)).await
+        self.change_under(caller, (hold, path), (change, syncs), cost).await
     }
 
     /// The thread owns the hold and ends it, so the change is settled even if its client has gone.
@@ -92,6 +98,7 @@ impl Share {
         caller: &mut Caller<'_>,
         (hold, path): (Hold, Arc<str>),
         (change, syncs): (Change, bool),
+        cost: Cost,
     ) -> Result<()> {
         let (service, share, underway) = (Arc::clone(&caller.service), Arc::clone(self), caller.service.changes.token());
         let work = move || {
@@ -104,7 +111,7 @@ impl Share {
             drop(underway);
             changed.and_then(|folders| if syncs { folders.sync() } else { Ok(()) })
         };
-        match caller.run(self, Cost::Long, work).await {
+        match caller.run(self, cost, work).await {
             Err(files::Error::Unavailable) => Err(Error::Unavailable),
             changed => Ok(changed?),
         }

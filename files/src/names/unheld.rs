@@ -8,7 +8,7 @@ use lease::{Command, Folder, ForeignAccess, Intent, NameChange, Operation, Rejec
 use super::hold::{Change, Hold};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
-use crate::share::Share;
+use crate::share::{Cost, Share};
 
 pub(super) async fn change_names(
     caller: &mut Caller<'_>,
@@ -23,7 +23,7 @@ pub(super) async fn change_names(
     let (service, asked) = (Arc::clone(&caller.service), intent.without_hold());
     caller.answer_to(service.table.begin_call(&asked)?).await?;
     let _underway = service.changes.token();
-    let changed = share.change_under(caller, (Hold::None, Arc::clone(&intent.path)), change).await;
+    let changed = share.change_under(caller, (Hold::None, Arc::clone(&intent.path)), change, Cost::Long).await;
     let like_asked = |operation| match intent.through {
         Some((session, open)) => Command::Operate { session, open, operation },
         None => Command::ForeignAccess(ForeignAccess { file: intent.file.clone(), parent: Some(intent.folder), operation }),

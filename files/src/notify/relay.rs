@@ -1,13 +1,16 @@
-//! Telling the other nodes, and hearing what they tell: through files in the share, which all nodes have.
+//! Telling the other nodes, and hearing what they tell: through journals in the share, which all nodes have.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use lease::VolumeId;
 use smb_files::{DropOnThreads, Follower, Journal, Threads};
-use tokio::sync::{Mutex, mpsc};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::message::Message;
+use super::signals::{Bell, Signals};
 use super::{Changes, Watch, Watches};
 
 /// Messages that may wait to be written. Who misses some is told so, and lists its directories.
@@ -16,33 +19,29 @@ const QUEUE_MAX: usize = 4096;
 const GATHERED_FOR: Duration = Duration::from_millis(40);
 /// Messages that are written at once.
 const BATCH_MAX: usize = 256;
-/// How often the others' files are looked at while a client of this node watches something.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// The shortest time between two reads of the others' journals for their signals. Without signals, the node reads them this often.
+const READ_EVERY: Duration = Duration::from_millis(50);
+/// The node reads once more this long after the last signal, because its mount may show a new journal late.
+const READ_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// One share's line to the other nodes.
 #[derive(Debug)]
 pub(super) struct Relay {
-    journal: Arc<DropOnThreads<Journal>>,
-    threads: Threads,
     queue: mpsc::Sender<Message>,
     /// Some did not fit in the queue.
     lost: Arc<AtomicBool>,
-    /// The files of the others, while somebody listens to them.
-    listening: Listening,
+    /// New watches, which wait until the reader has caught up.
+    newcomers: mpsc::Sender<oneshot::Sender<()>>,
 }
 
-/// Held by whoever reads what the others tell, until those who watch have heard it.
-type Listening = Arc<Mutex<Option<DropOnThreads<Follower>>>>;
+/// The journal of a share, and the threads that may call its storage.
+#[derive(Clone)]
+struct Access {
+    journal: Arc<DropOnThreads<Journal>>,
+    threads: Threads,
+}
 
 impl Relay {
-    /// Begins to write what is told, as long as the relay is there.
-    pub(super) fn new(journal: Journal, threads: &Threads) -> Relay {
-        let (queue, messages) = mpsc::channel(QUEUE_MAX);
-        let (journal, lost) = (Arc::new(DropOnThreads::new(journal, threads)), Arc::new(AtomicBool::new(false)));
-        tokio::spawn(write(Arc::clone(&journal), threads.clone(), messages, Arc::clone(&lost)));
-        Relay { journal, threads: threads.clone(), queue, lost, listening: Arc::default() }
-    }
-
     /// Has the others told. Nobody waits for it: what they hear is a hint.
     pub(super) fn tell(&self, message: Message) {
         if self.queue.try_send(message).is_err() {
@@ -50,33 +49,16 @@ impl Relay {
         }
     }
 
-    /// Adds a watch, which hears what the others tell from now on: what they told before is heard by those who were there.
-    pub(super) async fn add(&self, watches: &Arc<Watches>, watch: &Arc<Watch>) {
-        // It hears this node at once: what changes from here on may be in no listing.
-        watches.add(watch);
-        let mut listening = self.listening.lock().await;
-        if let Some(follower) = listening.take() {
-            *listening = Some(hear(follower, &self.threads, watches).await);
-        } else {
-            let (journal, threads) = (Arc::clone(&self.journal), self.threads.clone());
-            match self.threads.run(move || journal.follow().map(|follower| DropOnThreads::new(follower, &threads))).await {
-                Ok(follower) => {
-                    *listening = Some(follower);
-                    tokio::spawn(listen(Arc::clone(&self.listening), self.threads.clone(), Arc::downgrade(watches)));
-                }
-                Err(error) => tracing::warn!(%error, "cannot follow the change journal; clients miss other nodes' changes"),
-            }
-        }
-        watch.hear_others();
+    /// Waits until the watches have heard what the others have told so far, so that a new one hears only what comes later.
+    pub(super) async fn catch_up(&self) {
+        let (done, caught_up) = oneshot::channel();
+        // The reader ends only with the relay.
+        self.newcomers.send(done).await.ok();
+        caught_up.await.ok();
     }
 }
 
-async fn write(
-    journal: Arc<DropOnThreads<Journal>>,
-    threads: Threads,
-    mut messages: mpsc::Receiver<Message>,
-    lost: Arc<AtomicBool>,
-) {
+async fn write(access: Access, mut messages: mpsc::Receiver<Message>, lost: Arc<AtomicBool>, signal: impl Fn()) {
     let mut batch = Vec::new();
     loop {
         let count = messages.recv_many(&mut batch, BATCH_MAX).await;
@@ -87,57 +69,100 @@ async fn write(
             batch.push(Message::Lost);
         }
         let records: Vec<Vec<u8>> = batch.drain(..).map(|message| message.encode()).collect();
-        let journal = Arc::clone(&journal);
-        if let Err(error) = threads.run(move || journal.append(&records)).await {
+        let journal = Arc::clone(&access.journal);
+        if let Err(error) = access.threads.run(move || journal.append(&records)).await {
             tracing::debug!(%error, "cannot write the change journal; CHANGE_NOTIFY on other nodes misses these changes");
             lost.store(true, Ordering::Relaxed);
         }
+        // A write that has failed may have landed in part.
+        signal();
         if count < BATCH_MAX {
-            tokio::time::sleep(GATHERED_FOR).await;
+            sleep(GATHERED_FOR).await;
         }
     }
 }
 
-/// Listens to the others until nobody watches any more.
-async fn listen(listening: Listening, threads: Threads, watches: Weak<Watches>) {
-    let mut look = tokio::time::interval(LOOK_EVERY);
-    look.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    loop {
-        look.tick().await;
-        let mut listening = listening.lock().await;
-        let watches = watches.upgrade().filter(|watches| !watches.is_empty());
-        let (Some(watches), Some(follower)) = (watches, listening.take()) else {
-            *listening = None;
-            return;
+/// Reads the others' journals while a client of this node watches something.
+struct Reader {
+    access: Access,
+    watches: Arc<Watches>,
+    /// None for a server that knows no other nodes, and so has to poll.
+    bell: Option<Arc<Bell>>,
+    follower: Option<DropOnThreads<Follower>>,
+    last_read: Instant,
+    /// When the reader reads without a signal.
+    again: Option<Instant>,
+}
+
+impl Reader {
+    async fn run(mut self, mut newcomers: mpsc::Receiver<oneshot::Sender<()>>) {
+        let mut waiting = Vec::new();
+        loop {
+            let is_due = tokio::select! {
+                count = newcomers.recv_many(&mut waiting, QUEUE_MAX) => if count == 0 { return } else { false },
+                () = until_due(self.bell.as_deref(), self.last_read, self.again), if self.follower.is_some() || !self.watches.is_empty() => true,
+            };
+            let has_rung = self.bell.as_ref().is_none_or(|bell| bell.take());
+            if self.watches.is_empty() {
+                self.follower = None;
+            } else if is_due || has_rung || self.follower.is_none() {
+                let has_read = self.read().await;
+                self.last_read = Instant::now();
+                self.again = (has_rung || !has_read).then(|| self.last_read + READ_AGAIN_AFTER);
+            }
+            waiting.clear();
+        }
+    }
+
+    /// Passes on what the others have told since the last time. False if the storage has failed.
+    async fn read(&mut self) -> bool {
+        let Access { journal, threads } = self.access.clone();
+        let Some(mut follower) = self.follower.take() else {
+            let follow = move || journal.follow().map(|follower| DropOnThreads::new(follower, &threads));
+            match self.access.threads.run(follow).await {
+                // Watches that are older have missed the time in which the journals could not be opened.
+                Ok(follower) => self.follower = Some(follower).inspect(|_| self.watches.heed(&Message::Lost, Watch::hears_others)),
+                Err(error) => tracing::debug!(%error, "cannot follow the change journal; the node tries again"),
+            }
+            return self.follower.is_some();
         };
-        *listening = Some(hear(follower, &threads, &watches).await);
+        let (records, follower) = threads.run(move || (follower.read(), follower)).await;
+        self.follower = Some(follower);
+        match &records {
+            Ok(records) => {
+                let messages = records.iter().filter_map(|record| Message::decode(record));
+                messages.for_each(|message| self.watches.heed(&message, Watch::hears_others));
+            }
+            // Whatever was written may have been missed.
+            Err(error) => {
+                tracing::debug!(%error, "cannot read the change journal; watching clients are told to list their directories again");
+                self.watches.heed(&Message::Lost, Watch::hears_others);
+            }
+        }
+        records.is_ok()
     }
 }
 
-/// Passes on what the others have told since the last time.
-async fn hear(mut follower: DropOnThreads<Follower>, threads: &Threads, watches: &Watches) -> DropOnThreads<Follower> {
-    let read = threads.run(move || {
-        let records = follower.read();
-        (follower, records)
-    });
-    let (follower, records) = read.await;
-    match records {
-        Ok(records) => records
-            .iter()
-            .filter_map(|record| Message::decode(record))
-            .for_each(|message| watches.heed(&message, Watch::hears_others)),
-        // Whatever was written may have been missed.
-        Err(error) => {
-            tracing::debug!(%error, "cannot read the change journal; watching clients are told to list their directories again");
-            watches.heed(&Message::Lost, Watch::hears_others);
-        }
+async fn until_due(bell: Option<&Bell>, last_read: Instant, again: Option<Instant>) {
+    match (bell, again) {
+        (Some(bell), Some(again)) => drop(tokio::time::timeout_at(again, bell.wait()).await),
+        (Some(bell), None) => bell.wait().await,
+        (None, _) => {}
     }
-    follower
+    sleep_until(last_read + READ_EVERY).await;
 }
 
 impl Changes {
-    /// Of a directory that other nodes serve too. Called within the runtime.
-    pub(crate) fn shared(journal: Journal, threads: &Threads) -> Changes {
-        Changes { watches: Arc::default(), relay: Some(Relay::new(journal, threads)) }
+    /// Of a directory that other nodes serve too. Called within the runtime. Its tasks end when it is dropped.
+    pub(crate) fn shared(journal: Journal, threads: &Threads, signals: Option<(Arc<Signals>, VolumeId)>) -> Changes {
+        let access = Access { journal: Arc::new(DropOnThreads::new(journal, threads)), threads: threads.clone() };
+        let ((queue, messages), (newcomers, arrivals)) = (mpsc::channel(QUEUE_MAX), mpsc::channel(QUEUE_MAX));
+        let (watches, lost) = (Arc::<Watches>::default(), Arc::<AtomicBool>::default());
+        let bell = signals.as_ref().map(|(signals, volume)| signals.bell(*volume));
+        let signal = move || signals.iter().for_each(|(signals, volume)| signals.note_write(*volume));
+        tokio::spawn(write(access.clone(), messages, Arc::clone(&lost), signal));
+        let reader = Reader { access, watches: Arc::clone(&watches), bell, follower: None, last_read: Instant::now(), again: None };
+        tokio::spawn(reader.run(arrivals));
+        Changes { watches, relay: Some(Relay { queue, lost, newcomers }) }
     }
 }

@@ -159,7 +159,7 @@ async fn there_is_nothing_to_wait_for_in_a_directory_that_goes() {
     let watch = folder.watch("a", false, NAMES, ROOM).await;
     folder.changes.tell_deletion(folder.volume.open_existing(&at("a\\b")).expect("a directory").id());
     assert_eq!(watch.try_next(), None);
-    folder.changes.tell_deletion(watch.directory());
+    folder.changes.tell_deletion(folder.volume.open_existing(&at("a")).expect("a directory").id());
     assert_eq!(watch.try_next(), Some(Notification::Ended));
 }
 
@@ -174,7 +174,7 @@ async fn who_waits_is_woken() {
 #[tokio::test]
 async fn nodes_hear_of_each_other() {
     let folder = Folder::new();
-    let node = || Changes::shared(volume(&folder.host).journal().expect("a journal"), folder.volume.threads());
+    let node = || Changes::shared(volume(&folder.host).journal().expect("a journal"), folder.volume.threads(), None);
     let (here, there) = (node(), node());
     let directory = folder.volume.open_existing(&at("a\\b")).expect("a directory");
     there.tell(&[Event::linked(at("a\\b\\before"))]);
@@ -193,6 +193,37 @@ async fn nodes_hear_of_each_other() {
     assert_eq!(names, ["f", "g"]);
     there.tell_deletion(directory.id());
     assert_eq!(tokio::time::timeout(deadline, watch.next()).await.expect("told in time"), Notification::Ended);
+}
+
+#[tokio::test]
+async fn a_node_reads_the_journals_at_a_signal() {
+    let (folder, id) = (Folder::new(), lease::VolumeId::new(1));
+    let [own, other] = [(); 2].map(|()| Arc::new(Signals::default()));
+    let node = |signals: &Arc<Signals>| {
+        Changes::shared(
+            volume(&folder.host).journal().expect("a journal"),
+            folder.volume.threads(),
+            Some((Arc::clone(signals), id)),
+        )
+    };
+    let (here, there) = (node(&own), node(&other));
+    let root = folder.volume.open_existing(&SmbPath::default()).expect("the root");
+    let watch = here.watch((root.id(), &root.path()), true, NAMES, ROOM).await;
+    let first = other.answer(rpc::proto::v1::AwaitChangesRequest::default()).await;
+    let seen = rpc::proto::v1::AwaitChangesRequest { run: first.run, count: first.count };
+    there.tell(&[Event::linked(at("a\\new"))]);
+    let answer = loop {
+        let answer = other.answer(seen).await;
+        if answer.count > seen.count {
+            break answer;
+        }
+    };
+    assert_eq!((answer.volumes.as_slice(), watch.try_next()), (&[id.get()][..], None));
+    own.heed(&answer, seen);
+    let told = tokio::time::timeout(std::time::Duration::from_secs(10), watch.next()).await.expect("told in time");
+    assert_eq!(told, Notification::Changes(vec![Change { action: ChangeAction::Added, name: "a\\new".to_owned() }]));
+    drop(watch);
+    assert!(here.watches.is_empty());
 }
 
 #[test]

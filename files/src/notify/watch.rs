@@ -2,12 +2,12 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use lease::FileId;
 use parking_lot::Mutex;
 use smb_files::{Name, SmbPath};
 use tokio::sync::{Mutex as Turn, Notify};
 
 use super::event::{Event, begins_with};
+use super::watches::Listed;
 use crate::terms::{Change, ChangeAction, CompletionFilter};
 
 /// Changes that are kept for one client at most, and how many bytes they may be as they are sent. One that has missed more lists the directory.
@@ -21,7 +21,7 @@ const CHANGE_BYTES: usize = 12;
 /// What one open directory wants to hear. It stays what the first request said, whatever later ones say: Windows and its tests have it so.
 #[derive(Debug)]
 pub struct Watch {
-    directory: FileId,
+    _listed: Listed,
     tree: bool,
     filter: CompletionFilter,
     budget: usize,
@@ -58,10 +58,10 @@ pub enum Notification {
 }
 
 impl Watch {
-    pub(super) fn new((directory, path): (FileId, &SmbPath), tree: bool, filter: CompletionFilter, budget: usize) -> Watch {
+    pub(super) fn new(listed: Listed, path: &SmbPath, (tree, filter): (bool, CompletionFilter), budget: usize) -> Watch {
         let state = State { names: path.names().to_vec(), changes: Vec::new(), bytes: 0, overflowed: false, ended: false };
         let (hears_others, state) = (AtomicBool::new(false), Mutex::new(state));
-        Watch { directory, tree, filter, budget, hears_others, state, told: Notify::new(), turn: Turn::new(()) }
+        Watch { _listed: listed, tree, filter, budget, hears_others, state, told: Notify::new(), turn: Turn::new(()) }
     }
 
     /// From now on it hears what other nodes tell too.
@@ -73,8 +73,8 @@ impl Watch {
         self.hears_others.load(Ordering::Relaxed)
     }
 
-    pub(super) fn directory(&self) -> FileId {
-        self.directory
+    pub(super) fn is_of_tree(&self) -> bool {
+        self.tree
     }
 
     /// The bytes of changes that the watch keeps at most.
@@ -142,13 +142,14 @@ impl Watch {
         self.told.notify_one();
     }
 
-    /// Something that leads to the directory, or the directory itself, has another name.
-    pub(super) fn moved(&self, old: &SmbPath, new: &SmbPath) {
+    /// Something that leads to the directory, or the directory itself, has another name. Returns the directory's path.
+    pub(super) fn moved(&self, old: &SmbPath, new: &SmbPath) -> Vec<Name> {
         let mut state = self.state.lock();
         if begins_with(&state.names, old.names()) {
             let below = state.names.split_off(old.names().len());
             state.names = [new.names(), &below].concat();
         }
+        state.names.clone()
     }
 
     /// What an event is called from here; none if it is not of interest.

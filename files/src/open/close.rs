@@ -37,15 +37,10 @@ impl Open {
         }
         self.closed.cancel();
         caller.waiter.note_closing(&self);
-        if self.is_plain()
-            && caller.service.deletes(&self.key).await == Some(false)
-            && caller.service.defer_close(caller.session, &self)
-        {
-            return Ok(());
-        }
-        let ended = self.end(caller).await;
-        let (share, handle, deletes) = (Arc::clone(&self.share), Arc::clone(&self.handle), self.deletes());
-        let only_looked = self.look.is_some();
+        let is_deferred = self.may_defer_close() && caller.service.defer_close(caller.session, &self).await;
+        let ended = if is_deferred { Ok(()) } else { self.end(caller).await };
+        let (share, handle, deletes) = (Arc::clone(&self.share), Arc::clone(&self.handle), self.deletes() || self.has_removed);
+        let only_looked = !deletes && (self.look.is_some() || is_deferred);
         drop(self);
         let check = handle.may_fail_at_close() && !deletes;
         // The client may count on the space of a deleted file. A remote mount also keeps a hidden name for it until it is closed.
@@ -58,12 +53,12 @@ impl Open {
         ended
     }
 
-    /// True if the close changes nothing but who has the file open: the open is not durable, and has not written, locked or deleted anything.
+    /// False if the client has to wait for the table whatever that holds.
     ///
     /// An open of a folder may forbid renames into it, and the table recalls no promise for that.
-    fn is_plain(&self) -> bool {
-        let has_changed = self.handle.has_written() || self.has_locked.load(Ordering::Relaxed) || self.deletes();
-        !has_changed && !self.is_kept() && !self.guards_folder && self.look.is_none() && !self.is_stream()
+    fn may_defer_close(&self) -> bool {
+        let has_changed = self.has_locked.load(Ordering::Relaxed) || self.deletes();
+        !has_changed && !self.guards_folder && self.look.is_none() && !self.is_stream()
     }
 
     /// True if the name by which it was opened is to go with it.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use lease::FileKey;
 use smb_files::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmpty};
 use smb_files::{self as files, Attributes, Handle, Kind, Link, Relocation, SmbPath};
 use smb_logon::Token;
@@ -9,7 +10,7 @@ use smb_logon::Token;
 use super::Open;
 use crate::caller::Caller;
 use crate::error::Result;
-use crate::names::{By, Entry, Retry};
+use crate::names::{By, Entry, Retry, is_for_open};
 use crate::share::{Cost, Share};
 use crate::terms::AccessMask;
 
@@ -45,6 +46,12 @@ impl Open {
                     self.share.link_entry(caller, by, entry, planned).await
                 }
                 (Some(planned), entry) => {
+                    if self.is_brief(caller, &planned).await {
+                        match Box::pin(self.share.rename_entry(caller, By::Unopened, entry.clone(), planned.clone())).await {
+                            Err(error) if is_for_open(&error) => {}
+                            renamed => return renamed,
+                        }
+                    }
                     let by = self.by(caller).await?;
                     self.share.rename_entry(caller, by, entry, planned).await
                 }
@@ -54,6 +61,13 @@ impl Open {
                 return result;
             }
         }
+    }
+
+    /// True if the table does not know this open, and the rename is likely to need none.
+    async fn is_brief(&self, caller: &Caller<'_>, planned: &Relocation) -> bool {
+        let replaced = planned.replaces.map(|file| FileKey { file, ..self.key.clone() });
+        self.look.as_ref().is_some_and(|look| !look.initialized())
+            && (replaced.is_none() || caller.service.seem_closed(replaced.into_iter().collect()).await)
     }
 
     /// This open, as the client of a change of names.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use lease::{FileKey, INTENTS_SINCE, Intent, IntentCommand, IntentCounts, NameChange, OpenId, SessionId, VolumeId};
+use lease::{FileKey, INTENTS_SINCE, Intent, IntentCommand, IntentCounts, NameChange, OpenId, RequestId, SessionId, VolumeId};
 use smb_files::Error::{AccessDenied, InvalidName, NotDirectory, NotFound, PathNotFound};
 use smb_files::{self as files, Handle, SmbPath, Volume};
 use tokio::sync::watch;
@@ -31,6 +31,12 @@ impl Service {
     /// True once every node knows intents.
     pub(crate) fn has_intents(&self) -> bool {
         self.intent_counts().is_some()
+    }
+
+    /// True if the table has granted the intent of this request, and no client has its files open.
+    pub(crate) async fn holds_unopened(&self, request: RequestId) -> bool {
+        let Some(near) = &self.near else { return false };
+        near.read(move |state| state.holds_unopened(request)).await.is_some_and(|(_, holds)| holds)
     }
 
     /// Taken before the service looks a name up.

@@ -1,12 +1,9 @@
 //! The promises under which the service caches, and the requests that it answers before the table has them (docs/caching.md).
 
-use std::sync::Arc;
-
-use lease::{Command, FileKey, Outcome, PROMISES_SINCE, SessionId, Subject};
+use lease::{Command, FileKey, PROMISES_SINCE, Subject};
 use smb_files::Term;
 
 use super::Service;
-use crate::open::Open;
 
 impl Service {
     /// True once every node recalls promises, and locks through the table.
@@ -24,20 +21,6 @@ impl Service {
         if !is_early && self.has_promises() {
             self.table.want_promise(subject);
         }
-    }
-
-    /// Closes an open in the background. False unless the service has the file's promise, by which the table waits for this close before it matters.
-    pub(crate) fn defer_close(self: &Arc<Self>, session: SessionId, open: &Open) -> bool {
-        let close = Command::Close { session, open: open.id };
-        let Some(closing) = self.table.defer(&close, &[Subject::file(&open.key)]) else { return false };
-        let (service, share, file, name) = (Arc::clone(self), Arc::clone(&open.share), open.key.clone(), open.handle.table_path());
-        tokio::spawn(async move {
-            // Another client of this node may have marked the file for deletion at the same moment.
-            if let Ok((_, Outcome::Closed { delete: true })) = closing.finish().await {
-                service.delete(&share, file, &name).await;
-            }
-        });
-        true
     }
 
     /// Reports a deletion together with the next request.

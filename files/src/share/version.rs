@@ -70,7 +70,7 @@ impl Share {
         let version = Some(Version { live: Arc::clone(self), seconds, folder });
         let view = View { top, of_host: self.view.of_host.clone(), ids: self.view.ids.clone(), version };
         // Nothing changes in a snapshot, so its watchers hear nothing.
-        let (changes, descriptors) = (Arc::default(), Descriptors::in_use(DESCRIPTORS));
-        Ok((Share { volume, changes, descriptors, ..self.beside(Arc::clone(&self.registration), view) }, path))
+        let (changes, readers, descriptors) = (Arc::default(), Arc::default(), Descriptors::in_use(DESCRIPTORS));
+        Ok((Share { volume, changes, readers, descriptors, ..self.beside(Arc::clone(&self.registration), view) }, path))
     }
 }

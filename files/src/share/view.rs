@@ -64,6 +64,7 @@ impl Share {
             withdrawn,
             base,
             view,
+            readers: Arc::clone(&self.readers),
             descriptors: Descriptors::in_use(0),
         }
     }

@@ -297,7 +297,7 @@ impl Supervisor<'_> {
         if !is_allowed || !self.on_path(move |path| opened.is_at(path)).await? {
             return Err(files::Error::NotFound);
         }
-        Ok(Arc::new(Share::new(Arc::clone(&self.slot.registration), volume, journal)))
+        Ok(Arc::new(Share::new(Arc::clone(&self.slot.registration), volume, journal, Some(Arc::clone(&self.shares.signals)))))
     }
 
     /// Looks at a share that is served. The error says why it must not be served any longer.

@@ -1,14 +1,16 @@
 //! This node's own SMB front end: the table `[smb]` of the file.
 
+use std::fmt::Display;
 use std::net::SocketAddr;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
+use std::str::FromStr;
 
 use lease::ServerId;
 use raft::types::NodeId;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smb::domain::DomainConfig;
-use smb::pool::PoolAddress;
+use smb::pool::{PoolAddress, Selector};
 
 use super::{file, smb_limits};
 
@@ -22,6 +24,8 @@ pub(crate) struct Smb {
     pub(crate) listen: SocketAddr,
     /// The address pool.
     pub(crate) addresses: Vec<PoolAddress>,
+    /// Narrows the addresses that clients are offered for further channels.
+    pub(crate) multichannel: Option<Vec<Selector>>,
     /// The SMB server that this node's front end is, for the lease table.
     pub(crate) server: ServerId,
     /// The file of who may log on with a password; without one nobody can.
@@ -48,6 +52,7 @@ impl Smb {
         Smb {
             listen: SocketAddr::from(([10, 0, 0, 1], 445)),
             addresses: vec![PoolAddress { ip: [10, 0, 0, 50].into(), prefix: 24, interface: "eth0".to_owned() }],
+            multichannel: Some(vec![Selector::Interface("eth1".to_owned())]),
             server: ServerId::new(1),
             users: Some(PathBuf::from("/etc/tenure/users")),
             name: NAME.to_owned(),
@@ -71,6 +76,7 @@ impl Smb {
         let file::Smb {
             listen: _,
             addresses,
+            multichannel,
             server,
             users,
             name,
@@ -84,6 +90,7 @@ impl Smb {
         Smb {
             listen,
             addresses: addresses.into_iter().flatten().map(|address| address.0).collect(),
+            multichannel: multichannel.map(|all| all.into_iter().map(|one| one.0).collect()),
             server: ServerId::new(server.map_or(node.get(), NonZeroU64::get)),
             users,
             name: name.unwrap_or_else(|| NAME.to_owned()),
@@ -105,11 +112,24 @@ impl Smb {
 
     /// What stands in a file that says the same.
     pub(super) fn written(&self) -> file::Smb {
-        let Smb { listen, addresses, server, users, name, signing_required, test_controls, test_runner, witness, limits, domain } =
-            self;
+        let Smb {
+            listen,
+            addresses,
+            multichannel,
+            server,
+            users,
+            name,
+            signing_required,
+            test_controls,
+            test_runner,
+            witness,
+            limits,
+            domain,
+        } = self;
         file::Smb {
             listen: (*listen).into(),
-            addresses: (!addresses.is_empty()).then(|| addresses.iter().cloned().map(Address).collect()),
+            addresses: (!addresses.is_empty()).then(|| addresses.iter().cloned().map(Text).collect()),
+            multichannel: multichannel.clone().map(|all| all.into_iter().map(Text).collect()),
             server: NonZeroU64::new(server.get()),
             users: users.clone(),
             name: Some(name.clone()),
@@ -129,21 +149,18 @@ impl Smb {
     }
 }
 
-/// An address of the pool in its text form.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub(super) struct Address(PoolAddress);
+/// A value in its text form.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Text<T>(T);
 
-impl TryFrom<String> for Address {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Address, String> {
-        text.parse().map(Address)
+impl<'de, T: FromStr<Err = String>> Deserialize<'de> for Text<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Text<T>, D::Error> {
+        String::deserialize(deserializer)?.parse().map(Text).map_err(serde::de::Error::custom)
     }
 }
 
-impl From<Address> for String {
-    fn from(address: Address) -> String {
-        address.0.to_string()
+impl<T: Display> Serialize for Text<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&self.0)
     }
 }

@@ -52,6 +52,7 @@ pub(super) fn served(front: Option<&smb::Config>, config: &Config, options: &mut
     shares.replace(if files_count { file_specs(config) } else { Vec::new() });
     let addresses = if files_count { wanted.addresses.clone() } else { Vec::new() };
     let pool = Arc::new(Pool::new(addresses, wanted.server, options.readiness.watch()));
+    pool.set_channels(config.listen.ip(), wanted.multichannel.clone());
     (options.shares, options.pool) = (Some(Arc::clone(&shares) as _), Some(Arc::clone(&pool) as _));
     options.names = Some(Arc::new(DomainNames(front.users.clone(), front.domain.clone())));
     options.witness =

@@ -1,5 +1,6 @@
 //! Writes the frames that wait for the socket.
 
+use std::io::IoSlice;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
@@ -30,10 +31,8 @@ impl Connection {
     async fn send_frames(&self, queue: &mut mpsc::Receiver<Outgoing>) {
         let mut frames = Vec::with_capacity(FRAMES_AT_ONCE);
         while queue.recv_many(&mut frames, FRAMES_AT_ONCE).await > 0 {
-            let several =
-                if frames.len() > 1 { frames.iter().map(Outgoing::unsent).collect::<Vec<_>>().concat() } else { Vec::new() };
-            let bytes = frames.first().filter(|_| several.is_empty()).map_or(several.as_slice(), Outgoing::unsent);
-            if self.sender.send(bytes).await.is_err() {
+            let mut parts: Vec<IoSlice<'_>> = frames.iter().flat_map(Outgoing::unsent).map(IoSlice::new).collect();
+            if self.sender.send(&mut parts).await.is_err() {
                 return;
             }
             for outgoing in &mut frames {

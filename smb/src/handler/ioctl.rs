@@ -43,7 +43,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
             return Err(NtStatus::INVALID_PARAMETER);
         }
         codes::VALIDATE_NEGOTIATE_INFO => (validate::answer(context, &request)?.into(), request.file_id),
-        codes::QUERY_NETWORK_INTERFACE_INFO => (interfaces::answer(context, &request)?.into(), request.file_id),
+        codes::QUERY_NETWORK_INTERFACE_INFO => (Box::pin(interfaces::answer(context, &request)).await?.into(), request.file_id),
         // Nothing here is in a namespace of DFS (MS-SMB2 3.3.5.15.2).
         codes::DFS_GET_REFERRALS | codes::DFS_GET_REFERRALS_EX => return Err(NtStatus::FS_DRIVER_REQUIRED),
         codes::PIPE_WAIT => return Err(NtStatus::OBJECT_NAME_NOT_FOUND),

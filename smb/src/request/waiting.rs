@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use lease::OpenId;
 use smb_service::budget::Memory;
-use smb_service::{Open, Origin, Share, TooManyWaiting, Waiter};
+use smb_service::{Open, Origin, Purpose, Share, TooManyWaiting, Waiter};
 use tokio_util::sync::CancellationToken;
 
 use super::Context;
@@ -80,6 +80,10 @@ impl Waiter for Context {
 
     fn is_mac(&self) -> bool {
         self.session.as_ref().is_some_and(|session| session.apple.lock().is_some())
+    }
+
+    fn purpose(&self) -> Option<Purpose> {
+        self.purpose
     }
 
     fn cancellation(&self) -> CancellationToken {

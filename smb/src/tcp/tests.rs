@@ -60,7 +60,7 @@ async fn a_client_that_pauses_has_as_long_as_it_may() {
     };
     tokio::select! {
         () = sender.until_stalled() => panic!("it has paused for less than it may"),
-        ((), sent) = async { tokio::join!(reads, sender.send(&much)) } => sent.unwrap(),
+        ((), sent) = async { tokio::join!(reads, async { sender.send(&mut [IoSlice::new(&much)]).await }) } => sent.unwrap(),
     }
 }
 
@@ -73,7 +73,7 @@ async fn a_client_that_takes_nothing_for_too_long_is_found() {
     let much = vec![7; MUCH];
     tokio::select! {
         ended = timeout(PATIENCE, sender.until_stalled()) => ended.expect("it is found"),
-        sent = sender.send(&much) => panic!("nobody has taken it: {sent:?}"),
+        sent = async { sender.send(&mut [IoSlice::new(&much)]).await } => panic!("nobody has taken it: {sent:?}"),
     }
 }
 
