@@ -18,7 +18,7 @@ use cluster_tests::bench::losses;
 use cluster_tests::bench::machine::{self, Machine};
 use cluster_tests::bench::page;
 use cluster_tests::bench::report::{Figure, Report};
-use cluster_tests::bench::{storage, tls};
+use cluster_tests::bench::{clients, storage, tls};
 use cluster_tests::cluster::{Options, ensure_release};
 use cluster_tests::etcd;
 
@@ -53,6 +53,9 @@ struct Arguments {
     /// Leases of the large table.
     #[arg(long, default_value_t = 1_000_000)]
     leases: u64,
+    /// Clients of the large site.
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u16).range(30..))]
+    clients: u16,
     /// Everything small and short: shows that each figure can be measured, and is held to no bar.
     #[arg(long)]
     smoke: bool,
@@ -86,6 +89,8 @@ enum Name {
     Files,
     /// File operations on ext4, GlusterFS and CephFS, beside Samba with CTDB. It needs root, and runs only if it is named.
     Storage,
+    /// Thousands of SMB clients: memory, opens, and the loss of a node.
+    Clients,
     /// What SMB clients notice when a node is killed or hangs.
     Losses,
     /// The state machine alone.
@@ -99,7 +104,9 @@ impl Name {
     fn needs_clusters(self) -> bool {
         match self {
             Name::Grants | Name::Latency | Name::Breaks | Name::Failover => true,
-            Name::Tls | Name::Create | Name::Files | Name::Storage | Name::Losses | Name::Apply | Name::Volume => false,
+            Name::Tls | Name::Create | Name::Files | Name::Storage | Name::Clients | Name::Losses | Name::Apply | Name::Volume => {
+                false
+            }
         }
     }
 }
@@ -119,6 +126,7 @@ impl Arguments {
                 snapshot_entries: 200,
                 folder_files: 1_000,
                 large_file_bytes: 16 << 20,
+                clients: 30,
                 options: Options { checkpoint_interval: Duration::from_secs(1), ..options },
             };
         }
@@ -133,6 +141,7 @@ impl Arguments {
             snapshot_entries: 5_000,
             folder_files: 100_000,
             large_file_bytes: 1 << 30,
+            clients: self.clients.into(),
             options,
         }
     }
@@ -174,6 +183,7 @@ async fn measure(arguments: &Arguments) -> Result<Report> {
             (Name::Create, _) => create::measure(&plan, arguments.ctdb.as_deref()).await?,
             (Name::Files, _) => files::measure(&plan).await?,
             (Name::Storage, _) => storage::measure(&plan).await?,
+            (Name::Clients, _) => clients::measure(&plan).await?,
             (Name::Losses, _) => losses::measure(plan.losses, plan.options.clone()).await?,
             (Name::Apply, _) => Bench::apply(&plan)?,
             (Name::Volume, _) => Bench::volume(&plan).await?,

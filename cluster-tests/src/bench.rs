@@ -1,6 +1,7 @@
 //! The figures that the project is held to, each with the same load on etcd or Samba beside it where there is one.
 
 pub mod apply;
+pub mod clients;
 pub mod create;
 pub mod etcd_side;
 pub mod figures;

@@ -15,6 +15,13 @@ pub fn resident(process: &Process) -> Result<u64> {
     Ok(kib * 1024)
 }
 
+/// The resident memory of a process in bytes, with each shared page divided among its users.
+pub fn proportional_size(process: u32) -> Result<f64> {
+    let sizes = fs::read_to_string(format!("/proc/{process}/smaps_rollup"))?;
+    let line = sizes.lines().find_map(|line| line.strip_prefix("Pss:")).context("no Pss")?;
+    Ok(line.trim().trim_end_matches("kB").trim().parse::<f64>()? * 1024.0)
+}
+
 /// The processor time that a process has used, user and system together.
 pub fn processor_time(process: &Process) -> Result<Duration> {
     let stat = fs::read_to_string(format!("/proc/{}/stat", process.id()))?;

@@ -35,16 +35,26 @@ pub struct Served {
 impl Served {
     /// Starts three nodes.
     pub async fn start(options: Options) -> Result<Served> {
+        Served::start_with(options, "continuously_available = true").await
+    }
+
+    /// The same with other keys for the share.
+    pub async fn start_with(options: Options, keys: &str) -> Result<Served> {
         let folder = TempDir::with_prefix("tenure-smb-")?;
         let (users, path) = (folder.path().join("users"), folder.path().join("share"));
         std::fs::create_dir(&path)?;
         std::fs::write(&users, "")?;
         std::fs::set_permissions(&users, std::os::unix::fs::PermissionsExt::from_mode(0o600))?;
         let addresses = ports::same_port(3)?;
-        let shares = vec![(SHARE.to_owned(), path, "continuously_available = true".to_owned())];
+        let shares = vec![(SHARE.to_owned(), path, keys.to_owned())];
         let smb = Some(Smb { addresses: addresses.clone(), users, shares, runner: None });
         let cluster = Cluster::start(Options { smb, ..options }).await?;
         Ok(Served { cluster, addresses, folder })
+    }
+
+    /// Where the nodes take clients.
+    pub fn addresses(&self) -> &[SocketAddr] {
+        &self.addresses
     }
 
     /// A file of the share, as the host has it.

@@ -45,6 +45,8 @@ pub struct Plan {
     pub folder_files: usize,
     /// Bytes of the large file that goes in and out over SMB.
     pub large_file_bytes: u64,
+    /// Clients of the large site.
+    pub clients: usize,
     /// Tenure's timings.
     pub options: Options,
 }

@@ -12,7 +12,7 @@ use super::figures::Plan;
 use super::report::{Bar, Figure};
 use crate::cluster;
 
-const UNITS: [&str; 5] = ["µs", "ms", "/s", "times", "calls"];
+const UNITS: [&str; 6] = ["µs", "ms", "/s", "times", "calls", "switches"];
 
 /// A figure as `system/benchmarks/storage.py` writes it.
 #[derive(Deserialize)]
@@ -26,10 +26,15 @@ struct Written {
 
 /// Needs root, and what `.ci/long storage` installs. `PYTHON` can name another Python than that of `target/python`.
 pub async fn measure(plan: &Plan) -> Result<Vec<Figure>> {
+    Ok([run(plan, "0").await?, run(plan, "0.5").await?].concat())
+}
+
+/// Measures with this round trip between the machines, in milliseconds.
+async fn run(plan: &Plan, delay: &str) -> Result<Vec<Figure>> {
     let (tests, written) = (Path::new(env!("CARGO_MANIFEST_DIR")), NamedTempFile::new()?);
     let python = std::env::var_os("PYTHON").map_or_else(|| tests.join("../target/python/bin/python"), PathBuf::from);
     let mut command = Command::new(&python);
-    command.arg(tests.join("system")).args(["benchmarks/storage", "--storage", "local,gluster,ceph"]);
+    command.arg(tests.join("system")).args(["benchmarks/storage", "--storage", "local,gluster,ceph", "--delay", delay]);
     command.args(["--rounds", &plan.rounds.to_string(), "--figures"]).arg(written.path());
     command.env("TENURE_BINARY", cluster::tenure()?).stdout(Stdio::from(std::io::stderr())).kill_on_drop(true);
     let ended =

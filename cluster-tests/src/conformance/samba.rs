@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, ensure};
 use super::torture::Torture;
 use super::{SECOND_USER, USER};
 use crate::ports;
-use crate::process::Process;
+use crate::process::{Process, proportional_size};
 
 /// How long it may take to end.
 const ENDS_WITHIN: Duration = Duration::from_secs(10);
@@ -81,7 +81,21 @@ impl Samba {
 
     /// Starts this system's smbd as it is without a word of configuration, with one folder that anybody may write to.
     pub(crate) fn plain(folder: &Path, share: (&str, &Path)) -> Result<Samba> {
-        Samba::open(&Torture::new(None), folder, own_address()?, share, "")
+        Samba::with(folder, share, "")
+    }
+
+    /// The same with further global settings.
+    pub(crate) fn with(folder: &Path, share: (&str, &Path), more: &str) -> Result<Samba> {
+        Samba::open(&Torture::new(None), folder, own_address()?, share, more)
+    }
+
+    /// The bytes of memory that it has with the processes of its connections.
+    pub(crate) fn memory(&self) -> Result<f64> {
+        let parent = self.process.id();
+        let children = std::fs::read_to_string(format!("/proc/{parent}/task/{parent}/children"))?;
+        // A helper may have ended since.
+        let of_children = children.split_whitespace().filter_map(|child| proportional_size(child.parse().ok()?).ok());
+        Ok(proportional_size(parent)? + of_children.sum::<f64>())
     }
 
     /// The same of any system and address, with more settings.

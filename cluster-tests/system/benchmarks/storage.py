@@ -17,12 +17,15 @@ from harness.nodes import NOBODY, UNIX, Nodes
 from harness.options import OPTIONS, require_known
 from harness.runner import Checks
 
-from benchmarks import loads
+from benchmarks import loads, real_clients, site
 from benchmarks.loads import DEEP, LARGE_MIB
 
 MANY_CLIENTS = 32
-# The label of each file system, and the limits of the geometric mean and of the worst row, as multiples of the peer's time.
-FILE_SYSTEMS = {"ceph": ("CephFS", 0.6, 1.3), "gluster": ("GlusterFS", 0.8, 1.5), "local": ("ext4", 0.7, 2.0)}
+FILE_SYSTEMS = {"ceph": "CephFS", "gluster": "GlusterFS", "local": "ext4"}
+# The limits of the geometric mean and of the worst row, as multiples of the peer's time. A large file may take as long as on the peer.
+LIBSMBCLIENT_BARS = {"ceph": (0.5, 1.0), "gluster": (0.6, 1.3), "local": (0.8, 1.6)}
+LINUX_BARS = {"ceph": (0.65, 1.1), "gluster": (0.8, 1.2), "local": (1.0, 1.6)}
+SWITCHES_MAX, EARLY_ANSWERS_MAX = 22, 1.1
 # The name of each row, the operation of the client program, its folder, and how often one client alone carries it out.
 OPERATIONS = [
     ("create, write 4 KiB, close", "create", "own#/files", 60),
@@ -77,12 +80,18 @@ def from_a_follower(nodes: Nodes) -> list[str]:
 
 
 @contextlib.contextmanager
-def both(points: list[Path], name: str, ours: str = "", theirs: str = "") -> Iterator[tuple[Nodes, list[list[str]]]]:
+def tenure(points: list[Path], name: str, keys: str) -> Iterator[Nodes]:
+    with Nodes([point / name for point in points], f"anonymous = true\n{keys}", site=(site.new_hosts(), site.machines())) as nodes:
+        until_settled(nodes)
+        yield nodes
+
+
+@contextlib.contextmanager
+def both(points: list[Path], name: str, ours: str = "", theirs: str = "", clients: int = 1) -> Iterator[tuple[Nodes, list[list[str]]]]:
     """The nodes, and the addresses of both clusters."""
     for side in ("ours", "theirs"):
-        loads.prepare(points[0] / f"{name}-{side}", MANY_CLIENTS)
-    with Nodes([point / f"{name}-ours" for point in points], f"anonymous = true\n{ours}") as nodes, samba([point / f"{name}-theirs" for point in points], theirs) as peers:
-        until_settled(nodes)
+        loads.prepare(points[0] / f"{name}-{side}", clients)
+    with tenure(points, f"{name}-ours", ours) as nodes, samba([point / f"{name}-theirs" for point in points], theirs, (site.new_hosts(), site.machines())) as peers:
         yield nodes, [from_a_follower(nodes), peers]
 
 
@@ -118,11 +127,48 @@ def count_calls(figures: Figures, label: str, nodes: Nodes, host: str) -> None:
         figures.add(f"{label}: calls to the mount for `{name}`", "calls", sum("/.tenure/journal" not in call for call in calls) / count)
 
 
-def on_file_system(figures: Figures, kind: str, points: list[Path]) -> None:
-    label, mean_max, worst = FILE_SYSTEMS[kind]
+def label_of(kind: str) -> str:
+    return FILE_SYSTEMS[kind] + (f", {OPTIONS.delay} ms apart" if OPTIONS.delay else "")
+
+
+def add_rows(figures: Figures, label: str, times: real_clients.Times, bars: tuple[float, float] | None = None) -> None:
+    for row, (ours, theirs) in times.items():
+        figures.add(f"{label}: {row}", "ms", ours * 1000, theirs * 1000, bars and {"at_most_times_peer": 1 if "MiB" in row else bars[1]})
+    mean = statistics.geometric_mean(ours / theirs for ours, theirs in times.values())
+    figures.add(f"{label}: geometric mean", "times", mean, bar=bars and {"at_most": bars[0]})
+
+
+def count_switches(figures: Figures, nodes: Nodes, host: str) -> None:
+    """The context switches of all nodes for one `get` of a small file, which takes one log entry."""
+
+    def switches() -> int:
+        threads = (file for process in nodes.running.values() for file in Path(f"/proc/{process.pid}/task").glob("*/status"))
+        return sum(int(count) for file in threads for count in re.findall(r"ctxt_switches:\s+(\d+)", file.read_text()))
+
+    small, count = folder("small") / "small", 1000
+    small.write_bytes(bytes(4096))
+    loads.smbclient(host, f"put {small} small")
+    before = switches()
+    loads.smbclient(host, "get small /dev/null;" * count)
+    figures.add("context switches of three nodes for one `get` of a small file", "switches", (switches() - before) / count, bar={"at_most": SWITCHES_MAX})
+
+
+def one_client(figures: Figures, kind: str, points: list[Path]) -> None:
+    label, has_bars = label_of(kind), not OPTIONS.delay
     with both(points, "plain") as (nodes, clusters):
-        mean = statistics.geometric_mean(rows(figures, label, clusters, 1, worst))
-        figures.add(f"{label}: geometric mean", "times", mean, bar={"at_most": mean_max})
+        hosts = [cluster[0] for cluster in clusters]
+        add_rows(figures, f"{label}, Linux", real_clients.linux(hosts, figures.rounds), LINUX_BARS[kind] if has_bars else None)
+        add_rows(figures, f"{label}, as Windows", real_clients.windows(hosts, figures.rounds))
+        mean_max, worst = LIBSMBCLIENT_BARS[kind]
+        mean = statistics.geometric_mean(rows(figures, label, clusters, 1, worst if has_bars else None))
+        figures.add(f"{label}: geometric mean", "times", mean, bar={"at_most": mean_max} if has_bars else None)
+        if kind == "local" and has_bars:
+            count_switches(figures, nodes, hosts[0])
+
+
+def several_clients(figures: Figures, kind: str, points: list[Path]) -> None:
+    label = label_of(kind)
+    with both(points, "several", clients=MANY_CLIENTS) as (nodes, clusters):
         mean = statistics.geometric_mean(rows(figures, f"{label}, {MANY_CLIENTS} clients", clusters, MANY_CLIENTS))
         figures.add(f"{label}, {MANY_CLIENTS} clients: geometric mean", "times", mean)
         figures.compare(f"{label}: get {LARGE_MIB} MiB that another node has put", "ms", clusters, partial(loads.large, command="get", reader=1))
@@ -135,23 +181,35 @@ def on_file_system(figures: Figures, kind: str, points: list[Path]) -> None:
                 figures.compare(f"{label}: {command} {LARGE_MIB} MiB, {protection}ed", "ms", clusters, load, 1)
         if kind == "gluster":
             count_calls(figures, label, nodes, clusters[0][0])
+
+
+def continuously_available(figures: Figures, kind: str, points: list[Path]) -> None:
+    label = f"{label_of(kind)}, continuously available"
     with both(points, "available", "continuously_available = true", "sync always = yes") as (_, clusters):
-        mean = statistics.geometric_mean(rows(figures, f"{label}, continuously available", clusters, 1))
-        figures.add(f"{label}, continuously available: geometric mean", "times", mean)
+        figures.add(f"{label}: geometric mean", "times", statistics.geometric_mean(rows(figures, label, clusters, 1)))
 
 
-def cost_of_unix_permissions(figures: Figures, kind: str, points: list[Path]) -> None:
-    """The peer is a second cluster, with Windows permissions."""
+def beside_defaults(figures: Figures, label: str, points: list[Path], name: str, keys: str) -> list[float]:
+    """The ratios of a cluster with these keys to a second one with the defaults."""
     with contextlib.ExitStack() as stack:
         clusters = []
-        for name, line in (("unix", UNIX), ("windows", 'permissions = "windows"')):
-            loads.prepare(points[0] / name, 1)
-            run("chown", "-R", f"{NOBODY}:{NOBODY}", points[0] / name)
-            nodes = stack.enter_context(Nodes([point / name for point in points], f"anonymous = true\n{line}"))
-            until_settled(nodes)
-            clusters.append(from_a_follower(nodes))
-        label = f"{FILE_SYSTEMS[kind][0]}, Unix permissions beside Windows permissions"
-        figures.add(f"{label}: geometric mean", "times", statistics.geometric_mean(rows(figures, label, clusters, 1)), bar={"at_most": 1.1})
+        for own, line in ((name, keys), (f"not-{name}", 'permissions = "windows"')):
+            loads.prepare(points[0] / own, 1)
+            run("chown", "-R", f"{NOBODY}:{NOBODY}", points[0] / own)
+            clusters.append(from_a_follower(stack.enter_context(tenure(points, own, line))))
+        return rows(figures, label, clusters, 1)
+
+
+def unix_permissions(figures: Figures, kind: str, points: list[Path]) -> None:
+    label = f"{label_of(kind)}, Unix permissions beside Windows permissions"
+    figures.add(f"{label}: geometric mean", "times", statistics.geometric_mean(beside_defaults(figures, label, points, "unix", UNIX)), bar={"at_most": 1.1})
+
+
+def early_answers(figures: Figures, kind: str, points: list[Path]) -> None:
+    label = f"{label_of(kind)}, early answers beside none"
+    ratios = beside_defaults(figures, label, points, "early", "early_answers = true")
+    figures.add(f"{label}: geometric mean", "times", statistics.geometric_mean(ratios))
+    figures.add(f"{label}: worst row", "times", max(ratios), bar={"at_most": EARLY_ANSWERS_MAX})
 
 
 def processor_time(process: subprocess.Popen[bytes]) -> float:
@@ -184,12 +242,15 @@ def validate() -> None:
 
 
 def checks() -> Checks:
-    figures = Figures(OPTIONS.rounds)
+    figures, machines = Figures(OPTIONS.rounds), site.machines()
+    parts = [one_client] if OPTIONS.delay else [one_client, several_clients, continuously_available, unix_permissions, early_answers]
+    storages: dict[str, Callable[[], list[Path]]] = {"local": mounts.local, "gluster": partial(mounts.gluster, machines), "ceph": partial(mounts.ceph, machines)}
     # A file system's daemons run until the end, and take processor time from what follows.
-    yield "16 nodes", partial(scale_out, figures)
+    if not OPTIONS.delay:
+        yield "16 nodes", partial(scale_out, figures)
     for kind in OPTIONS.storage:
-        points = mounts.KINDS[kind]()
-        yield f"speed on {kind}", partial(on_file_system, figures, kind, points)
-        yield f"Unix permissions on {kind}", partial(cost_of_unix_permissions, figures, kind, points)
+        points = storages[kind]()
+        for part in parts:
+            yield f"{part.__name__.replace('_', ' ')} on {kind}", partial(part, figures, kind, points)
     if OPTIONS.figures:
         OPTIONS.figures.write_text(json.dumps(figures.all))

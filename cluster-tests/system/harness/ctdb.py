@@ -9,9 +9,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from harness.host import PATIENCE, folder, start, until
-from harness.mounts import HERE, Machines
+from harness.mounts import Machines, Site
 
-CLUSTERS = itertools.count(200)
 SAMBA_FOLDERS = ("lock directory", "state directory", "cache directory", "private dir", "pid directory", "ncalrpc dir")
 SAMBA = """
 [global]
@@ -90,11 +89,10 @@ def serve(hosts: list[str], paths: list[Path], more: str, machines: Machines, po
 
 
 @contextlib.contextmanager
-def samba(paths: list[Path], more: str = "") -> Iterator[list[str]]:
-    """A cluster on loopback, with further lines of its share's configuration. Returns the addresses."""
-    number = next(CLUSTERS)
-    hosts = [f"127.0.{number}.{node + 1}" for node in range(len(paths))]
-    _, running = serve(hosts, paths, more, HERE, [])
+def samba(paths: list[Path], more: str, site: Site) -> Iterator[list[str]]:
+    """A cluster with further lines of its share's configuration. Returns the addresses."""
+    hosts, machines = site
+    _, running = serve(hosts, paths, more, machines, [])
     try:
         yield hosts
     finally:

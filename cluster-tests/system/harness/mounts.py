@@ -16,6 +16,8 @@ GLUSTER_VOLUME = ("gluster", "--mode=script", "volume")
 # For each mount, the words that run its daemon on a machine. That machine needs a route to ADDRESS.
 Machines = tuple[tuple[str, ...], ...]
 HERE: Machines = ((),) * 3
+# The addresses of a cluster, and its machines.
+Site = tuple[list[str], Machines]
 
 
 def local() -> list[Path]:

@@ -10,6 +10,7 @@ from typing import Any, Self
 
 from harness.client import Client
 from harness.host import PATIENCE, folder, start, until
+from harness.mounts import Site
 
 CLUSTERS = itertools.count(1)
 # The line of a share with Unix permissions. On such a share alice has the uid and gid of a guest.
@@ -18,11 +19,14 @@ UNIX_IDS = f":S-1-5-21-1-2-3-1000:S-1-22-1-{NOBODY},S-1-22-2-{NOBODY}"
 
 
 class Nodes:
-    def __init__(self, paths: list[Path], share: str = "", top: str = "", program: str | None = None, voters: int | None = None) -> None:
-        """Starts the nodes. `share` and `top` are further lines of their configuration. Nodes beyond the `voters` become learners."""
+    def __init__(
+        self, paths: list[Path], share: str = "", top: str = "", program: str | None = None, voters: int | None = None, site: Site | None = None
+    ) -> None:
+        """Starts the nodes, on loopback or at a site. `share` and `top` are further lines of their configuration. Nodes beyond the `voters` become learners."""
         self.paths, self.own, self.program = paths, folder("nodes"), os.environ["TENURE_BINARY"]
         number = next(CLUSTERS)
-        self.hosts = [f"127.0.{number}.{node + 1}" for node in range(len(paths))]
+        self.hosts, self.machines = site or ([f"127.0.{number}.{node + 1}" for node in range(len(paths))], ((),) * len(paths))
+        top += "\nplaintext = true" if site else ""
         self.running: dict[int, subprocess.Popen[bytes]] = {}
         (self.own / "users").touch(0o600)
         (self.own / "users").write_text(f"alice:878d8014606cda29677a44efa1353fc7{UNIX_IDS if UNIX in share else ''}\n")
@@ -55,7 +59,7 @@ class Nodes:
         return self.config(node).with_suffix(".log").read_text()
 
     def start(self, node: int, program: str | None = None) -> None:
-        self.running[node] = start(self.config(node).with_suffix(".log"), program or self.program, "serve", "--config", self.config(node))
+        self.running[node] = start(self.config(node).with_suffix(".log"), *self.machines[node], program or self.program, "serve", "--config", self.config(node))
 
     def kill(self, node: int) -> None:
         process = self.running.pop(node)

@@ -29,6 +29,7 @@ class Options:
     pace: float = 1
     seed: int = 1
     check: Path | None = None
+    delay: float = 0
     page: Path | None = None
     figures: Path | None = None
 
@@ -75,5 +76,6 @@ def parser(description: str) -> argparse.ArgumentParser:
 
     group = flags.add_argument_group("benchmarks")
     group.add_argument("--page", type=existing_file, metavar="FILE", help="write the figures of `linux` and `catalog` into this page, such as docs/performance.md")
+    group.add_argument("--delay", type=float, metavar="MS", help="for `storage`: put the nodes on machines with this round trip to each other and to all else")
     group.add_argument("--figures", type=Path, metavar="FILE", help="write the figures of `storage` to this file, as JSON")
     return flags

@@ -139,6 +139,8 @@ class Client(abc.ABC):
         self.name, self.share, self.host = name, share, host
         # The number of requests that it has sent again.
         self.repeats = 0
+        # No other client renames or deletes the files that this one does.
+        self.owns_names = False
         self.files: set[File] = set()
         # The paths of files that it may have open without knowing the open, so that it cannot close them.
         self.unclosable: set[str] = set()

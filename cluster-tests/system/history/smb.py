@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+import random
 import struct
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple
@@ -84,6 +85,10 @@ class Smb(Client):
         """`request` has the words for an error: the request's name and its path."""
         self.repeats += replay
         status, answer = await connection.ask(command, body, self.patience, replay)
+        self.require_success(connection, request, status, replay)
+        return answer
+
+    def require_success(self, connection: Connection, request: tuple[str, str], status: str, replay: bool = False) -> None:
         if status in SESSION_GONE:
             connection.end()
         if status == "FILE_NOT_AVAILABLE":
@@ -92,7 +97,6 @@ class Smb(Client):
             raise Unknown(status)
         if status != "OK":
             raise Refused(self, *request, status, replay)
-        return answer
 
     def broken(self, body: bytes) -> None:
         flags, key, state = struct.unpack_from("<4xI16s4xI", body)
@@ -145,7 +149,17 @@ class Smb(Client):
     async def make_folder(self, path: str) -> None:
         await (await self.create(path, MAY_LOOK, OPEN_OR_NEW, options=FOLDER)).close()
 
+    async def change_as_linux(self, old: str, new: str | None) -> bool:
+        """Sends every second change as one compound. Its open shares deletion, so no other client may change that name."""
+        if not self.owns_names or random.random() < 0.5:
+            return False
+        connection = await self.connected()
+        self.require_success(connection, ("rename" if new else "delete", old), await connection.change_name(old, new, self.patience))
+        return True
+
     async def rename(self, old: str, new: str) -> None:
+        if await self.change_as_linux(old, new):
+            return
         # A handle follows its file. This one does not share deletion, so the file keeps the old name until the rename.
         async with await self.create(old, MAY_DELETE, share=SHARE_DATA) as file:
             await file.rename(new, replace=True)
@@ -153,7 +167,8 @@ class Smb(Client):
 
     async def remove(self, path: str) -> None:
         """The file goes with its last open, which may be another client's."""
-        await (await self.create(path, MAY_DELETE, share=SHARE_DATA, options=DELETE_ON_CLOSE)).close()
+        if not await self.change_as_linux(path, None):
+            await (await self.create(path, MAY_DELETE, share=SHARE_DATA, options=DELETE_ON_CLOSE)).close()
 
 
 class Handle(File):

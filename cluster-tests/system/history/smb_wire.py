@@ -1,5 +1,6 @@
 """The messages of SMB 3.0.2 (MS-SMB2 2.2). The check packs them itself, because smbprotocol has no replays and needs a thread for each connection."""
 
+import asyncio
 import struct
 from collections.abc import Callable
 
@@ -7,7 +8,7 @@ import spnego
 
 from history.client import Link, Unknown
 
-NEGOTIATE, SESSION_SETUP, TREE_CONNECT, CREATE, CLOSE, READ, WRITE, LOCK, LIST, QUERY, SET, BREAK = 0, 1, 3, 5, 6, 8, 9, 10, 14, 16, 17, 18
+NEGOTIATE, SESSION_SETUP, TREE_CONNECT, CREATE, CLOSE, READ, WRITE, LOCK, LIST, NOTIFY, QUERY, SET, BREAK = 0, 1, 3, 5, 6, 8, 9, 10, 14, 15, 16, 17, 18
 # Access masks. Each of the first five includes the right to read attributes.
 MAY_LOOK, MAY_READ, MAY_WRITE, MAY_TOUCH, MAY_DELETE, MAY_READ_LIST, MAY_SET_LIST = 0x80, 0x81, 0x83, 0x180, 0x10080, 0x20000, 0x60000
 # ShareAccess, CreateDisposition, CreateOptions and LeaseState.
@@ -15,6 +16,7 @@ SHARE_READ, SHARE_DATA, SHARE_ALL = 1, 3, 7
 OPEN, NEW, OPEN_OR_NEW = 1, 2, 3
 FOLDER, DELETE_ON_CLOSE = 1, 0x1000
 R, H, W = 1, 2, 4
+MULTI_CHANNEL, RELATED, SAME_FILE = 8, 4, b"\xff" * 16
 PENDING, REPLAY, UNSOLICITED = 0x103, 0x20000000, 2**64 - 1
 STATUS = {
     0: "OK",
@@ -50,7 +52,9 @@ class Connection(Link):
         self.on_break, self.message, self.session, self.tree = on_break, 0, 0, 0
 
     def received(self, message: bytes) -> None:
-        status, number = struct.unpack_from("<I12xQ", message, 8)
+        status, length, number = struct.unpack_from("<I8xIQ", message, 8)
+        if length:
+            self.received(message[length:])
         if number == UNSOLICITED:
             self.on_break(message[64:])
         elif status != PENDING:
@@ -58,15 +62,33 @@ class Connection(Link):
 
     async def ask(self, command: int, body: bytes, patience: float = LOGON_PATIENCE, replay: bool = False) -> tuple[str, bytes]:
         """Returns the status and the whole answer."""
-        number, self.message = self.message, self.message + 1
-        header = struct.pack("<4sHHIHHIIQIIQ16x", b"\xfeSMB", 64, 1, 0, command, 8, REPLAY * replay, 0, number, 0, self.tree, self.session)
-        answer = await self.exchange(number, struct.pack(">I", 64 + len(body)) + header + body, patience)
-        (status,) = struct.unpack_from("<I", answer, 8)
-        return STATUS.get(status) or hex(status), answer
+        number, message = self.message, self.header(command, REPLAY * replay, 0) + body
+        answer = await self.exchange(number, struct.pack(">I", len(message)) + message, patience)
+        return status_of(answer), answer
 
-    async def log_on(self, guid: bytes, user: str, previous: int) -> None:
-        """Makes a session, which ends the client's previous one. The client offers leases, also of folders, and persistent handles."""
-        await self.ask(NEGOTIATE, struct.pack("<HHHHI16s8xH", 36, 1, 1, 0, 0x36, guid, 0x302))
+    def header(self, command: int, flags: int, length: int) -> bytes:
+        """`length` is the distance to the next request of a compound."""
+        self.message += 1
+        return struct.pack("<4sHHIHHIIQIIQ16x", b"\xfeSMB", 64, 1, 0, command, 8, flags, length, self.message - 1, 0, self.tree, self.session)
+
+    async def change_name(self, old: str, new: str | None, patience: float = LOGON_PATIENCE) -> str:
+        """Renames a file, or deletes it without a new name, in one compound as Linux does. Returns the first status that is no success."""
+        requests = [(CREATE, create_request(old, (MAY_DELETE, SHARE_ALL, OPEN, 0 if new else DELETE_ON_CLOSE), {}))]
+        if new:
+            data = struct.pack("<?15xI", True, len(wide(new))) + wide(new)
+            requests.append((SET, struct.pack("<HBBIHHI16s", 33, 1, 10, len(data), 96, 0, 0, SAME_FILE) + data))
+        requests.append((CLOSE, struct.pack("<HHI16s", 24, 0, 0, SAME_FILE)))
+        first, frame = self.message, b""
+        for number, (command, body) in enumerate(requests, 1):
+            padded = body + bytes(-len(body) % 8)
+            frame += self.header(command, RELATED * (number > 1), (64 + len(padded)) * (number < len(requests))) + padded
+        exchanges = [self.exchange(number, b"", patience) for number in range(first + 1, self.message)]
+        answers = await asyncio.gather(self.exchange(first, struct.pack(">I", len(frame)) + frame, patience), *exchanges)
+        return next((status for status in map(status_of, answers) if status != "OK"), "OK")
+
+    async def log_on(self, guid: bytes, user: str, previous: int, more: int = 0) -> None:
+        """Makes a session, which ends the client's previous one. The client offers leases, also of folders, persistent handles, and `more`."""
+        await self.ask(NEGOTIATE, struct.pack("<HHHHI16s8xH", 36, 1, 1, 0, 0x36 | more, guid, 0x302))
         logon, challenge = spnego.client(user, "secret", protocol="ntlm"), None
         for _ in range(2):
             token = logon.step(challenge) or b""
@@ -83,6 +105,11 @@ class Connection(Link):
         if status != "OK":
             raise Unknown(status)
         (self.tree,) = struct.unpack_from("<I", answer, 36)
+
+
+def status_of(answer: bytes) -> str:
+    (status,) = struct.unpack_from("<I", answer, 8)
+    return STATUS.get(status) or hex(status)
 
 
 def wide(path: str) -> bytes:

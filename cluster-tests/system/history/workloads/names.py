@@ -30,6 +30,7 @@ class Round:
 class Owner:
     def __init__(self, world: World, client: Client, stems: list[str]) -> None:
         self.world, self.client, self.stems = world, client, stems
+        client.owns_names = True
         self.rounds: list[Round] = []
         self.begin()
 

@@ -36,7 +36,7 @@ def expecting_the_name(world: World) -> Iterator[None]:
 async def document(world: World, path: str, editor: Client, pause: Pause) -> None:
     """A document with one editor, whose versions count up."""
     key, count, rival = world.key("save", path), itertools.count(1), world.smb("reader", random.randrange(3))
-    took = 0.02
+    took, editor.owns_names = 0.02, True
     await world.make_file(path, packed(0))
 
     async def probe(reader: Client) -> None:
