@@ -132,7 +132,7 @@ async fn what_can_only_be_answered_with_yes_is_not_asked() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_changes_a_folder_is_asked_as_rarely_as_can_be() {
     let mut counted = Counted::begin().await;
-    let asked = counted.of(async |peer, number| {
+    let asked = counted.until(2, "create, write, close", async |peer, number| {
         // Linux: with a lease, and the times behind the data.
         let file = create_as(peer, &leased(&format!("new {number}"), number)).await;
         peer.query_info(InfoType::File, ALL, file).await;
@@ -140,7 +140,7 @@ async fn what_changes_a_folder_is_asked_as_rarely_as_can_be() {
         assert_eq!(peer.set_info(InfoType::File, BASIC, file, &times()).await, NtStatus::SUCCESS);
         peer.close(file).await;
     });
-    assert_eq!(asked.await, 3, "create, write, close");
+    asked.await;
     let asked = counted.of(async |peer, number| {
         let folder = CreateRequest {
             desired_access: AccessMask::WRITE_ATTRIBUTES,
@@ -206,12 +206,12 @@ async fn a_durable_open_is_used_without_a_word() {
         let request = leased("durable", number);
         CreateRequest { contexts: CreateContexts { durable_v2: Some(durable), ..request.contexts.clone() }, ..request }
     };
-    let asked = counted.of(async |peer, number| {
+    let asked = counted.until(1, "open, look, read, close", async |peer, number| {
         let file = create_as(peer, &durable(number)).await;
         peer.query_info(InfoType::File, ALL, file).await;
         peer.read_data(file).await;
         peer.close(file).await;
     });
-    assert_eq!(asked.await, 2, "open, look, read, close");
+    asked.await;
     counted.stage.strike().await;
 }
