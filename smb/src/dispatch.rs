@@ -105,7 +105,7 @@ fn purpose_of_open(frame: &[u8], requests: &Begun) -> Option<Purpose> {
         return None;
     }
     let renames =
-        |request: SetInfoRequest<'_>| (request.info_type, request.class) == (InfoType::File as u8, FileClass::Rename as u8);
+        |request: SetInfoRequest<'_>| (request.info_type, request.class) == (InfoType::File.code(), FileClass::Rename.code());
     match between {
         [] => Some(Purpose::Close),
         [(set, range, _)] if follows(set, Command::SetInfo) && SetInfoRequest::decode(&frame[range.clone()]).is_ok_and(renames) => {

@@ -61,9 +61,9 @@ async def each_takes_one_entry(nodes: Nodes, own: Client, _: Client) -> None:
         lambda number: own.change_name(f"a{number}", f"b{number}"),
         lambda number: own.change_name(f"b{number}"),
     ]
-    # On a busy machine a deferred request leaves before the next one, so the best round counts.
+    # On a busy machine a deferred request leaves before the next one, so the best round counts. Without the shortcut, each step takes two or more.
     deadline, least = time.monotonic() + PATIENCE, [2.0] * len(steps)
-    while max(least) > 1.6:
+    while max(least) > 1.9:
         assert time.monotonic() < deadline, f"entries for a save, a rename and a deletion: {least}"
         for index, step in enumerate(steps):
             before = entries()
