@@ -103,7 +103,14 @@ async fn a_create_that_is_cancelled_while_it_is_granted_leaves_nothing_that_nobo
             // It closes what it has with its session.
             other = Peer::connected(&stage).await;
         }
-        let again = one.create(&alone).await;
+        let again = match one.create(&alone).await {
+            // The server has not yet seen that the other client's connection has ended.
+            Err(NtStatus::PENDING) if status == NtStatus::SUCCESS => match one.hears().await {
+                (_, NtStatus::SUCCESS, answer) => Ok(CreateResponse::decode(&answer).expect("a response")),
+                (_, refusal, _) => Err(refusal),
+            },
+            again => again,
+        };
         one.close(again.unwrap_or_else(|why| panic!("race {race}, {status}: {why}")).file_id).await;
     }
     drop((one, other));
