@@ -9,7 +9,7 @@ from harness.host import equal, until
 from harness.joined_cluster import UIDS, Cluster, put
 from history import nfs_wire
 from history.nfs_wire import operation, words
-from history.smb_wire import MAY_LOOK
+from history.smb_wire import MAY_LOOK, MAY_READ
 
 from access.connection import Connection, outcome
 from access.nfs_client import NO_OPEN, SLOTS, Nfs, to
@@ -59,9 +59,11 @@ def check_unread_answers_leave_memory_to_others() -> None:
 def check_the_opens_of_one_client_leave_descriptors_to_others() -> None:
     with Cluster(through=("prlimit", "--nofile=1024:1024")) as cluster:
         cluster.form()
-        put(cluster.share("data", "permissions=windows", "anonymous=true") / "f")
+        share = cluster.share("data", "permissions=windows", "anonymous=true")
+        for name in ("f", *range(512)):
+            put(share / str(name))
         guest, opens = Smb(None, "data"), list[bytes]()
-        while (result := outcome(lambda: opens.append(guest.open("f", MAY_LOOK)))) == "OK":
+        while (result := outcome(lambda: opens.append(guest.open(str(len(opens)), MAY_LOOK)))) == "OK":
             pass
         equal((result, 400 < len(opens) < 512), ("INSUFFICIENT_RESOURCES", True))
         other = Smb("bob", "data", source=TRUSTED)
@@ -69,6 +71,22 @@ def check_the_opens_of_one_client_leave_descriptors_to_others() -> None:
         for file in opens[:100]:
             guest.close(file)
         equal(guest.get("f"), b"old")
+
+
+def check_the_readers_of_one_file_share_a_descriptor() -> None:
+    with Cluster(through=("prlimit", "--nofile=1024:1024")) as cluster:
+        cluster.form()
+        file = cluster.share("data", "permissions=windows", "anonymous=true") / "f"
+        put(file)
+        guest = Smb(None, "data")
+        opens = [guest.open("f", MAY_READ) for _ in range(1100)]
+        file.write_text("new")
+        for closed in opens[:-1]:
+            guest.close(closed)
+        equal(guest.read(opens[-1]), b"new")
+        guest.close(opens[-1])
+        descriptors = Path(f"/proc/{cluster.running[1].pid}/fd")
+        until("the node has closed the file", lambda: all(link.resolve() != file.resolve() for link in descriptors.iterdir()))
 
 
 def check_rate_limits_delay_both_protocols_on_all_nodes_together() -> None:
