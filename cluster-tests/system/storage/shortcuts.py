@@ -63,7 +63,7 @@ async def each_takes_one_entry(nodes: Nodes, own: Client, _: Client) -> None:
     ]
     # On a busy machine a deferred request leaves before the next one, so the best round counts. Without the shortcut, each step takes two or more.
     deadline, least = time.monotonic() + PATIENCE, [2.0] * len(steps)
-    while max(least) > 1.9:
+    while max(least) >= 2:
         assert time.monotonic() < deadline, f"entries for a save, a rename and a deletion: {least}"
         for index, step in enumerate(steps):
             before = entries()
