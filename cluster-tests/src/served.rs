@@ -38,7 +38,7 @@ impl Served {
         Served::start_with(options, "continuously_available = true").await
     }
 
-    /// The same with other keys for the share.
+    /// Starts the SMB server with these configuration keys for its share.
     pub async fn start_with(options: Options, keys: &str) -> Result<Served> {
         let folder = TempDir::with_prefix("tenure-smb-")?;
         let (users, path) = (folder.path().join("users"), folder.path().join("share"));

@@ -14,7 +14,7 @@ pub const SESSIONS_PER_SERVER_MAX: usize = 65_536;
 pub const CONNECTIONS_PER_CLIENT_MAX: usize = 64;
 /// Opens of one stream of one file, below rule level 14.
 pub const OPENS_PER_FILE_MAX: usize = 16_384;
-/// The same from rule level 14 on. Each of 50,000 clients may have the root of a share open several times.
+/// Opens of one stream, from rule level 14 on. Each of 50,000 clients may have the root of a share open several times.
 const MANY_OPENS_PER_FILE_MAX: usize = 262_144;
 /// Requests that wait on one stream of one file.
 pub const PARKED_OPENS_PER_FILE_MAX: usize = 1024;

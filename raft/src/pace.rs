@@ -23,7 +23,7 @@ use crate::types::{NodeId, TypeConfig};
 
 /// The longest time for which the leader keeps an entry or a commit from a learner.
 const LEARNER_PAUSE: Duration = Duration::from_millis(50);
-/// The same for a voter. A commit is late by this much if the voter that it counts on fails.
+/// The longest such pause for a voter. A commit is late by this much if the voter that it counts on fails.
 const VOTER_PAUSE: Duration = Duration::from_millis(8);
 /// The leader does not count on a voter that takes longer to store entries.
 const QUICK: Duration = Duration::from_millis(4);

@@ -112,7 +112,7 @@ impl Client {
         Client::over(TcpStream::connect(address).await?, guid, share, previous).await
     }
 
-    /// The same over a connection that the caller has made.
+    /// Logs on and connects to the share, over a connection that the caller has made.
     #[doc(hidden)]
     pub async fn over(stream: TcpStream, guid: ClientGuid, share: &str, previous: Option<u64>) -> Result<Client, ClientError> {
         let address = stream.peer_addr()?;
@@ -147,7 +147,7 @@ impl Client {
         self.open_as(name, (access, CreateOptions::NON_DIRECTORY_FILE), lease, handle).await
     }
 
-    /// The same with these rights and options.
+    /// Opens a file with these access rights and create options.
     #[doc(hidden)]
     pub async fn open_as(
         &mut self,

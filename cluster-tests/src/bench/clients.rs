@@ -33,7 +33,7 @@ const SMBD_ARRIVALS_FOR: Duration = Duration::from_secs(30);
 /// How many times as much ten times the clients may take.
 const GROWTH_MAX: f64 = 12.0;
 
-/// What a client reports.
+/// A message from a client to the benchmark.
 #[derive(Debug)]
 enum Report {
     Opened(Duration),

@@ -84,7 +84,7 @@ impl Samba {
         Samba::with(folder, share, "")
     }
 
-    /// The same with further global settings.
+    /// Starts smbd with further global settings.
     pub(crate) fn with(folder: &Path, share: (&str, &Path), more: &str) -> Result<Samba> {
         Samba::open(&Torture::new(None), folder, own_address()?, share, more)
     }

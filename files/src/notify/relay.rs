@@ -133,7 +133,7 @@ impl Reader {
                 let messages = records.iter().filter_map(|record| Message::decode(record));
                 messages.for_each(|message| self.watches.heed(&message, Watch::hears_others));
             }
-            // Whatever was written may have been missed.
+            // The node may have missed changes that other nodes wrote to their journals.
             Err(error) => {
                 tracing::debug!(%error, "cannot read the change journal; watching clients are told to list their directories again");
                 self.watches.heed(&Message::Lost, Watch::hears_others);

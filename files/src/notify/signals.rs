@@ -24,7 +24,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 const MEMBERS_EVERY: Duration = Duration::from_secs(1);
 /// How often a node reads the journals while a member may have a version that does not signal.
 const POLL_OLDER: Duration = Duration::from_millis(50);
-/// The same while it cannot reach a member.
+/// How often a node reads the journals while it cannot reach a member.
 const POLL_UNREACHABLE: Duration = Duration::from_millis(500);
 
 /// The signals of one node.
