@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
@@ -265,6 +266,8 @@ fn gather(db: &Db, key: &[u8], count: u16, first: &[u8]) -> Result<Vec<u8>, Stor
 /// Opens a table of sled; one that was closed a moment ago may still be locked by a thread of sled that is ending.
 fn open(folder: &Path) -> Result<Db, StoreError> {
     const ATTEMPTS: usize = 100;
+    // The table has the secrets of the catalog, and sled would make its folder with the mode of the umask.
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
     let config = sled::Config::new()
         .path(folder)
         .cache_capacity(CACHE_BYTES)

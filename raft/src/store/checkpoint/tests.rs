@@ -275,6 +275,15 @@ fn the_log_is_purged_behind_the_older_of_two_copies() {
     assert_eq!(purge_bound(id(5), None), None);
 }
 
+#[tokio::test]
+async fn only_its_owner_can_enter_a_new_checkpoint() {
+    use std::os::unix::fs::MetadataExt as _;
+
+    let (folder, model) = (tempfile::tempdir().unwrap(), Model::new());
+    open(folder.path()).write(whole(&model), meta(0, &model)).await.unwrap();
+    assert_eq!(folder.path().join("checkpoint").metadata().unwrap().mode() & 0o077, 0);
+}
+
 /// Keys with prefixes of each other, and bytes that look like the number of a part.
 fn key() -> impl Strategy<Value = Vec<u8>> {
     prop::collection::vec(prop::sample::select(vec![0_u8, 1, b'a', b'r', b'm']), 0..5)
