@@ -8,6 +8,7 @@
 
 pub mod client;
 pub mod clock;
+pub mod custody;
 pub mod dice;
 pub mod disk;
 pub mod faults;

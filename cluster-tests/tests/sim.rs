@@ -2,7 +2,7 @@
 
 use cluster_tests::cluster::sim;
 use cluster_tests::sim::fleet::{Plan, Summary};
-use cluster_tests::sim::marks::{DEMANDED_OF_INTENTS, DEMANDED_OF_NFS};
+use cluster_tests::sim::marks::{DEMANDED_OF_CUSTODY, DEMANDED_OF_INTENTS, DEMANDED_OF_NFS};
 
 /// Seeds that have found something, one a line, with what it was behind it.
 const FOUND: &str = include_str!("../sim/seeds.txt");
@@ -46,9 +46,9 @@ fn nfs_clients_keep_their_opens_and_locks_for_their_lease_time() {
 }
 
 #[test]
-fn a_rename_is_one_transaction_wherever_its_server_dies() {
+fn renames_and_early_answers_hold_wherever_their_server_dies() {
     let summary = check(&Plan { seeds: vec![4, 5, 6, 7], seconds: 5, twice: false, grpc: true, nfs: true, mutation: None });
-    assert!(summary.marks.missing(DEMANDED_OF_INTENTS).is_empty(), "{summary:?}");
+    assert_eq!(summary.marks.missing(&[DEMANDED_OF_INTENTS, DEMANDED_OF_CUSTODY].concat()), [""; 0], "{summary:?}");
 }
 
 #[test]

@@ -146,7 +146,7 @@ impl Step<'_> {
     fn carry_out(&mut self, id: RequestId, request: Decoded<'_>) -> Option<Answer> {
         match request {
             Decoded::Open(open) => self.open(id, open),
-            Decoded::RequestPromise(subject) => Some(self.promise(id, subject)),
+            Decoded::RequestPromise(subject, folder) => Some(self.promise(id, subject, folder)),
             Decoded::RecallFolders(volume) => self.recall_folders(id, volume),
             Decoded::Intent(command) => self.carry_out_intent(id, command),
             Decoded::Plain(command) => self.carry_out_plain(id, command),

@@ -20,7 +20,8 @@
 /// | 12 | a change of names is a transaction under an [intent](crate::Intent); the streams of a file share its deletion |
 /// | 13 | the files that a silent server may still change wait until its machine is [fenced](crate::FenceOrder) |
 /// | 14 | a file can have [more opens](crate::limits::opens_per_file_max); nodes signal the writes to their change journals |
-pub const RULE_LEVEL: u32 = 14;
+/// | 15 | a lent folder stops only the promises in that folder, not those of its whole volume |
+pub const RULE_LEVEL: u32 = 15;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -62,3 +63,6 @@ pub(crate) const MANY_OPENS_SINCE: u32 = 14;
 /// From this rule level on every node signals the writes to its change journals.
 #[doc(hidden)]
 pub const SIGNALS_SINCE: u32 = 14;
+/// From this rule level on a volume can have both promises and lent folders.
+#[doc(hidden)]
+pub const PROMISES_BESIDE_CUSTODY_SINCE: u32 = 15;

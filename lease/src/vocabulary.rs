@@ -39,8 +39,8 @@ const FIRST_BUCKET: u64 = 1 << 63;
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Decoded<'a> {
     Open(Opening<'a>),
-    /// The server asks for a promise, or renews it.
-    RequestPromise(Subject),
+    /// The server asks for a promise, or renews it. It names the folder if the subject is that folder's names or leases.
+    RequestPromise(Subject, Option<Folder>),
     /// The server waits until no folder of a volume is lent.
     RecallFolders(VolumeId),
     Intent(&'a IntentCommand),
@@ -56,7 +56,9 @@ impl<'a> Decoded<'a> {
         }
         let Command::ForeignAccess(access) = command else { return Decoded::Plain(command) };
         match (Subject::of_key(&access.file), &access.operation) {
-            (Some(subject), Operation::Use { .. }) if rule_level >= PROMISES_SINCE => Decoded::RequestPromise(subject),
+            (Some(subject), Operation::Use { .. }) if rule_level >= PROMISES_SINCE => {
+                Decoded::RequestPromise(subject, access.parent.map(|id| Folder::beside(&access.file, id)))
+            }
             _ if *access == ForeignAccess::recalling_folders(access.file.volume) => Decoded::RecallFolders(access.file.volume),
             _ => Decoded::Plain(command),
         }
@@ -180,6 +182,13 @@ impl Subject {
     /// Asks for a promise, or renews it. The table grants it with [`Effect::FreeUse`], or answers `FileNotAvailable`.
     pub fn request(self) -> Command {
         Command::ForeignAccess(ForeignAccess { file: self.key(), parent: None, operation: Operation::Use { position: None } })
+    }
+
+    /// Asks for the promise of a folder's names or leases. The table needs the folder to grant it while other folders are lent.
+    #[doc(hidden)]
+    pub fn request_of(self, folder: Folder) -> Command {
+        let operation = Operation::Use { position: None };
+        Command::ForeignAccess(ForeignAccess { file: self.key(), parent: Some(folder.id), operation })
     }
 
     /// The effect that grants the promise to a server.

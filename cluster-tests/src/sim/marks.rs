@@ -85,6 +85,16 @@ pub const DEMANDED_OF_INTENTS: &[Mark] = &[
     "doubts resolved as not done",
 ];
 
+/// The marks that runs with custody have to reach.
+pub const DEMANDED_OF_CUSTODY: &[Mark] = &[
+    "opens answered early",
+    "opens beside custody that the log decides",
+    "private files read from the cache",
+    "promised files read from the cache",
+    "promised folders read from the cache",
+    "deaths with an early open",
+];
+
 /// How often each thing happened.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Marks {

@@ -54,7 +54,14 @@ impl Storage {
     }
 }
 
-fn lives(sdk: &Server) -> bool {
+/// The options of a model server on the real SDK.
+pub(super) fn options_of(world: &World, id: ServerId) -> ServerOptions {
+    let endpoints = (1..=world.options.nodes + JOINING_MAX).map(|node| Node::member(NodeId::new(node)).address);
+    let (ttl, dialer) = (world.options.ttl, Some(world.net.dialer((NodeId::new(1000 + id.get()), 1))));
+    ServerOptions { ttl, renew_every: ttl / 5, dialer, ..ServerOptions::new(id, endpoints) }
+}
+
+pub(super) fn lives(sdk: &Server) -> bool {
     sdk.fence().borrow().allows(Instant::now().into_std())
 }
 
@@ -85,12 +92,8 @@ impl Renamer {
 
     /// One incarnation. None if the server dies or is fenced.
     async fn serve(&mut self) -> Option<()> {
-        let nodes = (1..=self.world.options.nodes + JOINING_MAX).map(NodeId::new);
-        let endpoints = nodes.map(|node| Node::member(node).address);
-        let (ttl, dialer) = (self.world.options.ttl, Some(self.world.net.dialer((NodeId::new(1000 + self.id.get()), 1))));
-        let options = ServerOptions { ttl, renew_every: ttl / 5, dialer, ..ServerOptions::new(self.id, endpoints) };
         // The client caches nothing, so no notice concerns it.
-        let (sdk, _notices) = Server::start(options).await.ok()?;
+        let (sdk, _notices) = Server::start(options_of(&self.world, self.id)).await.ok()?;
         let session = sdk.start_session(ClientGuid::from_u128(self.id.get().into()), ConnectionId::new(1)).await.ok()?;
         loop {
             self.resolve_doubts(&sdk).await?;

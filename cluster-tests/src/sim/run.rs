@@ -9,6 +9,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::client::Client;
+use super::custody::{CUSTODIANS, EarlyServer};
 use super::faults::Faults;
 use super::marks::Marks;
 use super::names::{RENAMERS, Renamer};
@@ -97,7 +98,11 @@ async fn play_through(world: &Arc<World>) -> Result<(), Violation> {
         for number in 0..RENAMERS {
             tokio::spawn(Renamer::new(world, number, &storage).run(done.clone()));
         }
-        clients += RENAMERS;
+        let folders = Arc::default();
+        for number in 0..CUSTODIANS {
+            tokio::spawn(EarlyServer::new(world, number, &folders).run(done.clone()));
+        }
+        clients += RENAMERS + CUSTODIANS;
     }
     let mut faults = Faults::new(world, nodes, &servers);
     faults.run().await;
@@ -147,10 +152,10 @@ async fn form(world: &Arc<World>) -> Result<BTreeMap<NodeId, Node>, Violation> {
     Ok(nodes)
 }
 
-/// Waits until the table knows lasting opens and intents. A cluster raises its rule level only while all nodes answer, so the faults must not
+/// Waits until the table knows lasting opens, intents, and promises beside custody. A cluster raises its rule level only while all nodes answer, so the faults must not
 /// have begun.
 async fn raise(world: &Arc<World>) {
-    while world.tell(|judge| judge.witness.state().rule_level()) < lease::INTENTS_SINCE {
+    while world.tell(|judge| judge.witness.state().rule_level()) < lease::PROMISES_BESIDE_CUSTODY_SINCE {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

@@ -1,6 +1,7 @@
 """A node answers some closes, renames and deletions with fewer log entries, and no client of another node can tell."""
 
 import asyncio
+import itertools
 import json
 import os
 import struct
@@ -17,6 +18,7 @@ from history import smb_wire as wire
 
 # How often a race is tried.
 TRIES = 30
+WRITE_ATTRIBUTES = 0x100
 
 
 class Client:
@@ -37,9 +39,20 @@ class Client:
     async def write(self, file: bytes) -> None:
         equal((await self.connection.ask(wire.WRITE, struct.pack("<HHIQ", 49, 112, 4, 0) + file + bytes(16) + b"text", PATIENCE))[0], "OK")
 
+    async def set(self, file: bytes, info_class: int, data: bytes) -> None:
+        equal((await self.connection.ask(wire.SET, struct.pack("<HBBIHHI", 33, 1, info_class, len(data), 96, 0, 0) + file + data, PATIENCE))[0], "OK")
+
+    async def resize(self, file: bytes) -> None:
+        await self.set(file, 20, struct.pack("<Q", 4))
+
+    async def set_time(self, file: bytes) -> None:
+        await self.set(file, 4, struct.pack("<16xQ16x", 1 << 57))
+
     async def save(self, name: str) -> None:
-        file = await self.open(name, (wire.MAY_WRITE, 0, wire.OPEN_OR_NEW, 0), wire.R | wire.H | wire.W)
-        await self.write(file)
+        """Explorer copies a file with these requests."""
+        file = await self.open(name, (wire.MAY_WRITE | WRITE_ATTRIBUTES, 0, wire.OPEN_OR_NEW, 0), wire.R | wire.H | wire.W)
+        for step in (self.resize, self.write, self.set_time):
+            await step(file)
         await self.close(file)
 
     async def change_name(self, old: str, new: str | None = None) -> str:
@@ -91,6 +104,18 @@ async def a_written_close_breaks_the_lease_on_its_folder(_: Nodes, own: Client, 
         await other.close(listing)
 
 
+async def a_new_size_or_time_breaks_the_lease_on_its_folder_at_once(_: Nodes, own: Client, other: Client) -> None:
+    await own.close(await own.open("listed", (wire.MAY_LOOK, wire.SHARE_ALL, wire.NEW, wire.FOLDER)))
+    for lister, step in itertools.product((own, other), (own.resize, own.set_time)):
+        await own.save("listed/file")
+        file = await own.open("listed/file", (wire.MAY_WRITE | WRITE_ATTRIBUTES, 0, wire.OPEN, 0), wire.R | wire.H | wire.W)
+        listing = await lister.open("listed", (wire.MAY_READ, wire.SHARE_ALL, wire.OPEN, wire.FOLDER), wire.R)
+        await step(file)
+        await asyncio.wait_for(lister.breaks.get(), PATIENCE)
+        await lister.close(listing)
+        await own.close(file)
+
+
 async def a_compound_respects_the_opens_of_others(_: Nodes, own: Client, other: Client) -> None:
     for number in range(TRIES):
         name, source = f"held{number}", f"source{number}"
@@ -140,6 +165,7 @@ CHECKS = (
     each_takes_one_entry,
     a_closed_durable_open_is_in_nobodys_way,
     a_written_close_breaks_the_lease_on_its_folder,
+    a_new_size_or_time_breaks_the_lease_on_its_folder_at_once,
     a_compound_respects_the_opens_of_others,
     a_watch_costs_no_call_while_nothing_changes,
     a_node_dies_after_a_durable_close,

@@ -43,9 +43,13 @@ pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted,
     let (service, parent) = (Arc::clone(&caller.service), open.parent);
     // The folder's promise brings one for the file, under which its close need not wait.
     let folder = Folder::beside(&open.file, handle.parent());
-    service.want_promise(Subject::names(folder));
+    service.want_promise_of(Subject::names, folder);
     if !open.directory && (*made || wanted.desired.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA)) {
-        service.want_promise(Subject::leases(folder));
+        service.want_promise_of(Subject::leases, folder);
+    }
+    if open.directory && wanted.desired.contains(AccessMask::READ_DATA) {
+        // The promise arrives with the open, so that the first listing need not look up each name again.
+        handle.want_names();
     }
     // Another name of the file may lie in a folder that this node does not have.
     let early =

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use lease::{Folder, ForeignAccess, Operation, Rejection};
+use lease::{ForeignAccess, Operation, Rejection};
 use rustix::io::Errno;
 use smb_files::{self as files, Handle, Kind};
 
@@ -33,9 +33,8 @@ impl Open {
             let only_reads = matches!(operation, Operation::Read { .. } | Operation::Use { .. });
             return if only_reads { Ok(Instant::now()) } else { Err(files::Error::WriteProtected.into()) };
         }
-        if let Some(since) =
-            caller.service.table.uses_freely(self.id, operation).or_else(|| self.counts_as_write(caller, operation))
-        {
+        let free = caller.service.table.uses_freely(self.id, operation).or_else(|| self.counts_as_write(caller, operation));
+        if let Some(since) = free.or_else(|| self.changes_alone(caller, operation)) {
             return Ok(since);
         }
         self.ask_in_log(caller, operation).await
@@ -57,6 +56,17 @@ impl Open {
     fn counts_as_write(&self, caller: &Caller<'_>, operation: &Operation) -> Option<Instant> {
         let writer = self.writer.filter(|_| matches!(operation, Operation::SetSecurity | Operation::SetAttributes))?;
         caller.service.table.uses_freely(writer, &Operation::Write { range: None })
+    }
+
+    /// Under free use for writing, a change of a file's size or attributes is in the way of no other client, and no other node caches the file.
+    /// Unlike a write, it breaks the leases on the folder at once, so it is not noted for the close.
+    fn changes_alone(&self, caller: &Caller<'_>, operation: &Operation) -> Option<Instant> {
+        let applies = matches!(operation, Operation::Resize { .. } | Operation::SetAttributes);
+        if !applies || self.is_foreign || self.is_stream() || self.kind() != Kind::File {
+            return None;
+        }
+        let table = &caller.service.table;
+        table.uses_freely(self.id, &Operation::Read { range: None }).filter(|_| table.writes_freely(self.id))
     }
 
     /// Changes a file between two questions to the table. The first breaks the leases that are in the way, the second those granted meanwhile.
@@ -174,6 +184,10 @@ impl Open {
         if caller.service.table.uses_freely(self.id, operation).is_some() {
             return self.recall_promises(caller).await;
         }
+        if self.changes_alone(caller, operation).is_some() && caller.service.spares_folder(self).await {
+            self.note_use();
+            return Ok(());
+        }
         if self.look.as_ref().is_some_and(|look| !look.initialized()) {
             return self.report_foreign(caller, operation).await;
         }
@@ -207,7 +221,7 @@ impl Open {
     pub(crate) async fn recall_promises(&self, caller: &mut Caller<'_>) -> Result<()> {
         let writes =
             self.access.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA) && self.handle.file_kind() == Kind::File;
-        if writes || !self.share.volume.mount().is_remote() || !caller.service.has_promises() {
+        if writes || !self.share.volume.mount().is_remote_for_any() || !caller.service.has_promises() {
             return Ok(());
         }
         self.report_foreign(caller, &Operation::SetAttributes).await
@@ -217,7 +231,7 @@ impl Open {
     pub(crate) async fn report_foreign(&self, caller: &Caller<'_>, operation: &Operation) -> Result<()> {
         let parent = self.handle.parent();
         if self.share.config().early_answers && *operation == Operation::SetAttributes {
-            caller.service.borrow_folder(Folder::beside(&self.key, parent)).await;
+            caller.service.prepare_attributes(self).await;
         }
         let access = ForeignAccess { file: self.key.clone(), parent: Some(parent), operation: operation.clone() };
         Ok(caller.service.table.foreign_access(&access).await?)

@@ -68,7 +68,9 @@ impl Service {
     async fn promises_for_close(&self, open: &Open) -> Option<Vec<Subject>> {
         let (file, id, written) = (open.key.clone(), open.id, open.handle.has_written());
         let mut under = vec![Subject::file(&file)];
-        if self.promise(under[0]).is_none() || self.deletes(&file).await != Some(false) {
+        // The custodian answers the close of an early open, mostly without any entry.
+        let is_early = open.share.config().early_answers && self.table.with_custodian(|custodian, _| custodian.has_open(id))?;
+        if is_early || self.promise(under[0]).is_none() || self.deletes(&file).await != Some(false) {
             return None;
         }
         if !written && !open.is_kept() {

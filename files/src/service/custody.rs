@@ -6,9 +6,11 @@ use lease::{
     CUSTODY_SINCE, Command, CustodyCommand, FileId, FileKey, Folder, FolderStatus, ForeignAccess, OpenId, Outcome, SessionId,
     VolumeId,
 };
+use smb_files::Kind;
 use tenure_sdk::{CallError, Opened};
 
 use super::Service;
+use crate::open::Open;
 
 /// How long the server leaves a folder alone that other servers keep asking for.
 pub const CONTENDED_PAUSE: Duration = Duration::from_secs(60);
@@ -42,13 +44,15 @@ impl Service {
             open.is_none_or(|open| state.early_grant(&open).is_some()) && state.would_lend(folder, server)
         };
         self.near.as_ref()?.read(useful).await.filter(|(_, useful)| *useful)?;
+        let is_remote = self.shares.of_volume(folder.volume)?.served_now()?.volume.mount().is_remote_for_any();
+        self.table.with_custodian(|custodian, _| custodian.set_cached(folder.volume, is_remote));
         // After a refusal the server may have the folder all the same, for another of its clients.
         self.table.call(&Command::Custody(CustodyCommand::Borrow(folder))).await.ok();
         Some(())
     }
 
     /// Borrows a folder that the server is about to change, if it can.
-    pub(crate) async fn borrow_folder(&self, folder: Folder) {
+    async fn borrow_folder(&self, folder: Folder) {
         if self.folder_status(folder) == Some(FolderStatus::Borrowable) {
             self.borrow(folder, None).await;
         }
@@ -60,11 +64,35 @@ impl Service {
             return;
         }
         self.borrow_folder(folder).await;
-        if let Some((near, file)) = self.near.as_ref().zip(replaces)
-            && let Some((index, true)) = near.read(move |state| state.is_unused(&FileKey { file, ..folder.key() })).await
+        if let Some(file) = replaces
+            && let Some(index) = self.seen_free(FileKey { file, ..folder.key() }).await
         {
             self.table.with_custodian(|custodian, _| custodian.allow_replacing(open, (folder, file), index));
         }
+    }
+
+    /// Borrows what the server needs to answer a change of attributes early. On a cluster file system, no other server may cache them.
+    pub(crate) async fn prepare_attributes(&self, open: &Open) {
+        let (file, folder) = (open.key.file, Folder::beside(&open.key, open.handle.parent()));
+        self.borrow_folder(folder).await;
+        if !open.share.volume.mount().is_remote_for_any() || self.folder_status(folder) != Some(FolderStatus::Held) {
+            return;
+        }
+        if open.handle.file_kind() == Kind::Directory {
+            self.borrow_folder(Folder::beside(&open.key, file)).await;
+        } else if !open.linked
+            && !open.is_stream()
+            && let Some(index) = self.seen_free(open.key.clone()).await
+        {
+            self.table.with_custodian(|custodian, now| custodian.make_private((folder, file), index, now));
+        }
+    }
+
+    /// The log index of the node's copy of the table, if that shows the file as unused and as cached by no other server.
+    async fn seen_free(&self, file: FileKey) -> Option<u64> {
+        let server = self.table.id();
+        let (index, is_free) = self.near.as_ref()?.read(move |state| state.is_free_for(&file, server)).await?;
+        is_free.then_some(index)
     }
 
     /// Closes an open. Returns whether the server has to delete the file, and for an early answer until when it may.

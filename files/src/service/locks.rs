@@ -16,7 +16,6 @@ use parking_lot::Mutex;
 use tenure_sdk::CallError;
 
 use super::Service;
-use super::custody::EARLY_ANSWER_HOLDS;
 use crate::terms::AccessMask;
 
 /// How long a thread asks for a lock. It is longer than the life of a dead holder, and shorter than the minute that clients wait.
@@ -59,8 +58,6 @@ pub(crate) struct Lock {
     file: FileKey,
     session: SessionId,
     open: OpenId,
-    /// For a lock that was granted early: the time after which the server has to confirm it with the table.
-    early_until: Option<Instant>,
     lease: Option<LeaseKey>,
 }
 
@@ -68,13 +65,6 @@ impl Default for Locks {
     fn default() -> Locks {
         let (session, leases) = Default::default();
         Locks { client: ClientGuid::from_u128(rand::random()), session, leases }
-    }
-}
-
-impl Lock {
-    /// False if the lock was granted early, and the table has to confirm it by now.
-    pub(crate) fn is_certain(&self) -> bool {
-        self.early_until.is_none_or(|until| Instant::now() < until)
     }
 }
 
@@ -91,9 +81,8 @@ impl Service {
 
     /// Waits for a lock. A `frequent` one is taken many times in a row.
     pub(crate) async fn lock(self: &Arc<Self>, file: FileKey, frequent: bool) -> Result<Lock, CallError> {
-        let early = frequent && self.shares.of_volume(file.volume).is_some_and(|slot| slot.config().early_answers);
-        let key = (frequent && !early && self.has_promises()).then(|| self.begin_lease(&file)).flatten();
-        let lock = self.open_lock(file.clone(), early, key).await;
+        let key = (frequent && self.has_promises()).then(|| self.begin_lease(&file)).flatten();
+        let lock = self.open_lock(file.clone(), key).await;
         if !lock.as_ref().is_ok_and(|lock| lock.lease.is_some()) {
             self.locks.leases.lock().retain(|_, lease| Some(lease.key) != key);
         }
@@ -134,20 +123,18 @@ impl Service {
         }
     }
 
-    async fn open_lock(&self, file: FileKey, early: bool, key: Option<LeaseKey>) -> Result<Lock, CallError> {
+    async fn open_lock(&self, file: FileKey, key: Option<LeaseKey>) -> Result<Lock, CallError> {
         let (name, access, begun) = (Arc::from(SHOWN_AS.1), Access(AccessMask::DELETE.bits()), Instant::now());
         let lease = key.map(|key| LeaseRequest { key, state: Caching::RH, v2: None });
-        // The lock is its own folder, which the table can lend. Without a folder it would have all folders of the volume recalled.
+        // The lock is its own folder. An open without a folder would have all lent folders of the volume recalled.
         let alone = lease::Open { parent: Some(file.file), file, name, access, share: Share(0), lease, ..lease::Open::default() };
         loop {
             let session = self.own_session().await?;
-            let (open, early_until) = (lease::Open { session, ..alone.clone() }, Some(Instant::now() + EARLY_ANSWER_HOLDS));
-            let lock = |open, early_until, lease| Lock { file: alone.file.clone(), session, open, early_until, lease };
-            if early && let Some(opened) = self.open_early(&open).await {
-                return Ok(lock(opened.open, early_until, None));
-            }
-            match self.table.open(open).await {
-                Ok(opened) => return Ok(lock(opened.open, None, opened.lease.filter(|lease| lease.state.handles()).and(key))),
+            match self.table.open(lease::Open { session, ..alone.clone() }).await {
+                Ok(opened) => {
+                    let lease = opened.lease.filter(|lease| lease.state.handles()).and(key);
+                    return Ok(Lock { file: alone.file, session, open: opened.open, lease });
+                }
                 Err(error) if begun.elapsed() > LOCK_WAIT_MAX => return Err(error),
                 Err(CallError::Rejected(Rejection::SharingViolation)) => {}
                 // An operator has evicted the session.
@@ -170,11 +157,6 @@ impl Service {
         Ok(*known.insert(session))
     }
 
-    /// True if the table has recorded a lock that was granted early.
-    pub(crate) async fn confirm_lock(&self, lock: &Lock) -> bool {
-        self.confirm(lock.session, lock.open).await.is_ok()
-    }
-
     /// Keeps a lock after its use. Returns it if it has no lease, or if another node wants it.
     pub(crate) fn keep_lock(&self, lock: Lock) -> Option<Lock> {
         let mut leases = self.locks.leases.lock();
@@ -186,7 +168,7 @@ impl Service {
 
     /// Gives a lock back. If that fails, the lock ends with the life.
     pub(crate) async fn unlock(&self, lock: Lock) {
-        if let Err(error) = self.close(lock.session, lock.open).await {
+        if let Err(error) = self.table.close(lock.session, lock.open).await {
             tracing::debug!(%error, "the table has not confirmed the release of a folder's lock; it ends with this incarnation at the latest");
         }
     }

@@ -1,9 +1,10 @@
 //! The promises under which the service caches, and the requests that it answers before the table has them (docs/caching.md).
 
-use lease::{Command, FileKey, PROMISES_SINCE, Subject};
+use lease::{Command, FileKey, Folder, PROMISES_BESIDE_CUSTODY_SINCE, PROMISES_SINCE, Subject, VolumeId};
 use smb_files::Term;
 
 use super::Service;
+use crate::open::Open;
 
 impl Service {
     /// True once every node recalls promises, and locks through the table.
@@ -12,15 +13,42 @@ impl Service {
     }
 
     pub(crate) fn promise(&self, subject: Subject) -> Option<Term> {
-        self.table.promise(subject).map(|term| Term(self.incarnation(), term))
+        self.table.promise(subject).or_else(|| self.private_term(subject)).map(|term| Term(self.incarnation(), term))
     }
 
-    /// Asks for a promise in the background. A share with early answers takes none, because the table lends no folder beside them.
+    /// In a folder of which the server has custody, it needs no promise for a file that the table does not know.
+    fn private_term(&self, subject: Subject) -> Option<u64> {
+        let near = self.near.as_ref().filter(|_| self.shares.have_early_answers())?;
+        self.table.private_term(subject).filter(|_| near.rule_level() >= PROMISES_BESIDE_CUSTODY_SINCE)
+    }
+
+    /// Asks in the background for the promise of a file.
     pub(crate) fn want_promise(&self, subject: Subject) {
-        let is_early = self.shares.of_volume(subject.volume()).is_none_or(|slot| slot.config().early_answers);
-        if !is_early && self.has_promises() {
+        if self.takes_promises(subject.volume()) && self.private_term(subject).is_none() {
             self.table.want_promise(subject);
         }
+    }
+
+    /// The same for the names or the leases of a folder.
+    pub(crate) fn want_promise_of(&self, subject: fn(Folder) -> Subject, folder: Folder) {
+        if self.takes_promises(folder.volume) {
+            self.table.want_promise_of(subject(folder), folder);
+        }
+    }
+
+    /// Under older rules, one promise would stop all early answers of its share.
+    fn takes_promises(&self, volume: VolumeId) -> bool {
+        let Some((near, slot)) = self.near.as_ref().zip(self.shares.of_volume(volume)) else { return false };
+        near.rule_level() >= if slot.config().early_answers { PROMISES_BESIDE_CUSTODY_SINCE } else { PROMISES_SINCE }
+    }
+
+    /// True if a change through this open breaks no lease on its folder. Under the folder's promise, the node's copy of the table shows them all.
+    pub(crate) async fn spares_folder(&self, open: &Open) -> bool {
+        let (file, id, folder) = (open.key.clone(), open.id, Folder::beside(&open.key, open.handle.parent()));
+        let Some(near) = self.near.as_ref().filter(|_| self.promise(Subject::leases(folder)).is_some()) else { return false };
+        // `deletes` has no answer if the server is attached to another node, whose table may be newer.
+        self.deletes(&file).await == Some(false)
+            && near.read(move |state| state.spares_folder(&file, id, folder)).await.is_some_and(|(_, spares)| spares)
     }
 
     /// Reports a deletion together with the next request.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lease::{FileKey, PROMISES_SINCE, STORED_IDS_SINCE, Subject};
+use lease::{FileKey, Folder, PROMISES_SINCE, STORED_IDS_SINCE, Subject};
 use rpc::NearTable;
 use smb_files::{self as files, Cluster, ClusterLock, Term};
 use tokio::runtime::Handle;
@@ -71,6 +71,10 @@ impl Cluster for NodeCluster {
         self.service().inspect(|service| service.want_promise(subject));
     }
 
+    fn want_names(&self, folder: Folder) {
+        self.service().inspect(|service| service.want_promise_of(Subject::names, folder));
+    }
+
     fn path_bytes_max(&self) -> usize {
         lease::limits::path_bytes_max(self.near.rule_level())
     }
@@ -92,9 +96,7 @@ impl Cluster for NodeCluster {
 
 impl ClusterLock for TableLock {
     fn holds(&self) -> bool {
-        let (service, lock) = (Arc::clone(&self.service), self.lock.clone());
-        let recorded = async move { service.confirm_lock(&lock).await };
-        (self.lock.is_certain() || wait_for(&self.runtime, recorded) == Some(true)) && self.service.allows()
+        self.service.allows()
     }
 }
 

@@ -130,8 +130,10 @@ impl Volume {
 
     /// Has the node ask for a promise in the background, or renew it.
     pub(super) fn want_cached(&self, id: FileId, kind: Kind) {
-        if let Some((cluster, subject)) = self.cluster().zip(self.subject(id, kind)) {
-            cluster.want_promise(subject);
+        match self.cluster().zip(self.subject(id, kind)) {
+            Some((cluster, subject)) if kind == Kind::File => cluster.want_promise(subject),
+            Some((cluster, _)) => cluster.want_names(Folder { volume: self.id(), id }),
+            None => {}
         }
     }
 

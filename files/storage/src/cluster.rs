@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use lease::{FileKey, Incarnation, Subject};
+use lease::{FileKey, Folder, Incarnation, Subject};
 
 use super::error::Result;
 
@@ -34,6 +34,12 @@ pub trait Cluster: Debug + Send + Sync {
 
     /// Asks for a promise in the background, or renews it.
     fn want_promise(&self, _subject: Subject) {}
+
+    /// The same for the names in a folder.
+    #[doc(hidden)]
+    fn want_names(&self, folder: Folder) {
+        self.want_promise(Subject::names(folder));
+    }
 }
 
 /// A time in which this node has had a promise without a gap.

@@ -142,6 +142,12 @@ impl Mount {
 
     /// True if a `flock` may not reach all nodes, so that they lock through the lease table.
     pub(crate) fn locks_in_table(&self) -> bool {
+        self.is_remote_for_any()
+    }
+
+    /// True if this or another node reaches the share through a network or FUSE file system, and so may cache its files.
+    #[doc(hidden)]
+    pub fn is_remote_for_any(&self) -> bool {
         self.is_remote() || self.remote_peer.load(Ordering::Relaxed)
     }
 

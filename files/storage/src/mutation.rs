@@ -23,8 +23,6 @@ pub enum Mutation {
     TrustsCachedName,
     /// A node locks a folder with `flock` alone, which does not reach other nodes.
     LocksOnlyLocally,
-    /// A rename between two folders confirms only the first of its two locks.
-    ConfirmsFirstLockOnly,
     /// A node uses what it has cached after the promise has ended.
     CachesAfterRecall,
     /// A node keeps what it has read ahead when it writes the file itself.
@@ -39,7 +37,7 @@ static CHOSEN: std::sync::OnceLock<Mutation> = std::sync::OnceLock::new();
 #[cfg(feature = "mutations")]
 impl Mutation {
     /// The test has to find each of these.
-    pub const ALL: [Mutation; 13] = [
+    pub const ALL: [Mutation; 12] = [
         Mutation::DropsErrorAtClose,
         Mutation::DropsErrorAtWrite,
         Mutation::ForgetsFailedSync,
@@ -49,7 +47,6 @@ impl Mutation {
         Mutation::TrustsDaemon,
         Mutation::TrustsCachedName,
         Mutation::LocksOnlyLocally,
-        Mutation::ConfirmsFirstLockOnly,
         Mutation::CachesAfterRecall,
         Mutation::KeepsReadAhead,
         Mutation::ForgetsOwnName,

@@ -64,7 +64,9 @@ impl Step<'_> {
     pub(super) fn attempt_access(&mut self, id: RequestId, asked: &ForeignAccess, parked: bool) -> Result<Answer, Option<u64>> {
         let ForeignAccess { file, parent, operation } = asked;
         let behind = self.recall_promises(id.server, |state| state.subjects_of_operation(file, *parent, operation));
-        if self.recall_for(id, Needs::of_access(asked)) || behind.is_some() || self.state.is_quarantined(|| Scope::of_access(asked))
+        if self.recall_for(id, Needs::of_access(asked, self.state.rule_level()))
+            || behind.is_some()
+            || self.state.is_quarantined(|| Scope::of_access(asked))
         {
             // An access names neither the path nor the kind of its file, so it cannot make that file known.
             let spare = spare_line(file);

@@ -40,6 +40,7 @@ impl State {
             open.only_lists() && file.opens().len() < LISTINGS_MAX && file.parked().is_empty() && file.is_only_listed()
         };
         let unused = self.is_unused(&open.file) || self.file(&open.file).is_some_and(listed);
+        let unused = unused && (open.only_lists() || !self.others_may_cache(&open.file, session.route.server));
         let unused = unused && self.intent_before_open(open, true).is_none();
         let simple = open.can_be_early() && unused && self.has_new_names(open, client);
         let oplock = if open.directory { OplockLevel::None } else { oplock_asked(self, open, client) };
@@ -127,6 +128,7 @@ impl Step<'_> {
         if let Some(folder) = guarded {
             self.recall_folder(folder);
         }
+        self.promise_opened(request, open);
         Ok(outcome)
     }
 
@@ -144,7 +146,7 @@ impl Step<'_> {
         !folders.is_empty() && !Mutation::WaitsForNoFolder.is_on()
     }
 
-    fn recall_folder(&mut self, folder: Folder) {
+    pub(super) fn recall_folder(&mut self, folder: Folder) {
         let Some(custody) = self.state.custody(folder).filter(|custody| custody.until.is_none()).cloned() else { return };
         let Custody { server: to, incarnation, .. } = custody;
         self.state.set_custody(folder, Some(Custody { until: Some(self.state.now().after(CUSTODY)), ..custody }));

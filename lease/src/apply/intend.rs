@@ -75,7 +75,7 @@ impl Step<'_> {
             return Err(Wait::for_intent(number));
         }
         let behind = self.recall_promises(id.server, |state| state.subjects_of_intent(intent));
-        if self.recall_for(id, Needs::of_intent(intent)) || behind.is_some() {
+        if self.recall_for(id, Needs::of_intent(intent, self.state.rule_level())) || behind.is_some() {
             return Err(behind.into());
         }
         let file = &intent.file;

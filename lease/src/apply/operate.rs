@@ -72,7 +72,8 @@ impl Step<'_> {
                 }
                 if let (Ok(_), Operation::Rename { parent: Some(parent), .. }) = (&answer, operation) {
                     // With it the server need not wait for its question after the rename.
-                    self.promise_unasked(id, Subject::leases(Folder::beside(file, *parent)), Subject::file(file));
+                    let folder = Folder::beside(file, *parent);
+                    self.promise_unasked(id, (Subject::leases(folder), Some(folder)), Subject::file(file));
                 }
                 Ok(answer)
             }

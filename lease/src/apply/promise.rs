@@ -4,6 +4,7 @@ use super::Step;
 use crate::command::Open;
 use crate::custody::Folder;
 use crate::id::{RequestId, ServerId};
+use crate::levels::PROMISES_BESIDE_CUSTODY_SINCE;
 use crate::limits::{PROMISE, PROMISES_PER_SERVER_MAX};
 use crate::mutation::PromiseMutation;
 use crate::outcome::{Outcome, Rejection};
@@ -11,9 +12,18 @@ use crate::promise::Subject;
 use crate::state::{Answer, Promise, State, Subjects};
 
 impl Step<'_> {
-    /// Grants or renews a promise.
-    pub(super) fn promise(&mut self, RequestId { server, incarnation, .. }: RequestId, subject: Subject) -> Answer {
-        if !self.state.would_promise(subject, server) {
+    /// Grants or renews a promise. The subject of a folder's names or leases comes with that `folder`.
+    pub(super) fn promise(&mut self, id: RequestId, subject: Subject, folder: Option<Folder>) -> Answer {
+        let RequestId { server, incarnation, .. } = id;
+        let names = folder.filter(|folder| Subject::names(*folder) == subject);
+        if let Some(folder) = names.filter(|_| self.state.rule_level() >= PROMISES_BESIDE_CUSTODY_SINCE)
+            && self.state.custody(folder).is_some_and(|custody| !custody.is_of(id))
+        {
+            // Two servers use the folder, so they share it. The asking server tries again later.
+            self.recall_folder(folder);
+            return Err(Rejection::FileNotAvailable);
+        }
+        if !self.state.would_promise(subject, folder, server) {
             return Err(Rejection::FileNotAvailable);
         }
         self.state.set_promise(server, subject, Some(Promise { until: self.state.now().after(PROMISE), recalled: false }));
@@ -22,18 +32,18 @@ impl Step<'_> {
     }
 
     /// Adds a promise to the answer of a request, if the server has the promise `beside`. Half of the server's room stays for those that it asks for.
-    pub(super) fn promise_unasked(&mut self, id: RequestId, subject: Subject, beside: Subject) {
+    pub(super) fn promise_unasked(&mut self, id: RequestId, (subject, folder): (Subject, Option<Folder>), beside: Subject) {
         let has_room = self.state.server(id.server).is_some_and(|server| server.promises.len() < PROMISES_PER_SERVER_MAX / 2);
         if has_room && self.state.has_promise(id.server, beside) {
             // The server learns of a grant from the effect, and needs no word of a refusal.
-            self.promise(id, subject).ok();
+            self.promise(id, subject, folder).ok();
         }
     }
 
     /// A server that has the names of a folder gets a promise for each file that it opens there.
     pub(super) fn promise_opened(&mut self, id: RequestId, open: &Open) {
         if let Some(parent) = open.parent.filter(|_| self.state.has_promises() && open.file.stream.is_none()) {
-            self.promise_unasked(id, Subject::file(&open.file), Subject::names(Folder::beside(&open.file, parent)));
+            self.promise_unasked(id, (Subject::file(&open.file), None), Subject::names(Folder::beside(&open.file, parent)));
         }
     }
 

@@ -6,6 +6,7 @@
 mod answer;
 mod folders;
 mod order;
+mod private;
 mod record;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,7 @@ pub use folders::FolderStatus;
 
 use self::folders::{Borrowed, Recalls};
 use self::order::{Requests, Subject};
+use self::private::PrivateFiles;
 use super::{EarlyGrant, Folder};
 use crate::command::Command;
 use crate::id::{ClientGuid, ConnectionId, FileId, OpenId, Sequence, SessionId};
@@ -46,6 +48,7 @@ pub struct Custodian {
     /// Opens with an answer that is not in the log, by the time of the first such answer.
     unrecorded: BTreeSet<(Duration, OpenId)>,
     requests: Requests,
+    private: PrivateFiles,
     /// When the youngest request was sent that has its answer.
     heard: Duration,
     actions: Vec<CustodyAction>,
@@ -141,6 +144,7 @@ impl Custodian {
     pub fn tick(&mut self, now: Duration) {
         self.record_due(now);
         self.return_idle(now);
+        self.private.expire(now);
     }
 
     /// True if the server should send any request, because its last contact gets old.

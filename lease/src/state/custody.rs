@@ -6,7 +6,7 @@ use crate::command::{Access, Disposition, ForeignAccess, Open, Operation, Share}
 use crate::custody::Folder;
 use crate::id::{FileId, FileKey, Incarnation, OpenId, RequestId, ServerId, VolumeId};
 use crate::intent::Intent;
-use crate::levels::CUSTODY_SINCE;
+use crate::levels::{CUSTODY_SINCE, PROMISES_BESIDE_CUSTODY_SINCE};
 use crate::limits::{LENT_FOLDERS_MAX, OPENS_PER_CUSTODY};
 use crate::mutation::Mutation;
 use crate::snapshot::{Group, RecordOf};
@@ -114,29 +114,30 @@ impl Needs {
         }
     }
 
-    pub(crate) fn of_access(ForeignAccess { file, parent, operation }: &ForeignAccess) -> Needs {
+    /// A change of attributes needs its folder only under the rules by which a custodian caches them.
+    pub(crate) fn of_access(ForeignAccess { file, parent, operation }: &ForeignAccess, rule_level: u32) -> Needs {
         let needs = Needs::of_operation(file, operation);
-        if *operation == Operation::SetAttributes {
+        if *operation == Operation::SetAttributes && rule_level < PROMISES_BESIDE_CUSTODY_SINCE {
             return needs;
         }
         Needs { all: parent.is_none(), parents: [needs.parents[0], *parent], ..needs }
     }
 
-    pub(crate) fn of_intent(intent: &Intent) -> Needs {
+    pub(crate) fn of_intent(intent: &Intent, rule_level: u32) -> Needs {
         if intent.through.is_some() {
             Needs::of_operation(&intent.file, &intent.operation())
         } else {
-            Needs::of_access(&intent.access())
+            Needs::of_access(&intent.access(), rule_level)
         }
     }
 
-    fn of_parked(line: &FileKey, parked: &Parked) -> Needs {
+    fn of_parked(line: &FileKey, parked: &Parked, rule_level: u32) -> Needs {
         match &parked.waiting {
             Waiting::Open(open) => Needs::of_open(open),
             Waiting::Operation { operation, .. } => Needs::of_operation(line, operation),
-            Waiting::Access(access) => Needs::of_access(access),
+            Waiting::Access(access) => Needs::of_access(access, rule_level),
             Waiting::NfsLock(lock) => Needs::of_file(&lock.file, None),
-            Waiting::Intent(intent) => Needs::of_intent(intent),
+            Waiting::Intent(intent) => Needs::of_intent(intent, rule_level),
             Waiting::Lock(_) => Needs::default(),
         }
     }
@@ -166,7 +167,7 @@ impl State {
             && !self.has_role(&key, Role::Changing)
             && !self.has_role(&key, Role::Held)
             && !self.is_quarantined(|| Scope::of_file(&key, Some(folder.id)))
-            && !self.others_have_promises(folder.volume, server)
+            && !self.promises_forbid_loan(folder, server)
             && self.index.below_of(&key).rev().take(OPENS_LOOKED_AT).all(|(hash, open)| server_of(hash, open) == Some(server))
             && self.lines_needing(folder).next().is_none()
     }
@@ -177,6 +178,12 @@ impl State {
             && !self.awaits_return(file, None)
             && !self.has_role(file, Role::Held)
             && !self.is_quarantined(|| Scope::of_file(file, None))
+    }
+
+    /// True if a file is [unused](State::is_unused), and no other server caches it.
+    #[doc(hidden)]
+    pub fn is_free_for(&self, file: &FileKey, server: ServerId) -> bool {
+        self.is_unused(file) && !self.others_may_cache(file, server)
     }
 
     pub(crate) fn custody(&self, folder: Folder) -> Option<&Custody> {
@@ -201,7 +208,9 @@ impl State {
     /// True while a parked request waits for a recalled folder.
     pub(crate) fn awaits_folder(&self, line: &File, parked: &Parked) -> bool {
         !self.lent.is_empty()
-            && self.lent_among(Needs::of_parked(line.key(), parked), parked.request).any(|(_, custody)| custody.until.is_some())
+            && self
+                .lent_among(Needs::of_parked(line.key(), parked, self.rule_level()), parked.request)
+                .any(|(_, custody)| custody.until.is_some())
     }
 
     /// The files on which a request is parked that needs this folder.
@@ -210,7 +219,7 @@ impl State {
             let parked = self.file(line).map_or(&[][..], File::parked);
             // Each line is looked at once, with its first request.
             parked.first().is_some_and(|first| first.request == *request)
-                && parked.iter().any(|parked| Needs::of_parked(line, parked).has(folder))
+                && parked.iter().any(|parked| Needs::of_parked(line, parked, self.rule_level()).has(folder))
         };
         self.index.parked.iter().filter(move |(request, line)| needs(request, line)).map(|(_, line)| line)
     }

@@ -4,8 +4,8 @@ use smallvec::SmallVec;
 
 use crate::command::{Access, Disposition, Open, Operation};
 use crate::custody::Folder;
-use crate::id::{FileId, FileKey, NoticeNumber, OpenId, ServerId, VolumeId};
-use crate::levels::PROMISES_SINCE;
+use crate::id::{FileId, FileKey, NoticeNumber, OpenId, ServerId};
+use crate::levels::{PROMISES_BESIDE_CUSTODY_SINCE, PROMISES_SINCE};
 use crate::limits::{OPENS_BELOW_MAX, PROMISES_PER_SERVER_MAX};
 use crate::mutation::PromiseMutation;
 use crate::oplock::OplockLevel;
@@ -69,14 +69,18 @@ impl State {
             && (self.holders(subject).any(|server| server != asking) || self.awaits_other_life(&subject.key(), asking))
     }
 
-    /// True if another server has a promise on this volume, or has had one a moment ago.
-    pub(crate) fn others_have_promises(&self, volume: VolumeId, asking: ServerId) -> bool {
+    /// True if another server's promise forbids the loan of a folder. The promise for a file does not, because a custodian sees it in its copy of the table.
+    pub(crate) fn promises_forbid_loan(&self, folder: Folder, asking: ServerId) -> bool {
+        if self.rule_level() >= PROMISES_BESIDE_CUSTODY_SINCE {
+            return self.others_may_cache(&Subject::names(folder).file_key(), asking);
+        }
+        let volume = folder.volume;
         let first = (Subject { volume, id: FileId::default() }, ServerId::default());
         self.index.promises.range(first..).take_while(|(of, _)| of.volume == volume).any(|(_, server)| *server != asking)
     }
 
-    /// True if the table can grant or renew the promise now.
-    pub(crate) fn would_promise(&self, subject: Subject, asking: ServerId) -> bool {
+    /// True if the table can grant or renew the promise now. The caller has checked that no other server has custody of the names in `folder`.
+    pub(crate) fn would_promise(&self, subject: Subject, folder: Option<Folder>, asking: ServerId) -> bool {
         let Some(server) = self.server(asking).filter(|server| server.uses_freely) else { return false };
         let has_room = server.promises.get(&subject).map_or(server.promises.len() < PROMISES_PER_SERVER_MAX, |own| !own.recalled);
         let is_foreign =
@@ -91,6 +95,12 @@ impl State {
         };
         // A server that has a folder in custody changes files without telling the table first.
         let mut lent = self.lent.range(Folder { volume: subject.volume, id: FileId::default() }..);
+        let is_clear_of_custody = || {
+            let of_folder = folder.is_some_and(|folder| [Subject::names(folder), Subject::leases(folder)].contains(&subject));
+            // A custodian's copy of the table shows either this open, or the promise that was granted before its close.
+            let is_open = |file: &File| file.opens().iter().take(OPENS_LOOKED_AT).any(|open| !is_foreign(open));
+            self.rule_level() >= PROMISES_BESIDE_CUSTODY_SINCE && (of_folder || self.file(&subject.file_key()).is_some_and(is_open))
+        };
         self.rule_level() >= PROMISES_SINCE
             && has_room
             && !self.is_intended_by_other(subject, asking)
@@ -99,7 +109,7 @@ impl State {
             && !self.awaits_return(&subject.key(), None)
             // A server whose open has ended without its word may still write.
             && !self.awaits_other_life(&subject.file_key(), asking)
-            && lent.next().is_none_or(|(folder, _)| folder.volume != subject.volume)
+            && (lent.next().is_none_or(|(folder, _)| folder.volume != subject.volume) || is_clear_of_custody())
             && !self.index.streams_of(subject.file_key()).any(|stream| self.file(&stream).is_some_and(is_in_use))
     }
 

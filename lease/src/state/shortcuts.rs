@@ -18,17 +18,22 @@ impl State {
         let is_durable = handle.is_some_and(|handle| handle.survival.is_some());
         let hold = open.hold().and_then(|hold| record.hold(hold));
         let changes_folder = written || open.modified;
-        let breaks_no_lease = |folder: Folder| {
-            let is_uncached = |of: &File| !of.others_cache(Own::hold(open.parent_lease().map(HoldId::Lease)));
-            Some(folder.id) == open.parent && self.file(&directory(file, folder.id)).is_none_or(is_uncached)
-        };
         !handle.is_some_and(Handle::outlives_caching)
             && !open.delete_on_close
             && record.deleting().is_none()
             && record.parked().is_empty()
             && record.locks().is_none_or(|locks| locks.len_of(LockOwner::Open(open.id)) == 0)
             && hold.is_none_or(|hold| hold.breaking().is_none() && (!is_durable || hold.opens == 1))
-            && (!changes_folder || known_folder.is_some_and(breaks_no_lease))
+            && (!changes_folder || known_folder.is_some_and(|folder| self.spares_folder(file, open.id, folder)))
+    }
+
+    /// True if the open lies in this folder, and a change through it breaks no lease on the folder.
+    #[doc(hidden)]
+    pub fn spares_folder(&self, file: &FileKey, open: OpenId, folder: Folder) -> bool {
+        self.file(file).and_then(|record| record.open(open)).is_some_and(|open| {
+            let is_uncached = |of: &File| !of.others_cache(Own::hold(open.parent_lease().map(HoldId::Lease)));
+            Some(folder.id) == open.parent && self.file(&directory(file, folder.id)).is_none_or(is_uncached)
+        })
     }
 
     /// True if a file and its streams have no lock, no pending deletion, and no opens but those that are `closed`.

@@ -7,8 +7,8 @@ use super::world::{World, file, leased, open};
 use crate::limits::{CUSTODY, OPENS_PER_CUSTODY};
 use crate::{
     Access, ByteRange, CUSTODY_SINCE, Caching, Command, Custodian, CustodyChange, CustodyCommand, EarlyOpen, Effect, Folder,
-    FolderStatus, ForeignAccess, Group, NfsClient, NfsLock, NfsOwner, NfsOwnerId, Open, OpenId, Operation, Outcome, RangeLock,
-    Rejection, Sequence, SessionId, Settings, ShareId, ShareSettings, State,
+    FolderStatus, ForeignAccess, Group, NfsClient, NfsLock, NfsOwner, NfsOwnerId, Open, OpenId, Operation, Outcome,
+    PROMISES_BESIDE_CUSTODY_SINCE, RangeLock, Rejection, Sequence, SessionId, Settings, ShareId, ShareSettings, State, Subject,
 };
 
 fn folder() -> Folder {
@@ -136,4 +136,31 @@ fn a_server_leaves_a_folder_alone_after_three_recalls() {
     }
     assert_eq!(custodian.status(folder(), at(72)), FolderStatus::Unavailable);
     assert_eq!(custodian.status(folder(), at(73)), FolderStatus::Borrowable);
+}
+
+#[test]
+fn a_lent_folder_stops_only_the_promises_in_it() {
+    let (mut world, own, other) = lent();
+    let (elsewhere, refused) = (Folder::from(file(8)), Err(Rejection::FileNotAvailable));
+    let names = |folder| Subject::names(folder).request_of(folder);
+    world.ask(2, Command::AcceptFreeUse);
+    assert_eq!(world.outcome(2, names(elsewhere)), refused, "the rule sleeps");
+    world.apply(None, Command::RaiseRules { level: PROMISES_BESIDE_CUSTODY_SINCE });
+    assert_eq!(world.outcome(2, names(elsewhere)), Ok(Outcome::Clear));
+    assert_eq!(world.outcome(1, names(folder())), Ok(Outcome::Clear));
+    assert_eq!(world.outcome(1, Command::Custody(CustodyCommand::Borrow(elsewhere))), refused);
+
+    // Without an open, the table cannot tell which folder the file is in.
+    assert_eq!(world.outcome(2, Subject::file(&file(1)).request()), refused);
+    let Ok(Outcome::Opened { open: id, .. }) = world.outcome(2, Command::Open(Open { parent: Some(elsewhere.id), ..open(other) }))
+    else {
+        panic!("nobody has the file open");
+    };
+    assert_eq!(world.outcome(2, Subject::file(&file(1)).request()), Ok(Outcome::Clear));
+    world.ask(2, Command::Close { session: other, open: id });
+    assert_eq!(world.state.early_grant(&inside(open(own))), None, "the other server caches the file");
+
+    let effects = world.ask(2, names(folder()));
+    assert!(effects.iter().any(|effect| matches!(effect, Effect::Custody { change: CustodyChange::Recalled, .. })), "{effects:?}");
+    assert!(!answers_server_2(&effects));
 }

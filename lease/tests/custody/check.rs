@@ -20,7 +20,7 @@ pub(crate) struct Checker {
     /// Clients' requests to the log, each with the opens that were closed early when it was made and were still in the table.
     requests: BTreeMap<RequestId, (Command, Vec<OpenId>)>,
     /// Files that an open has named in a folder which they had left. Custody cannot order such an open, and drops a client instead.
-    misplaced: BTreeSet<FileKey>,
+    pub(crate) misplaced: BTreeSet<FileKey>,
     sequences: u64,
 }
 
@@ -91,6 +91,7 @@ impl World {
                 self.checker.unrecorded.remove(&open);
                 self.checker.closed_early.insert(open);
             }
+            (Command::ForeignAccess(_), _) => self.mark("early attributes"),
             _ => panic!("{command} is answered early"),
         }
     }

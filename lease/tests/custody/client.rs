@@ -45,6 +45,7 @@ impl World {
         own.kept = std::mem::take(&mut own.opens).pop_last().or(own.busy.take());
         (own.session, own.awaits) = (None, None);
         let (server, connection) = (own.server, own.connection);
+        self.end_change(client, false);
         self.ask(server, Command::Disconnect { connection });
     }
 
@@ -77,12 +78,23 @@ impl World {
         let chosen = self.dice.pick(&own.opens.keys().copied().collect::<Vec<_>>());
         match (chosen, if self.now < WORK && !brisk { self.dice.below(100) } else { 99 }) {
             (_, 0) => self.lose_connection(client),
+            (_, 90..99) => {
+                let ((folder, file), of_file) = (self.place(client), self.dice.percent(70));
+                let report = self.set_attributes(client, folder, file.filter(|_| of_file));
+                self.request(client, &report);
+            }
             (None, _) | (_, 1..15) => {
-                let open = self.wanted(client, session);
+                let (open, (folder, file)) = (self.wanted(client, session), self.place(client));
+                if let Some(id) = self.dice.pick(&[Some(folder), file]).flatten() {
+                    self.want_cached(self.clients[client].server, id);
+                }
                 self.open(client, open, true);
             }
             (Some(open), 15..55) if !own.opens[&open].directory => {
-                let operation = self.operation(client, open);
+                let (file, operation) = (own.opens[&open].file.file, self.operation(client, open));
+                if matches!(operation, Operation::Write { .. } | Operation::SetAttributes) {
+                    self.begin_change(client, file);
+                }
                 self.request(client, &Command::Operate { session, open, operation });
             }
             (Some(open), _) => {
@@ -163,7 +175,7 @@ impl World {
                 let ((id, found), server) = (self.place(client), self.clients[client].server);
                 let replaces = found.filter(|file| self.dice.percent(40) && *file != self.clients[client].opens[&open].file.file);
                 let (index, copy) = self.copy(server);
-                if let Some(file) = replaces.filter(|file| copy.is_unused(&key(*file))) {
+                if let Some(file) = replaces.filter(|file| copy.is_free_for(&key(*file), self.servers[server].life.0)) {
                     self.servers[server].custodian.allow_replacing(open, (Folder::from(key(id)), file), index);
                 }
                 Operation::Rename { name: self.now.to_string().into(), parent: Some(id), replaces }
@@ -202,6 +214,7 @@ impl World {
     }
 
     pub(crate) fn hear(&mut self, client: usize, command: &Command, answer: Answer) {
+        self.end_change(client, answer.is_ok());
         let own = &mut self.clients[client];
         own.awaits = None;
         match (command, answer, own.busy.clone()) {
@@ -216,7 +229,7 @@ impl World {
                 let all = ForeignAccess { file: key(FileId::default()), parent: None, operation: Operation::Read { range: None } };
                 self.request(client, &Command::ForeignAccess(all));
             }
-            (Command::ForeignAccess(_), Ok(_), Some((id, open))) => self.rely(client, id, open),
+            (Command::ForeignAccess(ForeignAccess { parent: None, .. }), Ok(_), Some((id, open))) => self.rely(client, id, open),
             (Command::Reconnect(_), Ok(_), Some((id, open))) => {
                 self.mark("opens reconnected");
                 self.rely(client, id, open);

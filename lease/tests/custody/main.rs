@@ -5,6 +5,7 @@
 //! cargo test -p lease --features mutations --test custody -- --nocapture bug
 //! ```
 
+mod caches;
 mod check;
 mod client;
 #[path = "../naive/rng.rs"]
@@ -17,7 +18,7 @@ use std::collections::BTreeMap;
 use world::World;
 
 /// A run that has not met each of these proves nothing about it.
-const DEMANDED: [&str; 12] = [
+const DEMANDED: [&str; 15] = [
     "early opens",
     "early closes",
     "early renames",
@@ -30,6 +31,9 @@ const DEMANDED: [&str; 12] = [
     "files moved during their open",
     "opens reconnected",
     "servers killed",
+    "private files cached",
+    "promises beside another's custody",
+    "early attributes",
 ];
 
 fn setting(name: &str) -> Option<usize> {

@@ -5,8 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use lease::{
-    Command, Custodian, CustodyAction, CustodyChange, Effect, FileKey, Incarnation, NoticeNumber, Outcome, Rejection, Request,
-    RequestId, Sequence, ServerId, State,
+    Command, Custodian, CustodyAction, CustodyChange, Effect, FileKey, Incarnation, NoticeNumber, Outcome, Promises, Rejection,
+    Request, RequestId, Sequence, ServerId, State, Subject,
 };
 
 use crate::world::World;
@@ -25,6 +25,7 @@ pub(crate) struct Server {
     pub(crate) serves: bool,
     ended: bool,
     pub(crate) custodian: Custodian,
+    pub(crate) promises: Promises<Duration>,
     /// Its node's copy of the table, with its log index.
     copy: Option<(u64, Rc<State>)>,
     pub(crate) copy_stuck_until: u64,
@@ -117,6 +118,9 @@ impl World {
         if self.now.is_multiple_of(1000) || self.now.is_multiple_of(100) && own.custodian.needs_contact(now) {
             self.ask(server, Command::RenewServer);
         }
+        if self.now.is_multiple_of(4) {
+            self.read_caches(server);
+        }
         for action in self.servers[server].custodian.actions() {
             match action {
                 CustodyAction::Ask(command) => drop(self.ask(server, *command)),
@@ -136,7 +140,16 @@ impl World {
                 own.custodian.change(index, folder, change, now);
                 self.mark(if change == CustodyChange::Recalled { "recalls" } else { "folders lent" });
             }
+            Effect::FreeUse { file, .. } => {
+                if let Some(subject) = Subject::of_key(&file) {
+                    own.promises.granted(index, subject);
+                }
+            }
             Effect::FreeUseEnds { file, notice, .. } => {
+                let subject = file.as_ref().and_then(Subject::of_key);
+                if file.is_none() || subject.is_some() {
+                    own.promises.recalled(subject, notice);
+                }
                 if file.is_none() {
                     own.custodian.give_all_back();
                 }
@@ -155,12 +168,13 @@ impl World {
     }
 
     fn reply(&mut self, server: usize, sequence: Sequence, index: u64, answer: Answer) {
-        let own = &mut self.servers[server];
+        let (now, own) = (self.clock(), &mut self.servers[server]);
         let Some((command, sent)) = own.pending.remove(&sequence) else { return };
         if matches!(answer, Err(Rejection::StaleIncarnation { .. })) {
             return self.end_server(server);
         }
         own.custodian.answered(sequence, sent, index, &answer);
+        own.promises.answered(index, sequence, sent, now);
         if matches!(command, Command::StartServer { .. }) {
             own.serves = true;
             self.ask(server, Command::AcceptFreeUse);

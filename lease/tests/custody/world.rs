@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use lease::{Command, Entry, FileId, FileKey, LogTime, RULE_LEVEL, Request, State};
 
+use crate::caches::Versions;
 use crate::check::Checker;
 use crate::client::Client;
 use crate::rng::Rng;
@@ -27,6 +28,9 @@ pub(crate) struct World {
     pub(crate) straying: u64,
     /// The first client opens one file after the other, so that its server has nothing to send to the log.
     pub(crate) brisk: bool,
+    /// The servers ask for promises.
+    pub(crate) caching: bool,
+    pub(crate) versions: Versions,
     pub(crate) table: Rc<State>,
     pub(crate) index: u64,
     /// Requests by the time at which they reach the log.
@@ -54,6 +58,8 @@ impl World {
             faulty: dice.percent(80),
             straying: [0, 3, 10, 40][usize::try_from(dice.below(4)).expect("below four")],
             brisk: dice.percent(15),
+            caching: dice.percent(50),
+            versions: Versions::default(),
             clients: (0..2 + dice.below(4)).map(Client::new).collect(),
             dice,
             now: 0,

@@ -195,7 +195,7 @@ impl Listing {
         self.batch.clear();
         self.next = Position::Name(0);
         self.look_ahead(self.ahead.is_some());
-        directory.volume.want_cached(directory.id, Kind::Directory);
+        directory.want_names();
         let opened = directory.as_directory()?;
         if !self.pattern.has_wildcards() {
             (self.complete, self.term) = (true, opened.cached().map(|item| item.term));

@@ -279,9 +279,15 @@ impl Handle {
         Ok(identity::facts(&self.file)?.stx_nlink)
     }
 
+    /// Has the node ask in the background for the promise of this folder's names, if it caches on this mount.
+    #[doc(hidden)]
+    pub fn want_names(&self) {
+        self.volume.want_cached(self.id, Kind::Directory);
+    }
+
     /// The names in this folder, without those that no client may see.
     pub fn entry_names(&self) -> Result<Vec<Name>> {
-        self.volume.want_cached(self.id, Kind::Directory);
+        self.want_names();
         let mut names = Vec::new();
         self.as_directory()?.list(|name, _| names.push(name))?;
         Ok(names)

@@ -22,7 +22,6 @@ use crate::handle::{Handle, Location};
 use crate::metadata::identity;
 use crate::metadata::stat::Kind;
 use crate::mount::Mount;
-use crate::mutation::Mutation;
 use crate::volume::Volume;
 
 /// A rename or a link, with the entries that the node has found for it.
@@ -279,7 +278,7 @@ impl BothLocks<'_> {
     /// Fails if the node may have lost either lock.
     fn confirm(&self) -> Result<()> {
         self.0.confirm()?;
-        self.1.as_ref().filter(|_| !Mutation::ConfirmsFirstLockOnly.is_on()).map_or(Ok(()), Changing::confirm)
+        self.1.as_ref().map_or(Ok(()), Changing::confirm)
     }
 }
 

@@ -33,6 +33,9 @@ impl Custodian {
         self.about.extend(subjects.iter().map(|subject| (*subject, id)));
         self.unrecorded.insert((now, id));
         self.counts.opens += 1;
+        if !grant.open.directory {
+            self.note_private(grant.folder, grant.open.file.file, now);
+        }
         let (outcome, drop_at) = (grant.outcome(id), Some(self.heard + DROP_AFTER));
         let early = Early {
             grant,
@@ -52,7 +55,7 @@ impl Custodian {
 
     /// True if things in a folder are still unused that a copy of the table at this index has shown as unused. Other servers would have had
     /// the folder recalled, so only this server's own requests can be missing from a copy that is as new as the custody.
-    fn are_unused(&self, subjects: &[Subject], listing: bool, folder: Folder, index: u64) -> bool {
+    pub(super) fn are_unused(&self, subjects: &[Subject], listing: bool, folder: Folder, index: u64) -> bool {
         let both_list = |subject, id| listing && matches!(subject, Subject::File(_)) && self.opens[&id].grant.open.only_lists();
         matches!(self.folders.get(&folder), Some(Borrowed::Held { index: lent, .. }) if *lent <= index)
             && subjects.iter().all(|subject| self.opens_about(*subject).all(|id| both_list(*subject, id)))
@@ -60,7 +63,7 @@ impl Custodian {
     }
 
     /// Lets a rename through an early open replace a file, which a copy of the table at `index` has shown as
-    /// [unused](crate::State::is_unused).
+    /// [unused](crate::State::is_unused), and as promised to no other server.
     pub fn allow_replacing(&mut self, open: OpenId, (folder, file): (Folder, FileId), index: u64) {
         if self.are_unused(&[Subject::File(file)], false, folder, index) {
             self.add_subject(open, Subject::File(file));
@@ -79,6 +82,12 @@ impl Custodian {
     /// True if the table has not been sent an open yet.
     pub fn is_unsent(&self, open: OpenId) -> bool {
         self.opens.get(&open).is_some_and(|early| early.stage == Stage::Unsent)
+    }
+
+    /// True if the custodian may still answer for this open.
+    #[doc(hidden)]
+    pub fn has_open(&self, open: OpenId) -> bool {
+        self.opens.contains_key(&open)
     }
 
     /// True if a file is marked for deletion by an early answer.
@@ -105,9 +114,9 @@ impl Custodian {
                 let id = self.opens_about(Subject::File(file.file)).find(|id| self.is_unsent(*id) && self.opens[id].closed)?;
                 self.deletes(file).then(|| self.forget(id)).map(|()| Outcome::Deleted)
             }
-            // It would only break leases on the folder, and a lent folder has none.
+            // The table would only recall promises, and break leases on the folder. A lent folder has no leases.
             Command::ForeignAccess(ForeignAccess { file, parent: Some(parent), operation: Operation::SetAttributes }) => {
-                self.uses(Folder::beside(file, *parent), now).then_some(Outcome::Clear)
+                (self.uses(Folder::beside(file, *parent), now) && self.caches_alone(file, now)).then_some(Outcome::Clear)
             }
             _ => None,
         }
@@ -154,23 +163,26 @@ impl Custodian {
 
     fn operate(&mut self, id: OpenId, operation: &Operation, now: Duration) -> bool {
         let Some(early) = self.opens.get_mut(&id) else { return false };
-        let unsent = early.stage == Stage::Unsent;
+        let (unsent, file) = (early.stage == Stage::Unsent, early.grant.open.file.clone());
         match operation {
             // The folder may have other opens.
-            _ if early.grant.open.only_lists() => *operation == Operation::SetAttributes,
+            _ if early.grant.open.only_lists() => *operation == Operation::SetAttributes && self.caches_alone(&file, now),
             // Once the open is recorded, the table promises free use instead.
             Operation::Read { .. } => early.stage != Stage::Recorded,
             Operation::Write { .. } | Operation::Resize { .. } => {
                 early.written |= unsent;
                 early.written && early.stage != Stage::Recorded
             }
-            Operation::SetAttributes | Operation::SetSecurity => true,
+            Operation::SetAttributes | Operation::SetSecurity => self.caches_alone(&file, now),
             Operation::Dispose { delete } if unsent => {
                 early.deleting = *delete;
                 true
             }
             Operation::Rename { name, parent, replaces } if unsent => self.rename(id, name, (*parent, *replaces), now),
-            Operation::Link { parent } => unsent && [Some(early.grant.folder.id), early.grant.open.parent].contains(parent),
+            Operation::Link { parent } => {
+                self.private.remove(file.file);
+                unsent && [Some(early.grant.folder.id), early.grant.open.parent].contains(parent)
+            }
             Operation::Dispose { .. } | Operation::Rename { .. } | Operation::Use { .. } => false,
         }
     }
@@ -180,9 +192,13 @@ impl Custodian {
         let Some(target) = parent.map(|id| Folder::beside(&open.file, id)) else { return false };
         // A record names two folders, so the table could not check the custody of a third.
         let two_folders = open.parent == Some(folder.id) || open.parent == Some(target.id);
+        let moved = (target != *folder).then_some(open.file.file);
         let replaceable = replaces.is_none_or(|file| self.about.contains(&(Subject::File(file), id)));
         if open.directory || name.len() > PATH_BYTES_MAX || !two_folders || !replaceable || !self.uses(target, now) {
             return false;
+        }
+        for file in replaces.into_iter().chain(moved) {
+            self.private.remove(file);
         }
         self.add_subject(id, Subject::Folder(target));
         self.opens

@@ -64,6 +64,8 @@ fn subjects_of(command: &Command) -> Vec<Subject> {
     match command {
         Command::Open(open) => names_of(open),
         Command::Operate { open, operation, .. } => with_target(Subject::Open(*open), operation),
+        // A server's own promise forbids none of its early answers.
+        Command::ForeignAccess(access) if crate::Subject::of_key(&access.file).is_some() => Vec::new(),
         Command::ForeignAccess(access) => with_target(Subject::File(access.file.file), &access.operation),
         Command::Close { open, .. }
         | Command::CloseWritten { open, .. }
@@ -152,6 +154,9 @@ impl Custodian {
         for subject in &subjects {
             self.requests.about.insert((*subject, sequence));
             self.await_opens(*subject);
+            if let Subject::File(file) = subject {
+                self.private.remove(*file);
+            }
         }
         self.requests.pending.insert(sequence, Pending::Other(subjects));
         let held = self.has_to_wait(sequence) && !Mutation::OvertakesEarlyAnswers.is_on();

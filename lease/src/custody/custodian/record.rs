@@ -44,6 +44,7 @@ impl Custodian {
         match early.stage {
             Stage::Unsent => {
                 early.stage = Stage::Recording;
+                self.private.remove(early.grant.open.file.file);
                 let record = EarlyOpen { id, folder: early.grant.folder.id, open: early.grant.open.clone(), written, deleting };
                 self.ask(Command::Custody(CustodyCommand::Record(Box::new(record))));
             }
@@ -90,6 +91,10 @@ impl Custodian {
     pub(super) fn forget(&mut self, id: OpenId) {
         let Some(early) = self.opens.remove(&id) else { return };
         self.unrecorded.remove(&(early.since, id));
+        if early.deletes() {
+            // A new file in any folder may get its id.
+            self.private.remove(early.grant.open.file.file);
+        }
         for subject in early.subjects {
             self.about.remove(&(subject, id));
             if let Subject::Folder(folder) = subject {

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use lease::{Command, Custodian, EarlyGrant, Outcome};
+use lease::{Command, Custodian, EarlyGrant, Outcome, Subject};
 
 use super::Server;
 use crate::{Opened, parkable};
@@ -27,6 +27,12 @@ impl Server {
     #[doc(hidden)]
     pub fn open_early(&self, grant: EarlyGrant, index: u64) -> Option<Opened> {
         parkable::opened(index, &self.with_custodian(|custodian, now| custodian.open(grant, index, now))??).ok()
+    }
+
+    /// See [`Custodian::private_term`].
+    #[doc(hidden)]
+    pub fn private_term(&self, subject: Subject) -> Option<u64> {
+        self.with_custodian(|custodian, now| custodian.private_term(subject, now))?
     }
 
     /// See [`Custodian::answer`].

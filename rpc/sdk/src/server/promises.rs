@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use lease::{Command, Sequence, Subject};
+use lease::{Command, Folder, Sequence, Subject};
 use tokio::sync::oneshot;
 
 use super::Server;
@@ -24,9 +24,19 @@ impl Server {
     /// Asks for a promise in the background, unless the server has it for a while or has just asked. The cluster has to follow rule level 8.
     #[doc(hidden)]
     pub fn want_promise(&self, subject: Subject) {
+        self.ask_for_promise(subject, || subject.request());
+    }
+
+    /// The same for the names or the leases of a folder.
+    #[doc(hidden)]
+    pub fn want_promise_of(&self, subject: Subject, folder: Folder) {
+        self.ask_for_promise(subject, || subject.request_of(folder));
+    }
+
+    fn ask_for_promise(&self, subject: Subject, request: impl FnOnce() -> Command) {
         let asks = self.inner.free.lock().promises.begin_asking(subject, Instant::now());
         if asks {
-            self.ask_later(&subject.request(), Asker::Nobody, |_| true);
+            self.ask_later(&request(), Asker::Nobody, |_| true);
         }
     }
 
