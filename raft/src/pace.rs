@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt};
-use lease::{ActionEntry, Effect, ServerId};
+use lease::{ActionEntry, Effect, Outcome, ServerId};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::AppendEntriesRequest;
 use parking_lot::Mutex;
@@ -121,9 +121,12 @@ impl Pace {
         }
     }
 
-    /// Ends the pause of each follower that has to know of an entry which this node has applied.
-    pub(crate) fn applied(&self, effects: &[Effect], concerns_all: bool) {
-        if concerns_all {
+    /// Ends the pause of each follower that has to know of an entry which this node has applied. The entry has `marked` so many files for deletion.
+    pub(crate) fn applied(&self, effects: &[Effect], marked: usize) {
+        // Every node answers opens for attributes from its own table, and these have to see a pending deletion.
+        // A file that goes with this close is not pending: its server deletes it before it answers the client.
+        let goes_now = |effect: &&Effect| matches!(effect, Effect::Reply { outcome: Ok(Outcome::Closed { delete: true }), .. });
+        if marked > effects.iter().filter(goes_now).count() {
             return self.hurry_all();
         }
         let known = self.0.lock();

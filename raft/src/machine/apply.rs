@@ -96,9 +96,9 @@ impl Machine {
     fn apply_action(&mut self, entry: ActionEntry) -> Vec<Effect> {
         let deleting = self.state.deleting();
         let effects = self.state.apply_action(&entry);
-        // Every node answers opens for attributes from its own table, and these have to see a pending deletion.
+        // The followers have to hear of a mark that is taken off, too.
         let disposes = matches!(entry.action, Action::Command(Command::Operate { operation: Operation::Dispose { .. }, .. }));
-        self.pace.applied(&effects, disposes || self.state.deleting() > deleting);
+        self.pace.applied(&effects, self.state.deleting().saturating_sub(deleting) + usize::from(disposes));
         if let Some(observer) = &self.observer {
             match entry.into_entry() {
                 Ok(entry) => observer.carried_out(&entry, &effects, &self.state),

@@ -113,9 +113,18 @@ async fn a_commit_travels_with_the_next_entry_unless_a_server_waits_for_it() {
 
     for line in [&mut second, &mut learner] {
         forward(&pace, line.node);
-        pace.applied(&[Effect::Parked { to: REQUEST }], false);
+        pace.applied(&[Effect::Parked { to: REQUEST }], 0);
         assert_eq!(line.commit().await, ZERO);
     }
-    pace.applied(&[], true);
+}
+
+#[tokio::test(start_paused = true)]
+async fn all_followers_hear_at_once_of_a_pending_deletion_and_not_of_a_file_that_goes_with_its_close() {
+    let pace = pace(false);
+    let (mut second, mut learner) = (Line::to(&pace, 2).await, Line::to(&pace, 4).await);
+    let closed = |delete| [Effect::Reply { to: REQUEST, outcome: Ok(Outcome::Closed { delete }) }];
+    pace.applied(&closed(true), 1);
+    assert_eq!(learner.entry().await, LEARNER_PAUSE);
+    pace.applied(&closed(false), 1);
     assert_eq!([second.commit().await, learner.entry().await], [ZERO; 2]);
 }
