@@ -12,7 +12,7 @@ use rpc::proto::v1 as pb;
 use smb_logon::auth::{ServerNames, Users};
 use smb_pool::Pool;
 use smb_service::Service;
-use smb_service::budget::{self, Descriptors};
+use smb_service::budget::Descriptors;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -105,7 +105,7 @@ async fn accept(listener: TcpListener, clients: Clients, pool: Arc<Pool>) {
         };
         // Without a life the connection is dropped, and the client tries again.
         let Some((life, ended)) = clients.0.borrow().clone() else { continue };
-        let Some(descriptors) = Descriptors::for_connection(budget::OF_CONNECTION, &peer) else { continue };
+        let Some(descriptors) = Descriptors::for_connection(pool.descriptors_of(&stream), &peer) else { continue };
         let mut counted = counts.lock();
         if counted.values().sum::<usize>() >= CONNECTIONS_MAX || counted.get(&peer.ip()) >= Some(&CONNECTIONS_PER_ADDRESS_MAX) {
             tracing::debug!(%peer, "refusing an NFS connection: there are too many");

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use smb_pool::Pool;
-use smb_service::budget::{self, Descriptors};
+use smb_service::budget::Descriptors;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -55,7 +55,7 @@ impl Acceptor {
                     continue;
                 }
             };
-            let Some(descriptors) = Descriptors::for_connection(budget::OF_CONNECTION, &peer) else { continue };
+            let Some(descriptors) = Descriptors::for_connection(self.pool.descriptors_of(&stream), &peer) else { continue };
             // Without a life the connection is dropped, and the client tries another node.
             if let Some(life) = self.life.borrow().clone() {
                 let (pool, closing) = (Arc::clone(&self.pool), self.closing.clone());

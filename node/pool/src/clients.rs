@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use nix::sys::socket::{setsockopt, sockopt};
 use smb_service::Service;
+use smb_service::budget::OF_CONNECTION;
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -40,6 +41,13 @@ pub fn reset(socket: impl AsFd) {
 }
 
 impl Pool {
+    /// The descriptors that a connection takes. The pool keeps a second one of each connection to its addresses.
+    #[doc(hidden)]
+    pub fn descriptors_of(&self, stream: &TcpStream) -> u64 {
+        let is_elsewhere = |local: SocketAddr| self.addresses().iter().all(|address| address.ip != local.ip().to_canonical());
+        if stream.local_addr().is_ok_and(is_elsewhere) { 1 } else { OF_CONNECTION }
+    }
+
     /// Serves a connection until its address moves. One to another address is served until `closing`.
     ///
     /// `serve` reads no further request once its token is cancelled. It returns the step that shuts the socket down.
