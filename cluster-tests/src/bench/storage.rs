@@ -39,7 +39,10 @@ async fn run(plan: &Plan, delay: &str) -> Result<Vec<Figure>> {
     command.env("TENURE_BINARY", cluster::tenure()?).stdout(Stdio::from(std::io::stderr())).kill_on_drop(true);
     let ended =
         command.status().await.with_context(|| format!("cannot run {}; `.ci/long storage` installs it", python.display()))?;
-    ensure!(ended.success(), "the figures of storage need root, and what `.ci/long storage` installs");
+    ensure!(
+        ended.success(),
+        "a part of the benchmark has failed, as shown above; it needs root, and what `.ci/long storage` installs"
+    );
     let figure = |Written { name, tenure, peer, unit, bar }| {
         let unit = UNITS.into_iter().find(|known| *known == unit).with_context(|| format!("{name} has the unit {unit}"))?;
         Ok(Figure { name, tenure, peer, unit, bar, detail: String::new() })

@@ -74,6 +74,9 @@ def smbclient(host: str, commands: str, *options: str) -> float:
 def large(hosts: list[str], command: str, options: tuple[str, ...] = (), reader: int = 0) -> float:
     """The milliseconds of `put` or `get` of the large file, without the logon. The first node puts it, and `reader` gets it."""
     logon = min(smbclient(hosts[0], "pwd", *options) for _ in range(3))
+    if command == "put":
+        # On a virtual machine, memory that has long been free is slow at its first use. Only the cluster that goes first would pay for that.
+        smbclient(hosts[0], f"put {large_file()} large; del large", *options)
     put = smbclient(hosts[0], f"put {large_file()} large", *options)
     took = smbclient(hosts[reader], "get large /dev/null", *options) if command == "get" else put
     smbclient(hosts[0], "del large")

@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 from harness.host import PATIENCE, folder, start, until
@@ -73,6 +74,10 @@ def succeeds(*command: str | Path, typed: str = "") -> bool:
     return subprocess.run(command, input=typed, text=True, capture_output=True, timeout=PATIENCE, check=False).returncode == 0
 
 
+def serves(host: str) -> bool:
+    return succeeds("smbclient", f"//{host}/share", "-U", "%", "-c", "pwd")
+
+
 def serve(hosts: list[str], paths: list[Path], more: str, machines: Machines, pool: list[str]) -> tuple[list[Path], list[subprocess.Popen[bytes]]]:
     """Starts a cluster that serves `share` to guests and to alice. Returns the nodes' folders, and the processes."""
     own = folder("samba")
@@ -83,8 +88,11 @@ def serve(hosts: list[str], paths: list[Path], more: str, machines: Machines, po
     running = [start(home / "log", *there, "ctdbd", "--interactive") for home, there in nodes]
     until("the nodes of CTDB are healthy", lambda: succeeds(*through_ctdb(homes[0]), "ctdb", "nodestatus", "all"))
     assert succeeds(*through_ctdb(homes[0]), "smbpasswd", "-c", homes[0] / "smb.conf", "-s", "-a", "root", typed="secret\nsecret\n")
-    running += [start(home / "log", *there, "smbd", "--foreground", "--debug-stdout", "-s", home / "smb.conf") for home, there in nodes]
-    until("Samba serves", lambda: all(succeeds("smbclient", f"//{host}/share", "-U", "%", "-c", "pwd") for host in (*hosts, *pool)))
+    # Servers that start at once race for the record of Samba's version, and the loser exits.
+    for host, (home, there) in zip(hosts, nodes, strict=True):
+        running.append(start(home / "log", *there, "smbd", "--foreground", "--debug-stdout", "-s", home / "smb.conf"))
+        until("Samba serves", partial(serves, host))
+    until("Samba serves on the pool's addresses", lambda: all(map(serves, pool)))
     return homes, running
 
 
