@@ -144,6 +144,7 @@ fn a_lent_folder_stops_only_the_promises_in_it() {
     let (elsewhere, refused) = (Folder::from(file(8)), Err(Rejection::FileNotAvailable));
     let names = |folder| Subject::names(folder).request_of(folder);
     world.ask(2, Command::AcceptFreeUse);
+    world.apply(None, Command::RaiseRules { level: PROMISES_BESIDE_CUSTODY_SINCE - 1 });
     assert_eq!(world.outcome(2, names(elsewhere)), refused, "the rule sleeps");
     world.apply(None, Command::RaiseRules { level: PROMISES_BESIDE_CUSTODY_SINCE });
     assert_eq!(world.outcome(2, names(elsewhere)), Ok(Outcome::Clear));
