@@ -75,7 +75,7 @@ def large(hosts: list[str], command: str, options: tuple[str, ...] = (), reader:
     """The milliseconds of `put` or `get` of the large file, without the logon. The first node puts it, and `reader` gets it."""
     logon = min(smbclient(hosts[0], "pwd", *options) for _ in range(3))
     if command == "put":
-        # On a virtual machine, memory that has long been free is slow at its first use. Only the cluster that goes first would pay for that.
+        # The cluster that went first has taken twice as long, probably for its first use of memory. So each cluster gets an untimed put.
         smbclient(hosts[0], f"put {large_file()} large; del large", *options)
     put = smbclient(hosts[0], f"put {large_file()} large", *options)
     took = smbclient(hosts[reader], "get large /dev/null", *options) if command == "get" else put

@@ -29,7 +29,7 @@ impl Service {
         }
     }
 
-    /// The same for the names or the leases of a folder.
+    /// Asks in the background for the promise of a folder's names or leases.
     pub(crate) fn want_promise_of(&self, subject: fn(Folder) -> Subject, folder: Folder) {
         if self.takes_promises(folder.volume) {
             self.table.want_promise_of(subject(folder), folder);

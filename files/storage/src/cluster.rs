@@ -35,7 +35,7 @@ pub trait Cluster: Debug + Send + Sync {
     /// Asks for a promise in the background, or renews it.
     fn want_promise(&self, _subject: Subject) {}
 
-    /// The same for the names in a folder.
+    /// Asks in the background for the promise of a folder's names, or renews it.
     #[doc(hidden)]
     fn want_names(&self, folder: Folder) {
         self.want_promise(Subject::names(folder));

@@ -294,7 +294,7 @@ impl Planner {
         // The node notes the new name on the file last of all, when it holds both locks and has found the name free.
         plan.at = self.pick(&[plan.at, (Call::SetAttribute, 0)]);
         if fault == Fault::Pause {
-            // The custody of a folder can end before the life of its node, and before its locks.
+            // The custody of a folder can end before its node's incarnation does, and before that node's locks.
             plan.share = self.pick(&[plan.share, SHARES[0], SHARES[0]]);
         }
         plan

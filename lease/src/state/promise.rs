@@ -79,7 +79,7 @@ impl State {
         self.index.promises.range(first..).take_while(|(of, _)| of.volume == volume).any(|(_, server)| *server != asking)
     }
 
-    /// True if the table can grant or renew the promise now. The caller has checked that no other server has custody of the names in `folder`.
+    /// True if the table can grant or renew the promise now. The caller has checked that no other server has custody of `folder`, if the subject is its names.
     pub(crate) fn would_promise(&self, subject: Subject, folder: Option<Folder>, asking: ServerId) -> bool {
         let Some(server) = self.server(asking).filter(|server| server.uses_freely) else { return false };
         let has_room = server.promises.get(&subject).map_or(server.promises.len() < PROMISES_PER_SERVER_MAX, |own| !own.recalled);

@@ -27,7 +27,7 @@ impl Server {
         self.ask_for_promise(subject, || subject.request());
     }
 
-    /// The same for the names or the leases of a folder.
+    /// Asks in the background for the promise of a folder's names or leases. The request names the folder, so that the table can check its custody.
     #[doc(hidden)]
     pub fn want_promise_of(&self, subject: Subject, folder: Folder) {
         self.ask_for_promise(subject, || subject.request_of(folder));
