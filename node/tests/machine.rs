@@ -97,7 +97,7 @@ async fn clients_leave_descriptors_to_the_cluster() {
     assert!(!node.nodes.folder.path().join(format!("share/file{}", opened.len())).exists(), "a refused CREATE makes no file");
 
     let mut crowd = Vec::new();
-    for host in 100..200 {
+    for host in 100..250 {
         let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
         socket.bind(([127, 0, 0, host], 0).into()).expect("bound");
         crowd.push(socket.connect(node.smb.parse().expect("an address")).await.expect("connected"));
