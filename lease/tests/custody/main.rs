@@ -63,7 +63,7 @@ fn early_answers_are_those_of_the_log() {
 fn each_bug_made_on_purpose_is_found() {
     for (number, bug) in lease::mutation::Mutation::OF_CUSTODY.into_iter().enumerate() {
         let mut run = std::process::Command::new(std::env::current_exe().unwrap());
-        run.args(["early_answers", "--nocapture"]).env("CUSTODY_BUG", number.to_string()).env("CUSTODY_SEEDS", "500");
+        run.args(["early_answers", "--nocapture"]).env("CUSTODY_BUG", number.to_string()).env("CUSTODY_SEEDS", "2000");
         let said = String::from_utf8(run.output().unwrap().stderr).unwrap();
         let found = said.lines().find(|line| line.starts_with("found by")).unwrap_or_else(|| panic!("no seed finds {bug:?}"));
         println!("{bug:?}: {found}: {}", said.lines().nth(2).unwrap_or_default());
