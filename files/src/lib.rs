@@ -48,7 +48,7 @@ pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, Un
 pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
 pub use share::{Connecting, NotConnected, Share};
 #[doc(hidden)]
-pub use shares::{Busy, FenceOrders, LateChange};
+pub use shares::{Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, is_wanted, means_user};
 pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
 pub use terms::*;
 pub use traffic::{Fault, LATENCY_BOUNDS_MICROS, Traffic, TrafficTotals};

@@ -145,6 +145,12 @@ impl Open {
         self.handle.kind()
     }
 
+    /// True if it only looks at attributes, so that its id is one of this node.
+    #[doc(hidden)]
+    pub fn is_for_attributes(&self) -> bool {
+        self.look.is_some()
+    }
+
     /// The path in the share that the file had when this node last looked for it.
     pub fn path(&self) -> SmbPath {
         let (path, top) = (self.live_path(), &self.share.live().view.top);

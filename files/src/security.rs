@@ -10,6 +10,7 @@ mod access;
 mod check;
 mod descriptor;
 mod file;
+mod host;
 mod ids;
 mod inherit;
 mod list;
@@ -26,6 +27,6 @@ pub(crate) use descriptor::Descriptor;
 pub(crate) use file::take_along;
 #[cfg(test)]
 use file::{allowed, keeps, of_new};
-pub(crate) use ids::Ids;
+pub(crate) use ids::{Ids, OfHost};
 pub(crate) use mode::OwnerChange;
 pub(crate) use smb_logon::Token;

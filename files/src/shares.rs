@@ -6,6 +6,7 @@
 mod answer;
 mod calls;
 mod cluster;
+mod console;
 mod describe;
 mod fencing;
 mod find;
@@ -39,6 +40,7 @@ pub(crate) use self::calls::Call;
 pub use self::calls::LateChange;
 pub use self::fencing::{Busy, FenceOrders};
 use self::list::List;
+pub use self::console::{ClusterOpen, ClusterSession, Console, is_wanted, means_user};
 pub use self::list::ShareSource;
 pub use self::members::Member;
 pub use self::snapshots::{LateClient, Snapshotting};
@@ -64,6 +66,7 @@ pub struct Shares {
     removed: Mutex<BTreeSet<VolumeId>>,
     server_rules: watch::Sender<ServerRules>,
     source: OnceLock<Arc<dyn ShareSource>>,
+    console: OnceLock<Arc<dyn Console>>,
     /// See [`Shares::grant_no_folder_leases`].
     no_folder_leases: bool,
     members: watch::Sender<members::Members>,
@@ -126,6 +129,7 @@ impl Shares {
             removed,
             server_rules,
             source,
+            console: OnceLock::new(),
             no_folder_leases,
             members,
             members_wanted,

@@ -21,7 +21,8 @@
 /// | 13 | the files that a silent server may still change wait until its machine is [fenced](crate::FenceOrder) |
 /// | 14 | a file can have [more opens](crate::limits::opens_per_file_max); nodes signal the writes to their change journals |
 /// | 15 | a lent folder stops only the promises in that folder, not those of its whole volume |
-pub const RULE_LEVEL: u32 = 15;
+/// | 16 | the catalog has a computer account, administrators and an id map |
+pub const RULE_LEVEL: u32 = 16;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -66,3 +67,6 @@ pub const SIGNALS_SINCE: u32 = 14;
 /// From this rule level on a volume can have both promises and lent folders.
 #[doc(hidden)]
 pub const PROMISES_BESIDE_CUSTODY_SINCE: u32 = 15;
+/// From this rule level on every node knows the catalog's computer account, administrators and id map.
+#[doc(hidden)]
+pub const MEMBERSHIP_SINCE: u32 = 16;

@@ -1,11 +1,10 @@
-//! The parts of the catalog that a node keeps as files in its data folder, for its next start, for `kinit` and for commands on its machine.
+//! The parts of the catalog that a node keeps as files in its data folder, for its next start and for commands on its machine.
 
 use std::io;
 use std::path::Path;
 
-use base64::prelude::{BASE64_STANDARD, Engine as _};
 use prost::Message as _;
-use smb::domain::DomainConfig;
+use smb::domain::{DomainConfig, Keytab};
 use tenure_catalog::{Kind, Record};
 
 use crate::config::Config;
@@ -26,15 +25,11 @@ pub(crate) fn note_files_imported(data: &Path) -> io::Result<()> {
 }
 
 /// Stores the catalog's domain, or removes the stored one.
-pub(crate) fn store_domain(data: &Path, domain: Option<&Record>) -> io::Result<()> {
-    let Some(domain) = domain else {
+pub(crate) fn store_domain(data: &Path, domain: Option<(&Record, &Keytab)>) -> io::Result<()> {
+    let Some((domain, keytab)) = domain else {
         return [DOMAIN, KEYTAB].iter().map(|name| data.join(name)).filter(|path| path.exists()).try_for_each(std::fs::remove_file);
     };
-    replace(
-        &data.join(KEYTAB),
-        &BASE64_STANDARD.decode(domain.text("keytab").unwrap_or_default()).map_err(io::Error::other)?,
-        0o600,
-    )?;
+    replace(&data.join(KEYTAB), keytab.bytes(), 0o600)?;
     replace(&data.join(DOMAIN), &domain.clone().without_secrets().into_message().encode_to_vec(), 0o600)
 }
 

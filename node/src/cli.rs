@@ -19,6 +19,7 @@ use crate::commands::export::Export;
 use crate::commands::fence::Fence;
 use crate::commands::file::File;
 use crate::commands::group::Group;
+use crate::commands::idmap::Idmap;
 use crate::commands::import::Import;
 use crate::commands::leader::Leader;
 use crate::commands::lease::Lease;
@@ -152,9 +153,12 @@ pub(crate) enum Verb {
     /// Make, list and revoke certificates, or replace the authority
     #[command(subcommand)]
     Cert(Cert),
-    /// Set up and check Kerberos logons
+    /// Join or leave a domain of Active Directory, and check its logons
     #[command(subcommand)]
     Domain(Domain),
+    /// Set and show the uids and gids of the domain's users and groups
+    #[command(subcommand)]
+    Idmap(Idmap),
     /// Print the version
     Version,
     /// Print a shell completion script
@@ -241,6 +245,7 @@ pub(crate) fn run(verb: Verb) -> Result<(), Failure> {
         Verb::Cert(verb) => commands::cert::run(&verb),
         Verb::User(verb) => block_on(commands::user::run(verb)),
         Verb::Domain(verb) => block_on(commands::domain::run(verb)),
+        Verb::Idmap(verb) => block_on(commands::idmap::run(verb)),
         Verb::Version => output::line(concat!("tenure ", env!("CARGO_PKG_VERSION"))),
         Verb::Completions { shell } => generate::completions(shell),
         Verb::Man { folder } => generate::manual(&folder),

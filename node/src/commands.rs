@@ -16,6 +16,7 @@ pub(crate) mod export;
 pub(crate) mod fence;
 pub(crate) mod file;
 pub(crate) mod group;
+pub(crate) mod idmap;
 pub(crate) mod import;
 pub(crate) mod leader;
 pub(crate) mod lease;

@@ -3,6 +3,7 @@
 //! The commands and the status page both ask the nodes through this module.
 
 pub(crate) mod addresses;
+pub(crate) mod domain;
 pub(crate) mod fences;
 pub(crate) mod file_path;
 pub(crate) mod nodes;
@@ -15,6 +16,7 @@ use std::time::Duration;
 use rpc::{ENDANGERS_DATA, Ready};
 use serde::Serialize;
 
+use self::domain::DomainReport;
 use self::fences::FenceReport;
 use crate::output::{Report, count, roughly, table};
 
@@ -41,6 +43,9 @@ pub(crate) struct ClusterReport {
     pub(crate) members: Vec<MemberReport>,
     /// The nodes that files wait for, or that the leader fences.
     pub(crate) fences: Vec<FenceReport>,
+    /// The computer account, if the cluster is in a domain.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) domain: Option<DomainReport>,
     /// What the table holds.
     pub(crate) table: TableReport,
     /// Log time, in milliseconds.
@@ -142,7 +147,7 @@ pub(crate) fn survives(voters: usize, up: usize) -> Option<u64> {
 }
 
 impl ClusterReport {
-    /// True if a node leads, no member is down, each serves its shares without a defect, and each address of the pool has a node.
+    /// True if a node leads, no member is down, each serves its shares without a defect, each address of the pool has a node, and the domain accepts the cluster.
     pub(crate) fn is_healthy(&self) -> bool {
         self.survives_failures.is_some()
             && self.members.iter().all(|member| member.up)
@@ -150,6 +155,11 @@ impl ClusterReport {
             && self.with_defect().is_empty()
             && self.fences.is_empty()
             && self.pool().unheld().is_empty()
+            && self.domain_headline().is_none()
+    }
+
+    fn domain_headline(&self) -> Option<&'static str> {
+        self.domain.as_ref()?.headline
     }
 
     /// The members that do not serve one of their shares.
@@ -206,6 +216,7 @@ impl ClusterReport {
                 none if none.is_empty() && !self.with_defect().is_empty() => {
                     format!("Degraded, a share has a BAD mount on {}", self.with_defect().join(" and "))
                 }
+                none if none.is_empty() && self.without_share().is_empty() && self.pool().unheld().is_empty() => "Degraded".to_owned(),
                 none if none.is_empty() && self.without_share().is_empty() => {
                     format!("Degraded, no node has {}", self.pool().unheld().join(" and "))
                 }
@@ -214,6 +225,7 @@ impl ClusterReport {
                 down => format!("Degraded, no answer here from {down}"),
             };
             let health = self.fences.iter().fold(health, |health, fence| format!("{health}, {}", fence.headline()));
+            let health = self.domain_headline().into_iter().fold(health, |health, headline| format!("{health}, {headline}"));
             let failures = match survives {
                 0 => "survives no failure".to_owned(),
                 number => format!("survives {}", count(number, "failure")),
@@ -286,7 +298,7 @@ impl Report for MembersReport {
 impl Report for ClusterReport {
     fn for_people(&self) -> String {
         let mut members = listed(&self.members);
-        let problems: Vec<String> = self.fences.iter().map(ToString::to_string).chain(self.share_problems()).collect();
+        let problems: Vec<String> = self.fences.iter().map(ToString::to_string).chain(self.domain.iter().filter_map(|domain| domain.problem.clone())).chain(self.share_problems()).collect();
         if !problems.is_empty() {
             members = format!("{members}\n\n{}", problems.join("\n"));
         }

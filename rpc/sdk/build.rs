@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-const FILES: [&str; 10] = [
+const FILES: [&str; 12] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
@@ -13,6 +13,8 @@ const FILES: [&str; 10] = [
     "proto/tenure/v1/certificate.proto",
     "proto/tenure/v1/rate.proto",
     "proto/tenure/v1/change.proto",
+    "proto/tenure/v1/domain.proto",
+    "proto/tenure/v1/console.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use lease::OpenId;
+use lease::{OpenId, SessionId};
 use rpc::proto::v1 as pb;
 use tokio::sync::watch;
 
@@ -57,6 +57,32 @@ impl Clients {
     /// Closes an open. Returns its share and path, or none if no session has it.
     pub async fn close(&self, open: OpenId) -> Option<String> {
         self.life()?.close_for_operator(open).await
+    }
+
+    /// One page of the opens, by id. Those for attributes only are left out: they are in nobody's way, and their ids are this node's alone.
+    #[doc(hidden)]
+    pub fn opens(&self, wanted: &pb::ListOwnOpensRequest) -> Vec<pb::OpenFile> {
+        let (sessions, mut opens) = (self.all(), Vec::new());
+        for session in &sessions {
+            let later = session.opens().into_iter().filter(|open| open.id.get() > wanted.after && !open.is_for_attributes());
+            opens.extend(later.map(|open| (open, session)));
+        }
+        opens.sort_unstable_by_key(|(open, _)| open.id);
+        let files = opens.into_iter().map(|(open, session)| pb::OpenFile {
+            id: open.id.get(),
+            user: session.user_name().to_owned(),
+            path: format!("{}\\{}", open.share.config().name, open.path()),
+            access: open.access.bits(),
+        });
+        files.filter(|file| smb_service::is_wanted(wanted, file)).take(wanted.page_size as usize).collect()
+    }
+
+    /// Ends sessions, and closes their files.
+    #[doc(hidden)]
+    pub async fn end(&self, sessions: &[u64]) {
+        if let Some(life) = self.life() {
+            life.end_for_administrator(sessions.iter().copied().map(SessionId::new)).await;
+        }
     }
 }
 

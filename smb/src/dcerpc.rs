@@ -1,6 +1,7 @@
-//! DCE/RPC (C706, MS-RPCE): the list of shares and names for SIDs over named pipes, and the witness over TCP.
+//! DCE/RPC (C706, MS-RPCE): shares, sessions, open files and names for SIDs over named pipes, and the witness over TCP.
 
 mod association;
+mod console;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzz;
 mod lsa;
@@ -15,6 +16,7 @@ mod tests;
 mod witness;
 mod workstation;
 
+pub(crate) use self::console::Client;
 pub(crate) use self::pipe::{PIPES_PER_CONNECTION_MAX, Pipe, Pipes};
 pub(crate) use self::tcp::{MAPPER_PORT, serve};
 pub(crate) use self::witness::Witness;
@@ -72,12 +74,16 @@ mod win32 {
     pub(super) const INVALID_PARAMETER: u32 = 87;
     pub(super) const INSUFFICIENT_BUFFER: u32 = 122;
     pub(super) const INVALID_LEVEL: u32 = 124;
+    pub(super) const MORE_DATA: u32 = 234;
     pub(super) const NOT_FOUND: u32 = 1168;
     pub(super) const REVISION_MISMATCH: u32 = 1306;
     pub(super) const NO_SYSTEM_RESOURCES: u32 = 1450;
     pub(super) const TIMEOUT: u32 = 1460;
     pub(super) const UNKNOWN_AUTHN_SERVICE: u32 = 1747;
+    pub(super) const USER_NOT_FOUND: u32 = 2221;
     pub(super) const NET_NAME_NOT_FOUND: u32 = 2310;
     pub(super) const DEVICE_NOT_SHARED: u32 = 2311;
+    pub(super) const CLIENT_NAME_NOT_FOUND: u32 = 2312;
+    pub(super) const FILE_ID_NOT_FOUND: u32 = 2314;
     pub(super) const INVALID_STATE: u32 = 5023;
 }

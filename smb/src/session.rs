@@ -39,7 +39,7 @@ pub(crate) struct Session {
     pub(crate) user: Arc<str>,
     /// Who it is for access lists (Session.SecurityContext): it changes if the client logs on again as somebody else.
     token: Mutex<Arc<Token>>,
-    /// Session.ExpirationTime: when its ticket ends, in seconds since 1970. Zero without a ticket.
+    /// Session.ExpirationTime: when its ticket ends, in seconds since 1970. Zero unless its user is of the domain.
     expires: AtomicU64,
     /// What its first connection negotiated: one that is bound to it has to have come to the same (MS-SMB2 3.3.5.5.2).
     pub(crate) settled: Settled,
@@ -174,9 +174,17 @@ impl Session {
         *self.token.lock() = Arc::new(token);
     }
 
-    /// Lets the session last as long as the ticket with which its client has just logged on.
+    /// Replaces a token, unless the client has logged on again meanwhile: the groups of its old ticket must not come back.
+    pub(crate) fn swap_token(&self, old: &Arc<Token>, new: Token) {
+        let mut token = self.token.lock();
+        if Arc::ptr_eq(&token, old) {
+            *token = Arc::new(new);
+        }
+    }
+
+    /// Lets the session last as long as the ticket with which its client has just logged on. A logon with a password has no end.
     pub(crate) fn note_logon(&self, acceptor: &Acceptor) {
-        if let Some(end) = acceptor.ticket_end() {
+        if let Some(end) = acceptor.ticket_end().or_else(|| acceptor.domain_user().map(|_| u64::MAX)) {
             self.expires.store(end, Ordering::Relaxed);
         }
     }
@@ -305,6 +313,10 @@ impl Session {
     /// How many opens requests can find.
     pub(crate) fn open_count(&self) -> usize {
         self.opens.lock().len()
+    }
+
+    pub(crate) fn opens(&self) -> Vec<Arc<Open>> {
+        self.opens.lock().values().cloned().collect()
     }
 
     pub(crate) fn open(&self, id: OpenId) -> Option<Arc<Open>> {

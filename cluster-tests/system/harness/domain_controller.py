@@ -5,11 +5,13 @@ import contextlib
 import functools
 import os
 import re
+import signal
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 from harness.host import PATIENCE, folder, run, start, until
-from harness.machines import POOL, V4, Cluster, machine, on
+from harness.machines import POOL, V4, Cluster, ip, machine, on
 
 PASSWORD = "Secret12!"
 NAS = "nas.example.test"
@@ -26,6 +28,7 @@ EXAMPLE.TEST = {
 kdc = 10.0.0.10
 }
 """
+DATABASE = "/var/lib/samba/private/sam.ldb"
 MACHINES = contextlib.ExitStack()
 atexit.register(MACHINES.close)
 
@@ -50,12 +53,12 @@ def kinit(user: str, *options: str) -> None:
 
 @functools.cache
 def sid(account: str) -> str:
-    return str(re.findall(r"S-1-5-21[-\d]+", run("ldbsearch", "-H", "/var/lib/samba/private/sam.ldb", f"sAMAccountName={account}", "objectSid"))[0])
+    return str(re.findall(r"S-1-5-21[-\d]+", run("ldbsearch", "-H", DATABASE, f"sAMAccountName={account}", "objectSid"))[0])
 
 
 @functools.cache
-def controller() -> Path:
-    """Starts it for the rest of the run. Returns the keytab of the computer account."""
+def controller(settings: str = "") -> Path:
+    """Starts it for the rest of the run, with further lines of [global]. Returns the keytab of the computer account."""
     own = folder("controller")
     MACHINES.enter_context(machine(10))
     for state in ("/etc/samba", "/var/lib/samba", "/var/cache/samba", "/var/log/samba"):
@@ -71,19 +74,48 @@ def controller() -> Path:
     (own / "log").write_text(output(*on(10), "samba-tool", *provision.split(), "--option=server services=-ntp_signd -dnsupdate -kcc -drepl", seconds=300))
     Path("/etc/samba/smb.conf").write_text("[global]\nworkgroup = EXAMPLE\nrealm = EXAMPLE.TEST\n")
     # The controller would forward questions to itself, and a key for TLS takes long to make.
-    config = re.sub("dns forwarder.*", "tls enabled = no", Path("/etc/samba/dc.conf").read_text())
+    config = re.sub("dns forwarder.*", f"tls enabled = no\n{settings}", Path("/etc/samba/dc.conf").read_text())
     Path("/etc/samba/dc.conf").write_text(f"{config}[share]\npath = {folder('peer')}\nread only = no\n")
     accounts = (f"user create alice {PASSWORD}", f"user create bob {PASSWORD}", "group add engineers", "group addmembers engineers alice")
     for command in (*accounts, "computer create nas", f"spn add cifs/{NAS} nas$", "spn add cifs/other.example.test bob"):
         tool(command)
     aes = "dn: CN=nas,CN=Computers,DC=example,DC=test\nchangetype: modify\nreplace: msDS-SupportedEncryptionTypes\nmsDS-SupportedEncryptionTypes: 24\n"
-    assert "Modified 1" in output("ldbmodify", "-H", "/var/lib/samba/private/sam.ldb", typed=aes)
+    assert "Modified 1" in output("ldbmodify", "-H", DATABASE, typed=aes)
     tool(f"spn add host/{NAS} nas$")
     tool("spn add ldap/dc1.example.test dc1$")
     tool("user setpassword nas$ --random-password")
     export(own / "keytab")
-    start(own / "log", *on(10), "samba", "-s", "/etc/samba/dc.conf", "--interactive", "--model=single")
+    start_controller()
     return own / "keytab"
+
+
+def start_controller() -> None:
+    start(Path(os.environ["HOME"], "log"), *on(10), "samba", "-s", "/etc/samba/dc.conf", "--interactive", "--model=single")
+
+
+def signal_controller(number: signal.Signals) -> None:
+    for process in ip("netns pids m10").split():
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(int(process), number)
+
+
+def directory(search: str, *attributes: str) -> str:
+    """The entries that a filter finds in the controller's database."""
+    return run("ldbsearch", "-H", DATABASE, search, *attributes)
+
+
+@contextlib.contextmanager
+def no_changes() -> Iterator[None]:
+    """The controller reads its database meanwhile. A change waits, and is made afterwards."""
+    hold = f"import ldb, sys; held = ldb.Ldb('tdb://{DATABASE}', options=['modules:']); held.transaction_start(); print(flush=True); sys.stdin.read()"
+    with subprocess.Popen(["/usr/bin/python3", "-c", hold], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        assert holder.stdout and holder.stdout.readline()
+        yield
+
+
+def is_changing() -> bool:
+    """True if the controller waits for the lock of its database."""
+    return any("->" in line and f":{Path(DATABASE).stat().st_ino} " in line for line in Path("/proc/locks").read_text().splitlines())
 
 
 def member(domain: str = 'controllers = ["dc1.example.test"]', more: str = "") -> Cluster:

@@ -124,5 +124,15 @@ class Cluster(contextlib.ExitStack):
             return answer.status, answer.read().decode()
         return 0, ""
 
-    def metric(self, name: str) -> float:
-        return float(re.findall(rf"^tenure_{name} (\S+)", self.page("/metrics")[1], re.MULTILINE)[0])
+    def leader(self) -> int:
+        def named() -> str:
+            return str(json.loads(self.ask("status", "-o", "json", on=min(self.running)).stdout or "{}").get("leader") or "")
+
+        until("a node leads", named)
+        return int(named()[1:])
+
+    def logs(self) -> str:
+        return "".join(log.read_text() for log in self.own.glob("m*.log"))
+
+    def metric(self, name: str, machine: int = 1) -> float:
+        return float(re.findall(rf"^tenure_{name} (\S+)", self.page("/metrics", machine)[1], re.MULTILINE)[0])

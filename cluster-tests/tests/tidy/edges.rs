@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::tree::root;
 
 /// The members of the workspace that each member may use outside its tests.
-const ALLOWED: [(&str, &[&str]); 16] = [
+const ALLOWED: [(&str, &[&str]); 17] = [
     ("fuzz-input", &[]),
     ("lease", &[]),
     ("raft", &["lease"]),
@@ -23,7 +23,8 @@ const ALLOWED: [(&str, &[&str]); 16] = [
     ("nfs", &["lease", "rpc", "smb-logon", "smb-service", "smb-pool"]),
     ("smb", &["lease", "rpc", "tenure-sdk", "smb-wire", "smb-files", "smb-logon", "smb-service", "smb-pool"]),
     ("tenure-catalog", &["lease", "raft", "rpc", "smb"]),
-    ("tenure", &["lease", "raft", "rpc", "tenure-sdk", "smb", "nfs", "tenure-catalog"]),
+    ("tenure-domain", &["rpc", "smb-logon", "smb-wire"]),
+    ("tenure", &["lease", "raft", "rpc", "tenure-sdk", "smb", "nfs", "tenure-catalog", "tenure-domain"]),
     ("cluster-tests", &["lease", "raft", "rpc", "smb", "tenure"]),
 ];
 

@@ -1,26 +1,45 @@
 //! The domain that a server is in: its keytab, the SIDs of its users, and names for SIDs.
 
+mod account;
 mod check;
-mod controller;
+#[doc(hidden)]
+pub mod controller;
 mod files;
 mod forest;
+#[doc(hidden)]
+pub mod idmap;
+mod keytab;
+mod membership;
 mod names;
-mod program;
-mod winbind;
+#[doc(hidden)]
+pub mod program;
+#[doc(hidden)]
+pub mod winbind;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+#[doc(hidden)]
+pub use self::account::{Account, NewPassword, Secret};
 pub use self::check::Finding;
 use self::files::Files;
+#[doc(hidden)]
+pub use self::files::{SidPair, sid_pairs};
+#[doc(hidden)]
+pub use self::keytab::Keytab;
+#[doc(hidden)]
+pub use self::membership::{Membership, Node, SidMap};
 pub use self::names::{Named, Query, SidType, account_domain, look_up};
-use crate::auth::kerberos::{self, Accepted, KerberosError, Member, Replays};
-use crate::{Sid, Token};
+use crate::Sid;
+#[doc(hidden)]
+pub use crate::auth::kerberos::verdict_in;
+use crate::auth::kerberos::{self, Accepted, KerberosError, Replays};
 
 /// How often the node looks whether the keytab or the SID map has changed.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -52,6 +71,11 @@ impl std::panic::RefUnwindSafe for Domain {}
 struct Inner {
     config: DomainConfig,
     files: watch::Sender<Arc<Files>>,
+    membership: watch::Sender<Arc<Membership>>,
+    /// It changes with the files and the membership.
+    version: AtomicU64,
+    /// When the leader has last found no id for each of these SIDs.
+    without_id: Mutex<BTreeMap<Sid, Instant>>,
     replays: Replays,
     names: Mutex<names::Cache>,
     /// The DNS name of the forest, once the directory has told it.
@@ -69,8 +93,9 @@ impl Domain {
     /// Reads the keytab and the SID map. The error is a sentence for operators.
     pub fn load(config: DomainConfig) -> Result<Domain, String> {
         let files = watch::Sender::new(Arc::new(Files::read(&config)?));
-        let (replays, names, forest, asking) = Default::default();
-        Ok(Domain(Arc::new(Inner { config, files, replays, names, forest, asking })))
+        let (membership, without_id, replays, names, forest, asking) = Default::default();
+        let version = membership::new_version().into();
+        Ok(Domain(Arc::new(Inner { config, files, membership, version, without_id, replays, names, forest, asking })))
     }
 
     /// Reads both files again whenever they have changed, for as long as this is polled.
@@ -84,6 +109,7 @@ impl Domain {
             match read {
                 Ok(files) if files != *self.files() => {
                     self.0.files.send_replace(Arc::new(files));
+                    self.note_change();
                     tracing::info!("the keytab or the SID map has changed and was reloaded for new logons");
                 }
                 Err(error) if problem != logged => {
@@ -98,6 +124,7 @@ impl Domain {
     /// Reads both files again now. It blocks.
     pub fn reload(&self) -> Result<(), String> {
         self.0.files.send_replace(Arc::new(Files::read(&self.0.config)?));
+        self.note_change();
         Ok(())
     }
 
@@ -114,27 +141,14 @@ impl Domain {
         self.0.config.ntlm
     }
 
-    /// The principal of the computer account, as `NAS$@EXAMPLE.NET`. Without one in the keytab, its first principal.
-    fn account(&self) -> String {
-        let files = self.files();
-        files
-            .keytab
-            .iter()
-            .map(|entry| &entry.principal)
-            .min_by_key(|principal| !principal.contains("$@"))
-            .cloned()
-            .unwrap_or_default()
+    #[doc(hidden)]
+    pub fn keytab(&self) -> Arc<Keytab> {
+        self.membership().keytab.clone().unwrap_or_else(|| Arc::clone(&self.files().keytab))
     }
 
-    /// The principals in the keytab that clients of SMB ask tickets for.
-    fn services(&self) -> BTreeSet<String> {
-        let is_of_smb = |principal: &String| ["cifs/", "host/"].iter().any(|class| principal.to_lowercase().starts_with(class));
-        self.files().keytab.iter().map(|entry| entry.principal.clone()).filter(is_of_smb).collect()
-    }
-
-    /// The DNS names in those principals.
+    /// The DNS names that clients of SMB ask tickets for.
     pub fn hosts(&self) -> BTreeSet<String> {
-        self.services()
+        self.keytab().services()
             .iter()
             .filter_map(|service| service.split(['/', '@']).nth(1))
             .filter(|host| host.contains('.'))
@@ -144,17 +158,21 @@ impl Domain {
 
     /// The Kerberos realm of the computer account.
     pub fn realm(&self) -> String {
-        self.account().rsplit('@').next().unwrap_or_default().to_owned()
+        self.keytab().realm()
     }
 
     pub(crate) fn accept(&self, token: &[u8]) -> Result<Accepted, KerberosError> {
-        kerberos::accept(token, &self.files().keytab, &self.0.replays, now()).inspect(|accepted| self.remember(accepted))
+        let accepted = kerberos::accept(token, &self.keytab().entries, &self.0.replays, now())?;
+        self.remember_user(&accepted.member, accepted.realm.eq_ignore_ascii_case(&self.realm()));
+        Ok(accepted)
     }
 
-    /// The SIDs in a user's ticket, and those that the SID map adds.
-    pub(crate) fn token(&self, member: &Member) -> Token {
-        let files = self.files();
-        let mapped = member.groups.iter().chain([&member.sid]).filter_map(|sid| files.sid_map.get(sid)).flatten();
-        Token::of_user(member.sid.clone(), &mapped.chain(&member.groups).cloned().collect::<Vec<Sid>>())
+    /// The controllers to ask, in this order. Without configured ones, a node looks in DNS if it has joined, or if it `must` ask.
+    async fn controllers(&self, must: bool) -> Result<Vec<String>, String> {
+        let (named, membership) = (&self.0.config.controllers, self.membership());
+        match membership.node.as_ref().filter(|_| named.is_empty() && (must || membership.account.is_some())) {
+            Some(node) => Ok(vec![node.find_controller().await?]),
+            None => Ok(named.clone()),
+        }
     }
 }

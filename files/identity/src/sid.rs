@@ -91,6 +91,12 @@ impl Sid {
         Sid::decode(&bytes)
     }
 
+    /// True for the SID of a domain, and for those of its accounts.
+    #[doc(hidden)]
+    pub fn is_of_domain(&self) -> bool {
+        self.0.get(2..12) == Some(&[0, 0, 0, 0, 0, NT_AUTHORITY, 21, 0, 0, 0])
+    }
+
     /// The domain and the relative id of an account.
     pub fn split(&self) -> Option<(Sid, u32)> {
         let (domain, id) = self.0.split_last_chunk()?;

@@ -1,7 +1,9 @@
 //! Who a session is, as access lists see him (MS-DTYP 2.5.2).
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use super::auth::kerberos::Member;
 use super::sid::{ADMINISTRATORS, ANONYMOUS, AUTHENTICATED_USERS, EVERYONE, NETWORK, Sid, USERS};
 use super::unix::{NOBODY, UnixId};
 
@@ -15,12 +17,26 @@ pub struct Token {
     gids: Vec<u32>,
     /// The user who has logged the session on, if its client has made it anonymous since.
     logon: Option<Box<Token>>,
+    member: OfDomain,
 }
+
+/// What a controller has said of the user, and the version of the domain's settings from which the rest of a token follows.
+#[derive(Debug, Clone, Default)]
+struct OfDomain(Option<(Arc<Member>, u64)>);
+
+/// Two tokens with the same SIDs and ids are equal, wherever they come from.
+impl PartialEq for OfDomain {
+    fn eq(&self, _: &OfDomain) -> bool {
+        true
+    }
+}
+
+impl Eq for OfDomain {}
 
 impl Token {
     /// Who has not said who he is. He is not part of "everyone", as on Windows.
     pub fn anonymous() -> Token {
-        Token { user: Sid::from_bytes(&ANONYMOUS), groups: [NETWORK.to_vec()].into(), uid: None, gids: Vec::new(), logon: None }
+        Token { user: Sid::from_bytes(&ANONYMOUS), groups: [NETWORK.to_vec()].into(), uid: None, gids: Vec::new(), logon: None, member: OfDomain::default() }
     }
 
     /// A user of the file or of the domain, with these groups.
@@ -28,7 +44,7 @@ impl Token {
         let known = [&EVERYONE[..], &AUTHENTICATED_USERS, &NETWORK, &USERS];
         let ids: Vec<UnixId> = [&user].into_iter().chain(groups).filter_map(|sid| UnixId::of(sid.as_bytes())).collect();
         let groups = known.into_iter().chain(groups.iter().map(Sid::as_bytes)).map(<[u8]>::to_vec).collect();
-        Token { user, groups, uid: None, gids: Vec::new(), logon: None }.with_ids(&ids)
+        Token { user, groups, uid: None, gids: Vec::new(), logon: None, member: OfDomain::default() }.with_ids(&ids)
     }
 
     /// A guest on a share with Unix permissions: `nobody`, who is part of "everyone", as under smbd.
@@ -47,6 +63,24 @@ impl Token {
     #[doc(hidden)]
     pub fn with_logon(&self) -> impl Iterator<Item = &Token> {
         std::iter::once(self).chain(self.logon.as_deref())
+    }
+
+    pub(crate) fn of_member(self, member: Arc<Member>, version: u64) -> Token {
+        Token { member: OfDomain(Some((member, version))), ..self }
+    }
+
+    pub(crate) fn member(&self) -> Option<&(Arc<Member>, u64)> {
+        self.member.0.as_ref()
+    }
+
+    /// The groups that a controller of Active Directory has named at the logon, the primary one first. Empty for any other user.
+    #[doc(hidden)]
+    pub fn domain_groups(&self) -> &[Sid] {
+        self.member().map_or(&[], |(member, _)| &member.groups)
+    }
+
+    pub(crate) fn groups(&self) -> impl Iterator<Item = Sid> {
+        self.groups.iter().map(|sid| Sid::from_bytes(sid))
     }
 
     /// The token with one more group.

@@ -4,7 +4,7 @@ use std::ffi::CString;
 
 #[doc(hidden)]
 pub use nix::Error as HostError;
-use nix::unistd::{Group, Uid, User, getgrouplist};
+use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
 
 use crate::Sid;
 
@@ -26,6 +26,17 @@ impl UnixId {
         let [1, 2, 0, 0, 0, 0, 0, 22, kind @ (1 | 2), 0, 0, 0, a, b, c, d] = *sid else { return None };
         let id = Some(u32::from_le_bytes([a, b, c, d])).filter(|id| *id != u32::MAX)?;
         Some(if kind == 1 { UnixId::User(id) } else { UnixId::Group(id) })
+    }
+
+    #[doc(hidden)]
+    pub fn number(self) -> u32 {
+        let (UnixId::User(number) | UnixId::Group(number)) = self;
+        number
+    }
+
+    #[doc(hidden)]
+    pub fn is_user(self) -> bool {
+        matches!(self, UnixId::User(_))
     }
 
     /// Its SID.
@@ -55,4 +66,16 @@ pub fn gid_on_host(name: &str) -> nix::Result<Option<u32>> {
 #[doc(hidden)]
 pub fn name_on_host(uid: u32) -> nix::Result<Option<String>> {
     Ok(User::from_uid(Uid::from_raw(uid))?.map(|user| user.name))
+}
+
+/// The name that the host's name service gives a gid. It blocks.
+#[doc(hidden)]
+pub fn group_name_on_host(gid: u32) -> nix::Result<Option<String>> {
+    Ok(Group::from_gid(Gid::from_raw(gid))?.map(|group| group.name))
+}
+
+/// The uid and the primary gid that the host's name service gives a user. It blocks.
+#[doc(hidden)]
+pub fn user_on_host(name: &str) -> nix::Result<Option<(u32, u32)>> {
+    Ok(User::from_name(name)?.map(|user| (user.uid.as_raw(), user.gid.as_raw())))
 }

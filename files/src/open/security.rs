@@ -24,8 +24,13 @@ impl Open {
         needed.set(AccessMask::READ_CONTROL, parts.intersects(OF_OWNER | SecurityInformation::DACL));
         needed.set(AccessMask::ACCESS_SYSTEM_SECURITY, parts.contains(SecurityInformation::SACL));
         self.require(needed)?;
-        let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
         let with_mode = self.has_mac_modes(caller) && parts.contains(SecurityInformation::DACL);
+        Ok(self.descriptor(caller, with_mode).await?.encode(parts))
+    }
+
+    /// The file's descriptor. It has the SIDs of the domain for the uids and gids that the host knows.
+    async fn descriptor(&self, caller: &mut Caller<'_>, with_mode: bool) -> Result<Descriptor> {
+        let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
         let read = move |handle: &Handle| {
             let descriptor = share.descriptor(&token, handle)?;
             Ok(if with_mode {
@@ -34,7 +39,11 @@ impl Open {
                 descriptor
             })
         };
-        Ok(self.run(caller, Cost::Long, read).await?.encode(parts))
+        let descriptor = self.run(caller, Cost::Long, read.clone()).await?;
+        match self.share.view.ids.as_ref().filter(|_| self.share.volume.is_unix()) {
+            Some(ids) if Box::pin(caller.wait_for_storage(ids.learn_sids(descriptor.sids()))).await => Ok(self.run(caller, Cost::Long, read).await?),
+            Some(_) | None => Ok(descriptor),
+        }
     }
 
     pub(super) fn has_mac_modes(&self, caller: &Caller<'_>) -> bool {
@@ -108,8 +117,7 @@ impl Open {
         if parts.contains(SecurityInformation::OWNER) && new.owner().is_none() {
             return Err(Error::InvalidOwner);
         }
-        let (of_share, token) = (Arc::clone(&share), Arc::clone(&caller.token));
-        let before = self.run(caller, Cost::Long, move |handle| of_share.descriptor(&token, handle)).await?;
+        let before = self.descriptor(caller, false).await?;
         // The entries that stay need their ids too.
         let mut mapped = share.known_ids(&actor, &before);
         mapped.extend(share.known_ids(&actor, &new));

@@ -1,22 +1,25 @@
-//! Maps SIDs to Unix ids and back: through the catalog, and for users and groups of a domain through the host's name service.
+//! Maps SIDs to Unix ids and back: through the catalog's accounts, through its id map, or else through the host's name service.
 
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
 use std::time::Duration;
 
-use smb_files::Threads;
 use smb_logon::auth::{ServerNames, Users};
 use smb_logon::domain::{Domain, Query, SidType, look_up};
 use smb_logon::unix::{self, UnixId};
-use smb_logon::{Accounts, Sid};
+use smb_logon::{Accounts, Sid, Token};
 
-/// How long winbind or sssd may take.
-const HOST_WITHIN: Duration = Duration::from_secs(10);
-/// A name service that hangs keeps these threads, and no share's.
-static THREADS: LazyLock<Threads> = LazyLock::new(|| Threads::new(8));
+use super::host::{self, ask_host};
+
+/// How long a client that reads an ACL waits for the host's SIDs.
+const SIDS_WITHIN: Duration = Duration::from_secs(5);
 
 /// The Unix ids of some SIDs: for a user the uid and the groups, and for a group its gid.
+///
+/// A SID whose number is both has the gid and then the uid.
 pub(crate) type Mapped = BTreeMap<Sid, Vec<UnixId>>;
+
+/// The ids that the host has given a user. Each counts only while the user's token has the SID beside it.
+pub(crate) type OfHost = Vec<(Sid, UnixId)>;
 
 /// The accounts that the server knows.
 #[derive(Debug, Clone)]
@@ -26,10 +29,9 @@ pub(crate) struct Ids {
     domain: Option<Domain>,
 }
 
-pub(super) async fn ask_host<T: Send + 'static>(ask: impl FnOnce() -> Result<T, String> + Send + 'static) -> Result<T, String> {
-    let answer = tokio::time::timeout(HOST_WITHIN, THREADS.run(move || smb_files::Result::Ok(ask()))).await;
-    let answer = answer.map_err(|_| "no answer in time".to_owned()).and_then(|answer| answer.map_err(|error| error.to_string())?);
-    answer.map_err(|why| format!("the host's name service has failed: {why}"))
+/// The ids of the account itself among the [`Mapped`] ids of its SID, without those of a user's groups.
+pub(super) fn own_ids(ids: &[UnixId]) -> &[UnixId] {
+    if ids.first().is_some_and(|id| id.is_user()) { &ids[..1] } else { ids }
 }
 
 impl Ids {
@@ -37,38 +39,88 @@ impl Ids {
         Ids { names: accounts.names.clone(), users: accounts.users.clone(), domain: accounts.domain.cloned() }
     }
 
-    /// The ids of a user who has none in the catalog. A user of a domain keeps the domain's name, and so never becomes a local account.
-    pub(crate) async fn of_user_on_host(user: &str) -> Result<Vec<UnixId>, String> {
-        let name = user.to_owned();
-        ask_host(move || unix::ids_on_host(&name).map_err(|error| error.to_string())).await?.ok_or_else(|| {
-            format!("the user has no uid, which Unix permissions need: run tenure user set '{user}' uid=N gid=N, or make the user known to the host")
-        })
+    fn accounts(&self) -> Accounts<'_> {
+        Accounts { names: &self.names, users: &self.users, domain: self.domain.as_ref() }
     }
 
-    /// The ids that need no question to the host.
-    pub(crate) fn known(&self, sids: impl IntoIterator<Item = Sid>) -> Mapped {
-        sids.into_iter().map(|sid| (self.users.unix_ids(&sid), sid)).map(|(ids, sid)| (sid, ids)).collect()
+    /// True if the numbers of the domain's accounts come from the catalog, and so never from the host.
+    pub(super) fn has_map(&self) -> bool {
+        self.accounts().domain().is_some_and(|domain| !domain.membership().ids.is_empty())
     }
 
-    /// Asks the host for the SIDs that have no ids yet.
-    pub(crate) async fn complete(&self, mapped: &mut Mapped) -> Result<(), String> {
-        let queries: Vec<Query> = mapped.iter().filter(|(_, ids)| ids.is_empty()).map(|(sid, _)| Query::Sid(sid.clone())).collect();
-        let accounts = Accounts { names: &self.names, users: &self.users, domain: self.domain.as_ref() };
-        for named in look_up(accounts, &queries, false).await.into_iter().flatten() {
-            let is_local = named.domain == self.names.netbios();
-            let name = if is_local { named.name } else { format!("{}\\{}", named.domain, named.name) };
-            let ask = move || match named.kind {
-                SidType::User => unix::ids_on_host(&name),
-                SidType::Group => Ok(unix::gid_on_host(&name)?.map(|gid| vec![UnixId::Group(gid)])),
-                SidType::Domain | SidType::Alias | SidType::WellKnownGroup | SidType::Unknown => Ok(None),
-            };
-            mapped.insert(named.sid, ask_host(move || ask().map_err(|error| error.to_string())).await?.unwrap_or_default());
+    /// The ids of a user whose token has no uid. A user of a domain keeps the domain's name, and so never becomes a local account.
+    pub(crate) async fn of_user_on_host(&self, token: &Token, user: &str) -> Result<OfHost, String> {
+        let (sid, name) = (token.user(), user.to_owned());
+        let missing = |advice: &str| format!("the user has no uid, which Unix permissions need: {advice}");
+        match self.accounts().domain().filter(|_| !token.domain_groups().is_empty()) {
+            Some(_) if self.has_map() => Err(missing(&format!("the id map has none for {sid}; see tenure idmap show"))),
+            Some(domain) => {
+                let ids = host::of_member(&domain, token, user).await?;
+                ids.ok_or_else(|| missing("set an id map with tenure idmap set, or make the user known to the host"))
+            }
+            None => {
+                let ids = ask_host(move || unix::ids_on_host(&name)).await?;
+                let ids = ids.ok_or_else(|| missing(&format!("run tenure user set '{user}' uid=N gid=N, or make the user known to the host")))?;
+                Ok(ids.into_iter().map(|id| (sid.clone(), id)).collect())
+            }
         }
+    }
+
+    /// The ids of a SID, as far as the node knows them without asking.
+    pub(super) fn ids(&self, sid: &Sid) -> Vec<UnixId> {
+        let own = self.users.unix_ids(sid);
+        let Some(domain) = self.accounts().domain().filter(|_| own.is_empty()) else { return own };
+        let map = &domain.membership().ids;
+        if map.is_empty() { host::ids(sid) } else { map.ids(sid) }
+    }
+
+    pub(crate) fn known(&self, sids: impl IntoIterator<Item = Sid>) -> Mapped {
+        sids.into_iter().map(|sid| (self.ids(&sid), sid)).map(|(ids, sid)| (sid, ids)).collect()
+    }
+
+    /// Asks the leader or the host for the SIDs that have no ids yet.
+    pub(crate) async fn complete(&self, mapped: &mut Mapped) -> Result<(), String> {
+        let lacking: Vec<Sid> = mapped.iter().filter(|(_, ids)| ids.is_empty()).map(|(sid, _)| sid.clone()).collect();
+        let mut real = Vec::new();
+        for named in look_up(self.accounts(), &lacking.iter().cloned().map(Query::Sid).collect::<Vec<_>>(), false).await.into_iter().flatten() {
+            if named.domain != self.names.netbios() {
+                real.push(named.sid);
+            } else if named.kind == SidType::User {
+                mapped.insert(named.sid, ask_host(move || unix::ids_on_host(&named.name)).await?.unwrap_or_default());
+            }
+        }
+        let Some(domain) = self.accounts().domain() else { return Ok(()) };
+        let foreign: Vec<Sid> = lacking.into_iter().filter(|sid| self.users.account(&Query::Sid(sid.clone())).is_none()).collect();
+        if self.has_map() {
+            // A SID that a client has made up must not take a slot of autorid.
+            domain.provide_ids(&real).await?;
+        } else {
+            host::learn_ids(&domain, foreign.iter().cloned()).await?;
+        }
+        mapped.extend(self.known(foreign));
         Ok(())
     }
 
     /// The SID of the account that has this id, or else the id's own.
     pub(crate) fn sid(&self, id: UnixId) -> Sid {
-        self.users.account(&Query::Sid(id.sid())).map_or_else(|| id.sid(), |(_, sid, _)| sid)
+        // An account of the catalog that was imported from the host has no SID but that of its id.
+        let own = self.users.account(&Query::Sid(id.sid())).map(|(_, sid, _)| sid).filter(|sid| *sid != id.sid());
+        own.or_else(|| self.domain_sid(id)).unwrap_or_else(|| id.sid())
+    }
+
+    pub(super) fn domain_sid(&self, id: UnixId) -> Option<Sid> {
+        let membership = self.accounts().domain()?.membership();
+        if membership.ids.is_empty() { host::sid(id) } else { membership.ids.sid(id) }
+    }
+
+    /// Asks the host which accounts of the domain have the ids that these SIDs stand for. True if [`Ids::sid`] may know more now.
+    pub(crate) async fn learn_sids(&self, sids: impl Iterator<Item = Sid>) -> bool {
+        let Some(domain) = self.accounts().domain().filter(|_| !self.has_map()) else { return false };
+        let ids = sids.flat_map(|sid| UnixId::of(sid.as_bytes()).map_or_else(|| host::ids(&sid), |id| vec![id])).collect();
+        let learnt = tokio::time::timeout(SIDS_WITHIN, host::learn_sids(&domain, ids)).await;
+        learnt.unwrap_or_else(|_| Err("no answer in time".to_owned())).unwrap_or_else(|why| {
+            tracing::warn!(why, "the node cannot ask the host for the SIDs of a file's owners, so clients may see their uids");
+            true
+        })
     }
 }

@@ -7,6 +7,7 @@ use smb_logon::{Sid, Token};
 
 use super::check::unix_rights;
 use super::descriptor::{DACL_PRESENT, DACL_PROTECTED, Descriptor};
+use super::ids::own_ids;
 use super::list::{self, ALLOWED, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT, entries};
 use super::unix::{EXECUTE, READ, WRITE, mask_of};
 use crate::error::{Error, Result};
@@ -59,13 +60,14 @@ impl Share {
             needs.into_iter().filter(|(_, need)| mask.intersects(*need)).map(|(bit, _)| bit).sum::<u32>()
         };
         let mode = bits(&[&descriptor.owner]) << 6 | bits(&[&descriptor.group]) << 3 | bits(&[]);
-        let uid = if let Some(UnixId::User(uid)) = self.id_of(&descriptor.owner) { uid } else { NOBODY };
-        let gid = if let Some(UnixId::Group(gid)) = self.id_of(&descriptor.group) { gid } else { NOBODY };
+        let (uid, gid) = (self.number_of(&descriptor.owner, true), self.number_of(&descriptor.group, false));
         Ok((if descriptor.owner == ADMINISTRATORS { 0 } else { uid }, gid, mode))
     }
 
-    fn id_of(&self, sid: &[u8]) -> Option<UnixId> {
-        self.view.ids.as_ref()?.known(Sid::decode(sid)).into_values().flatten().next().or_else(|| UnixId::of(sid))
+    /// The uid or the gid of a SID, or else that of nobody.
+    fn number_of(&self, sid: &[u8], as_user: bool) -> u32 {
+        let ids = self.view.ids.as_ref().zip(Sid::decode(sid)).map(|(ids, sid)| ids.ids(&sid)).unwrap_or_default();
+        own_ids(&ids).iter().find(|id| id.is_user() == as_user).map_or(NOBODY, |id| id.number())
     }
 
     fn sid_for(&self, id: UnixId) -> Vec<u8> {

@@ -10,7 +10,8 @@ use smb_logon::sid::ADMINISTRATORS;
 use smb_logon::unix::{self, UnixId};
 use smb_logon::{Sid, Token};
 
-use super::ids::{Ids, Mapped, ask_host};
+use super::host::ask_host;
+use super::ids::{Ids, Mapped, own_ids};
 use crate::error::{Error, Result};
 use crate::rules::ShareSpec;
 use crate::share::Share;
@@ -52,7 +53,7 @@ async fn user_with_uid(uid: u32) -> Answer {
         let Some(name) = unix::name_on_host(uid)? else { return Ok(OnHost::default()) };
         Ok(OnHost { ids: unix::ids_on_host(&name)?.unwrap_or_default(), name })
     };
-    ask_host(move || ask().map_err(|error: unix::HostError| error.to_string())).await
+    ask_host(ask).await
 }
 
 impl Ids {
@@ -61,9 +62,12 @@ impl Ids {
         let account = |id: &UnixId| self.users.account(&Query::Sid(id.sid()));
         let user = account(&ids[0]);
         let own = user.as_ref().and_then(|(name, ..)| self.users.identity(name));
-        let token = own.unwrap_or_else(|| Token::of_user(user.map_or_else(|| ids[0].sid(), |(_, sid, _)| sid), &[]));
+        // The host's answers are left out: whether a node has them depends on its other clients.
+        let of_map = |id: &UnixId| self.domain_sid(*id).filter(|_| self.has_map());
+        let sid = || user.map(|(_, sid, _)| sid).or_else(|| of_map(&ids[0])).unwrap_or_else(|| ids[0].sid());
+        let token = own.unwrap_or_else(|| Token::of_user(sid(), &[]));
         let administrators = Sid::decode(&ADMINISTRATORS).filter(|_| ids[0] == UnixId::User(0));
-        let groups = ids[1..].iter().filter_map(account).map(|(_, sid, _)| sid).chain(administrators);
+        let groups = ids[1..].iter().filter_map(account).map(|(_, sid, _)| sid).chain(ids.iter().filter_map(of_map)).chain(administrators);
         groups.fold(token.with_ids(ids), |token, group| token.with_group(&group))
     }
 
@@ -78,7 +82,7 @@ impl Ids {
             Some(ids) => Ok(OnHost { name, ids }),
             None => Ok(OnHost { ids: unix::gid_on_host(&name)?.map(UnixId::Group).into_iter().collect(), name }),
         };
-        ask_host(move || ask().map_err(|error: unix::HostError| error.to_string())).await
+        ask_host(ask).await
     }
 
     /// Those of these SIDs that stand for a user who has the ids only on the host, as an SMB session of that user would.
@@ -87,12 +91,12 @@ impl Ids {
         let namesake = self.users.identity(&user.name).filter(|namesake| namesake.uid().is_none());
         let mut matching = Vec::new();
         for sid in listed {
-            let mut own = self.users.unix_ids(sid).first().copied();
-            if own.is_none() && self.users.account(&Query::Sid(sid.clone())).is_none() {
-                own = remembered(sid, self.of_foreign(config, sid)).await?.ids.first().copied();
+            let mut own = self.ids(sid);
+            if own.is_empty() && !self.has_map() && self.users.account(&Query::Sid(sid.clone())).is_none() {
+                own.clone_from(&remembered(sid, self.of_foreign(config, sid)).await?.ids);
             }
             // AUTH_SYS has room for only 16 groups, so those of the host count too.
-            let has_id = own.is_some_and(|own| ids.contains(&own) || user.ids.contains(&own));
+            let has_id = own_ids(&own).iter().any(|own| ids.contains(own) || user.ids.contains(own));
             if has_id || namesake.as_ref().is_some_and(|namesake| namesake.is(sid.as_bytes())) {
                 matching.push(sid.clone());
             }

@@ -8,7 +8,7 @@ use smb_logon::unix::{NOBODY, UnixId};
 use smb_logon::{Sid, Token};
 
 use super::descriptor::{DACL_PRESENT, Descriptor};
-use super::ids::Mapped;
+use super::ids::{Mapped, own_ids};
 use super::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT, entries};
 use super::unix::{Actor, EXECUTE, NEED_READ, NEED_WRITE, READ, WRITE, mask_of, stored};
 use crate::share::Share;
@@ -84,14 +84,14 @@ impl Share {
         let mut after = before.clone();
         after.set(parts, new).ok_or(files::Error::DescriptorTooLarge)?;
         mapped.extend(self.known_ids(actor, &after).into_iter().filter(|(_, ids)| !ids.is_empty()));
-        let id = |sid: &Vec<u8>, old: &Vec<u8>| mapped.get(&Sid::decode(sid).filter(|_| sid != old)?)?.first().copied();
-        let mut change = UnixChange::default();
-        if let Some(UnixId::User(uid)) = id(&after.owner, &before.owner) {
-            change.uid = Some(uid);
-        }
-        if let Some(UnixId::Group(gid)) = id(&after.group, &before.group) {
-            change.gid = Some(gid);
-        }
+        let number = |sid: &Vec<u8>, old: &Vec<u8>, as_user: bool| {
+            let ids = mapped.get(&Sid::decode(sid).filter(|_| sid != old)?)?;
+            // A group can have a uid too. A member who makes it the owner must not give the file away.
+            let counts = |id: &&UnixId| id.is_user() == as_user && (!as_user || actor.uid == 0 || ids[0].is_user());
+            own_ids(ids).iter().find(counts).map(|id| id.number())
+        };
+        let (uid, gid) = (number(&after.owner, &before.owner, true), number(&after.group, &before.group, false));
+        let mut change = UnixChange { uid, gid, ..UnixChange::default() };
         let may_own = after.owner == before.owner || actor.token.is(&after.owner);
         if actor.uid != 0 && (!may_own || change.gid.is_some_and(|gid| gid != rights.gid && !actor.token.gids().contains(&gid))) {
             return Err(files::Error::AccessDenied);
@@ -136,7 +136,7 @@ impl Share {
 /// The access ACL and the default ACL that come nearest to a list, for programs on the host. A SID without a Unix id gets no entry.
 fn approximate(descriptor: &Descriptor, is_folder: bool, (uid, gid): (u32, u32), mapped: &Mapped) -> (Acl, Acl) {
     let token = |ids: &[UnixId]| {
-        let own = mapped.iter().filter(|(_, of_sid)| of_sid.first().is_some_and(|id| ids.contains(id))).map(|(sid, _)| sid.clone());
+        let own = mapped.iter().filter(|(_, of_sid)| own_ids(of_sid).iter().any(|id| ids.contains(id))).map(|(sid, _)| sid.clone());
         Token::of_user(UnixId::User(u32::MAX).sid(), &own.collect::<Vec<Sid>>())
     };
     let user = |uid| {
@@ -176,7 +176,12 @@ fn approximate(descriptor: &Descriptor, is_folder: bool, (uid, gid): (u32, u32),
     let (owner, group) = (user(uid).with_ids(&[UnixId::User(uid)]), token(&[UnixId::Group(gid)]).with_ids(&[UnixId::Group(gid)]));
     // The list's owner may be a group, which the Unix owner then stands for.
     let owner = Sid::decode(&descriptor.owner).iter().fold(owner, Token::with_group);
-    let access = acl(descriptor, owner, group);
+    // The node does not know the groups of another user of the domain. An owner can chmod, so theirs may all count.
+    let is_foreign = Sid::decode(&descriptor.owner).filter(Sid::is_of_domain).and_then(|sid| mapped.get(&sid)).is_some_and(|ids| ids.last() == Some(&UnixId::User(uid)));
+    let mut access = acl(descriptor, owner, group);
+    let of_groups = access.0.iter().filter(|(tag, _)| is_foreign && matches!(tag, AclTag::OwningGroup | AclTag::Group(_)));
+    let of_groups = of_groups.fold(0, |all, (_, bits)| all | bits);
+    access.0.iter_mut().filter(|(tag, _)| *tag == AclTag::Owner).for_each(|(_, bits)| *bits |= of_groups);
     // Both kinds of children get the one default ACL.
     let below = [Kind::Directory, Kind::File]
         .into_iter()

@@ -4,7 +4,8 @@
 //! So a stored list can only take away from what the host's permissions give.
 
 use smb_files::{self as files, Kind, UnixRights};
-use smb_logon::Token;
+use smb_logon::unix::UnixId;
+use smb_logon::{Sid, Token};
 
 use super::Descriptor;
 use crate::rules::names;
@@ -35,8 +36,9 @@ impl Share {
         if !self.volume.is_unix() {
             return Ok(None);
         }
-        let of_host = self.view.of_host.as_ref().filter(|(sid, _)| sid == user.user() && user.uid().is_none());
-        let (config, token) = (self.config(), self.config().unix.acting(user, of_host.map_or(&[], |(_, ids)| ids)));
+        let counts = |(sid, _): &&(Sid, UnixId)| user.uid().is_none() && user.is(sid.as_bytes());
+        let of_host: Vec<UnixId> = self.view.of_host.lock().iter().filter(counts).map(|(_, id)| *id).collect();
+        let (config, token) = (self.config(), self.config().unix.acting(user, &of_host));
         let uid = token.uid().filter(|_| config.unix.missing_account.is_none()).ok_or(files::Error::AccessDenied)?;
         Ok(Some(Actor { token, uid: if names(&config.unix.admins, user) { 0 } else { uid }, lists_only: config.unix.lists_only }))
     }
@@ -155,8 +157,6 @@ impl Actor {
 
 #[cfg(test)]
 mod tests {
-    use smb_logon::unix::UnixId;
-
     use super::*;
 
     #[test]

@@ -3,21 +3,20 @@
 use std::sync::Arc;
 
 use smb_files::{self as files, Kind, Name, SmbPath};
-use smb_logon::unix::UnixId;
-use smb_logon::{Accounts, Sid, Token};
+use smb_logon::{Accounts, Token};
 
 use super::{Cost, Registration, Share};
 use crate::budget::Descriptors;
 use crate::caller::Caller;
-use crate::security::Ids;
+use crate::security::{Ids, OfHost};
 
 /// The state of a share that belongs to one tree connect.
 #[derive(Debug, Default)]
 pub(crate) struct View {
     /// The names from the root of the volume to the folder that the client sees as the root.
     pub(crate) top: Vec<Name>,
-    /// The user, and the ids that the host has given that user.
-    pub(crate) of_host: Option<(Sid, Vec<UnixId>)>,
+    /// The ids that the host has given the user.
+    pub(crate) of_host: parking_lot::Mutex<OfHost>,
     /// Maps SIDs to Unix ids and back.
     pub(crate) ids: Option<Ids>,
     /// Set if the volume is a snapshot.
@@ -79,13 +78,13 @@ impl Share {
             if let Some(name) = &config.unix.missing_account {
                 return Err(NotConnected::NoIdentity(format!("the share forces '{name}', which has no uid or gid in the catalog")));
             }
+            let ids = Ids::new(client.accounts);
             if config.unix.acting(client.token, &[]).uid().is_none()
                 || config.unix.forces_only_members && client.token.uid().is_none() && !client.token.is_anonymous()
             {
-                let ids = Ids::of_user_on_host(client.user).await.map_err(NotConnected::NoIdentity)?;
-                view.of_host = Some((client.token.user().clone(), ids));
+                view.of_host = Box::pin(ids.of_user_on_host(client.token, client.user)).await.map_err(NotConnected::NoIdentity)?.into();
             }
-            view.ids = Some(Ids::new(client.accounts));
+            view.ids = Some(ids);
         }
         let user = (!client.token.is_anonymous()).then(|| client.home.unwrap_or(client.user));
         view.top =
@@ -103,6 +102,17 @@ impl Share {
             Err(_) => "the file system does not answer".to_owned(),
         };
         Err(NotConnected::NoFolder(format!("its folder '{}' cannot be used: {why}", share.top())))
+    }
+
+    /// Asks the host for the gids of a user's new ticket. The groups that the user has left count no longer in any case.
+    #[doc(hidden)]
+    pub async fn renew_ids(&self, token: &Token, user: &str) {
+        let is_due = !self.view.of_host.lock().is_empty() && !token.domain_groups().is_empty() && token.uid().is_none();
+        let Some(ids) = self.view.ids.as_ref().filter(|_| is_due) else { return };
+        match ids.of_user_on_host(token, user).await {
+            Ok(renewed) => *self.view.of_host.lock() = renewed,
+            Err(why) => tracing::warn!(user, why, "a user who has logged on again gets no gids for new groups"),
+        }
     }
 
     /// The share as NFS clients see it. None if its folder depends on the user.

@@ -15,7 +15,7 @@ use super::{Draft, Kind, Record, Refusal, from_hex, hex, quoted};
 /// The null SID (MS-DTYP 2.4.2.4), which no user has.
 pub(super) const NOBODY: &str = "S-1-0-0";
 /// The group that needs no record, and its SID.
-const ADMINISTRATORS: (&str, &str) = ("administrators", "S-1-5-32-544");
+pub(super) const ADMINISTRATORS: (&str, &str) = ("administrators", "S-1-5-32-544");
 
 impl Draft {
     /// The user or the group with this name.

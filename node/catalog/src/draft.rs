@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use lease::{Catalog, CatalogChange, CatalogKey, CatalogShares};
 use prost::Message as _;
 
-use super::values::LIST_ITEMS_MAX;
+use super::values::{LIST_ITEMS_MAX, TABLE_ITEMS_MAX};
 use super::{Kind, Record, Refusal, shares};
 
 /// The catalog as it would be after a change.
@@ -85,10 +85,7 @@ impl Draft {
         if self.edits.values().any(|(kind, _)| *kind == Kind::Share) {
             self.check_shares(file_shares)?;
         }
-        if self.written(Kind::Domain).any(|domain| domain.text("keytab").is_none()) {
-            return Err(Refusal::Invalid("the domain needs a keytab: tenure domain set --keytab FILE".to_owned()));
-        }
-        Ok(())
+        self.check_domain()
     }
 
     fn check_limits(&self, file_shares: usize) -> Result<(), Refusal> {
@@ -97,10 +94,11 @@ impl Draft {
             let count = counts.entry(*kind).or_insert_with(|| self.base.count(*kind as u8));
             *count = *count + usize::from(after.is_some()) - usize::from(self.base.get(*key).is_some());
             let Some(record) = after else { continue };
-            if let Some((key, _)) = kind.keys().iter().find(|(key, _)| record.list(key).len() > LIST_ITEMS_MAX) {
-                return Err(Refusal::Invalid(format!(
-                    "{record}: {key} has more than the {LIST_ITEMS_MAX} items that a list can have"
-                )));
+            for (key, of_type) in kind.keys() {
+                let most = if of_type.is_table() { TABLE_ITEMS_MAX } else { LIST_ITEMS_MAX };
+                if record.list(key).len() > most {
+                    return Err(Refusal::Invalid(format!("{record}: {key} has more than the {most} items that a list can have")));
+                }
             }
         }
         for (kind, count) in counts {

@@ -46,6 +46,9 @@ impl Draft {
     pub fn remove(&mut self, asked: &pb::CatalogRecord) -> Result<(), Refusal> {
         let record = self.existing(Kind::named(&asked.kind)?, &asked.name)?;
         self.delete(record.kind, &record.name);
+        if record.kind == Kind::Domain {
+            self.forget_computer();
+        }
         self.forget(&[record], &BTreeSet::new());
         Ok(())
     }
@@ -66,7 +69,7 @@ impl Draft {
             }
             for (before, key) in before
                 .iter()
-                .flat_map(|before| ["id", "sid", "password_hash", "keytab", "resolved", "literal_path"].map(|key| (before, key)))
+                .flat_map(|before| ["id", "sid", "password_hash", "keytab", "realm", "resolved", "literal_path"].map(|key| (before, key)))
             {
                 record.set_list(key, before.list(key).to_vec());
             }

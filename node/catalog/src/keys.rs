@@ -25,12 +25,18 @@ pub enum Kind {
     Machine = 9,
     /// A revoked key, authority or role of a node.
     Revoked = 10,
+    /// How the SIDs of the domain become Unix ids.
+    Idmap = 11,
+    /// A part of the uids and gids that the leader has copied from the directory.
+    DirectoryIds = 12,
     User = CatalogKey::FIRST_SECRET_KIND,
     Domain = CatalogKey::FIRST_SECRET_KIND + 1,
     /// The certificate authority that `tenure init` has made.
     Authority = CatalogKey::FIRST_SECRET_KIND + 2,
     /// A join token, named by its hash.
     Token = CatalogKey::FIRST_SECRET_KIND + 3,
+    /// The computer account of a cluster that has joined its domain, or of a join that is under way.
+    Computer = CatalogKey::FIRST_SECRET_KIND + 4,
 }
 
 /// The type of a key's value.
@@ -53,7 +59,7 @@ pub enum Type {
     Text,
     Path,
     Time,
-    /// The time between two snapshots.
+    /// The time between two snapshots or passwords.
     Interval,
     /// A number of snapshots.
     Count,
@@ -66,6 +72,12 @@ pub enum Type {
     Names,
     Networks,
     Hosts,
+    /// The lines of a SID map.
+    SidPairs,
+    /// The parts of an id map.
+    Schemes,
+    Slots,
+    FixedIds,
     /// An NT hash, which is a secret.
     Hash,
     /// A keytab in Base64, which is a secret.
@@ -76,7 +88,12 @@ pub enum Type {
 
 impl Type {
     pub fn is_list(self) -> bool {
-        matches!(self, Type::Names | Type::Networks | Type::Hosts | Type::Choices(_) | Type::Patterns)
+        matches!(self, Type::Names | Type::Networks | Type::Hosts | Type::Choices(_) | Type::Patterns) || self.is_table()
+    }
+
+    /// True for a list whose items have several words, and which may be as long as a domain is large.
+    pub fn is_table(self) -> bool {
+        matches!(self, Type::SidPairs | Type::Schemes | Type::Slots | Type::FixedIds)
     }
 
     pub fn is_secret(self) -> bool {
@@ -155,12 +172,20 @@ const OF_USER: &[(&str, Type)] = &[
 const OF_GROUP: &[(&str, Type)] = &[("sid", Type::Sid), ("gid", Type::UnixId), ("members", Type::Names)];
 const OF_ADDRESS: &[(&str, Type)] = &[("interface", Type::Interface)];
 const OF_SERVER: &[(&str, Type)] = &[("encrypt", OFF), ("min_dialect", Type::Dialect), ("unknown_users_as_guests", OFF)];
-const OF_DOMAIN: &[(&str, Type)] =
-    &[("keytab", Type::Keytab), ("controllers", Type::Hosts), ("winbind", OFF), ("ntlm", Type::Flag(true))];
+const OF_DOMAIN: &[(&str, Type)] = &[
+    ("keytab", Type::Keytab),
+    ("controllers", Type::Hosts),
+    ("winbind", OFF),
+    ("ntlm", Type::Flag(true)),
+    ("administrators", Type::Names),
+    ("sid_map", Type::SidPairs),
+    ("password_every", Type::Interval),
+];
+const OF_IDMAP: &[(&str, Type)] = &[("schemes", Type::Schemes), ("slots", Type::Slots), ("table", Type::FixedIds)];
 
 impl Kind {
     /// The kinds that operators edit, in the order of an export.
-    pub const OF_OPERATORS: [Kind; 6] = [Kind::Server, Kind::Domain, Kind::Share, Kind::Address, Kind::Group, Kind::User];
+    pub const OF_OPERATORS: [Kind; 7] = [Kind::Server, Kind::Domain, Kind::Idmap, Kind::Share, Kind::Address, Kind::Group, Kind::User];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -174,6 +199,9 @@ impl Kind {
             Kind::Schedule => "schedule",
             Kind::Machine => "machine",
             Kind::Revoked => "revoked",
+            Kind::Idmap => "idmap",
+            Kind::DirectoryIds => "directory ids",
+            Kind::Computer => "computer",
             Kind::User => "user",
             Kind::Domain => "domain",
             Kind::Authority => "authority",
@@ -196,7 +224,7 @@ impl Kind {
 
     /// True if the catalog has at most one such record, without a name.
     pub fn is_single(self) -> bool {
-        matches!(self, Kind::Server | Kind::Domain | Kind::Cluster | Kind::Authority)
+        matches!(self, Kind::Server | Kind::Domain | Kind::Idmap | Kind::Cluster | Kind::Authority)
     }
 
     /// The most records of this kind.
@@ -207,7 +235,7 @@ impl Kind {
             Kind::User => 200_000,
             Kind::Group | Kind::Revoked => 20_000,
             Kind::Token | Kind::Newcomer => 1_000,
-            Kind::Server | Kind::Sid | Kind::Cluster | Kind::Schedule | Kind::Machine | Kind::Domain | Kind::Authority => {
+            Kind::Server | Kind::Sid | Kind::Cluster | Kind::Schedule | Kind::Machine | Kind::Domain | Kind::Idmap | Kind::DirectoryIds | Kind::Computer | Kind::Authority => {
                 usize::MAX
             }
         }
@@ -222,7 +250,10 @@ impl Kind {
             Kind::Address => OF_ADDRESS,
             Kind::Server => OF_SERVER,
             Kind::Domain => OF_DOMAIN,
+            Kind::Idmap => OF_IDMAP,
             Kind::Sid
+            | Kind::DirectoryIds
+            | Kind::Computer
             | Kind::Cluster
             | Kind::Newcomer
             | Kind::Schedule

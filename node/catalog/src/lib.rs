@@ -7,10 +7,13 @@
 mod accounts;
 pub mod authority;
 pub mod certificates;
+mod computer;
 mod difference;
 pub mod document;
+mod domain;
 mod draft;
 mod edit;
+mod idmap;
 mod keys;
 mod members;
 mod nesting;
@@ -27,8 +30,11 @@ mod values;
 
 pub use self::shares::{address_of, needed_level, overlap, server_rules, share_spec};
 pub use accounts::{Accounts, user_record};
+pub use computer::{account, account_in, account_record, staged_account};
 pub use difference::differences;
+pub use domain::{keytab, password_every, sid_map};
 pub use draft::Draft;
+pub use idmap::{HostIds, OWN_DOMAIN, id_map};
 pub use keys::{Kind, Type};
 pub use nesting::folder_of;
 pub use record::Record;

@@ -78,7 +78,7 @@ impl Record {
     }
 
     pub fn has_secret(&self) -> bool {
-        self.kind == Kind::Authority
+        matches!(self.kind, Kind::Authority | Kind::Computer)
             || self.kind.keys().iter().any(|(key, of_type)| of_type.is_secret() && !self.list(key).is_empty())
     }
 

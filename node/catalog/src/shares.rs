@@ -16,7 +16,7 @@ pub(super) const LISTS: [&str; 6] = ["allow", "read", "deny", "write", "deny_wri
 const FIRST_ID: u64 = 1001;
 
 /// The SID that a node has looked up for a name which is not in the catalog. The key `resolved` has them as `NAME=SID`, so that no logon needs a domain controller.
-fn resolved<'a>(share: &'a Record, name: &str) -> Option<&'a String> {
+pub(super) fn resolved<'a>(share: &'a Record, name: &str) -> Option<&'a String> {
     share.list("resolved").iter().find(|pair| pair.rsplit_once('=').is_some_and(|(known, _)| case::same(known, name)))
 }
 
@@ -29,14 +29,14 @@ impl Draft {
         name.parse::<Sid>().is_err() && self.account(name).is_none()
     }
 
-    /// The names in the shares' lists that a node has to look up: those of the domain, of a file of users, and well-known ones.
+    /// The names in the records' lists that a node has to look up: those of the domain, of a file of users, and well-known ones.
     pub fn foreign_names(&self) -> BTreeSet<String> {
         let unresolved = self.written(Kind::Share).flat_map(|share| listed(share).filter(|name| resolved(share, name).is_none()));
         let is_removed = |name: &str| [Kind::User, Kind::Group].iter().any(|kind| self.base.get(kind.place(name)).is_some());
-        unresolved.filter(|name| self.is_foreign(name) && !is_removed(name)).cloned().collect()
+        unresolved.filter(|name| self.is_foreign(name) && !is_removed(name)).chain(self.unresolved_administrators()).cloned().chain(self.unresolved_domains()).collect()
     }
 
-    /// Stores the SIDs of those names with the shares.
+    /// Stores the SIDs of those names with the shares and the domain.
     pub fn resolve(&mut self, found: &BTreeMap<String, Sid>) -> Result<(), Refusal> {
         for mut share in self.written(Kind::Share).cloned().collect::<Vec<_>>() {
             let mut pairs = BTreeSet::new();
@@ -53,7 +53,7 @@ impl Draft {
             share.set_list("resolved", pairs.into_iter().collect());
             self.put(share);
         }
-        Ok(())
+        self.resolve_administrators(found)
     }
 
     /// The ids of the shares that the change alters or removes.

@@ -11,14 +11,17 @@ use ipnet::IpNet;
 use lease::case;
 use lease::limits::{BREAK_TIMEOUT_MAX, BREAK_TIMEOUT_MIN, DURABLE_TIMEOUT_MAX};
 use smb::auth::{check_keytab, check_user_name, nt_hash};
+use smb::domain::idmap::{FixedId, Scheme, Slot};
+use smb::domain::sid_pairs;
 use smb::files::Pattern;
 use smb::pool::PoolAddress;
 use smb::{DIALECT_NAMES, ShareConfig, Sid};
 
 use super::{Capacity, Kind, Period, Record, Type, quoted, truth};
 
-/// The items of one list.
+/// The items of one list, and of a SID map or a table of ids.
 pub(super) const LIST_ITEMS_MAX: usize = 1024;
+pub(super) const TABLE_ITEMS_MAX: usize = 200_000;
 /// A share's name, a comment, a name in a list or a password, in bytes.
 const TEXT_BYTES_MAX: usize = 1024;
 const SHARE_NAME_BYTES_MAX: usize = 256;
@@ -47,6 +50,9 @@ pub(super) fn named(kind: Kind, name: &str) -> Result<Record, String> {
         | Kind::Machine
         | Kind::Revoked
         | Kind::Domain
+        | Kind::Idmap
+        | Kind::DirectoryIds
+        | Kind::Computer
         | Kind::Authority
         | Kind::Token => None,
     };
@@ -83,7 +89,7 @@ pub(super) fn read((key, of_type): (&str, Type), written: &[String]) -> Result<V
     }
     // A name may have spaces.
     let separates = |c: char| {
-        ",;\n".contains(c) || if of_type == Type::Patterns { c == '/' } else { of_type != Type::Names && c.is_whitespace() }
+        ",;\n".contains(c) || if of_type == Type::Patterns { c == '/' } else { of_type != Type::Names && !of_type.is_table() && c.is_whitespace() }
     };
     let items = written
         .iter()
@@ -148,6 +154,7 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
             time.map(|time| time.to_string())
                 .ok_or_else(|| wrong(&format!("a time from {} to {}, such as 35s", Period(least), Period(most))))
         }
+        Type::Interval if key == "password_every" && text.eq_ignore_ascii_case("never") => Ok("never".to_owned()),
         Type::Interval => interval(text).ok_or_else(|| wrong("a time from 10s to 31d, such as 1h or daily")),
         Type::Count => count(text).ok_or_else(|| wrong(&format!("a number from 1 to {KEPT_MAX}"))),
         Type::Capacity => capacity(key, text).map_err(wrong),
@@ -165,12 +172,27 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
             .map(|network| network.to_string())
             .ok_or_else(|| wrong("addresses or networks, such as 10.0.0.0/24; host names do not work")),
         Type::Hosts => is_host_name(text).then(|| text.to_owned()).ok_or_else(|| wrong("DNS names, such as dc1.example.net")),
+        Type::SidPairs | Type::Schemes | Type::Slots | Type::FixedIds => table_item(of_type, text).map_err(wrong),
         Type::Hash => {
             from_hex::<16>(text).map(|hash| hex(&hash)).ok_or_else(|| "must be an NT hash of 32 hexadecimal digits".to_owned())
         }
         Type::Password if text.len() > TEXT_BYTES_MAX => Err(format!("has more than {TEXT_BYTES_MAX} bytes")),
         Type::Password => Ok(hex(&nt_hash(text))),
         Type::Keytab => keytab(text),
+    }
+}
+
+/// One item of a SID map or an id map. The error is a right example.
+fn table_item(of_type: Type, text: &str) -> Result<String, &'static str> {
+    if of_type == Type::Schemes {
+        text.parse().map(|scheme: Scheme| scheme.to_string())
+    } else if of_type == Type::Slots {
+        text.parse().map(|slot: Slot| slot.to_string())
+    } else if of_type == Type::FixedIds {
+        text.parse().map(|entry: FixedId| entry.to_string())
+    } else {
+        let pair = sid_pairs(text).ok().and_then(|mut pairs| pairs.pop()).filter(|_| !text.trim_end().contains(|c: char| c.is_control() && c != '\t'));
+        pair.map(|pair| format!("{}={}", pair.written, pair.new)).ok_or("a former name or SID and a SID of the domain, as in alice=S-1-5-21-1-2-3-1104")
     }
 }
 

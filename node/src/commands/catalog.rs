@@ -82,7 +82,7 @@ pub(crate) fn setting(text: &str) -> Result<CatalogSetting, String> {
 /// The result of a change, or of its dry run.
 #[derive(Debug, Serialize)]
 pub(crate) struct Changed {
-    dry_run: bool,
+    pub(crate) dry_run: bool,
     /// The version of the catalog afterwards.
     version: u64,
     /// The first thousand.
@@ -90,7 +90,7 @@ pub(crate) struct Changed {
     differences_count: u64,
     /// The answer to an earlier try was lost, so its differences are unknown.
     repeated: bool,
-    warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
     /// Nodes that may still serve clients without the change.
     lagging: Vec<String>,
 }
@@ -163,16 +163,20 @@ pub(crate) async fn make_change(cluster: &Admin, change: Change, dry_run: bool) 
 
 /// Makes a change. With `has_secret` it refuses plain text over the network before it sends anything.
 pub(crate) async fn change(change: Change, how: &Changing, has_secret: bool) -> Result<Changed, Failure> {
-    let remote = super::remote::with_defaults_of(&LocalNode::of_machine(), &how.remote, false);
-    if let Some(endpoint) =
-        remote.endpoints.iter().find(|endpoint| has_secret && remote.tls.is_none() && !rpc::tls::is_loopback(endpoint))
-    {
+    let cluster = if has_secret { cluster_for_secrets(&how.remote) } else { cluster(&how.remote) };
+    make_change(&cluster?, change, how.dry_run).await
+}
+
+/// The cluster, unless the way to it is plain text over the network.
+pub(super) fn cluster_for_secrets(remote: &Remote) -> Result<Admin, Failure> {
+    let remote = super::remote::with_defaults_of(&LocalNode::of_machine(), remote, false);
+    if let Some(endpoint) = remote.endpoints.iter().find(|endpoint| remote.tls.is_none() && !rpc::tls::is_loopback(endpoint)) {
         return Err(Failure::Refused(format!(
             "a password hash or a key would go to {endpoint} in plain text: pass --tls with an operator's certificate. A cluster without TLS takes no \
              secrets beyond loopback. Nothing was changed"
         )));
     }
-    make_change(&cluster(&remote)?, change, how.dry_run).await
+    cluster(&remote)
 }
 
 pub(super) async fn change_and_print(asked: Change, how: &Changing, has_secret: bool) -> Result<(), Failure> {
@@ -192,6 +196,11 @@ pub(crate) async fn set(kind: Kind, name: &str, settings: Vec<CatalogSetting>, h
 
 pub(crate) async fn remove(kind: Kind, name: &str, how: &Changing) -> Result<(), Failure> {
     change_and_print(Change::Remove(record(kind, name, Vec::new())), how, false).await
+}
+
+/// The text of a file, in any encoding that [`rpc::text::decode`] reads.
+pub(super) fn read_text(path: &Path) -> Result<String, Failure> {
+    rpc::text::decode(read(path)?).map_err(|error| Failure::Usage(format!("cannot read {}: {error}", path.display())))
 }
 
 /// The bytes of a file, or of standard input for `-`.

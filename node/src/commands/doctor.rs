@@ -15,7 +15,8 @@ use super::remote::{Remote, cluster};
 use crate::exit::Failure;
 use crate::output::{Report, print, table};
 use crate::status::addresses::AddressReport;
-use crate::status::survey::report;
+use crate::status::domain::DomainReport;
+use crate::status::survey::{leader, report};
 use crate::status::{ClusterReport, nodes};
 
 /// How long a node may take to answer, and to ask the others.
@@ -75,7 +76,8 @@ pub(super) async fn examine(cluster: &Admin) -> Result<Diagnosis, Failure> {
     let answers: BTreeMap<u64, pb::StatusResponse> =
         statuses.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()?))).collect();
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-    let mut findings = whole(&report(first, &answers, &fencing));
+    let domain = DomainReport::ask(&patient, leader(&answers).and_then(|leader| addresses.get(&leader.node))).await;
+    let mut findings = whole(&report(first, &answers, &fencing, domain));
     findings.extend(fencing.values().flatten().flat_map(fences::of_node));
     findings.extend(shares::differences(&answers, &described));
     findings.extend(ignored_files(&patient, addresses.iter().filter(|(node, _)| answers.contains_key(node))).await);
@@ -141,6 +143,10 @@ fn whole(report: &ClusterReport) -> Vec<Finding> {
     for fence in &report.fences {
         findings.push(about(if fence.problem.is_some() { Verdict::Bad } else { Verdict::Warning }, "fence", fence.to_string()));
     }
+    findings.extend(report.domain.iter().filter_map(|domain| match (&domain.problem, &domain.controller) {
+        (Some(problem), _) => Some(about(Verdict::Bad, "domain", problem.clone())),
+        (None, controller) => Some(about(Verdict::Ok, "domain", format!("{} accepts the computer account", controller.as_ref()?))),
+    }));
     let pool = report.pool();
     findings.extend(pool.addresses.iter().map(|AddressReport { address, node, standby, .. }| match node {
         None => about(Verdict::Bad, "address", format!("no node has {address}")),

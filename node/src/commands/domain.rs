@@ -1,29 +1,46 @@
 //! `tenure domain`.
 
+mod join;
+
 use std::path::PathBuf;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use clap::{Args, Subcommand};
+use rpc::proto::v1 as pb;
 use rpc::proto::v1::CatalogSetting;
+use serde::Serialize;
+use smb::domain::{DomainConfig, sid_pairs};
 use tenure_catalog::Kind;
+use tenure_domain::{Locator, Wanted};
+use tenure_sdk::Admin;
 
-use super::catalog::{Changing, read, set, setting};
+pub(super) use self::join::take_step;
+use super::catalog::{CHANGE_WITHIN, Changing, read, read_text, set, setting};
 use super::doctor::{Diagnosis, Finding, Verdict};
-use super::remote::Remote;
+use super::remote::{Remote, cluster};
 use crate::config::{Config, Overrides};
 use crate::exit::Failure;
-use crate::output::{Format, print};
+use crate::output::{Format, Report, print};
+use crate::status::domain::DomainReport;
 
 /// The subcommands of `tenure domain`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Domain {
+    /// Make or take over the computer account that all nodes share, so that the domain's users can log on
+    Join(join::DomainJoin),
+    /// Delete the computer account, and take the domain out of the catalog
+    Leave(join::DomainLeave),
+    /// Show the computer account, and whether a domain controller accepts it
+    Status(Remote),
+    /// Change the password of the computer account now
+    ChangePassword(Remote),
     /// Check that this node's keytab and clock, the server's DNS names and the domain controllers agree
     Check(Box<DomainCheck>),
-    /// Store the domain's keytab and settings in the catalog, for all nodes
+    /// Store the domain's settings or a keytab in the catalog, for all nodes
     Set(DomainSet),
     /// Show the domain of the catalog
     Show(Remote),
-    /// Remove the domain from the catalog
+    /// Remove the domain from the catalog, without a word to its controllers
     Remove(Changing),
 }
 
@@ -43,10 +60,13 @@ pub(crate) struct DomainCheck {
 /// New values for keys of the domain.
 #[derive(Debug, Args)]
 pub(crate) struct DomainSet {
-    /// The keytab of the computer account that all nodes share
-    #[arg(long, value_name = "FILE", required_unless_present = "settings")]
+    /// The keytab of a computer account that another program has made, in place of a join
+    #[arg(long, value_name = "FILE", required_unless_present_any = ["settings", "sid_map"])]
     pub(crate) keytab: Option<PathBuf>,
-    /// controllers, winbind or ntlm, as in controllers=dc1.example.net
+    /// Replace the key sid_map with the lines of this file
+    #[arg(long, value_name = "FILE")]
+    pub(crate) sid_map: Option<PathBuf>,
+    /// administrators, controllers, ntlm, password_every, sid_map or winbind, as in controllers=dc1.example.net
     #[arg(value_name = "KEY=VALUE", value_parser = setting)]
     pub(crate) settings: Vec<CatalogSetting>,
     #[command(flatten)]
@@ -56,10 +76,59 @@ pub(crate) struct DomainSet {
 /// `tenure domain`.
 pub(crate) async fn run(verb: Domain) -> Result<(), Failure> {
     match verb {
+        Domain::Join(asked) => Box::pin(join::join(asked)).await,
+        Domain::Leave(asked) => Box::pin(join::leave(asked)).await,
+        Domain::Status(remote) => status(&remote).await,
+        Domain::ChangePassword(remote) => change_password(&remote).await,
         Domain::Check(asked) => check(*asked).await,
         Domain::Set(asked) => set_domain(asked).await,
         Domain::Show(remote) => super::catalog::records::show(Kind::Domain, "", &remote).await,
         Domain::Remove(how) => super::catalog::remove(Kind::Domain, "", &how).await,
+    }
+}
+
+/// The domain as the leader sees it.
+pub(super) async fn describe(cluster: &Admin) -> Result<pb::DescribeDomainResponse, Failure> {
+    cluster.repeating(|endpoint| cluster.describe_domain(endpoint, pb::DescribeDomainRequest {})).await.map_err(Failure::unanswered)
+}
+
+/// `tenure domain status`.
+async fn status(remote: &Remote) -> Result<(), Failure> {
+    let report = DomainReport::of(describe(&cluster(remote)?).await?);
+    let report = report.ok_or_else(|| Failure::Refused("the cluster is in no domain: run tenure domain join".to_owned()))?;
+    print(&report, remote.output)?;
+    report.headline.map_or(Ok(()), |headline| Err(Failure::Refused(headline.to_owned())))
+}
+
+#[derive(Serialize)]
+struct PasswordChanged {
+    controller: String,
+}
+
+impl Report for PasswordChanged {
+    fn for_people(&self) -> String {
+        format!("{} and every serving node have the new password. Tickets for the former one go on working.", self.controller)
+    }
+}
+
+/// `tenure domain change-password`. It is repeated under one id, so the loss of a node does not change the password twice.
+async fn change_password(remote: &Remote) -> Result<(), Failure> {
+    let (cluster, request) = (cluster(remote)?, pb::ChangeAccountPasswordRequest { id: rand::random_range(1..=u64::MAX) });
+    let patient = cluster.clone().within(CHANGE_WITHIN);
+    let answer = cluster.repeating(|endpoint| patient.change_account_password(endpoint, request)).await?;
+    print(&PasswordChanged { controller: answer.controller }, remote.output)
+}
+
+/// Loads a domain. Without configured controllers, it gets one from DNS: Kerberos knows a controller only by its own name.
+async fn with_controller(config: DomainConfig) -> Result<smb::domain::Domain, String> {
+    let domain = smb::domain::Domain::load(config.clone())?;
+    if !config.controllers.is_empty() {
+        return Ok(domain);
+    }
+    match Locator::default().directory(&Wanted { realm: domain.realm(), ..Wanted::default() }).await {
+        Ok(host) => smb::domain::Domain::load(DomainConfig { controllers: vec![host], ..config }),
+        // The check then tries the name of the realm, and reports what it finds.
+        Err(_) => Ok(domain),
     }
 }
 
@@ -69,11 +138,11 @@ async fn check(asked: DomainCheck) -> Result<(), Failure> {
     let (stored, Config { node, smb, .. }) = (crate::catalog_files::domain(&config), config);
     let Some((domain, pool)) = smb.and_then(|smb| Some((stored.or(smb.domain)?, smb.addresses))) else {
         return Err(Failure::Usage(
-            "the node is not configured for a domain: run tenure domain set, or set smb.domain.keytab, as docs/domain.md says"
+            "the node is not configured for a domain: run tenure domain join or tenure domain set, or set smb.domain.keytab, as docs/domain.md says"
                 .to_owned(),
         ));
     };
-    let findings = match smb::domain::Domain::load(domain) {
+    let findings = match with_controller(domain).await {
         Ok(domain) => domain.check(&pool.iter().map(|address| address.ip).collect::<Vec<_>>()).await,
         Err(why) => vec![("files", Err(why))],
     };
@@ -87,7 +156,14 @@ async fn check(asked: DomainCheck) -> Result<(), Failure> {
 }
 
 /// `tenure domain set`.
-async fn set_domain(DomainSet { keytab, mut settings, how }: DomainSet) -> Result<(), Failure> {
+async fn set_domain(DomainSet { keytab, sid_map, mut settings, how }: DomainSet) -> Result<(), Failure> {
+    if let Some(path) = sid_map {
+        let pairs = sid_pairs(&read_text(&path)?).map_err(|why| Failure::Usage(format!("{}: {why}. Nothing was changed", path.display())))?;
+        // The SID stands for a name that has a separator of lists.
+        let old = |pair: &smb::domain::SidPair| if pair.written.contains([',', ';']) { pair.old.to_string() } else { pair.written.clone() };
+        let lines: Vec<String> = pairs.iter().map(|pair| format!("{}={}", old(pair), pair.new)).collect();
+        settings.insert(0, CatalogSetting { key: "sid_map".to_owned(), values: vec![lines.join("\n")] });
+    }
     if let Some(path) = keytab {
         settings.push(CatalogSetting { key: "keytab".to_owned(), values: vec![BASE64_STANDARD.encode(read(&path)?)] });
     }

@@ -13,7 +13,7 @@ use crate::exit::Failure;
 pub(crate) enum Import {
     /// Move the shares, users and addresses in the files of all nodes into the catalog; the files no longer count afterwards
     Files(Changing),
-    /// Add the shares, users and groups of a Samba server to the catalog; run it as root on that server
+    /// Add the shares, users, groups and domain of a Samba server to the catalog; run it as root on that server
     Samba {
         /// Samba's configuration, such as /etc/samba/smb.conf
         #[arg(value_name = "SMB_CONF")]

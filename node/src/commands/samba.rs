@@ -3,7 +3,9 @@
 mod accounts;
 mod config;
 mod hosts;
+mod idmap;
 mod import;
+mod member;
 mod metadata;
 mod parameters;
 mod share;

@@ -37,7 +37,7 @@ fn judged(versions: &[(u64, &str, u32)], change: impl Fn(&mut pb::StatusResponse
         })
         .collect();
     let first = answers.values().next().expect("one answers").clone();
-    judge(&report(first, &answers, &BTreeMap::new()), &answers)
+    judge(&report(first, &answers, &BTreeMap::new(), None), &answers)
 }
 
 fn found<'a>(diagnosis: &'a Diagnosis, check: &str) -> &'a str {

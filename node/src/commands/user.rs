@@ -200,7 +200,7 @@ fn password(name: &str) -> Result<String, Failure> {
 }
 
 /// The first line of a text in any encoding that [`rpc::text::decode`] reads.
-fn first_line(mut input: impl BufRead) -> std::io::Result<String> {
+pub(super) fn first_line(mut input: impl BufRead) -> std::io::Result<String> {
     let mut bytes = Vec::new();
     input.read_until(b'\n', &mut bytes)?;
     if matches!(bytes[..], [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..]) {

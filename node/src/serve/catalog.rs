@@ -2,6 +2,8 @@
 
 mod activity;
 mod change;
+mod console;
+mod domain;
 mod files;
 mod follow;
 mod members;
@@ -11,7 +13,7 @@ pub(super) mod service;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use lease::Catalog;
 use parking_lot::Mutex;
@@ -56,6 +58,9 @@ pub(super) struct CatalogNode {
     rates: Mutex<Vec<rpc::proto::v1::ShareRates>>,
     /// For each share by its id, a lock that is held while this node takes a snapshot of it.
     pub(super) snapshotting: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<()>>>>,
+    member: domain::Member,
+    /// For the domain, which calls back into the node.
+    itself: Weak<CatalogNode>,
 }
 
 /// The parts of the node's SMB server.
@@ -87,7 +92,7 @@ impl CatalogNode {
         let applied =
             coordinator.catalog().await.map_err(|error| Failure::Refused(format!("the node stopped during startup: {error}")))?;
         let (followed, changing, real_paths, activity, restricted, rates, snapshotting) = Default::default();
-        let node = CatalogNode {
+        let node = Arc::new_cyclic(|itself| CatalogNode {
             config,
             config_file,
             coordinator,
@@ -102,8 +107,13 @@ impl CatalogNode {
             restricted,
             rates,
             snapshotting,
-        };
-        let node = Arc::new(node);
+            member: domain::Member::default(),
+            itself: Weak::clone(itself),
+        });
+        if let Some(front) = &node.front {
+            front.shares.set_console(Arc::new(console::ForAdministrators(Arc::clone(&node))));
+        }
+        node.keep_membership();
         if node.config.rule_level.get() >= lease::CATALOG_SINCE {
             if let Some(front) = &node.front {
                 front.shares.set_source(Arc::new(follow::Source(Arc::clone(&node))));

@@ -1,4 +1,4 @@
-//! Runs the programs that a node's configuration names, without a shell and with a time limit.
+//! Runs the programs that a node's configuration names and the clients of its domain, without a shell and with a time limit.
 //!
 //! A new process closes its copies of the node's descriptors, and each close waits for the file's mount. A program that is to mend a hung mount would
 //! never start. So one thread leaves the node's table of descriptors before any share is open, and starts all programs.
@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use nix::sched::{CloneFlags, unshare};
 use rustix::process::{Pid, Signal, kill_process_group};
+use smb::domain::program::{OUTPUT_BYTES_MAX, launch_with};
 use tokio::sync::oneshot;
 
 use crate::config::Period;
@@ -28,7 +29,7 @@ static LAUNCHER: OnceLock<mpsc::Sender<Job>> = OnceLock::new();
 /// Starts the thread that launches all programs. The runtime has to exist, since the thread wakes it through a descriptor.
 pub(super) fn start_launcher() {
     let ((jobs, queue), (started, has_started)) = (mpsc::channel::<Job>(), mpsc::channel::<()>());
-    let launch = move || {
+    let launcher = move || {
         // A container may forbid it. Programs then start as long as no mount hangs.
         unshare(CloneFlags::CLONE_FILES).ok();
         drop(started);
@@ -37,26 +38,34 @@ pub(super) fn start_launcher() {
             thread::Builder::new().name("program".to_owned()).spawn(job).ok();
         }
     };
-    if thread::Builder::new().name("launcher".to_owned()).spawn(launch).is_ok() {
+    if thread::Builder::new().name("launcher".to_owned()).spawn(launcher).is_ok() {
         has_started.recv().ok();
         LAUNCHER.get_or_init(|| jobs);
+        launch_with(|command, limit| Box::pin(launch(command, (limit, "its time"), (true, OUTPUT_BYTES_MAX))));
     }
 }
 
 /// Runs a program with its arguments, and returns its output. `key` is the setting that has the limit.
 pub(super) async fn run(words: Vec<String>, limit: (Duration, &'static str)) -> Result<String, String> {
-    launch(words, limit, false).await
+    launch(command_of(&words)?, limit, (false, KEPT_BYTES.0)).await
 }
 
 /// Like [`run`], but the node kills the program when the caller drops this future.
 pub(super) async fn run_while_awaited(words: Vec<String>, limit: (Duration, &'static str)) -> Result<String, String> {
-    launch(words, limit, true).await
+    launch(command_of(&words)?, limit, (true, KEPT_BYTES.0)).await
 }
 
-async fn launch(words: Vec<String>, (limit, key): (Duration, &'static str), kills_on_drop: bool) -> Result<String, String> {
+fn command_of(words: &[String]) -> Result<Command, String> {
+    let (program, arguments) = words.split_first().ok_or("no program is named")?;
+    let mut command = Command::new(program);
+    command.args(arguments);
+    Ok(command)
+}
+
+async fn launch(command: Command, (limit, key): (Duration, &'static str), (kills_on_drop, output_max): (bool, usize)) -> Result<String, String> {
     let (done, result) = oneshot::channel();
     let job = move || {
-        let ended = run_here(&words, limit, key, &|| kills_on_drop && done.is_closed());
+        let ended = run_here(command, (limit, key), output_max, &|| kills_on_drop && done.is_closed());
         drop(done.send(ended));
     };
     if let Some(launcher) = LAUNCHER.get() {
@@ -67,14 +76,13 @@ async fn launch(words: Vec<String>, (limit, key): (Duration, &'static str), kill
     result.await.map_err(|_| "the node cannot start a thread for the program".to_owned())?
 }
 
-fn run_here(words: &[String], limit: Duration, key: &str, is_cancelled: &dyn Fn() -> bool) -> Result<String, String> {
-    let (program, arguments) = words.split_first().ok_or("no program is named")?;
-    let mut command = Command::new(program);
-    command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
+fn run_here(mut command: Command, (limit, key): (Duration, &str), output_max: usize, is_cancelled: &dyn Fn() -> bool) -> Result<String, String> {
+    let program = command.get_program().display().to_string();
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
     let mut child = command.spawn().map_err(|error| format!("cannot start {program}: {error}"))?;
     let (mut output, mut errors) = (Vec::new(), Vec::new());
     let deadline = Instant::now() + limit;
-    let failure = match wait(&mut child, &|| Instant::now() >= deadline || is_cancelled(), (&mut output, &mut errors)) {
+    let failure = match wait(&mut child, &|| Instant::now() >= deadline || is_cancelled(), (&mut output, &mut errors), output_max) {
         Ok(Some(status)) if status.success() => return Ok(String::from_utf8_lossy(&output).into_owned()),
         Ok(Some(status)) => {
             return Err(format!("{program} has failed ({status}): {}", printable(String::from_utf8_lossy(&errors).trim())));
@@ -96,12 +104,13 @@ fn wait(
     child: &mut Child,
     is_over: &dyn Fn() -> bool,
     (output, errors): (&mut Vec<u8>, &mut Vec<u8>),
+    output_max: usize,
 ) -> io::Result<Option<ExitStatus>> {
     let (mut stdout, mut stderr) = child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
     rustix::io::ioctl_fionbio(&stdout, true).and_then(|()| rustix::io::ioctl_fionbio(&stderr, true))?;
     loop {
         let status = child.try_wait()?;
-        let is_idle = drain(&mut stdout, output, KEPT_BYTES.0)? + drain(&mut stderr, errors, KEPT_BYTES.1)? == 0;
+        let is_idle = drain(&mut stdout, output, output_max)? + drain(&mut stderr, errors, KEPT_BYTES.1)? == 0;
         if status.is_some() || is_over() {
             return Ok(status);
         } else if is_idle {

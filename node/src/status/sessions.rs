@@ -106,7 +106,7 @@ pub(crate) async fn of_nodes(cluster: &Admin, addresses: &BTreeMap<u64, String>,
 }
 
 /// The sessions of one node, until there are more than `limit`.
-async fn of_node(cluster: &Admin, address: &str, limit: usize) -> Result<Vec<pb::SessionEntry>, AdminError> {
+pub(crate) async fn of_node(cluster: &Admin, address: &str, limit: usize) -> Result<Vec<pb::SessionEntry>, AdminError> {
     let page_size = u32::try_from(limit).unwrap_or(u32::MAX).saturating_add(1).min(PAGE_SIZE_MAX);
     let mut sessions: Vec<pb::SessionEntry> = Vec::new();
     loop {

@@ -9,6 +9,7 @@ use rpc::proto::v1 as pb;
 use tenure_sdk::{Admin, AdminError};
 
 use super::addresses::MemberAddress;
+use super::domain::DomainReport;
 use super::fences::FenceReport;
 use super::{ClusterReport, FailoverReport, MemberReport, Reach, ShareReport, TableReport, nodes};
 use crate::exit::Failure;
@@ -29,12 +30,13 @@ pub(crate) async fn ask(cluster: &Admin, timeout: Duration) -> Result<(ClusterRe
         answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).filter(|(id, answer)| answer.node == *id).collect();
     // Only the leader knows why a fence has failed. One of an older version has none.
     let leader = leader(&answers).and_then(|leader| Some((leader.node, addresses.get(&leader.node)?.clone())));
-    let fencing = nodes::fencing(&cluster.clone().within(UP_WITHIN.min(timeout)), &leader.into_iter().collect()).await;
-    Ok((report(first, &answers, &fencing), answers))
+    let (quick, leaders) = (cluster.clone().within(UP_WITHIN.min(timeout)), leader.into_iter().collect::<BTreeMap<_, _>>());
+    let (fencing, domain) = tokio::join!(nodes::fencing(&quick, &leaders), DomainReport::ask(&quick, leaders.values().next()));
+    Ok((report(first, &answers, &fencing, domain), answers))
 }
 
 /// The node that says that it leads, in the newest term. A deposed leader that has not noticed yet is in an older one.
-fn leader(answers: &BTreeMap<u64, pb::StatusResponse>) -> Option<&pb::StatusResponse> {
+pub(crate) fn leader(answers: &BTreeMap<u64, pb::StatusResponse>) -> Option<&pb::StatusResponse> {
     answers.values().filter(|answer| answer.leader == Some(answer.node)).max_by_key(|answer| answer.term)
 }
 
@@ -43,6 +45,7 @@ pub(crate) fn report(
     first: pb::StatusResponse,
     answers: &BTreeMap<u64, pb::StatusResponse>,
     fencing: &BTreeMap<u64, Result<pb::DescribeFencingResponse, AdminError>>,
+    domain: Option<DomainReport>,
 ) -> ClusterReport {
     let leader = leader(answers);
     let known = leader.cloned().unwrap_or(first);
@@ -60,6 +63,7 @@ pub(crate) fn report(
         survives_failures: None,
         members,
         fences: leader.and_then(|leader| fencing.get(&leader.node)?.as_ref().ok()).map(FenceReport::all).unwrap_or_default(),
+        domain,
         table: TableReport {
             leases: counts.leases,
             breaks_in_flight: counts.breaking,

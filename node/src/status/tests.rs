@@ -32,6 +32,7 @@ fn report(leader: Option<&str>, members: Vec<MemberReport>) -> ClusterReport {
         survives_failures: None,
         members,
         fences: Vec::new(),
+        domain: None,
         table: TableReport { leases: 2, breaks_in_flight: 1, files: 1, ..TableReport::default() },
         log_time_ms: 1500,
     };

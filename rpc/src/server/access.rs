@@ -28,7 +28,7 @@ pub enum Listener {
 fn is_served(listener: Listener, service: &str, call: &str) -> bool {
     match (listener, service) {
         (Listener::Members, "tenure.v1.AdminService" | "tenure.v1.FenceService") => looks(call) || is_of_nodes(call),
-        (Listener::Members, "tenure.v1.CatalogService" | "tenure.v1.CertificateService" | "tenure.v1.FileServerService") => {
+        (Listener::Members, "tenure.v1.CatalogService" | "tenure.v1.CertificateService" | "tenure.v1.DomainService" | "tenure.v1.FileServerService") => {
             looks(call)
         }
         (
@@ -38,6 +38,8 @@ fn is_served(listener: Listener, service: &str, call: &str) -> bool {
             | "tenure.v1.MemberService"
             | "tenure.v1.RateService"
             | "tenure.v1.ChangeService"
+            | "tenure.v1.ConsoleService"
+            | "tenure.v1.NetlogonService"
             | "tenure.peer.v1.PeerService",
         ) => false,
         (Listener::Only | Listener::Members | Listener::Operators, _) => true,
@@ -70,6 +72,8 @@ fn looks(call: &str) -> bool {
             | "ListSessions"
             | "DescribeFencing"
             | "ListCertificates"
+            | "DescribeDomain"
+            | "LookUpIds"
     )
 }
 
@@ -77,11 +81,13 @@ fn looks(call: &str) -> bool {
 fn allows(role: Role, service: &str, call: &str) -> bool {
     match service {
         "grpc.health.v1.Health" | "grpc.reflection.v1.ServerReflection" => true,
-        "tenure.peer.v1.PeerService" | "tenure.v1.MemberService" | "tenure.v1.RateService" | "tenure.v1.ChangeService" => {
+        "tenure.peer.v1.PeerService" | "tenure.v1.MemberService" | "tenure.v1.RateService" | "tenure.v1.ChangeService" | "tenure.v1.ConsoleService" | "tenure.v1.NetlogonService" => {
             matches!(role, Role::Node(_))
         }
         "tenure.v1.CertificateService" if looks(call) => matches!(role, Role::Admin | Role::Viewer),
         "tenure.v1.CertificateService" => matches!(call, "RevokeCertificate" | "RotateAuthority") && role == Role::Admin,
+        "tenure.v1.DomainService" if looks(call) => matches!(role, Role::Admin | Role::Viewer | Role::Node(_)),
+        "tenure.v1.DomainService" => matches!(call, "JoinDomain" | "ChangeAccountPassword") && role == Role::Admin,
         // ExportCatalog looks at the role again before it shows secrets.
         "tenure.v1.CatalogService" if matches!(call, "ReadCatalog" | "ExportCatalog") => matches!(role, Role::Admin | Role::Viewer),
         "tenure.v1.CatalogService" => matches!(call, "ChangeCatalog" | "CreateToken") && role == Role::Admin,

@@ -90,18 +90,18 @@ impl Association {
     }
 
     /// Takes one PDU. None if the client has broken the protocol, which ends the connection.
-    pub(super) fn receive(&mut self, bytes: Vec<u8>) -> Option<Received> {
+    pub(super) async fn receive(&mut self, bytes: Vec<u8>) -> Option<Received> {
         let pdu = Pdu::decode(bytes).filter(|_| !self.refused)?;
         match pdu.kind {
             pdu::REQUEST => self.request(pdu),
-            pdu::BIND | pdu::ALTER_CONTEXT if self.partial.is_none() => self.bind(&pdu).map(Received::Reply),
-            pdu::AUTH3 if self.partial.is_none() => self.log_on(&pdu).map(|_| Received::Nothing),
+            pdu::BIND | pdu::ALTER_CONTEXT if self.partial.is_none() => self.bind(&pdu).await.map(Received::Reply),
+            pdu::AUTH3 if self.partial.is_none() => self.log_on(&pdu).await.map(|_| Received::Nothing),
             pdu::CANCEL | pdu::ORPHANED => Some(Received::Nothing),
             _ => None,
         }
     }
 
-    fn bind(&mut self, pdu: &Pdu) -> Option<Vec<u8>> {
+    async fn bind(&mut self, pdu: &Pdu) -> Option<Vec<u8>> {
         let mut body = Reader::new(pdu.bytes.get(HEADER_BYTES..)?);
         let (_sends, takes, group, count) = (body.u16()?, body.u16()?, body.u32()?, body.u32()? & 0xff);
         if pdu.kind == pdu::BIND {
@@ -109,7 +109,7 @@ impl Association {
             self.group = if group == 0 { self.group } else { group };
         }
         let results = body.repeat(count, |body| self.add_context(body))?.concat();
-        let Some(token) = self.log_on(pdu) else {
+        let Some(token) = self.log_on(pdu).await else {
             self.refused = true;
             // No reason is given, and version 5.0 is the one that the server speaks.
             let refusal = pdu::encode(pdu::BIND_NAK, WHOLE, pdu.call, &[0, 0, 1, 5, 0, 0, 0, 0], 0);
@@ -142,11 +142,11 @@ impl Association {
     }
 
     /// Takes a step of the logon, if the PDU has one. Returns the server's token, or none if the client is refused.
-    fn log_on(&mut self, pdu: &Pdu) -> Option<Vec<u8>> {
+    async fn log_on(&mut self, pdu: &Pdu) -> Option<Vec<u8>> {
         let Some(mut trailer) = pdu.trailer().filter(|_| self.protection.is_none()) else { return Some(Vec::new()) };
         trailer[2] = 0;
         let (trailer, acceptor) = self.logon.get_or_insert_with(|| (trailer, Acceptor::of(self.config.accounts())));
-        match acceptor.step_and_log(&self.client, &pdu.token, &self.config.users).ok()? {
+        match Box::pin(acceptor.advance(&self.client, &pdu.token, &self.config.users)).await.ok()? {
             Step::Continue { token } => Some(token),
             Step::Done { token, .. } => {
                 if trailer[1] >= INTEGRITY {

@@ -21,6 +21,13 @@ pub(super) static IN_DOMAIN: LazyLock<Arc<Config>> =
 const INTERFACES: &[Interface] =
     &[Interface::Mapper, Interface::Management, Interface::Witness, Interface::Lsa, Interface::Wkssvc, Interface::Dssetup];
 
+impl Association {
+    /// Takes a PDU on a server that asks no domain controller.
+    pub(super) fn receive_now(&mut self, bytes: Vec<u8>) -> Option<Received> {
+        self.receive(bytes).now_or_never().expect("no logon has to wait")
+    }
+}
+
 /// Runs one input, whose parts are what a client sends on one connection. Returns the number of calls that got results.
 ///
 /// # Panics
@@ -36,7 +43,7 @@ pub fn dcerpc(input: &[u8]) -> usize {
         let framed = [pdu::encode(kind & 0x3f, pdu::WHOLE, 1, part, token.len()), token].concat();
         stream.extend_from_slice(if kind < 0x80 { &framed } else { part });
         while let Some(bytes) = pdu::split_off(&mut stream) {
-            let replies = match association.receive(bytes) {
+            let replies = match association.receive_now(bytes) {
                 None => return answered,
                 Some(Received::Nothing) => Vec::new(),
                 Some(Received::Reply(reply)) => vec![reply],

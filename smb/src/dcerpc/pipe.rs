@@ -12,6 +12,7 @@ use smb_service::Shares;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 use super::association::{ARGUMENT_BYTES_MAX, Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
+use super::console::{self, Client, Listing};
 use super::lsa::Policies;
 use super::{Answer, Fault, Interface, pdu, srvsvc, workstation};
 use crate::config::Config;
@@ -34,6 +35,7 @@ pub(crate) struct Pipe {
     /// The user who has opened it.
     token: Arc<Token>,
     policies: Policies,
+    listing: Listing,
     input: BytesMut,
     output: VecDeque<Vec<u8>>,
     /// Wakes the reads that wait: at each write, and when the pipe is dropped.
@@ -56,9 +58,9 @@ impl Pipes {
         let place = Arc::clone(room).try_acquire_owned().map_err(|_| NtStatus::INSUFFICIENT_RESOURCES)?;
         let bytes_max = if token.is_anonymous() { SMALL_ARGUMENT_BYTES_MAX } else { ARGUMENT_BYTES_MAX };
         let association = Some(Association::new(Arc::clone(config), peer.to_owned(), interfaces, bytes_max));
-        let (policies, input, output, written) = Default::default();
+        let (policies, listing, input, output, written) = Default::default();
         let id = OpenId::new(rand::random::<u64>() >> 1);
-        self.all().insert(id, Arc::new(Pipe { association, token, policies, input, output, written, _place: place }.into()));
+        self.all().insert(id, Arc::new(Pipe { association, token, policies, listing, input, output, written, _place: place }.into()));
         Ok(id)
     }
 
@@ -97,7 +99,7 @@ impl Pipe {
     }
 
     /// Takes bytes, and carries out each call that they complete.
-    pub(crate) async fn write(&mut self, server: (&Config, &Shares), bytes: &[u8]) -> Result<(), NtStatus> {
+    pub(crate) async fn write(&mut self, server: (&Config, &Shares), client: Client<'_>, bytes: &[u8]) -> Result<(), NtStatus> {
         self.written.send_replace(());
         let mut association = self
             .association
@@ -106,11 +108,11 @@ impl Pipe {
             .ok_or(NtStatus::PIPE_DISCONNECTED)?;
         self.input.extend_from_slice(bytes);
         while let Some(pdu) = pdu::split_off(&mut self.input) {
-            match association.receive(pdu).filter(|_| self.output.len() < UNREAD_MAX).ok_or(NtStatus::PIPE_DISCONNECTED)? {
+            match association.receive(pdu).await.filter(|_| self.output.len() < UNREAD_MAX).ok_or(NtStatus::PIPE_DISCONNECTED)? {
                 Received::Nothing => {}
                 Received::Reply(reply) => self.output.push_back(reply),
                 Received::Call(call) => {
-                    let answer = self.answer(server, &call).await;
+                    let answer = self.answer(server, client, &call).await;
                     self.output.extend(association.respond(&call, answer));
                 }
             }
@@ -133,9 +135,12 @@ impl Pipe {
         Ok((NtStatus::BUFFER_OVERFLOW, message))
     }
 
-    async fn answer(&mut self, server: (&Config, &Shares), call: &Call) -> Answer {
+    async fn answer(&mut self, server: (&Config, &Shares), client: Client<'_>, call: &Call) -> Answer {
         let (operation, arguments) = (call.operation, &mut Reader::new(&call.arguments));
         match call.interface {
+            Some(Interface::Srvsvc) if console::OPERATIONS.contains(&operation) => {
+                Box::pin(self.listing.answer(server.1.console().ok_or(Fault::UnknownOperation)?, client, operation, arguments)).await
+            }
             Some(Interface::Srvsvc) => srvsvc::answer(server, &self.token, operation, arguments).await,
             Some(Interface::Lsa) => self.policies.answer(server.0, &self.token, operation, arguments).await,
             Some(Interface::Wkssvc | Interface::Dssetup) if operation != 0 => Err(Fault::UnknownOperation),

@@ -37,7 +37,7 @@ pub(super) async fn answer(
         SHARE_ENUM | SHARE_ENUM_STICKY => list((config, shares), token, operation, arguments).await,
         SHARE_GET_INFO => one(shares, token, arguments).await,
         SHARE_CHECK if token.is_administrator() => arguments.text().map(|path| check(shares, &path)),
-        SERVER_GET_INFO => arguments.u32().map(|level| Writer::information(level, server(config, level))),
+        SERVER_GET_INFO => arguments.u32().map(|level| Writer::information(level, server(config, level, token))),
         _ => return Err(Fault::UnknownOperation),
     };
     answer.ok_or(Fault::BadArguments)
@@ -140,12 +140,17 @@ fn share((name, comment): (&str, &str), level: u32, token: &Token) -> Result<Vec
     Ok(all[fields].to_vec())
 }
 
-/// SERVER_INFO of a level (MS-DTYP 2.3.11, 2.3.12).
-fn server(config: &Config, level: u32) -> Result<Vec<Field>, u32> {
+/// SERVER_INFO of a level (MS-DTYP 2.3.11, 2.3.12, MS-SRVS 2.2.4.42).
+fn server(config: &Config, level: u32, token: &Token) -> Result<Vec<Field>, u32> {
     let name = [PLATFORM, Text(config.names.netbios().to_owned())];
+    let basic = [name.clone(), VERSION, [Number(SERVER_TYPE), Text("Tenure".to_owned())]].concat();
+    // Any number of users, no disconnect of idle ones, not hidden, no announcements, no licences, and the drive of the shares.
+    let more = [Number(u32::MAX), Number(u32::MAX), Number(0), Number(0), Number(0), Number(0), Text("C:\\".to_owned())];
     match level {
         100 => Ok(name.to_vec()),
-        101 => Ok([name, VERSION, [Number(SERVER_TYPE), Text("Tenure".to_owned())]].concat()),
+        101 => Ok(basic),
+        102 if token.is_administrator() => Ok([&basic[..], &more].concat()),
+        102 => Err(win32::ACCESS_DENIED),
         _ => Err(win32::INVALID_LEVEL),
     }
 }

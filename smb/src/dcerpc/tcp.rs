@@ -65,7 +65,7 @@ async fn converse(mut stream: TcpStream, config: &Arc<Config>, witness: &Witness
             read = stream.read_buf(&mut input) => read.ok().filter(|count| *count > 0).map(|_| Vec::new())?,
         };
         while let Some(pdu) = pdu::split_off(&mut input) {
-            match association.receive(pdu).filter(|_| calls.len() < CALLS_MAX)? {
+            match association.receive(pdu).await.filter(|_| calls.len() < CALLS_MAX)? {
                 Received::Nothing => {}
                 Received::Reply(reply) => output.push(reply),
                 Received::Call(call) => {

@@ -25,7 +25,7 @@ fn bind() -> Vec<u8> {
 
 fn bound() -> Association {
     let mut association = Association::new(config(), String::new(), &[Interface::Lsa], ARGUMENT_BYTES_MAX);
-    assert!(matches!(association.receive(bind()), Some(Received::Reply(_))));
+    assert!(matches!(association.receive_now(bind()), Some(Received::Reply(_))));
     association
 }
 
@@ -36,8 +36,8 @@ fn request(flags: u8, arguments: &[u8]) -> Vec<u8> {
 #[test]
 fn calls_and_answers_go_in_fragments() {
     let mut association = bound();
-    association.receive(request(pdu::FIRST_FRAGMENT, b"one ")).unwrap();
-    let Some(Received::Call(call)) = association.receive(request(pdu::LAST_FRAGMENT, b"two")) else { panic!("no call") };
+    association.receive_now(request(pdu::FIRST_FRAGMENT, b"one ")).unwrap();
+    let Some(Received::Call(call)) = association.receive_now(request(pdu::LAST_FRAGMENT, b"two")) else { panic!("no call") };
     assert_eq!((call.interface, &call.arguments[..]), (Some(Interface::Lsa), &b"one two"[..]));
     let fragments = association.respond(&call, Ok(Writer(vec![7; 5000])));
     assert_eq!(
@@ -49,8 +49,8 @@ fn calls_and_answers_go_in_fragments() {
 #[test]
 fn a_call_without_an_end_ends_the_connection() {
     let mut association = bound();
-    association.receive(request(pdu::FIRST_FRAGMENT, &[])).unwrap();
-    assert_eq!((0..100).position(|_| association.receive(request(0, &[0; 4096])).is_none()), Some(64));
+    association.receive_now(request(pdu::FIRST_FRAGMENT, &[])).unwrap();
+    assert_eq!((0..100).position(|_| association.receive_now(request(0, &[0; 4096])).is_none()), Some(64));
 }
 
 #[test]
@@ -59,8 +59,8 @@ fn a_damaged_pdu_logs_nobody_on() {
         for (at, value) in (0..whole.len()).flat_map(|at| [0, 1, 16, 24, 0x83, 0xff].map(|value| (at, value))) {
             let (mut association, mut changed) = (bound(), whole.clone());
             changed[at] = value;
-            association.receive(changed);
-            association.receive(whole[..at].to_vec());
+            association.receive_now(changed);
+            association.receive_now(whole[..at].to_vec());
             assert!(!association.is_protected());
         }
     }
@@ -86,7 +86,7 @@ async fn only_users_learn_the_sids_of_users() {
 #[test]
 fn a_fault_says_that_the_call_was_not_carried_out() {
     let mut association = bound();
-    let Some(Received::Call(call)) = association.receive(request(pdu::WHOLE, &[])) else { panic!("no call") };
+    let Some(Received::Call(call)) = association.receive_now(request(pdu::WHOLE, &[])) else { panic!("no call") };
     assert_eq!(association.respond(&call, Err(Fault::UnknownOperation))[0][2..4], [pdu::FAULT, 0x23]);
 }
 
@@ -98,7 +98,7 @@ fn a_bind_may_have_its_token_in_pieces() {
     let body = [&bind()[pdu::HEADER_BYTES..], &[9, 5, 0, 0, 0, 0, 0, 0]].concat();
     for (kind, piece) in [(pdu::BIND, &token[..100]), (pdu::ALTER_CONTEXT, &token[100..])] {
         assert!(!association.is_protected());
-        let answer = association.receive([&pdu::encode(kind, pdu::WHOLE, 1, &body, piece.len()), piece].concat());
+        let answer = association.receive_now([&pdu::encode(kind, pdu::WHOLE, 1, &body, piece.len()), piece].concat());
         assert!(matches!(answer, Some(Received::Reply(reply)) if reply[2] == kind + 1));
     }
     assert!(association.is_protected());

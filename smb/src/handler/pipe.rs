@@ -4,7 +4,7 @@ use smb_service::Waiter as _;
 use tokio::sync::OwnedMutexGuard;
 
 use super::{Answer, ioctl, malformed, transfer};
-use crate::dcerpc::{Pipe, Pipes};
+use crate::dcerpc::{Client, Pipe, Pipes};
 use crate::request::Context;
 use crate::wire::buffer::BufferResponse;
 use crate::wire::close::{CloseRequest, CloseResponse};
@@ -45,7 +45,8 @@ pub(super) async fn answer(context: &mut Context, pipes: &Pipes, message: &[u8],
         Command::Write => {
             let WriteRequest { file_id, data, .. } = WriteRequest::decode(message).map_err(malformed)?;
             let count = u32::try_from(data.len()).unwrap_or(u32::MAX);
-            find(context, pipes, file_id, count).await?.write((&context.life.config, &context.life.service.shares), data).await?;
+            let mut pipe = find(context, pipes, file_id, count).await?;
+            write(context, &mut pipe, data).await?;
             WriteResponse { count }.encode(out);
         }
         Command::Read => {
@@ -76,6 +77,13 @@ async fn find(context: &mut Context, pipes: &Pipes, id: FileId, bytes: u32) -> R
     // A lookup may wait for a domain controller.
     context.note_parked();
     Ok(pipes.get(context.open_id(id)?)?.lock_owned().await)
+}
+
+/// The session's present token counts for an administrator's calls, so that an open pipe keeps no right that its user has lost.
+async fn write(context: &Context, pipe: &mut Pipe, bytes: &[u8]) -> Result<(), NtStatus> {
+    let session = context.session()?;
+    let client = Client { token: &session.token(), user: session.user_name(), address: &context.connection.peer };
+    pipe.write((&context.life.config, &context.life.service.shares), client, bytes).await
 }
 
 /// Takes the next message, and waits while the pipe is empty (MS-SMB2 3.3.5.12).
@@ -119,7 +127,7 @@ async fn transceive(context: &mut Context, pipes: &Pipes, message: &[u8], out: &
         return ioctl::answer(context, message, out).await;
     }
     let mut pipe = find(context, pipes, file_id, max_output).await?;
-    pipe.write((&context.life.config, &context.life.service.shares), input).await?;
+    write(context, &mut pipe, input).await?;
     let (status, output) = read(context, pipes, file_id, pipe, max_output).await?;
     IoctlResponse { code, file_id, output: &output }.encode(out);
     Ok(status)

@@ -8,7 +8,8 @@ use lease::{ClientGuid, SessionId};
 use parking_lot::Mutex;
 use rand::RngExt as _;
 use smb_logon::Token;
-use smb_logon::auth::{Acceptor, AuthError, Identity, Step};
+use smb_logon::auth::{Acceptor, Identity, Step};
+use smb_service::Waiter as _;
 
 use super::{Answer, malformed};
 use crate::connection::{Connection, Negotiated, SETUPS_MAX, Setup};
@@ -22,6 +23,8 @@ use crate::wire::NtStatus;
 use crate::wire::negotiate::{Dialect, SecurityMode};
 use crate::wire::session_setup::{SessionFlags, SessionSetupFlags, SessionSetupRequest, SessionSetupResponse};
 use crate::wire::simple::Empty;
+
+const NO_LOGON_SERVERS: NtStatus = NtStatus(0xC000_005E);
 
 pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let request = SessionSetupRequest::decode(message).map_err(malformed)?;
@@ -39,15 +42,15 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let id = SessionId::new(context.header.session_id);
     let mut setup = take(&connection, id).ok_or(NtStatus::USER_SESSION_DELETED)?;
     setup.preauth.update(message);
-    let step = match setup.acceptor.step_and_log(&connection.peer, request.security_buffer, &connection.config.users) {
+    let step = match advance(context, &mut setup, request.security_buffer).await {
         Ok(step) => step,
-        Err(error) => {
+        Err(status) => {
             // A session whose client can not say again who it is ends, on all of its connections (MS-SMB2 3.3.5.5.3).
-            // A wrong clock casts no doubt on the user.
-            if session_of(context, id)?.is_some() && !setup.acceptor.has_met_skew() {
+            // Neither a wrong clock nor a controller that is away casts doubt on the user.
+            if session_of(context, id)?.is_some() && !setup.acceptor.has_met_skew() && status != NO_LOGON_SERVERS {
                 end(&context.life, id).await?;
             }
-            return Err(refused(error));
+            return Err(status);
         }
     };
     let (token, identity, session_key) = match step {
@@ -70,6 +73,9 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         let is_anonymous = security_context.is_anonymous();
         session.set_token(if is_anonymous { Token::clone(&session.token()).made_anonymous() } else { security_context });
         session.note_logon(&setup.acceptor);
+        for (_, share) in session.disk_trees() {
+            Box::pin(share.renew_ids(&session.token(), session.user_name())).await;
+        }
         if let Some(channel) = session.channel(connection.id).filter(|_| !session.is_anonymous()) {
             context.sign(channel.signer);
         }
@@ -110,7 +116,7 @@ async fn start(
     let (user, client) = (Arc::from(user), (negotiated.client, settled(negotiated)));
     let session = Arc::new(Session::new(id, client, &connection, (user, security_context), keys, required && !anonymous));
     session.note_logon(&setup.acceptor);
-    session.usage.note_logon(setup.acceptor.ticket_user(), encrypt);
+    session.usage.note_logon(setup.acceptor.domain_user(), encrypt);
     context.life.add_session(&session);
     if connection.has_ended() {
         // The loss was noted before the session was there.
@@ -139,12 +145,11 @@ fn speaks_another_dialect(life: &Life, negotiated: &Negotiated, user: &str) -> b
         && life.sessions_of(negotiated.client).iter().any(differs)
 }
 
-/// What who is not let in is told.
-fn refused(error: AuthError) -> NtStatus {
-    match error {
-        AuthError::Malformed => NtStatus::INVALID_PARAMETER,
-        AuthError::Unsupported | AuthError::LogonFailure => NtStatus::LOGON_FAILURE,
-    }
+/// Takes the client's next token.
+async fn advance(context: &mut Context, setup: &mut Setup, token: &[u8]) -> Result<Step, NtStatus> {
+    // A logon may wait for a domain controller. The breaks of the connection's other sessions must not wait with it.
+    context.note_parked();
+    Box::pin(setup.acceptor.advance(&context.connection.peer, token, &context.connection.config.users)).await
 }
 
 /// What other connections of a session have to have come to as well.

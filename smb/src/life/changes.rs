@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::join_all;
-use lease::OpenId;
+use lease::{OpenId, SessionId};
 use smb_logon::auth::Users;
 use smb_service::{Caller, Share, SilentWaiter};
 use tokio::sync::watch;
@@ -45,7 +45,7 @@ impl Life {
         let (rules, mut closing) = (self.service.shares.server_rules(), Vec::new());
         for session in self.all_sessions() {
             if !self.refresh_token(&session) {
-                tracing::info!(user = &*session.user, session = %session.id, "a session ends: its user was removed");
+                tracing::info!(user = &*session.user, session = %session.id, "a session ends: its user or the domain was removed");
                 closing.extend(self.remove_session(session.id).map(|session| self.log_off(session)));
             } else if session.settled.dialect.0 < rules.min_dialect || rules.encrypt && !session.usage.is_told_to_encrypt() {
                 // The client connects again, and learns of the new rule.
@@ -69,7 +69,13 @@ impl Life {
 
     /// False if the session's user may no longer log on.
     fn refresh_token(&self, session: &Session) -> bool {
-        if session.is_anonymous() || session.is_of_domain() {
+        if session.is_anonymous() {
+            return true;
+        } else if session.is_of_domain() {
+            let (Some(domain), now) = (self.config.accounts().domain(), session.token()) else { return false };
+            if let Some(token) = now.with_logon().find_map(|token| domain.renewed(token)) {
+                session.swap_token(&now, if now.is_anonymous() { token.made_anonymous() } else { token });
+            }
             return true;
         }
         let Some(token) = self.config.users.known(&session.user) else { return false };
@@ -93,6 +99,14 @@ impl Life {
                 tracing::debug!(session = %id, %error, "the cluster has not confirmed a logoff; the SDK retries");
             }
         })
+    }
+
+    /// Ends those of these sessions that this server has, for an administrator.
+    pub(crate) async fn end_for_administrator(self: &Arc<Self>, ids: impl Iterator<Item = SessionId>) {
+        let ending: Vec<_> = ids.filter_map(|id| self.remove_session(id)).map(|session| self.log_off(session)).collect();
+        if tokio::time::timeout(CLOSED_WITHIN, join_all(ending)).await.is_err() {
+            tracing::info!("the opens of sessions that an administrator has ended still wait for their file system");
+        }
     }
 
     /// Closes an open for an operator. Returns its share and path, or none if no session of this server has it.

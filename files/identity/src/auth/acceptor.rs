@@ -1,11 +1,15 @@
 //! The exchange of tokens: NTLMSSP or Kerberos, alone or with SPNEGO around them.
 
+mod pass_through;
 mod pieces;
 mod tickets;
 
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::kerberos::{self, Accepted, KerberosError};
+use rpc::proto::v1 as pb;
+
+use super::kerberos::{self, Accepted, KerberosError, Member};
 use super::ntlm::{self, Authenticated, Challenged, MIC_BYTES, NtlmError, Side};
 use super::protection::Mechanism;
 use super::spnego::{self, ClientToken, Reply};
@@ -36,6 +40,10 @@ pub struct Acceptor {
     refused_ticket: Option<KerberosError>,
     /// The pieces of a token whose end is still to come.
     pieces: Vec<u8>,
+    /// A controller's verdict on the token that is being taken. It is gone when that step ends.
+    verdict: Option<pb::LogonVerdict>,
+    /// The user of the domain whose password a controller has checked.
+    checked: Option<Member>,
 }
 
 #[derive(Debug)]
@@ -98,6 +106,8 @@ impl Acceptor {
             problem: None,
             refused_ticket: None,
             pieces: Vec::new(),
+            verdict: None,
+            checked: None,
         }
     }
 
@@ -126,20 +136,35 @@ impl Acceptor {
         self.ticket().map(|ticket| format!("{}\\{}", ticket.member.domain, ticket.member.name))
     }
 
+    /// The user of the domain who has logged on, with a ticket or with a password.
+    fn member(&self) -> Option<&Member> {
+        let checked = self.checked.as_ref().filter(|_| matches!(self.state, State::Ntlm(..)));
+        self.ticket().map(|ticket| &ticket.member).or(checked)
+    }
+
+    /// The name of that user, as `EXAMPLE\alice`.
+    #[doc(hidden)]
+    pub fn domain_user(&self) -> Option<String> {
+        self.member().map(|member| format!("{}\\{}", member.domain, member.name))
+    }
+
     /// The SIDs of the client that has logged on.
     pub fn token(&self, identity: &Identity, users: &Users) -> Token {
-        self.ticket()
-            .zip(self.domain.as_ref())
-            .map_or_else(|| users.token(identity), |(ticket, domain)| domain.token(&ticket.member))
+        let of_domain = self.member().zip(self.domain.as_ref());
+        of_domain.map_or_else(|| users.token(identity), |(member, domain)| domain.token(Arc::new(member.clone())))
     }
 
     /// Takes a [`step`](Self::step), and logs the cause if the client or its ticket is refused.
     pub fn step_and_log(&mut self, client: &str, token: &[u8], users: &Users) -> Result<Step, AuthError> {
         let step = self.step(token, users);
+        self.log(client, &step);
+        step
+    }
+
+    fn log(&mut self, client: &str, step: &Result<Step, AuthError>) {
         if let Some(error) = self.problem.take().or_else(|| step.as_ref().err().map(AuthError::to_string)) {
             tracing::info!(client, user = self.user(), %error, "a logon failed");
         }
-        step
     }
 
     /// Takes the keys for DCE/RPC. None unless a user has logged on.
@@ -160,11 +185,16 @@ impl Acceptor {
     /// # Errors
     /// [`AuthError`]; any further token is [`AuthError::Malformed`].
     pub fn step(&mut self, token: &[u8], users: &Users) -> Result<Step, AuthError> {
-        (self.problem, self.refused_ticket) = (None, None);
-        match self.join(token).inspect_err(|_| self.state = State::Over)? {
+        match self.gather(token)? {
             Some(whole) => self.take_token(&whole, users),
             None => Ok(Step::Continue { token: Vec::new() }),
         }
+    }
+
+    /// Begins a step. Returns the whole token once its last piece has come.
+    fn gather(&mut self, piece: &[u8]) -> Result<Option<Vec<u8>>, AuthError> {
+        (self.problem, self.refused_ticket) = (None, None);
+        self.join(piece).inspect_err(|_| self.state = State::Over)
     }
 
     fn take_token(&mut self, token: &[u8], users: &Users) -> Result<Step, AuthError> {
@@ -205,12 +235,15 @@ impl Acceptor {
 
     fn authenticate(&mut self, ntlm: &Challenged, message: &[u8], users: &Users) -> Result<Authenticated, AuthError> {
         self.user = ntlm::user_of(message);
-        ntlm.authenticate(message, users).map_err(|error| self.refuse_ntlm(error))
+        match self.verdict.take() {
+            Some(verdict) => self.take_verdict(ntlm, message, verdict),
+            None => ntlm.authenticate(message, users).map_err(|error| self.refuse_ntlm(error)),
+        }
     }
 
     fn refuse_ntlm(&mut self, error: NtlmError) -> AuthError {
-        let needs_ticket = error == NtlmError::UnknownUser && self.domain.is_some();
-        let advice = if needs_ticket { "; a user of the domain needs Kerberos, and so a DNS name of the server" } else { "" };
+        let needs_ticket = error == NtlmError::UnknownUser && self.domain.as_ref().is_some_and(|domain| domain.membership().account.is_none());
+        let advice = if needs_ticket { "; until tenure domain join, a user of the domain needs Kerberos, and so a DNS name of the server" } else { "" };
         self.problem = Some(format!("{error}{advice}"));
         error.for_client()
     }
@@ -250,8 +283,9 @@ impl Acceptor {
     }
 
     fn challenge(&mut self, message: &[u8], framing: Framing) -> Result<Step, AuthError> {
+        let of_member = self.domain.as_ref().and_then(|domain| domain.membership().account.as_ref().map(ServerNames::of_member));
         let ntlm =
-            Challenged::start(message, &self.names, self.server_challenge, self.now).map_err(|error| self.refuse_ntlm(error))?;
+            Challenged::start(message, of_member.as_ref().unwrap_or(&self.names), self.server_challenge, self.now).map_err(|error| self.refuse_ntlm(error))?;
         let token = match &framing {
             Framing::Raw => ntlm.challenge().to_vec(),
             Framing::Spnego(_) => spnego::encode(&Reply::Challenge { token: ntlm.challenge() }),

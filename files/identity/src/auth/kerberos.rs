@@ -16,12 +16,14 @@ use KerberosError::Malformed;
 use der::Tag;
 
 use self::asn1::{Value, application, encode, fields, number};
+pub(crate) use self::crypto::keys_of_password;
 pub(super) use self::crypto::same;
 use self::crypto::{EncryptionType, Key};
 pub(super) use self::error_token::error_token;
-pub(crate) use self::keytab::{KeytabEntry, read_keytab};
+pub(crate) use self::keytab::{KeytabEntry, keytab_entry, read_keytab};
 pub(crate) use self::messages::Messages;
 pub(crate) use self::pac::Member;
+pub use self::pac::verdict_in;
 pub(crate) use self::replays::Replays;
 
 /// How far the clocks of a client and a node may differ, in seconds.
@@ -55,7 +57,7 @@ pub(crate) enum KerberosError {
     )]
     WrongService(String),
     #[error(
-        "the keytab has no key that fits version {version} of {service:?} ({kind:?}); export the keytab again and copy it to all nodes"
+        "the keytab has no key that fits version {version} of {service:?} ({kind:?}); join the domain again, or export the keytab again"
     )]
     UnknownKey { service: String, version: u32, kind: EncryptionType },
     #[error("the ticket of {0:?} has expired; the user has to get a new one, with kinit or by logging on again")]

@@ -1,10 +1,12 @@
 //! What the server calls itself.
 
-/// Names that an NTLM challenge carries (MS-NLMP 2.2.2.1). They are hints to the client, not part of any decision here.
+/// Names that an NTLM challenge carries (MS-NLMP 2.2.2.1). A domain controller refuses a response to a challenge that names another computer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerNames {
     netbios: String,
     dns: String,
+    /// The short name and the DNS name of the domain that the server has joined.
+    pub(super) domain: Option<(String, String)>,
 }
 
 /// NetBIOS names have 15 characters and a type.
@@ -20,7 +22,13 @@ impl ServerNames {
         Self {
             netbios: label.chars().flat_map(char::to_uppercase).take(NETBIOS_CHARS_MAX).collect(),
             dns: host.chars().flat_map(char::to_lowercase).take(DNS_CHARS_MAX).collect(),
+            domain: None,
         }
+    }
+
+    pub(super) fn of_member(account: &crate::domain::Account) -> Self {
+        let realm = account.realm.to_lowercase();
+        Self { domain: Some((account.domain.clone(), realm.clone())), ..Self::new(&format!("{}.{realm}", account.name)) }
     }
 
     /// `MsvAvNbComputerName` and `MsvAvNbDomainName`.

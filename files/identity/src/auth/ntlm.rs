@@ -8,7 +8,7 @@ mod message;
 mod stream;
 
 pub(crate) use error::NtlmError;
-pub(crate) use exchange::{Authenticated, Challenged, user_of};
+pub(crate) use exchange::{Authenticated, Challenged, GUEST, user_of};
 pub use keys::nt_hash;
 pub(crate) use keys::{MIC_BYTES, Side, unicode_upper};
 pub(crate) use lease::case::fold as upper;

@@ -13,13 +13,13 @@ pub type Finding = (&'static str, Result<String, String>);
 impl Domain {
     /// `addresses` are those of which a name of the server has to have one. Any will do if there are none.
     pub async fn check(&self, addresses: &[IpAddr]) -> Vec<Finding> {
-        let files = self.files();
-        let versions: BTreeSet<u32> = files.keytab.iter().map(|entry| entry.version).collect();
-        let (services, hosts) = (self.services(), self.hosts());
+        let keys = self.keytab();
+        let versions: BTreeSet<u32> = keys.entries.iter().map(|entry| entry.version).collect();
+        let (services, hosts) = (keys.services(), self.hosts());
         let keytab = if hosts.is_empty() {
             Err("it has no service name as cifs/nas.example.net; export that too".to_owned())
         } else {
-            Ok(format!("{} has AES keys of the versions {:?}", self.account(), Vec::from_iter(versions)))
+            Ok(format!("{} has AES keys of the versions {:?}", keys.account(), Vec::from_iter(versions)))
         };
         let mut findings = vec![("keytab", keytab)];
         for host in hosts {
@@ -39,14 +39,14 @@ impl Domain {
     }
 
     async fn check_controller(&self, host: &str, services: &BTreeSet<String>, findings: &mut Vec<Finding>) -> Result<(), String> {
-        let (controller, account) = (Controller::new(self, host)?, self.account());
+        let (controller, account) = (Controller::new(&self.realm(), host)?, self.keytab().account());
         let skew = controller.time().await?.abs_diff(now());
         let clock = format!("the clocks of this machine and of {host} differ by {skew} s");
         findings.push(("clock", if skew < SKEW_MAX { Ok(clock) } else { Err(format!("{clock}; synchronise them with NTP")) }));
         controller
-            .log_on()
+            .log_on(&self.keytab())
             .await
-            .map_err(|why| format!("{why}; export the current keys of the account itself, as NAS$, into the keytab"))?;
+            .map_err(|why| format!("{why}; join the domain again, or export the current keys of the account itself, as NAS$, into the keytab"))?;
         findings.push(("controller", Ok(format!("{host} accepts the key of {account}"))));
         for service in services {
             let opened = controller.try_service(service).await.map(|_| format!("the keytab opens tickets for {service}"));
@@ -56,7 +56,7 @@ impl Domain {
             ));
         }
         if !self.0.config.controllers.is_empty() {
-            let found = controller.look_up(&[&Query::of_name(&account)]).await?;
+            let found = controller.look_up(&self.identity().0, &[&Query::of_name(&account)]).await?;
             let named = found.first().map(|(named, _)| format!("{host} knows {} as {}", named.name, named.sid));
             findings.push(("names", named.ok_or_else(|| format!("{host} does not find {account}"))));
         }

@@ -1,114 +1,191 @@
-//! Asks a domain controller over LDAP, as the computer account.
+//! Talks to a domain controller over Kerberos and LDAP, as the computer account or as an administrator.
+
+use std::process::Command;
+use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use der::asn1::{AnyRef, GeneralizedTime};
 use tempfile::TempDir;
-use tokio::process::Command;
 
-use super::program::run;
-use super::{Domain, Named, Query, SidType};
+use super::program::{ANSWER_WITHIN, run, run_with};
+use super::{Keytab, Named, Query, SidType};
 use crate::Sid;
 
 /// Accounts in one search. Its filter has to fit one argument of a program.
-const QUERIES_AT_ONCE: usize = 50;
+pub const QUERIES_AT_ONCE: usize = 50;
+const KERBEROS: &str = "krb5-user";
+const LDAP: &str = "ldap-utils and libsasl2-modules-gssapi-mit";
+/// The options of a logon with the ticket. The connection is encrypted, since it may carry a password.
+const SEALED: [&str; 6] = ["-Q", "-N", "-Y", "GSSAPI", "-O", "minssf=56"];
+/// How long a controller may take for a password or a change.
+const CHANGE_WITHIN: Duration = Duration::from_secs(20);
 
-pub(super) struct Controller<'a> {
-    domain: &'a Domain,
-    host: &'a str,
-    /// It has the configuration of Kerberos and the tickets, so that those of the machine do not matter.
+#[derive(Debug)]
+pub struct Controller {
+    realm: String,
+    host: String,
+    /// It has the configuration of Kerberos and the tickets, so that those of the machine do not matter. Only its owner can enter it.
     folder: TempDir,
 }
 
-impl<'a> Controller<'a> {
-    pub(super) fn new(domain: &'a Domain, host: &'a str) -> Result<Controller<'a>, String> {
-        let realm = domain.realm();
+/// An entry of LDIF (RFC 2849) whose lines are not folded.
+#[derive(Debug, Clone, Copy)]
+pub struct Entry<'a>(pub &'a str);
+
+impl<'a> Entry<'a> {
+    /// The entries in the output of a search. Referrals and notes on pages are comments there.
+    pub fn all(output: &'a str) -> impl Iterator<Item = Entry<'a>> {
+        output.split("\n\n").map(Entry).filter(|entry| entry.value("dn").is_some())
+    }
+
+    pub fn values(self, name: &str) -> impl Iterator<Item = Vec<u8>> {
+        let lines = self.0.lines().filter_map(|line| line.split_once(':')).filter(move |(key, _)| key.eq_ignore_ascii_case(name));
+        lines.filter_map(|(_, value)| {
+            value.strip_prefix(": ").map_or_else(|| Some(value.trim_start().into()), |encoded| BASE64_STANDARD.decode(encoded).ok())
+        })
+    }
+
+    pub fn value(self, name: &str) -> Option<Vec<u8>> {
+        self.values(name).next()
+    }
+
+    pub fn text(self, name: &str) -> Option<String> {
+        String::from_utf8(self.value(name)?).ok()
+    }
+
+    /// None unless the entry has the SID of a domain, or of an account in one.
+    pub fn sid(self) -> Option<Sid> {
+        Sid::decode(&self.value("objectSid")?).filter(Sid::is_of_domain)
+    }
+
+    /// The kind of an account (MS-SAMR 2.2.1.9).
+    pub fn kind(self) -> Option<SidType> {
+        Some(match self.text("sAMAccountType")?.parse::<u32>().ok()? >> 28 {
+            1 => SidType::Group,
+            2 => SidType::Alias,
+            _ => SidType::User,
+        })
+    }
+}
+
+impl Controller {
+    pub fn new(realm: &str, host: &str) -> Result<Controller, String> {
         let config = format!(
             "[libdefaults]\ndefault_realm = {realm}\ndns_canonicalize_hostname = false\nrdns = false\n[realms]\n{realm} = {{\nkdc = {host}\n}}\n"
         );
-        let folder =
-            tempfile::tempdir().and_then(|folder| std::fs::write(folder.path().join("krb5.conf"), config).map(|()| folder));
-        Ok(Controller { domain, host, folder: folder.map_err(|error| format!("no temporary folder can be written: {error}"))? })
+        let folder = tempfile::Builder::new().permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700)).tempdir();
+        let controller = Controller { realm: realm.to_owned(), host: host.to_owned(), folder: folder.map_err(no_folder)? };
+        std::fs::write(controller.folder.path().join("krb5.conf"), config).map_err(no_folder)?;
+        Ok(controller)
+    }
+
+    pub fn host(&self) -> &str {
+        &self.host
+    }
+
+    /// The distinguished name of the domain.
+    pub fn base(&self) -> String {
+        format!("DC={}", self.realm.to_lowercase().replace('.', ",DC="))
     }
 
     fn command(&self, program: &str) -> Command {
         let (mut command, folder) = (Command::new(program), self.folder.path());
         command.env("KRB5_CONFIG", folder.join("krb5.conf")).env("KRB5CCNAME", folder.join("tickets")).env("LDAPNOINIT", "1");
+        command.env("KRB5_KTNAME", folder.join("keytab"));
         command
     }
 
-    pub(super) async fn log_on(&self) -> Result<&Controller<'a>, String> {
-        run(self.command("kinit").args(["-k", "-t"]).arg(&self.domain.0.config.keytab).arg(self.domain.account()), "krb5-user")
-            .await?;
-        Ok(self)
+    /// Gets a ticket as the computer account.
+    pub async fn log_on(&self, keytab: &Keytab) -> Result<&Controller, String> {
+        std::fs::write(self.folder.path().join("keytab"), keytab.bytes()).map_err(no_folder)?;
+        let mut kinit = self.command("kinit");
+        kinit.args(["-k", "--", &keytab.account()]);
+        run(kinit, KERBEROS).await.map(|_| self)
     }
 
-    /// Gets a ticket for a service, and opens it with the keytab.
+    /// Gets a ticket for ten minutes. The password goes to the program's input, where no other user can see it.
+    pub async fn log_on_as(&self, principal: &str, password: &str) -> Result<(), String> {
+        let mut kinit = self.command("kinit");
+        kinit.args(["-l", "10m", "--", principal]);
+        run_with(kinit, KERBEROS, (&format!("{password}\n"), CHANGE_WITHIN)).await.map(drop)
+    }
+
+    /// Gets a ticket for a service, and opens it with the keytab of the logon.
     pub(super) async fn try_service(&self, service: &str) -> Result<String, String> {
-        run(self.command("kvno").arg("-k").arg(&self.domain.0.config.keytab).arg(service), "krb5-user").await
+        let mut kvno = self.command("kvno");
+        kvno.arg("-k").arg(self.folder.path().join("keytab")).arg(service);
+        run(kvno, KERBEROS).await
     }
 
-    async fn search(&self, arguments: &[&str]) -> Result<String, String> {
-        let common = ["-LLL", "-o", "ldif-wrap=no", "-H", &format!("ldap://{}", self.host)];
-        run(self.command("ldapsearch").args(common).args(arguments), "ldap-utils and libsasl2-modules-gssapi-mit").await
+    async fn search(&self, arguments: &[&[&str]], within: Duration) -> Result<String, String> {
+        let mut search = self.command("ldapsearch");
+        search.args(["-LLL", "-o", "ldif-wrap=no", "-H", &format!("ldap://{}", self.host)]).args(arguments.concat());
+        run_with(search, LDAP, ("", within)).await
     }
 
-    /// The controller's clock, in seconds since 1970. It needs no logon.
-    pub(super) async fn time(&self) -> Result<u64, String> {
-        let entry = self.search(&["-x", "-s", "base", "-b", "", "currentTime"]).await?;
-        let read = || {
-            let whole_seconds = [attribute(&entry, "currentTime")?.get(..14)?, b"Z"].concat();
-            AnyRef::new(der::Tag::GeneralizedTime, &whole_seconds).ok()?.decode_as::<GeneralizedTime>().ok()
-        };
-        Ok(read().ok_or("it does not tell its time")?.to_unix_duration().as_secs())
+    /// Reads the root DSE, which needs no logon. The words are attributes, after a filter if there is one.
+    pub async fn root(&self, words: &[&str]) -> Result<String, String> {
+        self.search(&[&["-x", "-s", "base", "-b", ""], words], ANSWER_WITHIN).await
     }
 
-    /// The DNS name of the controller's forest. It needs no logon.
+    /// Reads the entry of the domain itself.
+    pub async fn top(&self, attributes: &[&str]) -> Result<String, String> {
+        self.search(&[&SEALED, &["-s", "base", "-b", &self.base()], attributes], ANSWER_WITHIN).await
+    }
+
+    /// Searches the whole domain, in pages.
+    pub async fn find(&self, filter: &str, attributes: &[&str], within: Duration) -> Result<String, String> {
+        self.search(&[&SEALED, &["-E", "pr=1000/noprompt", "-b", &self.base(), filter], attributes], within).await
+    }
+
+    /// Makes one change, which the controller makes whole or not at all.
+    pub async fn change(&self, ldif: &str) -> Result<(), String> {
+        let mut modify = self.command("ldapmodify");
+        modify.args(["-H", &format!("ldap://{}", self.host)]).args(SEALED);
+        run_with(modify, LDAP, (ldif, CHANGE_WITHIN)).await.map(drop)
+    }
+
+    /// The controller's clock, in seconds since 1970.
+    pub async fn time(&self) -> Result<u64, String> {
+        Ok(time_in(Entry(&self.root(&["currentTime"]).await?)).ok_or("it does not tell its time")?)
+    }
+
+    /// The DNS name of the controller's forest.
     pub(super) async fn forest(&self) -> Result<String, String> {
-        let entry = self.search(&["-x", "-s", "base", "-b", "", "rootDomainNamingContext"]).await?;
-        Ok(forest_in(&entry).ok_or("the controller does not name its forest")?)
+        Ok(forest_in(Entry(&self.root(&["rootDomainNamingContext"]).await?)).ok_or("the controller does not name its forest")?)
     }
 
     /// The accounts of the controller's own domain that have one of these SIDs or names, each with its userPrincipalName.
-    pub(super) async fn look_up(&self, queries: &[&Query]) -> Result<Vec<(Named, Option<String>)>, String> {
-        let (base, (domain, _)) = (format!("DC={}", self.domain.realm().replace('.', ",DC=")), self.domain.identity());
-        let named = |entry: &str| {
-            let text = |name| String::from_utf8(attribute(entry, name)?).ok();
-            // MS-SAMR 2.2.1.9.
-            let kind = match text("sAMAccountType")?.parse::<u32>().ok()? >> 28 {
-                1 => SidType::Group,
-                2 => SidType::Alias,
-                _ => SidType::User,
-            };
-            let sid = Sid::decode(&attribute(entry, "objectSid")?).filter(|sid| sid.to_string().starts_with("S-1-5-21-"))?;
-            Some((Named { sid, domain: domain.clone(), name: text("sAMAccountName")?, kind }, text("userPrincipalName")))
+    pub(super) async fn look_up(&self, domain: &str, queries: &[&Query]) -> Result<Vec<(Named, Option<String>)>, String> {
+        let named = |entry: Entry<'_>| {
+            let (sid, name, kind) = (entry.sid()?, entry.text("sAMAccountName")?, entry.kind()?);
+            Some((Named { sid, domain: domain.to_owned(), name, kind }, entry.text("userPrincipalName")))
         };
         let (filters, mut found): (Vec<String>, _) = (queries.iter().copied().filter_map(filter).collect(), Vec::new());
         for filters in filters.chunks(QUERIES_AT_ONCE) {
-            let any = format!("(|{})", filters.concat());
-            let search = [
-                "-Q",
-                "-N",
-                "-Y",
-                "GSSAPI",
-                "-O",
-                "minssf=1",
-                "-b",
-                &base,
-                &any,
-                "objectSid",
-                "sAMAccountName",
-                "sAMAccountType",
-                "userPrincipalName",
-            ];
-            found.extend(self.search(&search).await?.split("\n\n").filter_map(named));
+            let attributes = ["objectSid", "sAMAccountName", "sAMAccountType", "userPrincipalName"];
+            let output = self.find(&format!("(|{})", filters.concat()), &attributes, ANSWER_WITHIN).await?;
+            found.extend(Entry::all(&output).filter_map(named));
         }
         Ok(found)
     }
 }
 
+#[expect(clippy::needless_pass_by_value, reason = "for map_err")]
+fn no_folder(error: std::io::Error) -> String {
+    format!("no temporary folder can be written: {error}")
+}
+
+/// The time in a root DSE, in seconds since 1970.
+pub fn time_in(entry: Entry<'_>) -> Option<u64> {
+    let whole_seconds = [entry.value("currentTime")?.get(..14)?, b"Z"].concat();
+    let time = AnyRef::new(der::Tag::GeneralizedTime, &whole_seconds).ok()?.decode_as::<GeneralizedTime>().ok()?;
+    Some(time.to_unix_duration().as_secs())
+}
+
 /// Turns `DC=example,DC=net` in a root DSE into `example.net` (MS-ADTS 3.1.1.3.2).
-fn forest_in(entry: &str) -> Option<String> {
-    let root = String::from_utf8(attribute(entry, "rootDomainNamingContext")?).ok()?;
+fn forest_in(entry: Entry<'_>) -> Option<String> {
+    let root = entry.text("rootDomainNamingContext")?;
     Some(root.split(',').map(|part| Some(part.split_once('=')?.1.trim())).collect::<Option<Vec<_>>>()?.join("."))
 }
 
@@ -116,7 +193,7 @@ fn forest_in(entry: &str) -> Option<String> {
 fn filter(query: &Query) -> Option<String> {
     let escaped = |text: &str| text.bytes().map(|byte| format!("\\{byte:02x}")).collect::<Vec<_>>().concat();
     match query {
-        Query::Sid(sid) => sid.to_string().starts_with("S-1-5-21-").then(|| format!("(objectSid={sid})")),
+        Query::Sid(sid) => sid.is_of_domain().then(|| format!("(objectSid={sid})")),
         Query::Name { domain, name } => {
             let principal = format!("{name}@{domain}");
             (!name.is_empty() && !principal.contains(char::is_control))
@@ -125,18 +202,14 @@ fn filter(query: &Query) -> Option<String> {
     }
 }
 
-/// The value of an attribute in an entry of LDIF (RFC 2849).
-fn attribute(entry: &str, name: &str) -> Option<Vec<u8>> {
-    let value = entry.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
-    value.strip_prefix(": ").map_or_else(|| Some(value.trim_start().into()), |encoded| BASE64_STANDARD.decode(encoded).ok())
-}
-
 #[cfg(test)]
 mod tests {
+    use super::Entry;
+
     #[test]
     fn the_forest_of_a_child_domain_is_the_root_domain() {
         let entry = "dn:\ndefaultNamingContext: DC=child,DC=example,DC=net\nrootDomainNamingContext: DC=example,DC=net\n";
-        assert_eq!(super::forest_in(entry).as_deref(), Some("example.net"));
-        assert_eq!(super::forest_in("dn:\n"), None);
+        assert_eq!(super::forest_in(Entry(entry)).as_deref(), Some("example.net"));
+        assert_eq!(super::forest_in(Entry("dn:\n")), None);
     }
 }

@@ -8,7 +8,7 @@ impl Domain {
     /// The DNS name of the forest. It is the domain's own name until a controller or winbind has told it.
     pub async fn forest(&self) -> String {
         let config = &self.0.config;
-        if self.0.forest.get().is_none() && (config.winbind || !config.controllers.is_empty()) {
+        if self.0.forest.get().is_none() && (config.winbind || !config.controllers.is_empty() || self.membership().account.is_some()) {
             // A client that has waited long enough gets the domain's name.
             tokio::time::timeout(PATIENCE, self.ask_in_turn(self.learn_forest())).await.ok();
         }
@@ -29,8 +29,8 @@ impl Domain {
             return winbind::forest(&self.realm()).await;
         }
         let mut outcome = Err(String::new());
-        for host in &self.0.config.controllers {
-            outcome = Controller::new(self, host)?.forest().await;
+        for host in self.controllers(false).await? {
+            outcome = Controller::new(&self.realm(), &host)?.forest().await;
             if outcome.is_ok() {
                 break;
             }

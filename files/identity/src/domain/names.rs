@@ -11,7 +11,7 @@ use rpc::NearNames;
 
 use super::controller::Controller;
 use super::{Domain, winbind};
-use crate::auth::kerberos::{Accepted, Member};
+use crate::auth::kerberos::Member;
 use crate::auth::{USER_NAME_CHARS_MAX, upper};
 use crate::{Accounts, Sid};
 
@@ -184,7 +184,7 @@ pub async fn look_up(accounts: Accounts<'_>, queries: &[Query], anonymous: bool)
     let mut found: Vec<Option<Named>> = queries.iter().map(|query| local.get(query)).collect();
     if let Some(domain) = accounts.domain().filter(|_| !anonymous) {
         let open: Vec<_> = queries.iter().zip(&mut found).filter(|(_, found)| found.is_none()).collect();
-        domain.look_up(open).await;
+        domain.look_up(open, false).await;
     }
     found
 }
@@ -196,7 +196,8 @@ impl Domain {
 
     /// The domain's short name and its SID. Before the first ticket, the name is the first label of the realm.
     pub fn identity(&self) -> (String, Option<Sid>) {
-        let (name, sid) = self.cache().own.clone().unzip();
+        let joined = self.membership().account.as_ref().map(|account| (account.domain.clone(), account.sid.clone()));
+        let (name, sid) = joined.or_else(|| self.cache().own.clone()).unzip();
         (name.unwrap_or_else(|| self.realm().split('.').next().unwrap_or_default().to_owned()), sid)
     }
 
@@ -206,32 +207,41 @@ impl Domain {
         Some(Named::of_domain(sid?, &name, Some(&self.realm())))
     }
 
-    pub(super) fn remember(&self, Accepted { member: Member { sid, domain, name, .. }, realm, .. }: &Accepted) {
+    /// Notes the name of a user who has logged on. `is_own` says that a ticket has shown the user to be of the server's own domain.
+    pub(crate) fn remember_user(&self, Member { sid, domain, name, .. }: &Member, is_own: bool) {
         let named = Named { sid: sid.clone(), domain: domain.clone(), name: name.clone(), kind: SidType::User };
         let (mut domains, mut cache) = (Vec::new(), self.cache());
-        if realm.eq_ignore_ascii_case(&self.realm()) {
+        if is_own {
             cache.own = sid.split().map(|(sid, _)| (domain.clone(), sid));
             domains.push("");
         }
         cache.add(Some(&named), named.queries(&domains));
     }
 
+    /// Looks accounts up in the domain alone. The node finds a controller in DNS if none is configured.
+    #[doc(hidden)]
+    pub async fn find(&self, queries: &[Query]) -> Vec<Option<Named>> {
+        let mut found = vec![None; queries.len()];
+        self.look_up(queries.iter().zip(&mut found).collect(), true).await;
+        found
+    }
+
     /// Fills in the answers. A SID that the map gives to one account of the domain has that account's name.
-    async fn look_up(&self, open: Vec<(&Query, &mut Option<Named>)>) {
-        let files = self.files();
+    async fn look_up(&self, open: Vec<(&Query, &mut Option<Named>)>, must_ask: bool) {
+        let (files, membership) = (self.files(), self.membership());
         let moved: BTreeMap<Query, &Sid> =
-            files.sid_map.iter().flat_map(|(new, old)| old.iter().map(move |old| (Query::Sid(old.clone()), new))).collect();
+            files.sid_map.iter().chain(&membership.sid_map).flat_map(|(new, old)| old.iter().map(move |old| (Query::Sid(old.clone()), new))).collect();
         let queries: Vec<Query> = open
             .iter()
             .map(|(query, _)| moved.get(query).map_or_else(|| (*query).clone(), |new| Query::Sid((*new).clone())))
             .collect();
         // Until a ticket has shown the domain's SID, the SID of the computer account tells it.
-        let (account, known) = (Query::of_name(&self.account()), self.own_domain());
+        let (account, known) = (Query::of_name(&self.keytab().account()), self.own_domain());
         let mut wanted: Vec<Query> = (known.is_none() && !queries.is_empty()).then(|| account.clone()).into_iter().collect();
         wanted.extend(queries.iter().filter(|query| known.as_ref().is_none_or(|(_, own)| !own.contains(query))).cloned());
         if !self.due(&wanted).is_empty() {
             // Without an answer, older entries are shown.
-            tokio::time::timeout(PATIENCE, self.ask_in_turn(self.refresh(&wanted))).await.ok();
+            tokio::time::timeout(PATIENCE, self.ask_in_turn(self.refresh(&wanted, must_ask))).await.ok();
         }
         self.cache().learn_own(&account);
         let (own, cache) = (self.own_domain(), self.cache());
@@ -267,13 +277,13 @@ impl Domain {
         }
     }
 
-    async fn refresh(&self, queries: &[Query]) -> Result<(), String> {
+    async fn refresh(&self, queries: &[Query], must_ask: bool) -> Result<(), String> {
         // The lookup before this one may have found them.
         let due = self.due(queries);
-        if due.is_empty() { Ok(()) } else { self.ask_directory(&due).await }
+        if due.is_empty() { Ok(()) } else { self.ask_directory(&due, must_ask).await }
     }
 
-    async fn ask_directory(&self, queries: &[&Query]) -> Result<(), String> {
+    async fn ask_directory(&self, queries: &[&Query], must_ask: bool) -> Result<(), String> {
         if self.0.config.winbind {
             for query in queries {
                 match winbind::look_up(query).await? {
@@ -284,7 +294,7 @@ impl Domain {
             return Ok(());
         }
         let mut outcome = Ok(());
-        for host in &self.0.config.controllers {
+        for host in &self.controllers(must_ask).await? {
             outcome = self.ask_controller(host, queries).await;
             if outcome.is_ok() {
                 break;
@@ -294,7 +304,7 @@ impl Domain {
     }
 
     async fn ask_controller(&self, host: &str, queries: &[&Query]) -> Result<(), String> {
-        let found = Controller::new(self, host)?.log_on().await?.look_up(queries).await?;
+        let found = Controller::new(&self.realm(), host)?.log_on(&self.keytab()).await?.look_up(&self.identity().0, queries).await?;
         let (realm, mut cache) = (self.realm(), self.cache());
         cache.note_asked(queries);
         for (named, _) in &found {
@@ -315,7 +325,7 @@ impl NearNames for Domain {
             let queries: Vec<Option<Query>> = sids.iter().map(|sid| sid.parse().ok().map(Query::Sid)).collect();
             let mut found = vec![None; sids.len()];
             let open = queries.iter().zip(&mut found).filter_map(|(query, found)| Some((query.as_ref()?, found))).collect();
-            self.look_up(open).await;
+            self.look_up(open, false).await;
             found
                 .into_iter()
                 .map(|named| named.map(|Named { domain, name, .. }| format!("{domain}\\{name}")).unwrap_or_default())

@@ -1,9 +1,10 @@
 //! Pages of long lists.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::LockInfo;
-use crate::id::{ClientGuid, LeaseKey};
+use crate::id::{ClientGuid, FileKey, LeaseKey, OpenId};
 use crate::range::LockOwner;
 use crate::snapshot::View;
 use crate::state::{File, HoldId, Keyed, Locks, Waiting};
@@ -22,6 +23,49 @@ impl View {
     pub fn locks_from(&self, first: (u64, usize), most: usize) -> Vec<LockInfo> {
         first_of(self.files.iter().flat_map(|file| locks_of(file, first)).collect(), most, |lock| (lock.number, lock.part))
     }
+
+    /// The number of byte-range locks of each open that holds any.
+    #[doc(hidden)]
+    pub fn lock_counts(&self) -> BTreeMap<OpenId, u32> {
+        let mut counts = BTreeMap::new();
+        for held in self.files.iter().flat_map(|file| file.locks().into_iter().flat_map(Locks::iter)) {
+            if let LockOwner::Open(open) = held.owner {
+                *counts.entry(open).or_default() += 1;
+            }
+        }
+        counts
+    }
+
+    /// The opens that wait for their client to come back.
+    #[doc(hidden)]
+    pub fn kept_opens(&self) -> Vec<KeptOpen> {
+        let of_file = |file: &File| -> Vec<KeptOpen> {
+            let kept = file.opens().iter().filter(|open| open.session.is_none()).map(|open| KeptOpen {
+                id: open.id,
+                user: file.handle(open.id).and_then(|handle| handle.owner.clone()),
+                file: file.key().clone(),
+                name: Arc::clone(file.name()),
+                access: open.access.0,
+            });
+            kept.collect()
+        };
+        self.files.iter().flat_map(|file| of_file(file)).collect()
+    }
+}
+
+/// An open that waits for its client to come back.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct KeptOpen {
+    pub id: OpenId,
+    /// Its user, as the SMB server has named it.
+    pub user: Option<Arc<str>>,
+    pub file: FileKey,
+    /// The file's path.
+    pub name: Arc<str>,
+    /// The access mask that was granted.
+    pub access: u32,
 }
 
 /// The first by this key, at most so many, in order.

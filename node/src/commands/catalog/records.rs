@@ -10,6 +10,9 @@ use crate::commands::remote::{Remote, cluster};
 use crate::exit::Failure;
 use crate::output::{self, Report, table};
 
+/// The items of a SID map or an id map that a table for people has.
+const TABLE_ITEMS_SHOWN: usize = 10;
+
 /// A record with all its keys but the secret ones.
 struct Shown {
     record: Record,
@@ -49,7 +52,11 @@ impl Serialize for Shown {
 impl Report for Shown {
     fn for_people(&self) -> String {
         let value = |key, of_type, values: &[String]| {
-            if let Type::Flag(_) = of_type { self.record.flag(key).to_string() } else { values.join(", ") }
+            match values.split_at_checked(TABLE_ITEMS_SHOWN).filter(|(_, more)| Type::is_table(of_type) && !more.is_empty()) {
+                Some((first, more)) => format!("{}, and {} more, which --output json shows", first.join(", "), more.len()),
+                None if matches!(of_type, Type::Flag(_)) => self.record.flag(key).to_string(),
+                None => values.join(", "),
+            }
         };
         let name = (!self.record.kind.is_single()).then(|| vec!["name".to_owned(), self.record.name.clone()]);
         let rows = self.keys().map(|(key, of_type, values)| vec![key.to_owned(), value(key, of_type, values)]);
@@ -121,7 +128,7 @@ pub(crate) async fn list(kind: Kind, remote: &Remote) -> Result<(), Failure> {
 pub(crate) async fn show(kind: Kind, name: &str, remote: &Remote) -> Result<(), Failure> {
     let found = read(&cluster(remote)?, kind, name).await?.pop().filter(|_| kind.is_single() || !name.is_empty());
     let (record, from_file) =
-        found.or_else(|| (kind == Kind::Server).then(|| (Record::new(kind, ""), false))).ok_or_else(|| {
+        found.or_else(|| matches!(kind, Kind::Server | Kind::Idmap).then(|| (Record::new(kind, ""), false))).ok_or_else(|| {
             Failure::Refused(format!(
                 "the catalog has no {}{}",
                 kind.name(),

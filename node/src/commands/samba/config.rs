@@ -103,6 +103,10 @@ impl<'a> Parameters<'a> {
         text.split(separates).map(|item| item.replace('"', "")).filter(|item| !item.is_empty()).collect()
     }
 
+    pub(super) fn is_in_domain(self) -> bool {
+        self.is("security", &["ads", "domain"]) || self.is("server role", &["member server"])
+    }
+
     pub(super) fn has_module(self, name: &str) -> bool {
         self.list("vfs objects").iter().any(|module| module == name)
     }

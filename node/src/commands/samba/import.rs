@@ -1,4 +1,6 @@
-//! `tenure import samba`: adds the shares, users and groups of a Samba server to the catalog, in one change.
+//! `tenure import samba`: adds the shares, users, groups and id map of a Samba server to the catalog, in one change.
+//!
+//! The cluster takes a member's computer account over before that, because it has to look up the names in the shares' lists.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -10,11 +12,15 @@ use toml::{Table, Value};
 
 use super::accounts::Accounts;
 use super::config::{Config, Section, run, sections};
+use super::idmap::Carried;
+use super::member;
 use super::parameters::not_carried;
 use super::share::Share;
 use crate::commands::catalog::{Changed, Changing, change};
 use crate::exit::Failure;
 use crate::output::{self, Report, printable};
+
+const UNCHANGED: &str = ". Nothing was changed";
 
 /// A parameter that is not carried over, or the reason for which a share is left out.
 #[derive(Debug, Serialize)]
@@ -30,6 +36,12 @@ pub(super) struct Plan {
     pub(super) shares: Vec<Table>,
     #[serde(skip)]
     pub(super) server: Table,
+    /// The records `domain` and `idmap`.
+    #[serde(skip)]
+    membership: Table,
+    /// The computer account that the cluster has taken over, or would in a dry run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    account: Option<String>,
     pub(super) not_carried: Vec<Note>,
     pub(super) left_out: Vec<Note>,
 }
@@ -49,6 +61,10 @@ impl Report for Imported {
             for Note { section, text: note } in notes {
                 writeln!(text, "{head} [{}]: {}", printable(section), printable(note)).expect("writing to a string");
             }
+        }
+        if let Some(account) = &self.plan.account {
+            let verb = if self.changed.dry_run { "to be taken over" } else { "taken over" };
+            writeln!(text, "{verb}: the computer account {account}").expect("writing to a string");
         }
         text + &self.changed.for_people()
     }
@@ -105,7 +121,42 @@ impl Plan {
             ("user", users.clone().into()),
             ("group", groups.clone().into()),
         ];
-        Change::Document(parts.into_iter().map(|(key, value)| (key.to_owned(), value)).collect::<Table>().to_string())
+        Change::Document(parts.into_iter().map(|(key, value)| (key.to_owned(), value)).chain(self.membership.clone()).collect::<Table>().to_string())
+    }
+
+    /// Has the cluster take the computer account over, and adds the id map. Returns warnings.
+    async fn add_membership(&mut self, file: &Path, config: &Config, how: &Changing) -> Result<Vec<String>, Failure> {
+        let (none, mut notes) = (Section::new(), Vec::new());
+        let (server, ids) = (config.of(&none), Carried::read(file, config, &mut notes));
+        let (mut carried, mut warnings) = (ids.parameters.clone(), Vec::from_iter(member::warning(server)));
+        self.membership.insert("idmap".to_owned(), ids.record().into());
+        let taken = async {
+            let account = member::read(file, server).map_err(Failure::Refused)?;
+            member::take_over(&account, how).await.map(|is_new| (account, is_new))
+        };
+        match taken.await {
+            Ok((account, is_new)) => {
+                self.account = Some(format!("{}$@{}", account.name, account.realm));
+                carried.extend(["realm", "security", "server role", "workgroup", "additional dns hostnames"].map(str::to_owned));
+                if is_new && how.dry_run {
+                    warnings.push("a dry run has no account to look names of the domain up with, and may leave out the shares that have some".to_owned());
+                } else if is_new {
+                    self.membership.insert("domain".to_owned(), member::administrators(file).into());
+                }
+            }
+            Err(Failure::Refused(why) | Failure::Usage(why)) => notes.push(format!("the computer account: {}", why.trim_end_matches(UNCHANGED))),
+            Err(unavailable @ Failure::Unavailable(_)) => return Err(unavailable),
+        }
+        self.not_carried.retain(|note| note.section != "global" || note.text.split_once(" = ").is_none_or(|(name, _)| !carried.contains(name)));
+        self.note("global", notes);
+        Ok(warnings)
+    }
+
+    /// Leaves the id map out if a cluster with older nodes has refused it. False if the refusal has another cause.
+    fn leave_id_map_out(&mut self, refusal: &str) -> bool {
+        let is_meant = refusal.contains("an id map needs rule level") && self.membership.remove("idmap").is_some();
+        self.note("global", is_meant.then(|| format!("idmap config: {}", refusal.trim_end_matches(UNCHANGED))).into_iter().collect());
+        is_meant
     }
 
     /// Leaves out the share that a refusal names first. False if it names none.
@@ -117,7 +168,7 @@ impl Plan {
             .enumerate()
             .filter_map(|(place, share)| Some((refusal.find(&format!("share {}", quoted(&name(share))))?, place)));
         let Some((_, place)) = named.min() else { return false };
-        let (section, text) = (name(&self.shares.remove(place)), refusal.trim_end_matches(". Nothing was changed").to_owned());
+        let (section, text) = (name(&self.shares.remove(place)), refusal.trim_end_matches(UNCHANGED).to_owned());
         self.left_out.push(Note { section, text });
         true
     }
@@ -155,12 +206,15 @@ pub(crate) async fn import(file: &Path, how: &Changing) -> Result<(), Failure> {
     let mut plan = Plan::of(&config, &mut accounts, &limited);
     plan.note("global", notes);
     let records = accounts.records().map_err(Failure::Refused)?;
-    let changed = loop {
+    let warnings = if config.of(&Section::new()).is_in_domain() { plan.add_membership(&file, &config, how).await? } else { Vec::new() };
+    let mut changed = loop {
         match change(plan.document(&records), how, true).await {
-            Err(Failure::Refused(why) | Failure::Usage(why)) if plan.leave_out(&why) => {}
+            Err(Failure::Refused(why) | Failure::Usage(why)) if plan.leave_id_map_out(&why) || plan.leave_out(&why) => {}
+            Err(failure) if plan.account.is_some() && !how.dry_run => return Err(failure.with(". Only the computer account is taken over")),
             changed => break changed?,
         }
     };
+    changed.warnings.extend(warnings);
     let imported = Imported { plan, changed };
     output::print(&imported, how.remote.output)?;
     imported.changed.end()

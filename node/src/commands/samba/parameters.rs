@@ -42,7 +42,7 @@ const ADVICE: [(&str, &str); 11] = [
     ("netbios name", "set smb.name in the nodes' configuration"),
     ("interfaces", "set smb.listen in the nodes' configuration"),
     ("server signing", "set smb.signing_required in the nodes' configuration"),
-    ("realm", "run tenure domain set, and keep winbind or sssd for the users' uids"),
+    ("realm", "run tenure domain join"),
     ("root preexec", "the nodes run no scripts, so the folder has to exist"),
     ("wide links", "the nodes follow only links that stay in the share"),
     ("registry shares", "save those with net conf list, and import that file too"),

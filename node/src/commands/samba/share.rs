@@ -98,7 +98,7 @@ impl Share<'_> {
             *parents.entry(user.home.parent().unwrap_or(&user.home)).or_default() += 1;
         }
         let Some((parent, _)) = parents.into_iter().max_by_key(|(_, count)| *count) else {
-            return Ok(self.server.text("template homedir").replace("/%D/", if self.is_in_domain() { "/%D/" } else { "/" }));
+            return Ok(self.server.text("template homedir").replace("/%D/", if self.server.is_in_domain() { "/%D/" } else { "/" }));
         };
         for user in self.accounts.users.values().filter(|user| user.home != parent.join(&user.name) && user.can_log_on()) {
             if parent.join(&user.name).exists() {
@@ -117,10 +117,6 @@ impl Share<'_> {
             ));
         }
         Ok(format!("{}/%U", parent.display()))
-    }
-
-    fn is_in_domain(&self) -> bool {
-        self.server.is("security", &["ads", "domain"]) || self.server.is("server role", &["member server"])
     }
 
     /// The catalog's name for an item of a list. None if it matches nobody, and an error if only smbd can tell whom it matches.
@@ -146,7 +142,7 @@ impl Share<'_> {
         if name.contains('\\') || name.parse::<smb::Sid>().is_ok() {
             return Ok(Some(name));
         }
-        if !marks.is_empty() && self.is_in_domain() && self.accounts.has_other_members(&name)? {
+        if !marks.is_empty() && self.server.is_in_domain() && self.accounts.has_other_members(&name)? {
             return Err(format!(
                 "the host's group '{name}' has users of the domain, whom a share's lists know only by the domain's groups"
             ));
@@ -158,11 +154,11 @@ impl Share<'_> {
             (false, _) => self
                 .accounts
                 .gid(&name)?
-                .filter(|gid| !self.is_in_domain() || self.accounts.has_member(*gid))
+                .filter(|gid| !self.server.is_in_domain() || self.accounts.has_member(*gid))
                 .map(|gid| self.accounts.group_name(gid))
                 .transpose()?,
         };
-        let is_of_domain = self.is_in_domain() && self.server.flag("winbind use default domain") && name != "root";
+        let is_of_domain = self.server.is_in_domain() && self.server.flag("winbind use default domain") && name != "root";
         Ok(of_host.or_else(|| is_of_domain.then(|| format!("{}\\{name}", self.server.text("workgroup")))))
     }
 

@@ -10,10 +10,11 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use smb::Sid;
 use smb::domain::{Query, look_up};
-use tenure_catalog::{Draft, Kind, Record, Refusal, differences, document, needed_level};
+use tenure_catalog::{Draft, Kind, OWN_DOMAIN, Record, Refusal, differences, document, needed_level};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 
+use super::domain::host_ids;
 use super::{CatalogNode, aside};
 
 /// How long the node waits for a leader before it refuses a read or a change.
@@ -138,12 +139,19 @@ impl CatalogNode {
             let (draft, drafted) = self.draft(draft, Arc::clone(&change)).await?;
             Ok((if dry_run { unchanged } else { draft }, drafted))
         };
+        let before = self.applied();
         let (catalog, drafted) = self.transact(if id == 0 { rand::random() } else { id }, prepare).await?;
         let (mut response, shares) =
             drafted.unwrap_or((pb::ChangeCatalogResponse { repeated: true, ..Default::default() }, Vec::new()));
         response.version = catalog.version();
         if !dry_run {
-            let (problems, lagging) = self.await_members(pb::AwaitCatalogRequest { version: catalog.version(), shares }).await;
+            if catalog.count(Kind::Idmap as u8) > 0 && catalog.may_differ(&before, Kind::Idmap as u8) {
+                match self.ask_for_ids(&[]).await {
+                    Ok(version) => response.version = version,
+                    Err(status) => response.warnings.push(status.message().to_owned()),
+                }
+            }
+            let (problems, lagging) = self.await_members(pb::AwaitCatalogRequest { version: response.version, shares }).await;
             response.warnings.extend(problems);
             response.lagging = lagging;
         }
@@ -160,9 +168,17 @@ impl CatalogNode {
         let mut warnings = if imports { self.import_files(&mut draft).await? } else { Vec::new() };
         let node = Arc::clone(self);
         let mut draft = aside(move || node.edit(&mut draft, &change).map(|()| draft)).await??;
-        let found = self.look_up_names(draft.foreign_names()).await;
+        if let Some(feature) = draft.needs_membership() {
+            self.require_level(&feature, lease::MEMBERSHIP_SINCE).await?;
+        }
+        let own_domain = if draft.changes_id_map() { self.own_domain().await } else { None };
+        let mut found = self.look_up_names(draft.foreign_names()).await;
+        found.extend(own_domain.map(|sid| (OWN_DOMAIN.to_owned(), sid)));
         let (draft, checked, has_secret, (differences, differences_count)) = aside(move || {
             draft.resolve(&found)?;
+            if draft.changes_id_map() {
+                draft.check_id_map(&found, &host_ids())?;
+            }
             let has_secret = draft.changed().any(|(_, after)| after.is_some_and(Record::has_secret));
             let (checked, differences) = (to_be_checked(&draft), differences(&draft));
             Ok::<_, Refusal>((draft, checked, has_secret, differences))

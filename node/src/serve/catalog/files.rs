@@ -52,6 +52,9 @@ impl CatalogNode {
             | Kind::Machine
             | Kind::Revoked
             | Kind::Domain
+            | Kind::Idmap
+            | Kind::DirectoryIds
+            | Kind::Computer
             | Kind::Authority
             | Kind::Token => false,
         }

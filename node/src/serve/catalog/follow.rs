@@ -9,14 +9,13 @@ use futures::future::{BoxFuture, join_all};
 use lease::{Catalog, case};
 use rpc::Ready;
 use rpc::proto::v1 as pb;
-use smb::domain::Domain;
 use smb::pool::{PoolAddress, interface_for};
 use smb::{ShareSource, ShareSpec};
 use tenure_catalog::{Accounts, Kind, Record, address_of, quoted, server_rules, share_spec};
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 
-use super::{CatalogNode, Front};
+use super::CatalogNode;
 use crate::catalog_files;
 use crate::config::{Config, share_record};
 
@@ -116,7 +115,7 @@ impl CatalogNode {
             if imported && let Err(error) = catalog_files::note_files_imported(&self.config.data) {
                 tracing::warn!(%error, "cannot note in the data folder that the node's files no longer count; tenure user may go on editing them");
             }
-            if is_new(Kind::Domain) { self.domain(front, &catalog) } else { front.users.domain() }
+            if [Kind::Domain, Kind::Computer, Kind::Idmap, Kind::DirectoryIds].into_iter().any(is_new) { self.follow_domain(front, &catalog) } else { front.users.domain() }
         });
         front.users.set_directory(Arc::new(Accounts::new(catalog.clone(), domain)));
         front.shares.set_server_rules(server_rules(&catalog));
@@ -187,22 +186,5 @@ impl CatalogNode {
         addresses.extend(others.cloned().collect::<Vec<_>>());
         addresses.sort_by_key(|address| address.ip);
         addresses
-    }
-
-    /// Stores and loads the catalog's domain. The loaded one stays if only the keytab is new, because it remembers the tickets that it has seen.
-    fn domain(&self, front: &Front, catalog: &Catalog) -> Option<Domain> {
-        let loaded = catalog_files::store_domain(&self.config.data, Record::find(catalog, Kind::Domain, "").as_ref())
-            .map_err(|error| error.to_string())
-            .and_then(|()| {
-                let Some(config) = catalog_files::domain(&self.config) else { return Ok(None) };
-                match front.users.domain().filter(|domain| *domain.config() == config) {
-                    Some(domain) => domain.reload().map(|()| Some(domain)),
-                    None => Domain::load(config).map(Some),
-                }
-            });
-        loaded.unwrap_or_else(|error| {
-            tracing::error!(error, "cannot use the domain of the catalog; the previous one stays in use");
-            front.users.domain()
-        })
     }
 }

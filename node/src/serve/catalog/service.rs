@@ -9,8 +9,11 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::catalog_service_server::{CatalogService, CatalogServiceServer};
 use rpc::proto::v1::certificate_service_server::CertificateServiceServer;
 use rpc::proto::v1::change_catalog_request::Change;
+use rpc::proto::v1::console_service_server::ConsoleServiceServer;
+use rpc::proto::v1::domain_service_server::DomainServiceServer;
 use rpc::proto::v1::file_server_service_server::{FileServerService, FileServerServiceServer};
 use rpc::proto::v1::member_service_server::{MemberService, MemberServiceServer};
+use rpc::proto::v1::netlogon_service_server::NetlogonServiceServer;
 use rpc::proto::v1::rate_service_server::RateServiceServer;
 use rpc::tls::Role;
 use tenure_catalog::{Draft, Kind, Record, document, quoted};
@@ -28,12 +31,15 @@ pub(in crate::serve) type Answer<T> = Result<Response<T>, Status>;
 pub(in crate::serve) struct Service(pub(in crate::serve) Arc<CatalogNode>);
 
 impl CatalogNode {
-    /// These services, and those of certificates and rate limits.
+    /// These services, and those of the domain, certificates and rate limits.
     pub(in crate::serve) fn routes(self: &Arc<Self>) -> Routes {
         let service = Service(Arc::clone(self));
         Routes::new(CatalogServiceServer::new(service.clone()).max_decoding_message_size(CATALOG_MESSAGE_BYTES_MAX))
             .add_service(MemberServiceServer::new(service.clone()).max_decoding_message_size(CATALOG_MESSAGE_BYTES_MAX))
             .add_service(CertificateServiceServer::new(service.clone()))
+            .add_service(DomainServiceServer::new(service.clone()))
+            .add_service(NetlogonServiceServer::new(service.clone()))
+            .add_service(ConsoleServiceServer::new(service.clone()))
             .add_service(RateServiceServer::new(service.clone()))
             .add_service(FileServerServiceServer::new(service))
     }

@@ -12,7 +12,7 @@ use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 use raft::{MemberStatus, Role, Status, Times};
 use rpc::Ready;
-use rpc::proto::v1::{DescribeFencingResponse, PendingFence};
+use rpc::proto::v1::{AccountState, DescribeFencingResponse, PendingFence};
 
 use super::Web;
 use super::share_metrics::ShareMetrics;
@@ -25,6 +25,7 @@ pub(super) async fn text(web: &Web) -> String {
     let mut registry = Registry::with_prefix("tenure");
     node(&mut registry, web);
     addresses(&mut registry, web);
+    domain(&mut registry, web.catalog.account_state());
     fences(&mut registry, &web.fences.describe().await);
     if let Some(front) = web.catalog.front() {
         let clients = front.clients.get();
@@ -148,6 +149,17 @@ fn addresses(registry: &mut Registry, web: &Web) {
     }
     registry.register("address_held", "1 if this node holds the pool address", held);
     registry.register("address_usable", "1 if this node can take the pool address", usable);
+}
+
+/// The last check of the computer account. Only the leader makes it.
+fn domain(registry: &mut Registry, state: AccountState) {
+    for (name, help, of) in [
+        ("domain_account_refused", "1 if this node leads, and the domain does not accept the computer account", AccountState::Refused),
+        ("domain_unreachable", "1 if this node leads, and no domain controller answers it", AccountState::Unreachable),
+        ("domain_password_change_failing", "1 if this node leads, and cannot change the account's password", AccountState::ChangeFails),
+    ] {
+        gauge(registry, name, help, (state == of).into());
+    }
 }
 
 /// The fences, and the changes that have landed late.

@@ -1,17 +1,23 @@
-//! Calls of the services that a node's program implements: those of the catalog, certificates, fences and rate limits.
+//! Calls of the services that a node's program implements: those of the catalog, the domain, certificates, fences and rate limits.
 
 use futures::FutureExt as _;
 use tokio::time::{Instant, sleep};
+use tonic::Status;
 
+use super::call::broke;
 use super::{Admin, AdminError, Asked, RETRY_PAUSE};
 use crate::limits::CATALOG_MESSAGE_BYTES_MAX;
 use crate::proto::v1 as pb;
 use crate::proto::v1::catalog_service_client::CatalogServiceClient;
 use crate::proto::v1::certificate_service_client::CertificateServiceClient;
+use crate::proto::v1::console_service_client::ConsoleServiceClient;
+use crate::proto::v1::domain_service_client::DomainServiceClient;
 use crate::proto::v1::fence_service_client::FenceServiceClient;
 use crate::proto::v1::file_server_service_client::FileServerServiceClient;
 use crate::proto::v1::member_service_client::MemberServiceClient;
+use crate::proto::v1::netlogon_service_client::NetlogonServiceClient;
 use crate::proto::v1::rate_service_client::RateServiceClient;
+use crate::status::reason;
 
 /// Defines methods that each make one call to one node.
 macro_rules! calls {
@@ -89,6 +95,38 @@ impl Admin {
         /// Returns one node's recent use of the shares' rate limits. Only nodes may call it.
         #[doc(hidden)]
         report_rates(ReportRatesRequest) -> ReportRatesResponse;
+    }
+
+    calls! { DomainServiceClient:
+        /// The computer account, and whether a controller accepts it.
+        describe_domain(DescribeDomainRequest) -> DescribeDomainResponse;
+        /// Takes one step of a join.
+        #[doc(hidden)]
+        join_domain(JoinDomainRequest) -> JoinDomainResponse;
+        /// Changes the password of the computer account. A request with an id may be repeated.
+        change_account_password(ChangeAccountPasswordRequest) -> ChangeAccountPasswordResponse;
+        /// The names, SIDs and Unix ids of accounts of the domain.
+        look_up_ids(LookUpIdsRequest) -> LookUpIdsResponse;
+    }
+
+    /// Has the leader talk to a domain controller. Only nodes may call it.
+    ///
+    /// After [`AdminError::Unavailable`] no controller was asked, so a repeat cannot count a wrong password twice.
+    #[doc(hidden)]
+    pub fn ask_leader<'a>(&'a self, endpoint: &'a str, request: pb::AskLeaderRequest) -> Asked<'a, pb::AskLeaderResponse> {
+        let unknown_if_broken = |status| if broke(&status) { Status::deadline_exceeded(reason(&status)) } else { status };
+        self.on_channel(endpoint, move |channel| {
+            async move { NetlogonServiceClient::new(channel).ask_leader(request).await.map_err(unknown_if_broken) }.boxed()
+        })
+    }
+
+    calls! { ConsoleServiceClient:
+        /// One page of one node's open files. Only nodes may call it.
+        #[doc(hidden)]
+        list_own_opens(ListOwnOpensRequest) -> ListOwnOpensResponse;
+        /// Ends sessions of one node. Only nodes may call it.
+        #[doc(hidden)]
+        end_own_sessions(EndOwnSessionsRequest) -> EndOwnSessionsResponse;
     }
 
     /// Makes a call at the best informed node, and again while no node can answer and this client's time lasts. The call has to be safe to repeat.

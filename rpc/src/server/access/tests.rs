@@ -51,6 +51,11 @@ const TABLE: &str = "
     tenure.v1.CertificateService/RevokeCertificate         admin
     tenure.v1.CertificateService/RotateAuthority           admin
     tenure.v1.ChangeService/AwaitChanges                   node
+    tenure.v1.ConsoleService/*                             node
+    tenure.v1.DomainService/ChangeAccountPassword          admin
+    tenure.v1.DomainService/DescribeDomain                 node admin viewer
+    tenure.v1.DomainService/JoinDomain                     admin
+    tenure.v1.DomainService/LookUpIds                      node admin viewer
     tenure.v1.FenceService/AwaitCalls                      node
     tenure.v1.FenceService/ConfirmFence                    admin
     tenure.v1.FenceService/DescribeFencing                 node admin viewer
@@ -63,6 +68,7 @@ const TABLE: &str = "
     tenure.v1.IntentService/*                              node server
     tenure.v1.LeaseService/*                               node server
     tenure.v1.MemberService/*                              node
+    tenure.v1.NetlogonService/AskLeader                    node
     tenure.v1.RateService/ReportRates                      node
     tenure.v1.ShareService/CompareUsers                    node
     tenure.v1.ShareService/DescribeShares                  admin viewer
@@ -142,6 +148,7 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             "tenure.v1.AdminService"
             | "tenure.v1.CatalogService"
             | "tenure.v1.CertificateService"
+            | "tenure.v1.DomainService"
             | "tenure.v1.FenceService"
             | "tenure.v1.FileServerService" => {
                 assert!(operators && members == looks, "{call}");
@@ -151,6 +158,8 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             | "tenure.v1.MemberService"
             | "tenure.v1.RateService"
             | "tenure.v1.ChangeService"
+            | "tenure.v1.ConsoleService"
+            | "tenure.v1.NetlogonService"
             | "tenure.peer.v1.PeerService" => {
                 assert!(members && !operators, "{call}");
             }

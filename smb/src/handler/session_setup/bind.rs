@@ -5,7 +5,7 @@ use std::sync::Arc;
 use lease::SessionId;
 use smb_logon::auth::{Identity, Step};
 
-use super::{begin_again, keys, refused, settled, take};
+use super::{advance, begin_again, keys, settled, take};
 use crate::crypto::SigningAlgorithm;
 use crate::handler::Answer;
 use crate::request::Context;
@@ -34,8 +34,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], request: &Sess
     begin_again(context, id)?;
     let mut setup = take(&connection, id).ok_or(NtStatus::USER_SESSION_DELETED)?;
     setup.preauth.update(message);
-    let step = setup.acceptor.step_and_log(&connection.peer, request.security_buffer, &connection.config.users);
-    let (token, identity, session_key) = match step.map_err(refused)? {
+    let (token, identity, session_key) = match advance(context, &mut setup, request.security_buffer).await? {
         Step::Continue { token } => {
             connection.add_setup(id, setup);
             SessionSetupResponse { flags: SessionFlags::empty(), security_buffer: &token }.encode(out);

@@ -80,7 +80,7 @@ impl Key {
         EncryptionType::of(kind).filter(|kind| kind.key_bytes() == bytes.len()).map(|kind| Key { kind, bytes: bytes.to_vec() })
     }
 
-    pub(super) fn kind(&self) -> EncryptionType {
+    pub(crate) fn kind(&self) -> EncryptionType {
         self.kind
     }
 
@@ -95,7 +95,12 @@ impl Key {
             let bits = u32::try_from(bytes * 8).expect(CHECKED).to_be_bytes();
             return self.kind.hmac(&self.bytes, &[&1_u32.to_be_bytes(), &constant, &[0], &bits], bytes);
         }
-        let (mut block, mut derived) = (fold(constant).into(), Vec::new());
+        self.derive_from(fold(constant))
+    }
+
+    /// DK of RFC 3961, section 5.1, for a constant that is folded already.
+    fn derive_from(&self, folded: [u8; BLOCK]) -> Vec<u8> {
+        let (mut block, mut derived) = (folded.into(), Vec::new());
         while derived.len() < self.bytes.len() {
             match Aes128::new_from_slice(&self.bytes) {
                 Ok(cipher) => cipher.encrypt_block(&mut block),
@@ -148,6 +153,18 @@ impl fmt::Debug for Key {
     }
 }
 
+/// The keys of a password for AES with SHA-1, each with its encryption type (RFC 3962, section 4).
+pub(crate) fn keys_of_password(password: &str, salt: &str) -> [(u16, Vec<u8>); 2] {
+    keys_after(4096, password, salt)
+}
+
+fn keys_after(rounds: u32, password: &str, salt: &str) -> [(u16, Vec<u8>); 2] {
+    /// The n-fold of "kerberos" (RFC 3961, appendix A.1).
+    const FOLDED: [u8; BLOCK] = *b"kerberos\x7b\x9b\x5b\x2b\x93\x13\x2b\x93";
+    let stretched = pbkdf2::pbkdf2_hmac_array::<Sha1, 32>(password.as_bytes(), salt.as_bytes(), rounds);
+    [Aes128Sha1, Aes256Sha1].map(|kind| (kind as u16, Key { kind, bytes: stretched[..kind.key_bytes()].to_vec() }.derive_from(FOLDED)))
+}
+
 /// Compares two codes in a time that does not depend on where they differ.
 pub(in crate::auth) fn same(one: &[u8], other: &[u8]) -> bool {
     let blinded = |code| Hmac::<Sha256>::new_from_slice(&[]).expect(CHECKED).chain_update(code).finalize();
@@ -164,4 +181,18 @@ fn fold(constant: [u8; 5]) -> [u8; BLOCK] {
         sum + u128::from(carry)
     };
     copies.as_chunks().0.iter().fold(0, add).to_be_bytes()
+}
+
+#[cfg(test)]
+mod tests {
+    use hex_literal::hex;
+
+    #[test]
+    fn a_password_has_the_keys_of_rfc_3962() {
+        let expected = [
+            (17, hex!("4c01cd46d632d01e6dbe230a01ed642a").to_vec()),
+            (18, hex!("55a6ac740ad17b4846941051e1e8b0a7548d93b0ab30a8bc3ff16280382b8c2a").to_vec()),
+        ];
+        assert_eq!(super::keys_after(1200, "password", "ATHENA.MIT.EDUraeburn"), expected);
+    }
 }

@@ -13,7 +13,7 @@ pub(crate) struct KeytabEntry {
     /// As `cifs/nas.example.net@EXAMPLE.NET`.
     pub(crate) principal: String,
     pub(crate) version: u32,
-    pub(super) key: Key,
+    pub(crate) key: Key,
 }
 
 /// The AES keys of a keytab. There is at least one.
@@ -32,6 +32,19 @@ pub(crate) fn read_keytab(bytes: &[u8]) -> Result<Vec<KeytabEntry>, &'static str
     } else {
         Ok(entries)
     }
+}
+
+/// One entry as a file has it, for a principal with these parts and this realm.
+pub(crate) fn keytab_entry((parts, realm): (&[&str], &str), version: u32, (kind, key): (u16, &[u8])) -> Vec<u8> {
+    let short = |count: usize| u16::try_from(count).unwrap_or(u16::MAX).to_be_bytes();
+    let mut record = short(parts.len()).to_vec();
+    for text in [realm].iter().chain(parts) {
+        record.extend(short(text.len()).iter().chain(text.as_bytes()));
+    }
+    // The name is of the type NT-PRINCIPAL, and the entry has no time.
+    record.extend([0, 0, 0, 1, 0, 0, 0, 0, version.to_le_bytes()[0]]);
+    record.extend([&kind.to_be_bytes()[..], &short(key.len()), key, &version.to_be_bytes()].concat());
+    [&[0, 0][..], &short(record.len()), &record].concat()
 }
 
 fn read_entry(mut record: &[u8], entries: &mut Vec<KeytabEntry>) -> Option<()> {

@@ -1,6 +1,9 @@
-//! The user and the groups that a domain controller has put into a ticket (MS-PAC).
+//! The user and the groups that a domain controller has put into a ticket (MS-PAC), or into its answer to a logon with NTLM.
 
 use std::ops::Range;
+
+use rpc::proto::v1 as pb;
+use smb_wire::wire::NtStatus;
 
 use super::crypto::{Key, same};
 use crate::Sid;
@@ -19,6 +22,7 @@ pub(crate) struct Member {
     pub(crate) sid: Sid,
     pub(crate) domain: String,
     pub(crate) name: String,
+    /// The first is the primary group. There is none if the realm is not one of Active Directory.
     pub(crate) groups: Vec<Sid>,
 }
 
@@ -40,7 +44,8 @@ pub(super) fn read(pac: &[u8], key: &Key, principal: &str) -> Option<Member> {
     let signature = pac.get(find(SERVER_SIGNATURE)?)?.get(4..4 + key.kind().mac_bytes())?;
     same(&key.checksum(SIGNATURE_USAGE, &[&signed]), signature).then_some(())?;
     if let Some(range) = find(LOGON_INFO) {
-        return logon_info(&mut Reader::new(pac.get(range)?));
+        // The headers of the serialisation and a pointer come first.
+        return logon_info(&mut Reader::new(pac.get(range)?.get(16 + 4..)?), true).map(|(member, ..)| member);
     }
     let (name, realm) = principal.rsplit_once('@')?;
     // No name in a file of users has a colon.
@@ -52,18 +57,32 @@ pub(super) fn read(pac: &[u8], key: &Key, principal: &str) -> Option<Member> {
     })
 }
 
-/// KERB_VALIDATION_INFO (MS-PAC 2.5).
-fn logon_info(info: &mut Reader<'_>) -> Option<Member> {
-    // The headers of the serialisation, the pointer, and six times.
-    info.bytes(16 + 4 + 48)?;
+/// Reads NETLOGON_VALIDATION_SAM_INFO4 (MS-NRPC 2.2.1.4.13). A user whom the controller has taken for its guest has proved nothing.
+#[doc(hidden)]
+pub fn verdict_in(info: &mut Reader<'_>) -> Option<pb::LogonVerdict> {
+    const LOGON_GUEST: u32 = 1;
+    let (Member { sid, domain, name, groups }, flags, key) = logon_info(info, false)?;
+    if flags & LOGON_GUEST != 0 {
+        return Some(pb::LogonVerdict { status: NtStatus::NO_SUCH_USER.0, ..Default::default() });
+    }
+    let (sid, groups) = (sid.as_bytes().to_vec(), groups.iter().map(|group| group.as_bytes().to_vec()).collect());
+    Some(pb::LogonVerdict { status: 0, problem: String::new(), domain, user: name, sid, groups, session_key: key.to_vec() })
+}
+
+/// KERB_VALIDATION_INFO (MS-PAC 2.5), or the structure of Netlogon that begins alike. Also returns UserFlags and UserSessionKey.
+fn logon_info<'a>(info: &mut Reader<'a>, is_of_pac: bool) -> Option<(Member, u32, &'a [u8])> {
+    let _times = info.bytes(48)?;
     let has_names = info.repeat(6, Reader::counted_header)?;
     let (_logon_counts, user, primary_group) = (info.u32()?, info.u32()?, info.u32()?);
     let has_groups = info.counted_header()?;
-    let _flags_and_key = info.bytes(4 + 16)?;
+    let (flags, key) = (info.u32()?, info.bytes(16)?);
     let has_places = info.repeat(2, Reader::counted_header)?;
     info.pointer()?.then_some(())?;
     let _account_state = info.bytes(40)?;
-    let (has_extra, has_resource_domain, has_resource_groups) = (info.counted_header()?, info.pointer()?, info.counted_header()?);
+    let has_extra = info.counted_header()?;
+    // Netlogon has twelve strings here, and the resource groups among the extra SIDs.
+    let (has_resource_domain, has_resource_groups) =
+        if is_of_pac { (info.pointer()?, info.counted_header()?) } else { info.bytes(12 * 8).map(|_| (false, false))? };
 
     // Each group has attributes behind it.
     let list = |info: &mut Reader<'_>, present: bool| {
@@ -72,7 +91,7 @@ fn logon_info(info: &mut Reader<'_>) -> Option<Member> {
     let name = info.texts(&has_names)?.into_iter().next()?;
     let ids = list(info, has_groups)?;
     let (domain, domain_sid) = (info.texts(&has_places)?.pop()?, info.sid()?);
-    let mut groups = ids.into_iter().chain([primary_group]).map(|id| domain_sid.with(id)).collect::<Option<Vec<_>>>()?;
+    let mut groups = [primary_group].into_iter().chain(ids).map(|id| domain_sid.with(id)).collect::<Option<Vec<_>>>()?;
     let extra =
         list(info, has_extra)?.into_iter().filter(|pointer| *pointer != 0).map(|_| info.sid()).collect::<Option<Vec<_>>>()?;
     let sid = if user == 0 { extra.first()?.clone() } else { domain_sid.with(user)? };
@@ -83,5 +102,5 @@ fn logon_info(info: &mut Reader<'_>) -> Option<Member> {
     }
     // The groups of BUILTIN are each server's own.
     groups.retain(|group| !group.to_string().starts_with("S-1-5-32-"));
-    Some(Member { sid, domain, name, groups })
+    Some((Member { sid, domain, name, groups }, flags, key))
 }

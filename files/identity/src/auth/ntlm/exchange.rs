@@ -2,13 +2,15 @@
 
 use std::fmt;
 
+use rpc::proto::v1 as pb;
+
 use super::super::{AuthError, Identity, ServerNames, USER_NAME_CHARS_MAX, Users};
 use super::keys::{self, MIC_BYTES, Side};
 use super::message::{self, Authenticate, Response};
 use super::{NtlmError, Stream, flags, nt_hash, upper};
 
 /// A client that logs on under this name with an empty password is anonymous, unless the file has a user of that name.
-const GUEST: &str = "GUEST";
+pub(crate) const GUEST: &str = "GUEST";
 /// The length of a response of NTLMv1. That of NTLMv2 is longer.
 const VERSION_1_RESPONSE_BYTES: usize = 24;
 
@@ -101,7 +103,39 @@ impl Challenged {
             Some(_) => return Err(NtlmError::WrongPassword),
             None => return Err(NtlmError::UnknownUser),
         };
-        let session_key = exchange_key(keys::session_base_key(&key, &response.proof), flags, client.encrypted_key)?;
+        self.admit(message, identity, keys::session_base_key(&key, &response.proof))
+    }
+
+    /// What a controller needs to judge an AUTHENTICATE. None unless that has a user's NTLMv2 response.
+    pub(crate) fn network_logon(&self, message: &[u8]) -> Option<pb::NetworkLogon> {
+        let client = Authenticate::decode(message).ok().filter(|client| !client.user.is_empty())?;
+        Response::decode(client.nt).ok()?;
+        let name = |bytes| message::from_utf16(bytes).filter(|name| name.chars().count() <= USER_NAME_CHARS_MAX && !name.contains('\0'));
+        Some(pb::NetworkLogon {
+            domain: name(client.domain)?,
+            user: name(client.user)?,
+            workstation: name(client.workstation).unwrap_or_default(),
+            challenge: self.server_challenge.to_vec(),
+            response: client.nt.to_vec(),
+        })
+    }
+
+    /// True if the client of an AUTHENTICATE knows the password with this hash.
+    pub(crate) fn is_proved_by(&self, message: &[u8], hash: &[u8; 16]) -> bool {
+        let proved = || {
+            let client = Authenticate::decode(message).ok()?;
+            let (response, user) = (Response::decode(client.nt).ok()?, message::from_utf16(client.user)?);
+            let fits = |key: &[u8; 16]| keys::proves(key, self.server_challenge, response.blob, &response.proof);
+            Some(fits(&keys::ntowf_v2_of_client(hash, &user, client.domain, fits)))
+        };
+        proved() == Some(true)
+    }
+
+    /// Exchanges the key and checks the MIC, for a client whose response is right.
+    pub(crate) fn admit(&self, message: &[u8], identity: Identity, base_key: [u8; 16]) -> Result<Authenticated, NtlmError> {
+        let client = Authenticate::decode(message)?;
+        let (flags, response) = (client.flags & self.flags, Response::decode(client.nt)?);
+        let session_key = exchange_key(base_key, flags, client.encrypted_key)?;
         if response.has_mic {
             let (mic, without) = message::split_mic(message)?;
             if !keys::mic_fits(&session_key, [&self.negotiate, &self.challenge, &without], &mic) {

@@ -12,6 +12,8 @@ pub(crate) const SEAL: u32 = 0x0000_0020;
 pub(crate) const NTLM: u32 = 0x0000_0200;
 /// NTLMSSP_NEGOTIATE_ALWAYS_SIGN.
 pub(crate) const ALWAYS_SIGN: u32 = 0x0000_8000;
+/// NTLMSSP_TARGET_TYPE_DOMAIN: the target's name is a domain's.
+pub(crate) const TARGET_TYPE_DOMAIN: u32 = 0x0001_0000;
 /// NTLMSSP_TARGET_TYPE_SERVER: the target's name is a server's.
 pub(crate) const TARGET_TYPE_SERVER: u32 = 0x0002_0000;
 /// NTLMSSP_NEGOTIATE_EXTENDED_SESSIONSECURITY.

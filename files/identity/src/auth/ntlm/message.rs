@@ -25,6 +25,7 @@ const AV_EOL: u16 = 0;
 const AV_NB_COMPUTER: u16 = 1;
 const AV_NB_DOMAIN: u16 = 2;
 const AV_DNS_COMPUTER: u16 = 3;
+const AV_DNS_DOMAIN: u16 = 4;
 const AV_FLAGS: u16 = 6;
 const AV_TIMESTAMP: u16 = 7;
 /// MsvAvFlags: the AUTHENTICATE has a MIC.
@@ -38,10 +39,14 @@ pub(super) fn negotiate_flags(message: &[u8]) -> Result<u32, AuthError> {
 
 /// A challenge with names and time (FILETIME) of the server.
 pub(super) fn challenge(flags: u32, server_challenge: [u8; 8], names: &ServerNames, now: u64) -> Vec<u8> {
-    let target = utf16(names.netbios());
-    let mut info = Vec::new();
+    let target = utf16(names.domain.as_ref().map_or(names.netbios(), |(short, _)| short));
+    let (mut info, mut flags) = (Vec::new(), flags);
     av_pair(&mut info, AV_NB_DOMAIN, &target);
-    av_pair(&mut info, AV_NB_COMPUTER, &target);
+    av_pair(&mut info, AV_NB_COMPUTER, &utf16(names.netbios()));
+    if let Some((_, dns)) = &names.domain {
+        av_pair(&mut info, AV_DNS_DOMAIN, &utf16(dns));
+        flags = flags & !flags::TARGET_TYPE_SERVER | flags::TARGET_TYPE_DOMAIN;
+    }
     av_pair(&mut info, AV_DNS_COMPUTER, &utf16(names.dns()));
     av_pair(&mut info, AV_TIMESTAMP, &now.to_le_bytes());
     av_pair(&mut info, AV_EOL, &[]);
@@ -68,6 +73,8 @@ pub(super) struct Authenticate<'a> {
     pub(super) domain: &'a [u8],
     /// UTF-16, as the client spells it.
     pub(super) user: &'a [u8],
+    /// UTF-16. Empty if the field is damaged, since only a controller needs it.
+    pub(super) workstation: &'a [u8],
     pub(super) encrypted_key: &'a [u8],
     pub(super) flags: u32,
 }
@@ -81,6 +88,7 @@ impl<'a> Authenticate<'a> {
             nt: field(20)?,
             domain: field(28)?,
             user: field(36)?,
+            workstation: field(44).unwrap_or_default(),
             encrypted_key: field(52)?,
             flags: array_at(message, 60).map(u32::from_le_bytes).ok_or(AuthError::Malformed)?,
         })

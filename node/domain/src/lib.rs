@@ -1,0 +1,26 @@
+//! A cluster as a member of Active Directory: the client's side of the protocols that lead to a domain controller.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `locate` | finds the controllers in DNS, and one that answers |
+//! | `join` | makes and deletes the computer account, as an administrator |
+//! | `ids` | reads uids and gids from the directory |
+//! | `netlogon` | the secure channel: logons with NTLM, and new passwords |
+//! | `dcerpc`, `seal` | the connection that carries it |
+//!
+//! Only the program `tenure` uses this crate, so it has no stable API.
+#![doc(hidden)]
+
+mod dcerpc;
+pub mod fuzz;
+mod ids;
+mod join;
+mod locate;
+mod netlogon;
+mod seal;
+
+pub use ids::ids_in_directory;
+pub use join::{Administrator, JoinPlan, NotMade, computer_name, realm};
+pub use locate::{Locator, Wanted, is_host_name};
+pub use netlogon::{Failure, Netlogon};
+pub use smb_logon::domain::controller::Controller;
