@@ -275,3 +275,18 @@ tests:
           - {labels: '{alertname="TenureFenceFails", severity="critical"}', value: 1}
           - {labels: '{alertname="TenureFilesInQuarantine", severity="warning"}', value: 1}
           - {labels: '{alertname="TenureLateWrite", severity="critical"}', value: 1}
+
+  - name: The domain refuses the account, does not answer, or takes no password; a restart of a controller is nothing.
+    interval: 1m
+    input_series:
+      - {series: 'tenure_domain_account_refused{job="reset", instance="n1"}', values: "0x10 1x40"}
+      - {series: 'tenure_domain_unreachable{job="away", instance="n1"}', values: "0 1 1 1 0x6 1x40"}
+      - {series: 'tenure_domain_password_change_failing{job="stuck", instance="n2"}', values: "1x50"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 3m}
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="TenureDomainRefusesAccount", severity="critical"}', value: 1}
+          - {labels: '{alertname="TenureDomainUnreachable", severity="warning"}', value: 1}
+          - {labels: '{alertname="TenureDomainPasswordNotChanged", severity="warning"}', value: 1}

@@ -38,9 +38,9 @@ use tokio::sync::{Notify, watch};
 
 pub(crate) use self::calls::Call;
 pub use self::calls::LateChange;
+pub use self::console::{ClusterOpen, ClusterSession, Console, is_wanted, means_user};
 pub use self::fencing::{Busy, FenceOrders};
 use self::list::List;
-pub use self::console::{ClusterOpen, ClusterSession, Console, is_wanted, means_user};
 pub use self::list::ShareSource;
 pub use self::members::Member;
 pub use self::snapshots::{LateClient, Snapshotting};

@@ -216,7 +216,9 @@ impl ClusterReport {
                 none if none.is_empty() && !self.with_defect().is_empty() => {
                     format!("Degraded, a share has a BAD mount on {}", self.with_defect().join(" and "))
                 }
-                none if none.is_empty() && self.without_share().is_empty() && self.pool().unheld().is_empty() => "Degraded".to_owned(),
+                none if none.is_empty() && self.without_share().is_empty() && self.pool().unheld().is_empty() => {
+                    "Degraded".to_owned()
+                }
                 none if none.is_empty() && self.without_share().is_empty() => {
                     format!("Degraded, no node has {}", self.pool().unheld().join(" and "))
                 }
@@ -298,7 +300,13 @@ impl Report for MembersReport {
 impl Report for ClusterReport {
     fn for_people(&self) -> String {
         let mut members = listed(&self.members);
-        let problems: Vec<String> = self.fences.iter().map(ToString::to_string).chain(self.domain.iter().filter_map(|domain| domain.problem.clone())).chain(self.share_problems()).collect();
+        let problems: Vec<String> = self
+            .fences
+            .iter()
+            .map(ToString::to_string)
+            .chain(self.domain.iter().filter_map(|domain| domain.problem.clone()))
+            .chain(self.share_problems())
+            .collect();
         if !problems.is_empty() {
             members = format!("{members}\n\n{}", problems.join("\n"));
         }

@@ -47,7 +47,10 @@ pub use smb_service::{
     Shares, Snapshotting, TrafficTotals, UnixRules, samba,
 };
 #[doc(hidden)]
-pub use smb_service::{Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Rates, budget::memory_in_use, budget::memory_waits, is_wanted};
+pub use smb_service::{
+    Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Rates, budget::memory_in_use, budget::memory_waits,
+    is_wanted,
+};
 pub use smb_wire::{crypto, inbound, wire};
 
 /// Files of a folder of the host, as SMB sees them.

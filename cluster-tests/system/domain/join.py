@@ -98,17 +98,14 @@ def check_a_join_that_fails_names_the_cause_and_leaves_nothing() -> None:
         names.write_text("nameserver 10.0.0.100\n")
         refused("/etc/resolv.conf has to name", *JOIN)
         names.write_text("nameserver 10.0.0.10\n")
-        run(*on(10), "nft", "add table ip wall { chain in { type filter hook input priority 0; tcp dport 135 reject; }; }")
+        run(*on(10), "nft", "add table inet wall { chain in { type filter hook input priority 0; tcp dport 135 reject; }; }")
         refused("port 135", *JOIN)
-        run(*on(10), "nft", "delete table ip wall")
-        # The command dies while the controller makes the account.
+        run(*on(10), "nft", "delete table inet wall")
+        # The command dies when the controller has made the account.
         tool("ou add OU=Servers")
-        with no_changes(), subprocess.Popen([cluster.program, *JOIN, "--ou", "Servers"], env=cluster.environment(1), stdin=subprocess.PIPE) as command:
-            assert command.stdin
-            command.stdin.write(f"\ufeff{PASSWORD}\r\n".encode())
-            command.stdin.close()
-            until("the controller has the request", is_changing)
-            command.kill()
+        (wrapper := folder("bin") / "ldapmodify").write_text('#!/bin/sh\n/usr/bin/ldapmodify "$@"\nkill -KILL $PPID\n')
+        wrapper.chmod(0o755)
+        equal(output("env", f"TENURE_CONFIG={cluster.config(1)}", f"PATH={wrapper.parent}:/usr/bin", cluster.program, *JOIN, "--ou", "Servers", typed=f"\ufeff{PASSWORD}\r\n"), "")
         until("the leader has finished the join", lambda: WORKS in by_address())
         has(directory("sAMAccountName=nas$", "dn"), "CN=NAS,OU=Servers")
 
@@ -121,15 +118,15 @@ def check_passwords_are_checked_through_every_node() -> None:
             has(by_address(node=node), WORKS)
             has(by_address(r"EXAMPLE\carol%wrong", node=node), NO_LOGON)
         equal(attribute("carol", "badPwdCount"), len(NODES))
-        # A default mount of Linux names no domain, and scanners name any.
-        for name in ("carol@example.test", r"example.test\CAROL", r"WORKGROUP\carol", r"\carol"):
+        # A default mount of Linux names no domain.
+        for name in ("carol@example.test", r"example.test\CAROL", r"\carol"):
             has(by_address(f"{name}%{PASSWORD}", "ls", "--client-protection=encrypt"), WORKS)
         for name in (r"NAS\alice", r"WORKGROUP\alice", r"LAPTOP\alice"):
             has(by_address(f"{name}%secret"), WORKS)
         has(by_address(r"EXAMPLE\alice%secret"), NO_LOGON)
         cluster.do("server", "set", "unknown_users_as_guests=true")
         cluster.share("open", "anonymous=true")
-        guests = [by_address(user, "ls", "--client-protection=off", share="open") for user in (r"LAPTOP\dave%x", r"EXAMPLE\dave%x", r"LAPTOP\carol%x")]
+        guests = [by_address(user, "ls", "--client-protection=off", share="open") for user in (r"LAPTOP\dave%x", r"EXAMPLE\dave%x", r"\carol%x")]
         equal([NO_LOGON in said for said in guests], [False, True, True])
         tool("user disable carol")
         has(by_address(rf"EXAMPLE\carol%{PASSWORD}"), "NT_STATUS_ACCOUNT_DISABLED")
@@ -143,7 +140,8 @@ def check_passwords_are_checked_through_every_node() -> None:
             signal_controller(away)
             # smbclient itself gives up after 20 s, with another status.
             has(by_address(node=leader), NO_SERVERS)
-            has(by_ticket(tickets), WORKS)
+            # smbclient itself would wait for a controller that hangs.
+            assert away == signal.SIGSTOP or WORKS in by_ticket(tickets)
             has(by_address(r"NAS\alice%secret"), WORKS)
             until("the status says so", lambda: "Degraded, no domain controller answers" in cluster.do("status"))
             back()

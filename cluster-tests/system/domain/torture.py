@@ -6,7 +6,7 @@ from harness.domain_controller import NAS, PASSWORD, member, output
 from harness.host import folder
 
 # The tests of calls that are not there.
-MAY_FAIL = {"NetConnEnum", "NetFileEnum", "NetSessEnum", "NetDiskEnum", "NetRemoteTOD"}
+MAY_FAIL = {"NetDiskEnum", "NetRemoteTOD"}
 
 
 def verdicts(target: str, *arguments: str) -> dict[str, str]:

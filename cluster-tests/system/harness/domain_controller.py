@@ -57,8 +57,8 @@ def sid(account: str) -> str:
 
 
 @functools.cache
-def controller(settings: str = "") -> Path:
-    """Starts it for the rest of the run, with further lines of [global]. Returns the keytab of the computer account."""
+def controller(hides_winbind: bool = False) -> Path:
+    """Starts it for the rest of the run. Returns the keytab of the computer account."""
     own = folder("controller")
     MACHINES.enter_context(machine(10))
     for state in ("/etc/samba", "/var/lib/samba", "/var/cache/samba", "/var/log/samba"):
@@ -74,7 +74,7 @@ def controller(settings: str = "") -> Path:
     (own / "log").write_text(output(*on(10), "samba-tool", *provision.split(), "--option=server services=-ntp_signd -dnsupdate -kcc -drepl", seconds=300))
     Path("/etc/samba/smb.conf").write_text("[global]\nworkgroup = EXAMPLE\nrealm = EXAMPLE.TEST\n")
     # The controller would forward questions to itself, and a key for TLS takes long to make.
-    config = re.sub("dns forwarder.*", f"tls enabled = no\n{settings}", Path("/etc/samba/dc.conf").read_text())
+    config = re.sub("dns forwarder.*", "tls enabled = no", Path("/etc/samba/dc.conf").read_text())
     Path("/etc/samba/dc.conf").write_text(f"{config}[share]\npath = {folder('peer')}\nread only = no\n")
     accounts = (f"user create alice {PASSWORD}", f"user create bob {PASSWORD}", "group add engineers", "group addmembers engineers alice")
     for command in (*accounts, "computer create nas", f"spn add cifs/{NAS} nas$", "spn add cifs/other.example.test bob"):
@@ -85,12 +85,15 @@ def controller(settings: str = "") -> Path:
     tool("spn add ldap/dc1.example.test dc1$")
     tool("user setpassword nas$ --random-password")
     export(own / "keytab")
-    start_controller()
+    start_controller(hides_winbind)
     return own / "keytab"
 
 
-def start_controller() -> None:
-    start(Path(os.environ["HOME"], "log"), *on(10), "samba", "-s", "/etc/samba/dc.conf", "--interactive", "--model=single")
+def start_controller(hides_winbind: bool = True) -> None:
+    """The controller runs a winbind. If that is hidden, a member can run its own."""
+    apart = ("unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /run/samba && exec "$@"', "sh") if hides_winbind else ()
+    # The folder of IPC$ is TMPDIR, which every user has to be able to enter.
+    start(Path(os.environ["HOME"], "log"), *on(10), *apart, "env", "TMPDIR=/run/samba", "samba", "-s", "/etc/samba/dc.conf", "--interactive", "--model=single")
 
 
 def signal_controller(number: signal.Signals) -> None:
@@ -107,7 +110,7 @@ def directory(search: str, *attributes: str) -> str:
 @contextlib.contextmanager
 def no_changes() -> Iterator[None]:
     """The controller reads its database meanwhile. A change waits, and is made afterwards."""
-    hold = f"import ldb, sys; held = ldb.Ldb('tdb://{DATABASE}', options=['modules:']); held.transaction_start(); print(flush=True); sys.stdin.read()"
+    hold = f"import ldb, sys; held = ldb.Ldb('tdb://{DATABASE}', options=['modules:']); held.transaction_start(); print(flush=True); sys.stdin.read(); held.transaction_cancel()"
     with subprocess.Popen(["/usr/bin/python3", "-c", hold], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         assert holder.stdout and holder.stdout.readline()
         yield

@@ -125,11 +125,8 @@ class Cluster(contextlib.ExitStack):
         return 0, ""
 
     def leader(self) -> int:
-        def named() -> str:
-            return str(json.loads(self.ask("status", "-o", "json", on=min(self.running)).stdout or "{}").get("leader") or "")
-
-        until("a node leads", named)
-        return int(named()[1:])
+        until("one node leads", lambda: sum(self.metric("is_leader", machine) for machine in self.running) == 1)
+        return max(self.running, key=lambda machine: self.metric("is_leader", machine))
 
     def logs(self) -> str:
         return "".join(log.read_text() for log in self.own.glob("m*.log"))

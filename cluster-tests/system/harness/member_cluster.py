@@ -23,8 +23,8 @@ ALICE, BOB, ADMINISTRATOR = (rf"EXAMPLE\{name}%{PASSWORD}" for name in ("alice",
 
 @functools.cache
 def domain() -> None:
-    """Starts the controller. Its own winbind leaves the usual socket to that of a member."""
-    controller(f"winbindd socket directory = {folder('winbind')}/socket")
+    """Starts the controller. The name of the cluster leads to its first node."""
+    controller(hides_winbind=True)
     Path("/etc/hosts").write_text(Path("/etc/hosts").read_text().replace(V4, "127.0.0.1"))
     kinit("alice")
 
@@ -55,7 +55,7 @@ def by_address(user: str = ALICE, command: str = "ls", *options: str, node: int 
 
 def by_ticket(tickets: Path, command: str = "ls", node: int = 1) -> str:
     options = ("-I", f"127.0.0.{node}", "-N", "--use-kerberos=required", f"--use-krb5-ccache=FILE:{tickets}")
-    return output("smbclient", f"//{NAS}/projects", *options, "-c", command)
+    return output("env", f"KRB5CCNAME=FILE:{tickets}", "smbclient", f"//{NAS}/projects", *options, "-c", command)
 
 
 def new_ticket(user: str = "alice") -> Path:

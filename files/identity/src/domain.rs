@@ -148,7 +148,8 @@ impl Domain {
 
     /// The DNS names that clients of SMB ask tickets for.
     pub fn hosts(&self) -> BTreeSet<String> {
-        self.keytab().services()
+        self.keytab()
+            .services()
             .iter()
             .filter_map(|service| service.split(['/', '@']).nth(1))
             .filter(|host| host.contains('.'))

@@ -36,7 +36,14 @@ impl Eq for OfDomain {}
 impl Token {
     /// Who has not said who he is. He is not part of "everyone", as on Windows.
     pub fn anonymous() -> Token {
-        Token { user: Sid::from_bytes(&ANONYMOUS), groups: [NETWORK.to_vec()].into(), uid: None, gids: Vec::new(), logon: None, member: OfDomain::default() }
+        Token {
+            user: Sid::from_bytes(&ANONYMOUS),
+            groups: [NETWORK.to_vec()].into(),
+            uid: None,
+            gids: Vec::new(),
+            logon: None,
+            member: OfDomain::default(),
+        }
     }
 
     /// A user of the file or of the domain, with these groups.

@@ -49,9 +49,14 @@ impl UnixId {
     }
 }
 
+/// ENOENT means "not found" too (getpwnam(3)). A host says so while `nsswitch.conf` still names a winbind that was stopped.
+fn found<T>(answer: nix::Result<Option<T>>) -> nix::Result<Option<T>> {
+    if matches!(answer, Err(HostError::ENOENT)) { Ok(None) } else { answer }
+}
+
 /// The uid, the primary group and the other groups that the host's name service gives a user. It blocks.
 pub fn ids_on_host(name: &str) -> nix::Result<Option<Vec<UnixId>>> {
-    let Some(user) = User::from_name(name)? else { return Ok(None) };
+    let Some(user) = found(User::from_name(name))? else { return Ok(None) };
     let groups = getgrouplist(&CString::new(user.name).map_err(|_| nix::Error::EINVAL)?, user.gid)?;
     let groups = [user.gid].into_iter().chain(groups).map(|gid| UnixId::Group(gid.as_raw()));
     Ok(Some([UnixId::User(user.uid.as_raw())].into_iter().chain(groups).collect()))
@@ -59,23 +64,23 @@ pub fn ids_on_host(name: &str) -> nix::Result<Option<Vec<UnixId>>> {
 
 /// The gid that the host's name service gives a group. It blocks.
 pub fn gid_on_host(name: &str) -> nix::Result<Option<u32>> {
-    Ok(Group::from_name(name)?.map(|group| group.gid.as_raw()))
+    Ok(found(Group::from_name(name))?.map(|group| group.gid.as_raw()))
 }
 
 /// The name that the host's name service gives a uid. It blocks.
 #[doc(hidden)]
 pub fn name_on_host(uid: u32) -> nix::Result<Option<String>> {
-    Ok(User::from_uid(Uid::from_raw(uid))?.map(|user| user.name))
+    Ok(found(User::from_uid(Uid::from_raw(uid)))?.map(|user| user.name))
 }
 
 /// The name that the host's name service gives a gid. It blocks.
 #[doc(hidden)]
 pub fn group_name_on_host(gid: u32) -> nix::Result<Option<String>> {
-    Ok(Group::from_gid(Gid::from_raw(gid))?.map(|group| group.name))
+    Ok(found(Group::from_gid(Gid::from_raw(gid)))?.map(|group| group.name))
 }
 
 /// The uid and the primary gid that the host's name service gives a user. It blocks.
 #[doc(hidden)]
 pub fn user_on_host(name: &str) -> nix::Result<Option<(u32, u32)>> {
-    Ok(User::from_name(name)?.map(|user| (user.uid.as_raw(), user.gid.as_raw())))
+    Ok(found(User::from_name(name))?.map(|user| (user.uid.as_raw(), user.gid.as_raw())))
 }

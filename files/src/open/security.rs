@@ -41,7 +41,9 @@ impl Open {
         };
         let descriptor = self.run(caller, Cost::Long, read.clone()).await?;
         match self.share.view.ids.as_ref().filter(|_| self.share.volume.is_unix()) {
-            Some(ids) if Box::pin(caller.wait_for_storage(ids.learn_sids(descriptor.sids()))).await => Ok(self.run(caller, Cost::Long, read).await?),
+            Some(ids) if Box::pin(caller.wait_for_storage(ids.learn_sids(descriptor.sids()))).await => {
+                Ok(self.run(caller, Cost::Long, read).await?)
+            }
             Some(_) | None => Ok(descriptor),
         }
     }

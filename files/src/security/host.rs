@@ -47,7 +47,9 @@ impl<K: Ord + Clone, V: Clone + Default> Cache<K, V> {
 pub(super) async fn ask_host<T: Send + 'static>(ask: impl FnOnce() -> Result<T, HostError> + Send + 'static) -> Result<T, String> {
     let answer = tokio::time::timeout(HOST_WITHIN, THREADS.run(move || smb_files::Result::Ok(ask()))).await;
     let answer = answer.map_err(|_| "no answer in time".to_owned()).and_then(|answer| answer.map_err(|error| error.to_string()));
-    answer.and_then(|answer| answer.map_err(|error| error.to_string())).map_err(|why| format!("the host's name service has failed: {why}"))
+    answer
+        .and_then(|answer| answer.map_err(|error| error.to_string()))
+        .map_err(|why| format!("the host's name service has failed: {why}"))
 }
 
 /// The ids that the host has last given a SID.
@@ -55,9 +57,9 @@ pub(super) fn ids(sid: &Sid) -> Vec<UnixId> {
     IDS.get(sid)
 }
 
-/// The SID that the host has last given an id.
+/// The SID that the host has given an id within the last minute. After that, [`learn_sids`] has to ask again.
 pub(super) fn sid(id: UnixId) -> Option<Sid> {
-    SIDS.get(&id)
+    SIDS.get(&id).filter(|_| SIDS.due([id]).is_empty())
 }
 
 fn note(sid: Sid, ids: Vec<UnixId>) {
@@ -94,17 +96,36 @@ pub(super) async fn learn_ids(domain: &Domain, sids: impl IntoIterator<Item = Si
     Ok(())
 }
 
-/// Asks the host for the SIDs of these ids, in the same way. Returns false if it had no need to.
-pub(super) async fn learn_sids(domain: &Domain, ids: Vec<UnixId>) -> Result<bool, String> {
-    let due = SIDS.due(ids);
-    // A host that fails is not asked again at once.
-    due.iter().for_each(|id| SIDS.put(*id, SIDS.get(id)));
+/// The ids that the host is being asked about. However that ends, it is not asked again at once.
+struct Asking(Vec<UnixId>);
+
+impl Drop for Asking {
+    fn drop(&mut self) {
+        for id in &self.0 {
+            SIDS.put(*id, SIDS.get(id));
+        }
+    }
+}
+
+/// Asks the host for the SIDs of these ids, in the same way. Clients take turns, so that one request serves all files of an owner.
+pub(super) async fn learn_sids(domain: &Domain, ids: &[UnixId]) -> Result<(), String> {
+    static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+    if SIDS.due(ids.iter().copied()).is_empty() {
+        return Ok(());
+    }
+    let _turn = TURN.lock().await;
+    let Asking(due) = &Asking(SIDS.due(ids.iter().copied()));
     let mut unknown = due.clone();
     if !domain.config().winbind && !due.is_empty() {
-        let (ids, name) = (due.clone(), |id: UnixId| if id.is_user() { unix::name_on_host(id.number()) } else { unix::group_name_on_host(id.number()) });
+        let (ids, name) =
+            (
+                due.clone(),
+                |id: UnixId| if id.is_user() { unix::name_on_host(id.number()) } else { unix::group_name_on_host(id.number()) },
+            );
         let names: Vec<Option<String>> = ask_host(move || ids.into_iter().map(name).collect()).await?;
         // A name without a domain may be that of a local account.
-        let foreign = |(id, name): (&UnixId, Option<String>)| Some((*id, Query::of_name(&name.filter(|name| name.contains(['\\', '@']))?)));
+        let foreign =
+            |(id, name): (&UnixId, Option<String>)| Some((*id, Query::of_name(&name.filter(|name| name.contains(['\\', '@']))?)));
         let (ids, queries): (Vec<UnixId>, Vec<Query>) = due.iter().zip(names).filter_map(foreign).unzip();
         for (id, named) in ids.into_iter().zip(domain.find(&queries).await).filter_map(|(id, named)| Some((id, named?))) {
             unknown.retain(|other| *other != id);
@@ -116,7 +137,7 @@ pub(super) async fn learn_sids(domain: &Domain, ids: Vec<UnixId>) -> Result<bool
         Err(why) if domain.config().winbind => return Err(why),
         Err(_) => {}
     }
-    Ok(!due.is_empty())
+    Ok(())
 }
 
 /// The uid of a user of the domain, and the gids of the groups in the ticket, the primary one first. Each id comes with its SID.

@@ -48,6 +48,10 @@ impl Ids {
         self.accounts().domain().is_some_and(|domain| !domain.membership().ids.is_empty())
     }
 
+    fn asks_host(&self) -> bool {
+        self.accounts().domain().is_some_and(|domain| domain.membership().ids.is_empty())
+    }
+
     /// The ids of a user whose token has no uid. A user of a domain keeps the domain's name, and so never becomes a local account.
     pub(crate) async fn of_user_on_host(&self, token: &Token, user: &str) -> Result<OfHost, String> {
         let (sid, name) = (token.user(), user.to_owned());
@@ -60,29 +64,38 @@ impl Ids {
             }
             None => {
                 let ids = ask_host(move || unix::ids_on_host(&name)).await?;
-                let ids = ids.ok_or_else(|| missing(&format!("run tenure user set '{user}' uid=N gid=N, or make the user known to the host")))?;
+                let ids = ids.ok_or_else(|| {
+                    missing(&format!("run tenure user set '{user}' uid=N gid=N, or make the user known to the host"))
+                })?;
                 Ok(ids.into_iter().map(|id| (sid.clone(), id)).collect())
             }
         }
     }
 
-    /// The ids of a SID, as far as the node knows them without asking.
-    pub(super) fn ids(&self, sid: &Sid) -> Vec<UnixId> {
+    /// The ids that the catalog gives a SID. They are the same on all nodes.
+    pub(super) fn ids_in_catalog(&self, sid: &Sid) -> Vec<UnixId> {
         let own = self.users.unix_ids(sid);
-        let Some(domain) = self.accounts().domain().filter(|_| own.is_empty()) else { return own };
-        let map = &domain.membership().ids;
-        if map.is_empty() { host::ids(sid) } else { map.ids(sid) }
+        self.accounts().domain().filter(|_| own.is_empty()).map_or(own, |domain| domain.membership().ids.ids(sid))
     }
 
+    /// The ids of some SIDs, as far as the node knows them without asking.
     pub(crate) fn known(&self, sids: impl IntoIterator<Item = Sid>) -> Mapped {
-        sids.into_iter().map(|sid| (self.ids(&sid), sid)).map(|(ids, sid)| (sid, ids)).collect()
+        let asks_host = self.asks_host();
+        let ids = |sid: &Sid| {
+            Some(self.ids_in_catalog(sid)).filter(|ids| !asks_host || !ids.is_empty()).unwrap_or_else(|| host::ids(sid))
+        };
+        sids.into_iter().map(|sid| (ids(&sid), sid)).map(|(ids, sid)| (sid, ids)).collect()
     }
 
     /// Asks the leader or the host for the SIDs that have no ids yet.
     pub(crate) async fn complete(&self, mapped: &mut Mapped) -> Result<(), String> {
         let lacking: Vec<Sid> = mapped.iter().filter(|(_, ids)| ids.is_empty()).map(|(sid, _)| sid.clone()).collect();
         let mut real = Vec::new();
-        for named in look_up(self.accounts(), &lacking.iter().cloned().map(Query::Sid).collect::<Vec<_>>(), false).await.into_iter().flatten() {
+        for named in look_up(self.accounts(), &lacking.iter().cloned().map(Query::Sid).collect::<Vec<_>>(), false)
+            .await
+            .into_iter()
+            .flatten()
+        {
             if named.domain != self.names.netbios() {
                 real.push(named.sid);
             } else if named.kind == SidType::User {
@@ -101,26 +114,26 @@ impl Ids {
         Ok(())
     }
 
+    /// The SID that the catalog gives an id.
+    pub(super) fn sid_in_catalog(&self, id: UnixId) -> Option<Sid> {
+        // An account that was imported from the host has no SID but that of its id.
+        let own = self.users.account(&Query::Sid(id.sid())).map(|(_, sid, _)| sid).filter(|sid| *sid != id.sid());
+        own.or_else(|| self.accounts().domain()?.membership().ids.sid(id))
+    }
+
     /// The SID of the account that has this id, or else the id's own.
     pub(crate) fn sid(&self, id: UnixId) -> Sid {
-        // An account of the catalog that was imported from the host has no SID but that of its id.
-        let own = self.users.account(&Query::Sid(id.sid())).map(|(_, sid, _)| sid).filter(|sid| *sid != id.sid());
-        own.or_else(|| self.domain_sid(id)).unwrap_or_else(|| id.sid())
+        self.sid_in_catalog(id).or_else(|| host::sid(id).filter(|_| self.asks_host())).unwrap_or_else(|| id.sid())
     }
 
-    pub(super) fn domain_sid(&self, id: UnixId) -> Option<Sid> {
-        let membership = self.accounts().domain()?.membership();
-        if membership.ids.is_empty() { host::sid(id) } else { membership.ids.sid(id) }
-    }
-
-    /// Asks the host which accounts of the domain have the ids that these SIDs stand for. True if [`Ids::sid`] may know more now.
+    /// Asks the host which accounts of the domain have the ids among these SIDs. True if [`Ids::sid`] has a better SID for one now.
     pub(crate) async fn learn_sids(&self, sids: impl Iterator<Item = Sid>) -> bool {
-        let Some(domain) = self.accounts().domain().filter(|_| !self.has_map()) else { return false };
-        let ids = sids.flat_map(|sid| UnixId::of(sid.as_bytes()).map_or_else(|| host::ids(&sid), |id| vec![id])).collect();
-        let learnt = tokio::time::timeout(SIDS_WITHIN, host::learn_sids(&domain, ids)).await;
-        learnt.unwrap_or_else(|_| Err("no answer in time".to_owned())).unwrap_or_else(|why| {
+        let Some(domain) = self.accounts().domain().filter(|_| self.asks_host()) else { return false };
+        let ids: Vec<UnixId> = sids.filter_map(|sid| UnixId::of(sid.as_bytes())).collect();
+        let learnt = tokio::time::timeout(SIDS_WITHIN, host::learn_sids(&domain, &ids)).await;
+        if let Err(why) = learnt.unwrap_or_else(|_| Err("no answer in time".to_owned())) {
             tracing::warn!(why, "the node cannot ask the host for the SIDs of a file's owners, so clients may see their uids");
-            true
-        })
+        }
+        ids.into_iter().any(|id| host::sid(id).is_some())
     }
 }

@@ -66,12 +66,13 @@ impl Share {
 
     /// The uid or the gid of a SID, or else that of nobody.
     fn number_of(&self, sid: &[u8], as_user: bool) -> u32 {
-        let ids = self.view.ids.as_ref().zip(Sid::decode(sid)).map(|(ids, sid)| ids.ids(&sid)).unwrap_or_default();
-        own_ids(&ids).iter().find(|id| id.is_user() == as_user).map_or(NOBODY, |id| id.number())
+        let ids = self.view.ids.as_ref().zip(Sid::decode(sid)).map(|(ids, sid)| ids.ids_in_catalog(&sid)).unwrap_or_default();
+        let own = UnixId::of(sid).filter(|_| ids.is_empty() && self.view.ids.is_some());
+        own_ids(&ids).iter().copied().chain(own).find(|id| id.is_user() == as_user).map_or(NOBODY, UnixId::number)
     }
 
     fn sid_for(&self, id: UnixId) -> Vec<u8> {
-        self.view.ids.as_ref().map_or_else(|| id.sid(), |ids| ids.sid(id)).as_bytes().to_vec()
+        self.view.ids.as_ref().and_then(|ids| ids.sid_in_catalog(id)).unwrap_or_else(|| id.sid()).as_bytes().to_vec()
     }
 
     /// The permissions of a file that an NFS client makes. With Windows permissions it inherits its ACL, as far as a private mode allows.

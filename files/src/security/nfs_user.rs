@@ -59,15 +59,10 @@ async fn user_with_uid(uid: u32) -> Answer {
 impl Ids {
     /// The accounts that have these ids add their SIDs, so that ACLs can name them.
     fn token_of(&self, ids: &[UnixId]) -> Token {
-        let account = |id: &UnixId| self.users.account(&Query::Sid(id.sid()));
-        let user = account(&ids[0]);
-        let own = user.as_ref().and_then(|(name, ..)| self.users.identity(name));
-        // The host's answers are left out: whether a node has them depends on its other clients.
-        let of_map = |id: &UnixId| self.domain_sid(*id).filter(|_| self.has_map());
-        let sid = || user.map(|(_, sid, _)| sid).or_else(|| of_map(&ids[0])).unwrap_or_else(|| ids[0].sid());
-        let token = own.unwrap_or_else(|| Token::of_user(sid(), &[]));
+        let own = self.users.account(&Query::Sid(ids[0].sid())).and_then(|(name, ..)| self.users.identity(&name));
+        let token = own.unwrap_or_else(|| Token::of_user(self.sid_in_catalog(ids[0]).unwrap_or_else(|| ids[0].sid()), &[]));
         let administrators = Sid::decode(&ADMINISTRATORS).filter(|_| ids[0] == UnixId::User(0));
-        let groups = ids[1..].iter().filter_map(account).map(|(_, sid, _)| sid).chain(ids.iter().filter_map(of_map)).chain(administrators);
+        let groups = ids.iter().filter_map(|id| self.sid_in_catalog(*id)).chain(administrators);
         groups.fold(token.with_ids(ids), |token, group| token.with_group(&group))
     }
 
@@ -91,7 +86,7 @@ impl Ids {
         let namesake = self.users.identity(&user.name).filter(|namesake| namesake.uid().is_none());
         let mut matching = Vec::new();
         for sid in listed {
-            let mut own = self.ids(sid);
+            let mut own = self.ids_in_catalog(sid);
             if own.is_empty() && !self.has_map() && self.users.account(&Query::Sid(sid.clone())).is_none() {
                 own.clone_from(&remembered(sid, self.of_foreign(config, sid)).await?.ids);
             }

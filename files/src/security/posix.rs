@@ -177,7 +177,10 @@ fn approximate(descriptor: &Descriptor, is_folder: bool, (uid, gid): (u32, u32),
     // The list's owner may be a group, which the Unix owner then stands for.
     let owner = Sid::decode(&descriptor.owner).iter().fold(owner, Token::with_group);
     // The node does not know the groups of another user of the domain. An owner can chmod, so theirs may all count.
-    let is_foreign = Sid::decode(&descriptor.owner).filter(Sid::is_of_domain).and_then(|sid| mapped.get(&sid)).is_some_and(|ids| ids.last() == Some(&UnixId::User(uid)));
+    let is_foreign = Sid::decode(&descriptor.owner)
+        .filter(Sid::is_of_domain)
+        .and_then(|sid| mapped.get(&sid))
+        .is_some_and(|ids| ids.last() == Some(&UnixId::User(uid)));
     let mut access = acl(descriptor, owner, group);
     let of_groups = access.0.iter().filter(|(tag, _)| is_foreign && matches!(tag, AclTag::OwningGroup | AclTag::Group(_)));
     let of_groups = of_groups.fold(0, |all, (_, bits)| all | bits);

@@ -82,7 +82,8 @@ impl Share {
             if config.unix.acting(client.token, &[]).uid().is_none()
                 || config.unix.forces_only_members && client.token.uid().is_none() && !client.token.is_anonymous()
             {
-                view.of_host = Box::pin(ids.of_user_on_host(client.token, client.user)).await.map_err(NotConnected::NoIdentity)?.into();
+                view.of_host =
+                    Box::pin(ids.of_user_on_host(client.token, client.user)).await.map_err(NotConnected::NoIdentity)?.into();
             }
             view.ids = Some(ids);
         }

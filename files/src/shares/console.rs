@@ -50,7 +50,13 @@ pub fn means_user(name: &str, user: &str) -> bool {
 pub fn is_wanted(wanted: &pb::ListOwnOpensRequest, open: &pb::OpenFile) -> bool {
     let is_below = || {
         let mut names = open.path.split('\\');
-        wanted.below.split('\\').filter(|name| !name.is_empty()).all(|name| names.next().is_some_and(|own| lease::case::same(own, name)))
+        wanted
+            .below
+            .split('\\')
+            .filter(|name| !name.is_empty())
+            .all(|name| names.next().is_some_and(|own| lease::case::same(own, name)))
     };
-    wanted.short_id.is_none_or(|id| u64::from(id) == open.id & u64::from(u32::MAX)) && means_user(&wanted.user, &open.user) && is_below()
+    wanted.short_id.is_none_or(|id| u64::from(id) == open.id & u64::from(u32::MAX))
+        && means_user(&wanted.user, &open.user)
+        && is_below()
 }

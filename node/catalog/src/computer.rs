@@ -94,10 +94,9 @@ impl Draft {
     /// Fails if the cluster is in another domain, or has joined under another name. `keytab` is the one that its nodes use.
     pub fn check_join(&self, new: &Account, keytab: Option<&Keytab>) -> Result<(), Refusal> {
         match (self.computer(), keytab.map(Keytab::realm)) {
-            (Some(old), _) if (&old.realm, &old.name, &old.sid) != (&new.realm, &new.name, &new.sid) => Err(Refusal::Conflict(format!(
-                "the cluster has joined {} ({}) as {}$: run tenure domain leave first",
-                old.realm, old.sid, old.name
-            ))),
+            (Some(old), _) if (&old.realm, &old.name, &old.sid) != (&new.realm, &new.name, &new.sid) => Err(Refusal::Conflict(
+                format!("the cluster has joined {} ({}) as {}$: run tenure domain leave first", old.realm, old.sid, old.name),
+            )),
             (None, Some(realm)) if !realm.eq_ignore_ascii_case(&new.realm) => Err(Refusal::Conflict(format!(
                 "the cluster has a keytab of {realm}: run tenure domain remove first, and take [smb.domain] out of the nodes' files"
             ))),
@@ -136,5 +135,40 @@ impl Draft {
         }
         self.put(domain);
         self.put(account_record(&account));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The log stores this form, so it must stay readable.
+    #[test]
+    fn an_account_is_read_as_it_was_stored() {
+        let (key, hash) = ("ab".repeat(32), "cd".repeat(16));
+        let mut record = Record::new(Kind::Computer, "");
+        for (name, values) in [
+            ("realm", "EXAMPLE.NET"),
+            ("domain", "EXAMPLE"),
+            ("sid", "S-1-5-21-1-2-3"),
+            ("name", "NAS"),
+            ("hosts", "nas.example.net|files.example.net"),
+            ("site", ""),
+            ("controller", "dc1.example.net"),
+            ("current", &format!("18:{key} 23:{hash}")),
+            ("changed", "1800000000"),
+            ("change_id", "7"),
+            ("pending", &format!("next|23:{hash}")),
+            ("former", &format!("1800000100 18:{key}")),
+        ] {
+            record.set_list(name, values.split('|').map(str::to_owned).collect());
+        }
+        let account = account_in(&record).unwrap();
+        assert_eq!(
+            (account.current.nt_hash(), account.secrets().count(), account.former[0].0),
+            (Some([0xcd; 16]), 3, 1_800_000_100)
+        );
+        assert_eq!(account_record(&account), record);
+        assert!(record.has_secret() && record.without_secrets().has_defaults());
     }
 }

@@ -31,7 +31,9 @@ pub struct Document {
 /// The whole catalog. It has password hashes and the keytab only with `secrets`.
 pub fn write(catalog: &Catalog, secrets: bool) -> String {
     let mut text = "# tenure apply removes the records of these kinds that this file lacks.\n".to_owned();
-    writeln!(text, "{COMPLETE} = {}", Value::from(Kind::OF_OPERATORS.map(Kind::name).to_vec())).expect("writing to a string");
+    // Older nodes do not know the id map, and a file from before one must not remove it.
+    let kinds = Kind::OF_OPERATORS.into_iter().filter(|kind| *kind != Kind::Idmap || catalog.count(*kind as u8) > 0);
+    writeln!(text, "{COMPLETE} = {}", Value::from(kinds.map(Kind::name).collect::<Vec<_>>())).expect("writing to a string");
     for kind in Kind::OF_OPERATORS {
         let mut records: Vec<Record> = Record::all(catalog, kind).collect();
         records.sort_by_cached_key(|record| case::fold(&record.name));

@@ -27,9 +27,10 @@ impl Draft {
                 "the cluster has joined {}, and keeps its own keys: run tenure domain leave before you set a keytab",
                 account.realm
             ))),
-            (None, Some(false)) => {
-                Err(Refusal::Invalid("the domain needs a keytab or an account: run tenure domain join first, or tenure domain set --keytab FILE".to_owned()))
-            }
+            (None, Some(false)) => Err(Refusal::Invalid(
+                "the domain needs a keytab or an account: run tenure domain join first, or tenure domain set --keytab FILE"
+                    .to_owned(),
+            )),
             _ => Ok(()),
         }
     }
@@ -57,7 +58,8 @@ impl Draft {
                 ))
             })
         };
-        let pairs = domain.list("administrators").iter().filter(|name| name.parse::<Sid>().is_err()).map(pair).collect::<Result<_, _>>()?;
+        let pairs =
+            domain.list("administrators").iter().filter(|name| name.parse::<Sid>().is_err()).map(pair).collect::<Result<_, _>>()?;
         domain.set_list("resolved", pairs);
         self.put(domain);
         Ok(())
@@ -86,7 +88,8 @@ pub fn keytab(catalog: &Catalog) -> Option<Keytab> {
 /// The key `sid_map`, and the SID of the group Administrators for each administrator.
 pub fn sid_map(catalog: &Catalog) -> SidMap {
     let (domain, mut map) = (Record::single(catalog, Kind::Domain), SidMap::new());
-    let sid = |name: &String| resolved(&domain, name).and_then(|pair| pair.rsplit_once('=')).map_or(&**name, |(_, sid)| sid).parse().ok();
+    let sid =
+        |name: &String| resolved(&domain, name).and_then(|pair| pair.rsplit_once('=')).map_or(&**name, |(_, sid)| sid).parse().ok();
     let administrators = domain.list("administrators").iter().filter_map(|name| sid(name).zip(ADMINISTRATORS.1.parse().ok()));
     let pairs = domain.list("sid_map").iter().flat_map(|line| sid_pairs(line).unwrap_or_default()).map(|pair| (pair.new, pair.old));
     for (new, old) in pairs.chain(administrators) {

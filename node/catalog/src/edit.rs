@@ -67,10 +67,9 @@ impl Draft {
             if !listed.insert(record.place()) {
                 return Err(Refusal::Invalid(format!("the file has {record} twice")));
             }
-            for (before, key) in before
-                .iter()
-                .flat_map(|before| ["id", "sid", "password_hash", "keytab", "realm", "resolved", "literal_path"].map(|key| (before, key)))
-            {
+            for (before, key) in before.iter().flat_map(|before| {
+                ["id", "sid", "password_hash", "keytab", "realm", "resolved", "literal_path"].map(|key| (before, key))
+            }) {
                 record.set_list(key, before.list(key).to_vec());
             }
             members.extend(self.write_keys(record, &asked.settings)?);

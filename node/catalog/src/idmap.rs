@@ -35,7 +35,8 @@ fn map_of(record: &Record) -> Result<IdMap, String> {
 
 /// The first id and the size of a slot. While these stay, a slot stands for the same ids.
 fn autorid(record: &Record) -> Option<(u32, u32)> {
-    let of = |scheme: Scheme| if let Backend::Autorid { size } = scheme.backend { Some((*scheme.range.start(), size)) } else { None };
+    let of =
+        |scheme: Scheme| if let Backend::Autorid { size } = scheme.backend { Some((*scheme.range.start(), size)) } else { None };
     items(record, "schemes").into_iter().find_map(of)
 }
 
@@ -53,7 +54,10 @@ impl Draft {
     /// The domains of the schemes that a node has to look up.
     pub(super) fn unresolved_domains(&self) -> Vec<String> {
         let schemes = self.written(Kind::Idmap).flat_map(|record| items::<Scheme>(record, "schemes"));
-        schemes.filter(|scheme| !scheme.domain.is_empty() && scheme.domain.parse::<Sid>().is_err()).map(|scheme| scheme.domain + "\\").collect()
+        schemes
+            .filter(|scheme| !scheme.domain.is_empty() && scheme.domain.parse::<Sid>().is_err())
+            .map(|scheme| scheme.domain + "\\")
+            .collect()
     }
 
     pub fn changes_id_map(&self) -> bool {
@@ -89,9 +93,13 @@ impl Draft {
 
     /// Fails if a scheme gives an account of the domain the id of a local one.
     fn check_other_ids(&self, map: &IdMap, host: &HostIds) -> Result<(), Refusal> {
-        let taken = |id: u32, holder: String| conflict(format!("a scheme gives the domain the id {id}, which {holder} has: choose another range"));
+        let taken = |id: u32, holder: String| {
+            conflict(format!("a scheme gives the domain the id {id}, which {holder} has: choose another range"))
+        };
         // Common ranges have nobody's id in their middle.
-        if let Some((id, name)) = host.iter().find(|(id, _)| !(NOBODY..=NOBODY + 1).contains(id) && map.computed_sid(**id).is_some()) {
+        if let Some((id, name)) =
+            host.iter().find(|(id, _)| !(NOBODY..=NOBODY + 1).contains(id) && map.computed_sid(**id).is_some())
+        {
             return Err(taken(*id, format!("the host's account {}", quoted(name))));
         }
         for (account, id) in self.with_unix_ids() {
@@ -104,14 +112,18 @@ impl Draft {
     }
 
     fn with_unix_ids(&self) -> impl Iterator<Item = (Record, UnixId)> {
-        [Kind::User, Kind::Group].into_iter().flat_map(|kind| self.all(kind)).filter_map(|account| unix_id(&account).map(|id| (account, id)))
+        [Kind::User, Kind::Group]
+            .into_iter()
+            .flat_map(|kind| self.all(kind))
+            .filter_map(|account| unix_id(&account).map(|id| (account, id)))
     }
 
     /// Gives these SIDs the slots of `autorid` that they lack.
     pub fn assign_slots(&mut self, sids: &[Sid], host: &HostIds) -> Result<(), Refusal> {
         let mut record = self.single(Kind::Idmap);
         let (mut map, mut slots) = (map_of(&record).map_err(conflict)?, items::<Slot>(&record, "slots"));
-        let taken: BTreeSet<u32> = self.with_unix_ids().map(|(_, id)| id.number()).chain(host.keys().copied()).chain([NOBODY]).collect();
+        let taken: BTreeSet<u32> =
+            self.with_unix_ids().map(|(_, id)| id.number()).chain(host.keys().copied()).chain([NOBODY]).collect();
         for sid in sids {
             slots.extend(map.assign_slot(sid, |ids| taken.range(ids).next().is_some()).map_err(conflict)?);
         }
@@ -157,10 +169,16 @@ fn resolve(scheme: &mut Scheme, found: &BTreeMap<String, Sid>) -> Result<(), Ref
     let named = if scheme.domain.is_empty() { own } else { found.get(&format!("{}\\", scheme.domain)) };
     let is_domain = |sid: &Sid| sid.is_of_domain() && sid.as_bytes().len() == 24;
     let sid = scheme.domain.parse().ok().or_else(|| named.cloned()).filter(is_domain).ok_or_else(|| {
-        conflict(format!("the node does not know the domain of {}: join it first, or write its SID, as in 'S-1-5-21-1-2-3 rid 100000-999999'", quoted(&scheme.to_string())))
+        conflict(format!(
+            "the node does not know the domain of {}: join it first, or write its SID, as in 'S-1-5-21-1-2-3 rid 100000-999999'",
+            quoted(&scheme.to_string())
+        ))
     })?;
     if scheme.backend == Backend::Ad && own.is_some_and(|own| *own != sid) {
-        return Err(conflict(format!("{} names another domain, and the cluster reads only the directory of its own", quoted(&scheme.to_string()))));
+        return Err(conflict(format!(
+            "{} names another domain, and the cluster reads only the directory of its own",
+            quoted(&scheme.to_string())
+        )));
     }
     scheme.domain = sid.to_string();
     Ok(())

@@ -185,7 +185,8 @@ const OF_IDMAP: &[(&str, Type)] = &[("schemes", Type::Schemes), ("slots", Type::
 
 impl Kind {
     /// The kinds that operators edit, in the order of an export.
-    pub const OF_OPERATORS: [Kind; 7] = [Kind::Server, Kind::Domain, Kind::Idmap, Kind::Share, Kind::Address, Kind::Group, Kind::User];
+    pub const OF_OPERATORS: [Kind; 7] =
+        [Kind::Server, Kind::Domain, Kind::Idmap, Kind::Share, Kind::Address, Kind::Group, Kind::User];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -235,9 +236,16 @@ impl Kind {
             Kind::User => 200_000,
             Kind::Group | Kind::Revoked => 20_000,
             Kind::Token | Kind::Newcomer => 1_000,
-            Kind::Server | Kind::Sid | Kind::Cluster | Kind::Schedule | Kind::Machine | Kind::Domain | Kind::Idmap | Kind::DirectoryIds | Kind::Computer | Kind::Authority => {
-                usize::MAX
-            }
+            Kind::Server
+            | Kind::Sid
+            | Kind::Cluster
+            | Kind::Schedule
+            | Kind::Machine
+            | Kind::Domain
+            | Kind::Idmap
+            | Kind::DirectoryIds
+            | Kind::Computer
+            | Kind::Authority => usize::MAX,
         }
     }
 

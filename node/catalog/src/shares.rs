@@ -33,7 +33,12 @@ impl Draft {
     pub fn foreign_names(&self) -> BTreeSet<String> {
         let unresolved = self.written(Kind::Share).flat_map(|share| listed(share).filter(|name| resolved(share, name).is_none()));
         let is_removed = |name: &str| [Kind::User, Kind::Group].iter().any(|kind| self.base.get(kind.place(name)).is_some());
-        unresolved.filter(|name| self.is_foreign(name) && !is_removed(name)).chain(self.unresolved_administrators()).cloned().chain(self.unresolved_domains()).collect()
+        unresolved
+            .filter(|name| self.is_foreign(name) && !is_removed(name))
+            .chain(self.unresolved_administrators())
+            .cloned()
+            .chain(self.unresolved_domains())
+            .collect()
     }
 
     /// Stores the SIDs of those names with the shares and the domain.

@@ -89,7 +89,8 @@ pub(super) fn read((key, of_type): (&str, Type), written: &[String]) -> Result<V
     }
     // A name may have spaces.
     let separates = |c: char| {
-        ",;\n".contains(c) || if of_type == Type::Patterns { c == '/' } else { of_type != Type::Names && !of_type.is_table() && c.is_whitespace() }
+        ",;\n".contains(c)
+            || if of_type == Type::Patterns { c == '/' } else { of_type != Type::Names && !of_type.is_table() && c.is_whitespace() }
     };
     let items = written
         .iter()
@@ -191,8 +192,12 @@ fn table_item(of_type: Type, text: &str) -> Result<String, &'static str> {
     } else if of_type == Type::FixedIds {
         text.parse().map(|entry: FixedId| entry.to_string())
     } else {
-        let pair = sid_pairs(text).ok().and_then(|mut pairs| pairs.pop()).filter(|_| !text.trim_end().contains(|c: char| c.is_control() && c != '\t'));
-        pair.map(|pair| format!("{}={}", pair.written, pair.new)).ok_or("a former name or SID and a SID of the domain, as in alice=S-1-5-21-1-2-3-1104")
+        let pair = sid_pairs(text)
+            .ok()
+            .and_then(|mut pairs| pairs.pop())
+            .filter(|_| !text.trim_end().contains(|c: char| c.is_control() && c != '\t'));
+        pair.map(|pair| format!("{}={}", pair.written, pair.new))
+            .ok_or("a former name or SID and a SID of the domain, as in alice=S-1-5-21-1-2-3-1104")
     }
 }
 

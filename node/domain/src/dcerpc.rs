@@ -158,7 +158,8 @@ pub(crate) async fn netlogon_port(stream: impl AsyncRead + AsyncWrite + Unpin) -
     let floor = |syntax| [&[0x0d][..], &encoded(syntax)[..18]].concat();
     // Both sides of each floor: the interface, NDR, a connection, any TCP port and any IP address.
     let sides: [&[u8]; 10] = [&floor(NETLOGON), &[0; 2], &floor(NDR), &[0; 2], &[0x0b], &[0; 2], &[TCP], &[0; 2], &[9], &[0; 4]];
-    let Writer(tower) = sides.iter().fold(Writer::default().short(sides.len() / 2), |tower, side| tower.short(side.len()).bytes(side));
+    let Writer(tower) =
+        sides.iter().fold(Writer::default().short(sides.len() / 2), |tower, side| tower.short(side.len()).bytes(side));
     // An object without a UUID, the tower, a new search, and room for one answer.
     let arguments = Writer::default().pointer().bytes(&[0; 16]).pointer().count(tower.len()).count(tower.len()).bytes(&tower);
     let arguments = arguments.u32(0).bytes(&[0; 16]).u32(1);

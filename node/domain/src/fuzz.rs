@@ -74,7 +74,8 @@ mod tests {
             let _shown = Shown(&input);
             super::controller(&input);
         }
-        let accepted: std::collections::BTreeSet<u8> = corpus.iter().filter(|input| super::controller(input)).map(|input| input[0]).collect();
+        let accepted: std::collections::BTreeSet<u8> =
+            corpus.iter().filter(|input| super::controller(input)).map(|input| input[0]).collect();
         assert_eq!(Vec::from_iter(accepted), [0, 2, 3, 4, 5, 6], "the corpus does not reach the end of each parser");
     }
 

@@ -29,7 +29,8 @@ pub async fn ids_in_directory(controller: &Controller, sids: &[Sid]) -> Result<V
 pub(crate) fn ids_in(output: &str) -> Vec<FixedId> {
     let id = |entry: Entry<'_>| {
         let number = |name| entry.text(name)?.parse().ok().filter(|number| (1..u32::MAX).contains(number));
-        let id = if entry.kind()? == SidType::User { UnixId::User(number("uidNumber")?) } else { UnixId::Group(number("gidNumber")?) };
+        let id =
+            if entry.kind()? == SidType::User { UnixId::User(number("uidNumber")?) } else { UnixId::Group(number("gidNumber")?) };
         Some(FixedId { sid: entry.sid()?, ids: vec![id] })
     };
     Entry::all(output).filter_map(id).collect()

@@ -103,7 +103,9 @@ impl Administrator {
             };
             let skew = controller.time().await.map_err(|why| format!("{host}: {why}"))?.abs_diff(now());
             if skew >= SKEW_MAX {
-                return Err(format!("the clocks of this machine and of {host} differ by {skew} s, and Kerberos allows {SKEW_MAX}: synchronise them with NTP"));
+                return Err(format!(
+                    "the clocks of this machine and of {host} differ by {skew} s, and Kerberos allows {SKEW_MAX}: synchronise them with NTP"
+                ));
             }
             let user = user.trim().rsplit('\\').next().unwrap_or_default();
             let (name, of) = user.rsplit_once('@').unwrap_or((user, &realm));
@@ -144,9 +146,9 @@ impl Administrator {
         let attributes = ["userAccountControl", "servicePrincipalName", "dNSHostName", "msDS-SupportedEncryptionTypes"];
         let found = self.find_entries(&format!("(sAMAccountName={name}$)"), &attributes).await?;
         match Entry::all(&found).next() {
-            Some(entry) if control(entry) & (WORKSTATION | PARTIAL_SECRETS) != WORKSTATION => {
-                Err(format!("{name}$ is the account of a controller, a trust or a user, and not of a member: choose another with --name"))
-            }
+            Some(entry) if control(entry) & (WORKSTATION | PARTIAL_SECRETS) != WORKSTATION => Err(format!(
+                "{name}$ is the account of a controller, a trust or a user, and not of a member: choose another with --name"
+            )),
             entry => Ok(entry.map(|entry| entry.0.to_owned())),
         }
     }
@@ -155,7 +157,8 @@ impl Administrator {
     pub async fn plan(&self, name: &str, hosts: &[String], unit: Option<&str>) -> Result<JoinPlan, String> {
         let own_host = format!("{name}.{}", self.realm).to_lowercase();
         let others = hosts.iter().map(|host| host.to_lowercase()).filter(|host| *host != own_host);
-        let hosts: Vec<String> = std::iter::once(own_host.clone()).chain(others.collect::<std::collections::BTreeSet<_>>()).collect();
+        let hosts: Vec<String> =
+            std::iter::once(own_host.clone()).chain(others.collect::<std::collections::BTreeSet<_>>()).collect();
         let names = || hosts.iter().map(String::as_str).chain(Some(name).filter(|name| !hosts.contains(&name.to_lowercase())));
         let services: Vec<String> = names().flat_map(|host| [format!("host/{host}"), format!("cifs/{host}")]).collect();
         self.check_services(name, &services).await?;
@@ -166,7 +169,8 @@ impl Administrator {
             Some(entry) => entry.text("dn").ok_or("the account's name in the directory is no text")?,
             None => format!("CN={name},{}", self.container(Entry(&top), unit)),
         };
-        let change = existing.map_or_else(|| addition(name, &own_host, &services, &quoted), |entry| takeover(entry, &own_host, &services, &quoted));
+        let change = existing
+            .map_or_else(|| addition(name, &own_host, &services, &quoted), |entry| takeover(entry, &own_host, &services, &quoted));
         let account = Account {
             realm: self.realm.clone(),
             domain: self.ping.domain.clone(),
@@ -187,7 +191,9 @@ impl Administrator {
     /// A controller issues no ticket for a service name that two accounts have.
     async fn check_services(&self, name: &str, services: &[String]) -> Result<(), String> {
         let any = services.iter().map(|service| format!("(servicePrincipalName={service})")).collect::<Vec<_>>().concat();
-        let found = self.find_entries(&format!("(&(|{any})(!(sAMAccountName={name}$)))"), &["sAMAccountName", "servicePrincipalName"]).await?;
+        let found = self
+            .find_entries(&format!("(&(|{any})(!(sAMAccountName={name}$)))"), &["sAMAccountName", "servicePrincipalName"])
+            .await?;
         let Some(other) = Entry::all(&found).next() else { return Ok(()) };
         let taken: Vec<&str> = services.iter().filter(|service| has_service(other, service)).map(String::as_str).collect();
         Err(format!(
@@ -203,10 +209,15 @@ impl Administrator {
         match unit.map(str::trim) {
             Some(unit) if unit.to_uppercase().contains("DC=") => unit.to_owned(),
             Some(unit) if unit.contains('=') => format!("{unit},{base}"),
-            Some(path) => path.split('/').filter(|part| !part.is_empty()).fold(base, |above, part| format!("OU={},{above}", part.replace(',', "\\,"))),
+            Some(path) => path
+                .split('/')
+                .filter(|part| !part.is_empty())
+                .fold(base, |above, part| format!("OU={},{above}", part.replace(',', "\\,"))),
             None => {
                 let mut known = top.values("wellKnownObjects").filter_map(|value| String::from_utf8(value).ok());
-                known.find_map(|value| Some(value.strip_prefix(COMPUTERS)?.to_owned())).unwrap_or_else(|| format!("CN=Computers,{base}"))
+                known
+                    .find_map(|value| Some(value.strip_prefix(COMPUTERS)?.to_owned()))
+                    .unwrap_or_else(|| format!("CN=Computers,{base}"))
             }
         }
     }
@@ -231,8 +242,12 @@ impl Administrator {
         // OpenLDAP prints the result code in brackets. Those of its own failures, as of a lost connection, are negative.
         let code = why.split(['(', ')']).nth(1).and_then(|code| code.parse::<u8>().ok());
         Err(match code {
-            Some(50) => NotMade::Refused(format!("{principal} lacks the right to {verb} {place}: name a user of Domain Admins, or one who manages that unit")),
-            Some(32) if verb == "make" => NotMade::Refused(format!("the directory has no organisational unit for {place}: check --ou")),
+            Some(50) => NotMade::Refused(format!(
+                "{principal} lacks the right to {verb} {place}: name a user of Domain Admins, or one who manages that unit"
+            )),
+            Some(32) if verb == "make" => {
+                NotMade::Refused(format!("the directory has no organisational unit for {place}: check --ou"))
+            }
             Some(_) => NotMade::Refused(format!("{host} refuses to let {principal} {verb} {place}: {why}")),
             None => NotMade::Unknown(format!("{host} has not answered the request to {verb} {place}: {why}")),
         })
@@ -268,7 +283,11 @@ fn takeover(entry: Entry<'_>, host: &str, services: &[String], password: &[u8]) 
     let differing = wanted.into_iter().filter(|(name, value)| entry.text(name).as_deref() != Some(value));
     let host = entry.value("dNSHostName").is_none().then_some(("dNSHostName", host));
     let mut change: String = differing.chain(host).map(|(name, value)| replace(name, value.as_bytes())).collect();
-    let new: String = services.iter().filter(|service| !has_service(entry, service)).map(|service| line("servicePrincipalName", service)).collect();
+    let new: String = services
+        .iter()
+        .filter(|service| !has_service(entry, service))
+        .map(|service| line("servicePrincipalName", service))
+        .collect();
     change.extend((!new.is_empty()).then(|| format!("add: servicePrincipalName\n{new}-\n")));
     format!("changetype: modify\n{change}{}", replace("unicodePwd", password))
 }

@@ -46,23 +46,33 @@ pub struct Locator(Mutex<Option<(Wanted, Instant, Controllers)>>);
 /// True for a DNS name that is safe in a configuration, a URL and a search filter.
 pub fn is_host_name(name: &str) -> bool {
     let is_label = |label: &str| {
-        (1..=63).contains(&label.len()) && !label.starts_with('-') && label.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
+        (1..=63).contains(&label.len())
+            && !label.starts_with('-')
+            && label.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
     };
     name.len() <= 253 && name.split('.').all(is_label)
 }
 
 impl Wanted {
     pub fn of(account: &Account, named: &[String]) -> Wanted {
-        Wanted { realm: account.realm.clone(), site: account.site.clone(), first: account.controller.clone(), named: named.to_vec() }
+        Wanted {
+            realm: account.realm.clone(),
+            site: account.site.clone(),
+            first: account.controller.clone(),
+            named: named.to_vec(),
+        }
     }
 
     async fn resolve(&self) -> Result<Controllers, String> {
         // A new resolver each time follows the changes of /etc/resolv.conf.
         let resolver = TokioResolver::builder_tokio().and_then(hickory_resolver::ResolverBuilder::build);
-        let resolver = resolver.map_err(|error| format!("this machine has no name server ({error}); put the domain's into /etc/resolv.conf"))?;
+        let resolver = resolver
+            .map_err(|error| format!("this machine has no name server ({error}); put the domain's into /etc/resolv.conf"))?;
         let mut hosts = self.named.clone();
         if hosts.is_empty() {
-            let in_site = async { if self.site.is_empty() { Ok(Vec::new()) } else { self.hosts(&resolver, &format!("{}._sites.", self.site)).await } };
+            let in_site = async {
+                if self.site.is_empty() { Ok(Vec::new()) } else { self.hosts(&resolver, &format!("{}._sites.", self.site)).await }
+            };
             let (near, all) = tokio::join!(in_site, self.hosts(&resolver, ""));
             // A site needs no controller of its own.
             hosts = near.unwrap_or_default();
@@ -91,7 +101,8 @@ impl Wanted {
         let found = found.map_err(|error| {
             if error.is_no_records_found() { none() } else { format!("the name server has failed ({error}): {ADVICE}") }
         })?;
-        let servers = found.answers().iter().filter_map(|record| if let RData::SRV(server) = &record.data { Some(server) } else { None });
+        let servers =
+            found.answers().iter().filter_map(|record| if let RData::SRV(server) = &record.data { Some(server) } else { None });
         let mut hosts: Vec<(u16, u32, String)> = servers
             .map(|server| (server.priority, rand::random(), server.target.to_ascii().trim_end_matches('.').to_lowercase()))
             .filter(|(.., host)| is_host_name(host))

@@ -77,7 +77,8 @@ impl Netlogon {
             let mut state = waited.map_err(|_| format!("the logons before this one have taken over {TURN_WITHIN:?}"))?;
             for _ in 0..2 {
                 let mut channel = self.take_channel(&mut state, (account, wanted)).await?;
-                let verdict = within(VERDICT_WITHIN, channel.check_logon(logon)).await.map_err(|why| format!("{}: {why}", channel.host))?;
+                let verdict =
+                    within(VERDICT_WITHIN, channel.check_logon(logon)).await.map_err(|why| format!("{}: {why}", channel.host))?;
                 // That status is about the channel, which another program has replaced. The controller has not looked at the password.
                 if verdict.status != NtStatus::ACCESS_DENIED.0 {
                     state.channel = Some((channel, Instant::now()));

@@ -158,9 +158,12 @@ async fn check(asked: DomainCheck) -> Result<(), Failure> {
 /// `tenure domain set`.
 async fn set_domain(DomainSet { keytab, sid_map, mut settings, how }: DomainSet) -> Result<(), Failure> {
     if let Some(path) = sid_map {
-        let pairs = sid_pairs(&read_text(&path)?).map_err(|why| Failure::Usage(format!("{}: {why}. Nothing was changed", path.display())))?;
+        let pairs = sid_pairs(&read_text(&path)?)
+            .map_err(|why| Failure::Usage(format!("{}: {why}. Nothing was changed", path.display())))?;
         // The SID stands for a name that has a separator of lists.
-        let old = |pair: &smb::domain::SidPair| if pair.written.contains([',', ';']) { pair.old.to_string() } else { pair.written.clone() };
+        let old = |pair: &smb::domain::SidPair| {
+            if pair.written.contains([',', ';']) { pair.old.to_string() } else { pair.written.clone() }
+        };
         let lines: Vec<String> = pairs.iter().map(|pair| format!("{}={}", old(pair), pair.new)).collect();
         settings.insert(0, CatalogSetting { key: "sid_map".to_owned(), values: vec![lines.join("\n")] });
     }

@@ -79,7 +79,8 @@ pub(crate) async fn run(verb: Idmap) -> Result<(), Failure> {
     match verb {
         Idmap::Set(IdmapSet { table, mut settings, how }) => {
             if let Some(path) = table {
-                let entries = entries(&read_text(&path)?).map_err(|why| Failure::Usage(format!("{}: {why}. Nothing was changed", path.display())))?;
+                let entries = entries(&read_text(&path)?)
+                    .map_err(|why| Failure::Usage(format!("{}: {why}. Nothing was changed", path.display())))?;
                 // The settings after it can add to it.
                 settings.insert(0, CatalogSetting { key: "table".to_owned(), values: vec![entries.join("\n")] });
             }
@@ -95,9 +96,14 @@ pub(crate) async fn run(verb: Idmap) -> Result<(), Failure> {
 fn entries(text: &str) -> Result<Vec<String>, String> {
     let lines = (1_usize..).zip(text.lines().map(str::trim));
     let entry = |(number, line): (usize, &str)| {
-        line.parse().map(|entry: FixedId| entry.to_string()).map_err(|example| format!("line {number} cannot be {}: write {example}", quoted(line)))
+        line.parse()
+            .map(|entry: FixedId| entry.to_string())
+            .map_err(|example| format!("line {number} cannot be {}: write {example}", quoted(line)))
     };
-    lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#') && !line.to_ascii_uppercase().contains(" HWM")).map(entry).collect()
+    lines
+        .filter(|(_, line)| !line.is_empty() && !line.starts_with('#') && !line.to_ascii_uppercase().contains(" HWM"))
+        .map(entry)
+        .collect()
 }
 
 async fn look_up(IdmapLookup { accounts, remote }: IdmapLookup) -> Result<(), Failure> {

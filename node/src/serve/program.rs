@@ -62,7 +62,11 @@ fn command_of(words: &[String]) -> Result<Command, String> {
     Ok(command)
 }
 
-async fn launch(command: Command, (limit, key): (Duration, &'static str), (kills_on_drop, output_max): (bool, usize)) -> Result<String, String> {
+async fn launch(
+    command: Command,
+    (limit, key): (Duration, &'static str),
+    (kills_on_drop, output_max): (bool, usize),
+) -> Result<String, String> {
     let (done, result) = oneshot::channel();
     let job = move || {
         let ended = run_here(command, (limit, key), output_max, &|| kills_on_drop && done.is_closed());
@@ -76,7 +80,12 @@ async fn launch(command: Command, (limit, key): (Duration, &'static str), (kills
     result.await.map_err(|_| "the node cannot start a thread for the program".to_owned())?
 }
 
-fn run_here(mut command: Command, (limit, key): (Duration, &str), output_max: usize, is_cancelled: &dyn Fn() -> bool) -> Result<String, String> {
+fn run_here(
+    mut command: Command,
+    (limit, key): (Duration, &str),
+    output_max: usize,
+    is_cancelled: &dyn Fn() -> bool,
+) -> Result<String, String> {
     let program = command.get_program().display().to_string();
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
     let mut child = command.spawn().map_err(|error| format!("cannot start {program}: {error}"))?;

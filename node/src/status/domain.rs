@@ -36,7 +36,8 @@ impl DomainReport {
             AccountState::ChangeFails => ("change fails", Some("the password of the computer account cannot be changed")),
         };
         let pb::DescribeDomainResponse { realm, account, password_changed, controller, problem, .. } = described;
-        let [realm, account, controller, problem] = [realm, account, controller, printable(&problem)].map(|text| Some(text).filter(|text| !text.is_empty()));
+        let [realm, account, controller, problem] =
+            [realm, account, controller, printable(&problem)].map(|text| Some(text).filter(|text| !text.is_empty()));
         let password_changed = Some(password_changed).filter(|time| *time != 0);
         Some(DomainReport { realm: realm?, account, password_changed, controller, state, problem, headline })
     }

@@ -28,9 +28,10 @@ pub enum Listener {
 fn is_served(listener: Listener, service: &str, call: &str) -> bool {
     match (listener, service) {
         (Listener::Members, "tenure.v1.AdminService" | "tenure.v1.FenceService") => looks(call) || is_of_nodes(call),
-        (Listener::Members, "tenure.v1.CatalogService" | "tenure.v1.CertificateService" | "tenure.v1.DomainService" | "tenure.v1.FileServerService") => {
-            looks(call)
-        }
+        (
+            Listener::Members,
+            "tenure.v1.CatalogService" | "tenure.v1.CertificateService" | "tenure.v1.DomainService" | "tenure.v1.FileServerService",
+        ) => looks(call),
         (
             Listener::Operators,
             "tenure.v1.LeaseService"
@@ -81,7 +82,12 @@ fn looks(call: &str) -> bool {
 fn allows(role: Role, service: &str, call: &str) -> bool {
     match service {
         "grpc.health.v1.Health" | "grpc.reflection.v1.ServerReflection" => true,
-        "tenure.peer.v1.PeerService" | "tenure.v1.MemberService" | "tenure.v1.RateService" | "tenure.v1.ChangeService" | "tenure.v1.ConsoleService" | "tenure.v1.NetlogonService" => {
+        "tenure.peer.v1.PeerService"
+        | "tenure.v1.MemberService"
+        | "tenure.v1.RateService"
+        | "tenure.v1.ChangeService"
+        | "tenure.v1.ConsoleService"
+        | "tenure.v1.NetlogonService" => {
             matches!(role, Role::Node(_))
         }
         "tenure.v1.CertificateService" if looks(call) => matches!(role, Role::Admin | Role::Viewer),

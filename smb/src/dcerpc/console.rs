@@ -42,7 +42,13 @@ type Asked = (u16, u32, [String; 2]);
 pub(super) struct Listing(Option<(Asked, u32, VecDeque<Vec<Field>>)>);
 
 impl Listing {
-    pub(super) async fn answer(&mut self, console: &dyn Console, client: Client<'_>, operation: u16, arguments: &mut Reader<'_>) -> Answer {
+    pub(super) async fn answer(
+        &mut self,
+        console: &dyn Console,
+        client: Client<'_>,
+        operation: u16,
+        arguments: &mut Reader<'_>,
+    ) -> Answer {
         let allowed = if client.token.is_administrator() { Ok(console) } else { Err(win32::ACCESS_DENIED) };
         let by = format!("by {} at {}, over srvsvc", client.user, client.address);
         let answer = async {
@@ -68,7 +74,8 @@ impl Listing {
     }
 
     async fn page(&mut self, allowed: Result<&dyn Console, u32>, operation: u16, arguments: &mut Reader<'_>) -> Option<Writer> {
-        let filters = [arguments.optional_text()?, if operation == CONNECTION_ENUM { String::new() } else { arguments.optional_text()? }];
+        let filters =
+            [arguments.optional_text()?, if operation == CONNECTION_ENUM { String::new() } else { arguments.optional_text()? }];
         let (level, _switch) = (arguments.u32()?, arguments.u32()?);
         if arguments.pointer()? && arguments.counted_header()? {
             arguments.u32()?;
@@ -110,13 +117,19 @@ fn number(value: u64) -> Field {
 
 /// The client's address without its port.
 fn machine(session: &pb::SessionEntry) -> String {
-    session.address.parse::<std::net::SocketAddr>().map_or_else(|_| session.address.clone(), |address| address.ip().to_canonical().to_string())
+    session
+        .address
+        .parse::<std::net::SocketAddr>()
+        .map_or_else(|_| session.address.clone(), |address| address.ip().to_canonical().to_string())
 }
 
 async fn rows(console: &dyn Console, (operation, level, [first, user]): &Asked) -> Result<Rows, u32> {
     match (*operation, *level) {
         (FILE_ENUM, 2 | 3) => {
-            let below = first.get(..DRIVE.len()).filter(|drive| drive.eq_ignore_ascii_case(DRIVE)).map_or(&**first, |_| &first[DRIVE.len()..]);
+            let below = first
+                .get(..DRIVE.len())
+                .filter(|drive| drive.eq_ignore_ascii_case(DRIVE))
+                .map_or(&**first, |_| &first[DRIVE.len()..]);
             let wanted = pb::ListOwnOpensRequest { user: user.clone(), below: below.to_owned(), ..Default::default() };
             console.opens(wanted).await.map_err(failed)?.iter().map(|open| file_row(open, *level)).collect()
         }
@@ -136,7 +149,13 @@ async fn rows(console: &dyn Console, (operation, level, [first, user]): &Asked) 
 /// FILE_INFO of a level (MS-SRVS 2.2.4.6, 2.2.4.7). Its id has the low 32 bits of the table's.
 fn file_row((open, locks): &ClusterOpen, level: u32) -> Result<Vec<Field>, u32> {
     // PERM_FILE_READ, PERM_FILE_WRITE and PERM_FILE_CREATE have the bits of reading, writing and appending.
-    let all = [number(open.id & u64::from(u32::MAX)), Number(open.access & 7), Number(*locks), Text(format!("{DRIVE}{}", open.path)), Text(open.user.clone())];
+    let all = [
+        number(open.id & u64::from(u32::MAX)),
+        Number(open.access & 7),
+        Number(*locks),
+        Text(format!("{DRIVE}{}", open.path)),
+        Text(open.user.clone()),
+    ];
     match level {
         2 => Ok(all[..1].to_vec()),
         3 => Ok(all.to_vec()),
@@ -153,7 +172,9 @@ async fn find(console: &dyn Console, id: u32) -> Result<ClusterOpen, u32> {
 /// The sessions of a client and a user. Samba's tools leave out the backslashes before the client.
 async fn sessions(console: &dyn Console, client: &str, user: &str) -> Result<Vec<ClusterSession>, u32> {
     let (mut all, name) = (console.sessions().await.map_err(failed)?, client.trim_start_matches('\\').trim_matches(['[', ']']));
-    all.retain(|(_, session)| means_user(user, &session.user) && (client.is_empty() || machine(session).eq_ignore_ascii_case(name)));
+    all.retain(|(_, session)| {
+        means_user(user, &session.user) && (client.is_empty() || machine(session).eq_ignore_ascii_case(name))
+    });
     Ok(all)
 }
 
@@ -185,7 +206,8 @@ async fn connections(console: &dyn Console, qualifier: &str, level: u32) -> Resu
     for (_, session) in sessions(console, if of_client { qualifier } else { "" }, "").await? {
         for share in session.shares.iter().filter(|share| of_client || case::same(share, qualifier)) {
             let (id, other) = (number(rows.len() as u64 + 1), Text(if of_client { share.clone() } else { machine(&session) }));
-            let all = [id, Number(0), number(session.opens), Number(1), number(session.age_seconds), Text(session.user.clone()), other];
+            let all =
+                [id, Number(0), number(session.opens), Number(1), number(session.age_seconds), Text(session.user.clone()), other];
             rows.push(all[..if level == 0 { 1 } else { all.len() }].to_vec());
         }
     }
@@ -199,5 +221,64 @@ async fn end(console: &dyn Console, [client, user]: &[String; 2], by: String) ->
     match sessions(console, client, user).await? {
         none if none.is_empty() => Err(win32::CLIENT_NAME_NOT_FOUND),
         found => console.end(found, by).await.map_err(failed),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use futures::FutureExt as _;
+    use futures::future::BoxFuture;
+
+    use super::*;
+
+    /// A cluster whose ids are past 32 bits, which no system test reaches. It counts how often it is asked.
+    #[derive(Debug, Default)]
+    struct Old(AtomicUsize);
+
+    impl Console for Old {
+        fn sessions(&self) -> BoxFuture<'_, Result<Vec<ClusterSession>, String>> {
+            async { Ok(Vec::new()) }.boxed()
+        }
+
+        fn opens(&self, wanted: pb::ListOwnOpensRequest) -> BoxFuture<'_, Result<Vec<ClusterOpen>, String>> {
+            self.0.fetch_add(1, Ordering::Relaxed);
+            let all = [1, 2, (1 << 32) + 1].map(|id| pb::OpenFile { id, ..Default::default() });
+            async move { Ok(all.into_iter().filter(|open| smb_service::is_wanted(&wanted, open)).map(|open| (open, 0)).collect()) }
+                .boxed()
+        }
+
+        fn close(&self, _: pb::OpenFile, _: String) -> BoxFuture<'_, Result<(), String>> {
+            async { Ok(()) }.boxed()
+        }
+
+        fn end(&self, _: Vec<ClusterSession>, _: String) -> BoxFuture<'_, Result<(), String>> {
+            async { Ok(()) }.boxed()
+        }
+    }
+
+    /// The last numbers of the results.
+    fn call(listing: &mut Listing, cluster: &Old, operation: u16, arguments: &[u32], count: usize) -> Vec<u32> {
+        let token = Token::of_user(smb_logon::Sid::of_name("ALICE"), &["S-1-5-32-544".parse().unwrap()]);
+        let bytes: Vec<u8> = arguments.iter().flat_map(|number| number.to_le_bytes()).collect();
+        let client = Client { token: &token, user: "alice", address: "" };
+        let Writer(results) = listing.answer(cluster, client, operation, &mut Reader::new(&bytes)).now_or_never().unwrap().unwrap();
+        results[results.len() - 4 * count..].as_chunks().0.iter().map(|bytes| u32::from_le_bytes(*bytes)).collect()
+    }
+
+    #[test]
+    fn the_pages_of_a_listing_ask_the_cluster_once() {
+        let (mut listing, cluster) = (Listing::default(), Old::default());
+        // No server and no filters, level 2, an empty container, room for two ids, and the resume handle.
+        let mut page = |resume| call(&mut listing, &cluster, FILE_ENUM, &[0, 0, 0, 2, 2, 1, 0, 0, 8, 1, resume], 2);
+        assert_eq!([page(0), page(2)], [[2, win32::MORE_DATA], [0, win32::SUCCESS]]);
+        assert_eq!(cluster.0.load(Ordering::Relaxed), 1);
+    }
+
+    #[test]
+    fn an_id_that_two_opens_have_closes_neither() {
+        let close = |id| call(&mut Listing::default(), &Old::default(), FILE_CLOSE, &[0, id], 1)[0];
+        assert_eq!([1, 2, 3].map(close), [win32::FILE_ID_NOT_FOUND, win32::SUCCESS, win32::FILE_ID_NOT_FOUND]);
     }
 }

@@ -60,7 +60,8 @@ impl Pipes {
         let association = Some(Association::new(Arc::clone(config), peer.to_owned(), interfaces, bytes_max));
         let (policies, listing, input, output, written) = Default::default();
         let id = OpenId::new(rand::random::<u64>() >> 1);
-        self.all().insert(id, Arc::new(Pipe { association, token, policies, listing, input, output, written, _place: place }.into()));
+        self.all()
+            .insert(id, Arc::new(Pipe { association, token, policies, listing, input, output, written, _place: place }.into()));
         Ok(id)
     }
 
@@ -139,7 +140,8 @@ impl Pipe {
         let (operation, arguments) = (call.operation, &mut Reader::new(&call.arguments));
         match call.interface {
             Some(Interface::Srvsvc) if console::OPERATIONS.contains(&operation) => {
-                Box::pin(self.listing.answer(server.1.console().ok_or(Fault::UnknownOperation)?, client, operation, arguments)).await
+                Box::pin(self.listing.answer(server.1.console().ok_or(Fault::UnknownOperation)?, client, operation, arguments))
+                    .await
             }
             Some(Interface::Srvsvc) => srvsvc::answer(server, &self.token, operation, arguments).await,
             Some(Interface::Lsa) => self.policies.answer(server.0, &self.token, operation, arguments).await,

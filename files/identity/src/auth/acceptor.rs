@@ -242,8 +242,13 @@ impl Acceptor {
     }
 
     fn refuse_ntlm(&mut self, error: NtlmError) -> AuthError {
-        let needs_ticket = error == NtlmError::UnknownUser && self.domain.as_ref().is_some_and(|domain| domain.membership().account.is_none());
-        let advice = if needs_ticket { "; until tenure domain join, a user of the domain needs Kerberos, and so a DNS name of the server" } else { "" };
+        let needs_ticket =
+            error == NtlmError::UnknownUser && self.domain.as_ref().is_some_and(|domain| domain.membership().account.is_none());
+        let advice = if needs_ticket {
+            "; until tenure domain join, a user of the domain needs Kerberos, and so a DNS name of the server"
+        } else {
+            ""
+        };
         self.problem = Some(format!("{error}{advice}"));
         error.for_client()
     }
@@ -284,8 +289,8 @@ impl Acceptor {
 
     fn challenge(&mut self, message: &[u8], framing: Framing) -> Result<Step, AuthError> {
         let of_member = self.domain.as_ref().and_then(|domain| domain.membership().account.as_ref().map(ServerNames::of_member));
-        let ntlm =
-            Challenged::start(message, of_member.as_ref().unwrap_or(&self.names), self.server_challenge, self.now).map_err(|error| self.refuse_ntlm(error))?;
+        let ntlm = Challenged::start(message, of_member.as_ref().unwrap_or(&self.names), self.server_challenge, self.now)
+            .map_err(|error| self.refuse_ntlm(error))?;
         let token = match &framing {
             Framing::Raw => ntlm.challenge().to_vec(),
             Framing::Spnego(_) => spnego::encode(&Reply::Challenge { token: ntlm.challenge() }),

@@ -156,7 +156,10 @@ mod tests {
         }
         let keytab = Keytab::read(account.keytab(Some(&secret(4)))).unwrap();
         let own: Vec<_> = keytab.entries.iter().filter(|entry| entry.principal == "NAS$@EXAMPLE.NET").collect();
-        assert_eq!(own.iter().map(|entry| (entry.version, entry.key.as_bytes()[0])).collect::<Vec<_>>(), [(4, 1), (3, 2), (2, 3), (1, 4)]);
+        assert_eq!(
+            own.iter().map(|entry| (entry.version, entry.key.as_bytes()[0])).collect::<Vec<_>>(),
+            [(4, 1), (3, 2), (2, 3), (1, 4)]
+        );
         assert!(keytab.services().contains("cifs/nas.example.net@EXAMPLE.NET"));
         assert!(!format!("{account:?}").contains("next"));
     }

@@ -43,10 +43,9 @@ impl Domain {
         let skew = controller.time().await?.abs_diff(now());
         let clock = format!("the clocks of this machine and of {host} differ by {skew} s");
         findings.push(("clock", if skew < SKEW_MAX { Ok(clock) } else { Err(format!("{clock}; synchronise them with NTP")) }));
-        controller
-            .log_on(&self.keytab())
-            .await
-            .map_err(|why| format!("{why}; join the domain again, or export the current keys of the account itself, as NAS$, into the keytab"))?;
+        controller.log_on(&self.keytab()).await.map_err(|why| {
+            format!("{why}; join the domain again, or export the current keys of the account itself, as NAS$, into the keytab")
+        })?;
         findings.push(("controller", Ok(format!("{host} accepts the key of {account}"))));
         for service in services {
             let opened = controller.try_service(service).await.map(|_| format!("the keytab opens tickets for {service}"));

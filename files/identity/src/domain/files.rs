@@ -56,9 +56,13 @@ pub fn sid_pairs(text: &str) -> Result<Vec<SidPair>, String> {
         let old = if written.starts_with("S-1-") { written.parse().ok()? } else { sid_of_user(&written) };
         Some(SidPair { written, old, new: upper(new).parse().ok()? })
     };
-    let wrong = |number| format!("line {number} needs a former name or SID and a SID of the domain, as in alice = S-1-5-21-1-2-3-1104");
+    let wrong =
+        |number| format!("line {number} needs a former name or SID and a SID of the domain, as in alice = S-1-5-21-1-2-3-1104");
     let lines = (1_usize..).zip(text.lines().map(|line| line.split(" #").next().unwrap_or_default().trim()));
-    lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')).map(|(number, line)| pair(line).ok_or_else(|| wrong(number))).collect()
+    lines
+        .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
+        .map(|(number, line)| pair(line).ok_or_else(|| wrong(number)))
+        .collect()
 }
 
 fn sid_map(text: &str) -> Result<SidMap, String> {

@@ -8,7 +8,9 @@ impl Domain {
     /// The DNS name of the forest. It is the domain's own name until a controller or winbind has told it.
     pub async fn forest(&self) -> String {
         let config = &self.0.config;
-        if self.0.forest.get().is_none() && (config.winbind || !config.controllers.is_empty() || self.membership().account.is_some()) {
+        if self.0.forest.get().is_none()
+            && (config.winbind || !config.controllers.is_empty() || self.membership().account.is_some())
+        {
             // A client that has waited long enough gets the domain's name.
             tokio::time::timeout(PATIENCE, self.ask_in_turn(self.learn_forest())).await.ok();
         }
@@ -25,7 +27,7 @@ impl Domain {
     }
 
     async fn ask_for_forest(&self) -> Result<String, String> {
-        if self.0.config.winbind {
+        if self.0.config.winbind && self.membership().account.is_none() {
             return winbind::forest(&self.realm()).await;
         }
         let mut outcome = Err(String::new());

@@ -148,13 +148,16 @@ impl IdMap {
     /// Slot 0 stays free, because winbind counts single ids up in it.
     pub fn assign_slot(&mut self, sid: &Sid, is_taken: impl Fn(std::ops::Range<u32>) -> bool) -> Result<Option<Slot>, String> {
         let needs_slot = self.lacks(sid) && !self.is_in_directory(sid);
-        let Some(((low, size, count), (domain, rid))) = self.autorid.zip(sid.split()).filter(|_| needs_slot) else { return Ok(None) };
+        let Some(((low, size, count), (domain, rid))) = self.autorid.zip(sid.split()).filter(|_| needs_slot) else {
+            return Ok(None);
+        };
         let is_free = |number: &u32| {
             let (first, end) = (low + number * size, low + number * size + size);
             let in_table = |kind: fn(u32) -> UnixId| self.owners.range(kind(first)..kind(end)).next().is_some();
             !self.blocks.contains_key(number) && !is_taken(first..end) && !in_table(UnixId::User) && !in_table(UnixId::Group)
         };
-        let number = (1..count).find(is_free).ok_or_else(|| format!("the range of autorid has no free slot for {sid}: raise its end"))?;
+        let number =
+            (1..count).find(is_free).ok_or_else(|| format!("the range of autorid has no free slot for {sid}: raise its end"))?;
         let slot = Slot { number, domain, block: rid / size };
         self.add_slot(&slot).map(|()| Some(slot))
     }

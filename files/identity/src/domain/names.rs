@@ -229,8 +229,12 @@ impl Domain {
     /// Fills in the answers. A SID that the map gives to one account of the domain has that account's name.
     async fn look_up(&self, open: Vec<(&Query, &mut Option<Named>)>, must_ask: bool) {
         let (files, membership) = (self.files(), self.membership());
-        let moved: BTreeMap<Query, &Sid> =
-            files.sid_map.iter().chain(&membership.sid_map).flat_map(|(new, old)| old.iter().map(move |old| (Query::Sid(old.clone()), new))).collect();
+        let moved: BTreeMap<Query, &Sid> = files
+            .sid_map
+            .iter()
+            .chain(&membership.sid_map)
+            .flat_map(|(new, old)| old.iter().map(move |old| (Query::Sid(old.clone()), new)))
+            .collect();
         let queries: Vec<Query> = open
             .iter()
             .map(|(query, _)| moved.get(query).map_or_else(|| (*query).clone(), |new| Query::Sid((*new).clone())))
@@ -284,16 +288,14 @@ impl Domain {
     }
 
     async fn ask_directory(&self, queries: &[&Query], must_ask: bool) -> Result<(), String> {
-        if self.0.config.winbind {
-            for query in queries {
-                match winbind::look_up(query).await? {
-                    Some(named) => self.cache().add(Some(&named), vec![(*query).clone()]),
-                    None => self.cache().note_asked(&[query]),
-                }
-            }
-            return Ok(());
-        }
         let mut outcome = Ok(());
+        if self.0.config.winbind {
+            outcome = self.ask_winbind(queries).await;
+            // After a join, the operator may have stopped it.
+            if outcome.is_ok() || self.membership().account.is_none() {
+                return outcome;
+            }
+        }
         for host in &self.controllers(must_ask).await? {
             outcome = self.ask_controller(host, queries).await;
             if outcome.is_ok() {
@@ -303,8 +305,19 @@ impl Domain {
         outcome
     }
 
+    async fn ask_winbind(&self, queries: &[&Query]) -> Result<(), String> {
+        for query in queries {
+            match winbind::look_up(query).await? {
+                Some(named) => self.cache().add(Some(&named), vec![(*query).clone()]),
+                None => self.cache().note_asked(&[query]),
+            }
+        }
+        Ok(())
+    }
+
     async fn ask_controller(&self, host: &str, queries: &[&Query]) -> Result<(), String> {
-        let found = Controller::new(&self.realm(), host)?.log_on(&self.keytab()).await?.look_up(&self.identity().0, queries).await?;
+        let found =
+            Controller::new(&self.realm(), host)?.log_on(&self.keytab()).await?.look_up(&self.identity().0, queries).await?;
         let (realm, mut cache) = (self.realm(), self.cache());
         cache.note_asked(queries);
         for (named, _) in &found {

@@ -32,6 +32,10 @@ impl Ping {
         let mut next = || String::from_utf8(Name::read(&mut names).ok()?.iter().collect::<Vec<_>>().join(&b'.')).ok();
         let [_forest, _realm, _host, domain, _computer, _user, _own_site, site] = std::array::from_fn(|_| next());
         let domain = domain.filter(|name| (1..=15).contains(&name.chars().count()) && !name.contains(char::is_control))?;
-        Some(Ping { is_writable: flags & WRITABLE != 0, domain, site: Some(site?).filter(|site| is_host_name(site)).unwrap_or_default() })
+        Some(Ping {
+            is_writable: flags & WRITABLE != 0,
+            domain,
+            site: Some(site?).filter(|site| is_host_name(site)).unwrap_or_default(),
+        })
     }
 }

@@ -57,7 +57,11 @@ fn succeeded(results: &[u8]) -> Result<Reader<'_>, String> {
 
 /// The first arguments of the calls that name the account.
 fn naming(host: &str, name: &str) -> Writer {
-    Writer::default().structure(&[Text(format!("\\\\{host}"))]).text(&format!("{name}$\0")).short(OF_MEMBER).text(&format!("{name}\0"))
+    Writer::default()
+        .structure(&[Text(format!("\\\\{host}"))])
+        .text(&format!("{name}$\0"))
+        .short(OF_MEMBER)
+        .text(&format!("{name}\0"))
 }
 
 impl Channel {
@@ -72,7 +76,9 @@ impl Channel {
         let results = plain.call(AUTHENTICATE_3, naming(host, name).bytes(&key.encrypt(own)).u32(OFFERED)).await?;
         let (proof, options) = match with_status(&results)? {
             (mut results, NtStatus::SUCCESS) => results.bytes(8).zip(results.u32()).ok_or(DAMAGED.to_owned())?,
-            (_, NtStatus::ACCESS_DENIED) => return Err(Failure::Refused(format!("{name}$ has another password there, or is disabled"))),
+            (_, NtStatus::ACCESS_DENIED) => {
+                return Err(Failure::Refused(format!("{name}$ has another password there, or is disabled")));
+            }
             (_, NO_TRUST_SAM_ACCOUNT) => return Err(Failure::Refused(format!("{name}$ is deleted or disabled there"))),
             (_, status) => return Err(format!("it has answered with {status}").into()),
         };

@@ -51,12 +51,13 @@ impl Serialize for Shown {
 
 impl Report for Shown {
     fn for_people(&self) -> String {
-        let value = |key, of_type, values: &[String]| {
-            match values.split_at_checked(TABLE_ITEMS_SHOWN).filter(|(_, more)| Type::is_table(of_type) && !more.is_empty()) {
-                Some((first, more)) => format!("{}, and {} more, which --output json shows", first.join(", "), more.len()),
-                None if matches!(of_type, Type::Flag(_)) => self.record.flag(key).to_string(),
-                None => values.join(", "),
-            }
+        let value = |key, of_type, values: &[String]| match values
+            .split_at_checked(TABLE_ITEMS_SHOWN)
+            .filter(|(_, more)| Type::is_table(of_type) && !more.is_empty())
+        {
+            Some((first, more)) => format!("{}, and {} more, which --output json shows", first.join(", "), more.len()),
+            None if matches!(of_type, Type::Flag(_)) => self.record.flag(key).to_string(),
+            None => values.join(", "),
         };
         let name = (!self.record.kind.is_single()).then(|| vec!["name".to_owned(), self.record.name.clone()]);
         let rows = self.keys().map(|(key, of_type, values)| vec![key.to_owned(), value(key, of_type, values)]);

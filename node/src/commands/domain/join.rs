@@ -55,7 +55,9 @@ pub(crate) struct DomainLeave {
 }
 
 fn host(text: &str) -> Result<String, &'static str> {
-    Some(text.trim().trim_end_matches('.').to_lowercase()).filter(|name| is_host_name(name)).ok_or("write a DNS name, as in files.example.net")
+    Some(text.trim().trim_end_matches('.').to_lowercase())
+        .filter(|name| is_host_name(name))
+        .ok_or("write a DNS name, as in files.example.net")
 }
 
 /// The outcome of a join or of its undoing.
@@ -84,7 +86,10 @@ fn unchanged(why: String) -> Failure {
 /// Finds a controller, asks for the password, and logs on.
 async fn administrator(cluster: &Admin, realm: &str, user: &str) -> Result<Administrator, Failure> {
     if user.contains('%') {
-        return Err(Failure::Usage("--user takes only a name, since other users can read a program's arguments. The command asks for the password".to_owned()));
+        return Err(Failure::Usage(
+            "--user takes only a name, since other users can read a program's arguments. The command asks for the password"
+                .to_owned(),
+        ));
     }
     let named = records::read(cluster, Kind::Domain, "").await?.pop().map(|(domain, _)| domain.list("controllers").to_vec());
     let wanted = Wanted { realm: realm.to_owned(), named: named.unwrap_or_default(), ..Wanted::default() };
@@ -96,14 +101,20 @@ async fn administrator(cluster: &Admin, realm: &str, user: &str) -> Result<Admin
         crate::commands::user::first_line(input.lock())
     };
     match password.map_err(|error| unchanged(format!("cannot read the password: {error}")))? {
-        password if password.is_empty() => return Err(unchanged("the password is empty: type it, or pass it on standard input".to_owned())),
+        password if password.is_empty() => {
+            return Err(unchanged("the password is empty: type it, or pass it on standard input".to_owned()));
+        }
         password => administrator.log_on(&password).await.map_err(unchanged)?,
     }
     Ok(administrator)
 }
 
 /// Has the cluster take one step of a join.
-pub(in crate::commands) async fn take_step(cluster: &Admin, step: JoinStep, account: &Account) -> Result<pb::JoinDomainResponse, Failure> {
+pub(in crate::commands) async fn take_step(
+    cluster: &Admin,
+    step: JoinStep,
+    account: &Account,
+) -> Result<pb::JoinDomainResponse, Failure> {
     let request = pb::JoinDomainRequest { step: step.into(), account: Some(account_record(account).into_message()) };
     let patient = cluster.clone().within(CHANGE_WITHIN);
     Ok(cluster.repeating(|endpoint| patient.join_domain(endpoint, request.clone())).await?)
@@ -115,15 +126,19 @@ pub(super) async fn join(asked: DomainJoin) -> Result<(), Failure> {
     let described = describe(&cluster).await?;
     let usual = if described.account.is_empty() { &described.default_name } else { &described.account };
     let name = asked.name.map_or_else(|| computer_name(usual), Ok);
-    let name = name.map_err(|why| Failure::Usage(format!("'{}' is no name for a computer: pass --name, and {why}", printable(usual))))?;
+    let name =
+        name.map_err(|why| Failure::Usage(format!("'{}' is no name for a computer: pass --name, and {why}", printable(usual))))?;
     let administrator = administrator(&cluster, &asked.realm, &asked.user).await?;
     let plan = administrator.plan(&name, &asked.hosts, asked.ou.as_deref()).await.map_err(unchanged)?;
     let lagging = carry_out(&cluster, &administrator, &plan).await?;
     let Account { realm, name, hosts, domain, .. } = plan.account;
-    let mut warnings: Vec<String> = lagging.iter().map(|node| format!("{node} has not confirmed the join: run tenure doctor")).collect();
+    let mut warnings: Vec<String> =
+        lagging.iter().map(|node| format!("{node} has not confirmed the join: run tenure doctor")).collect();
     for host in &hosts {
         if tokio::net::lookup_host((&**host, 0)).await.is_err() {
-            warnings.push(format!("DNS has no address for {host}. Add the cluster's addresses there, so that clients can use Kerberos"));
+            warnings.push(format!(
+                "DNS has no address for {host}. Add the cluster's addresses there, so that clients can use Kerberos"
+            ));
         }
     }
     warnings.extend((plan.exists && asked.ou.is_some()).then(|| "the account stays in its organisational unit".to_owned()));
@@ -152,7 +167,8 @@ async fn carry_out(cluster: &Admin, administrator: &Administrator, plan: &JoinPl
         (Err(failure), Ok(())) => return Err(failure.with(GOES_ON)),
         (Err(_), Err(unknown)) => return Err(Failure::Unavailable(format!("{unknown}{GOES_ON}"))),
     };
-    let aborted = take_step(cluster, JoinStep::Abort, &plan.account).await.map_err(|_| Failure::Unavailable(format!("{why}{GOES_ON}")))?;
+    let aborted =
+        take_step(cluster, JoinStep::Abort, &plan.account).await.map_err(|_| Failure::Unavailable(format!("{why}{GOES_ON}")))?;
     if aborted.joined {
         return Ok(aborted.lagging);
     }
@@ -167,7 +183,9 @@ pub(super) async fn leave(asked: DomainLeave) -> Result<(), Failure> {
     let cluster = cluster(&asked.remote)?;
     let pb::DescribeDomainResponse { realm, account, .. } = describe(&cluster).await?;
     if account.is_empty() {
-        return Err(Failure::Refused("the cluster has joined no domain; tenure domain remove takes a keytab out of the catalog".to_owned()));
+        return Err(Failure::Refused(
+            "the cluster has joined no domain; tenure domain remove takes a keytab out of the catalog".to_owned(),
+        ));
     }
     let removal = || Change::Remove(record(Kind::Domain, "", Vec::new()));
     // The account must not go if the cluster would refuse its part.
@@ -185,8 +203,10 @@ pub(super) async fn leave(asked: DomainLeave) -> Result<(), Failure> {
         };
     }
     let changed = make_change(&cluster, removal(), false).await.map_err(|failure| failure.with(". Run the command again"))?;
-    let warnings = (in_directory == "kept").then(|| format!("{account} stays in the directory: delete it there")).into_iter().collect();
-    let summary = format!("The cluster has left {realm}{}.", if in_directory == "deleted" { ", and its account is deleted" } else { "" });
+    let warnings =
+        (in_directory == "kept").then(|| format!("{account} stays in the directory: delete it there")).into_iter().collect();
+    let summary =
+        format!("The cluster has left {realm}{}.", if in_directory == "deleted" { ", and its account is deleted" } else { "" });
     print(&Outcome { realm, account, in_directory, warnings, summary }, asked.remote.output)?;
     changed.end()
 }

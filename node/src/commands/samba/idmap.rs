@@ -33,7 +33,8 @@ pub(super) struct Sources<'a> {
 
 impl Carried {
     pub(super) fn read(file: &Path, config: &Config, notes: &mut Vec<String>) -> Carried {
-        let last_word = |text: &str, start: &str| text.lines().find(|line| line.starts_with(start))?.split_whitespace().last()?.parse().ok();
+        let last_word =
+            |text: &str, start: &str| text.lines().find(|line| line.starts_with(start))?.split_whitespace().last()?.parse().ok();
         let sid = |domain: &str| {
             if config.of(&Section::new()).is("workgroup", &[domain]) {
                 return last_word(&run("net", file, &["getdomainsid"]).ok()?, "SID for domain");
@@ -47,23 +48,32 @@ impl Carried {
     /// If the numbers of the server's own domain cannot be carried over, none are: the nodes then ask their hosts, as smbd did.
     pub(super) fn of(config: &Config, sources: &Sources<'_>, notes: &mut Vec<String>) -> Carried {
         let own = config.of(&Section::new()).text("workgroup").to_lowercase();
-        let domains: BTreeSet<&str> = config.global.keys().filter_map(|name| name.strip_prefix(PREFIX)?.strip_suffix(":backend")).collect();
+        let domains: BTreeSet<&str> =
+            config.global.keys().filter_map(|name| name.strip_prefix(PREFIX)?.strip_suffix(":backend")).collect();
         let (mut carried, own) = (Carried::default(), if domains.contains(&*own) { &*own } else { ANY });
         // The default backend comes last, because it leaves out the domains of the others.
         for domain in domains.iter().copied().filter(|domain| *domain != ANY).chain([ANY]) {
             match carried.add(config, (domain, domain == own), sources, notes) {
                 Ok(()) => {}
                 Err(why) if domain == own => {
-                    notes.push(format!("the id map: {why}. Keep winbind or sssd on every node for the numbers, or run tenure idmap set"));
+                    notes.push(format!("the id map: {why}. Keep winbind or sssd for the numbers on every node, under an account of its own, or run tenure idmap set"));
                     return Carried::default();
                 }
-                Err(why) => notes.push(format!("the ids of the domain {domain}: {why}. Its users get no uid, and its groups no gid")),
+                Err(why) => {
+                    notes.push(format!("the ids of the domain {domain}: {why}. Its users get no uid, and its groups no gid"))
+                }
             }
         }
         carried
     }
 
-    fn add(&mut self, config: &Config, (domain, is_own): (&str, bool), sources: &Sources<'_>, notes: &mut Vec<String>) -> Result<(), String> {
+    fn add(
+        &mut self,
+        config: &Config,
+        (domain, is_own): (&str, bool),
+        sources: &Sources<'_>,
+        notes: &mut Vec<String>,
+    ) -> Result<(), String> {
         let value = |option: &str| config.global.get(&format!("{PREFIX}{domain}:{option}")).map(|value| value.to_lowercase());
         let (backend, range) = (value("backend").unwrap_or_else(|| "tdb".to_owned()), value("range").ok_or("it has no range")?);
         let sid = || (sources.sid)(domain).ok_or("its SID is unknown; start winbind for the import");
@@ -71,7 +81,9 @@ impl Carried {
         let scheme = |text: String| text.parse::<Scheme>().map_err(|_| format!("the range {range} or its options cannot be used"));
         match &*backend {
             "rid" => self.schemes.push(scheme(format!("{} rid {range} {}", sid()?, option("base_rid", "base_rid")))?),
-            "ad" if is_own && value("schema_mode").is_none_or(|mode| mode == "rfc2307") => self.schemes.push(scheme(format!("{} ad {range}", sid()?))?),
+            "ad" if is_own && value("schema_mode").is_none_or(|mode| mode == "rfc2307") => {
+                self.schemes.push(scheme(format!("{} ad {range}", sid()?))?)
+            }
             "autorid" => {
                 let (scheme, dump) = (scheme(format!("autorid {range} {}", option("rangesize", "size")))?, sources.dump.clone()?);
                 self.slots.extend(dump.lines().filter(|line| line.starts_with("RANGE ")).filter_map(|line| line.parse().ok()));
@@ -86,16 +98,21 @@ impl Carried {
             }
             _ => return Err(format!("the nodes do not have the backend {backend} with these options")),
         }
-        self.parameters.extend(["backend", "range", "base_rid", "rangesize", "schema_mode"].map(|option| format!("{PREFIX}{domain}:{option}")));
+        self.parameters.extend(
+            ["backend", "range", "base_rid", "rangesize", "schema_mode"].map(|option| format!("{PREFIX}{domain}:{option}")),
+        );
         Ok(())
     }
 
     /// Adds the single ids that winbind has counted up in a range. It ignores those of a domain that has got a backend of its own since.
     fn add_table(&mut self, dump: &str, of: &Scheme) {
-        let has_scheme = |sid: &Sid| sid.split().is_some_and(|(domain, _)| self.schemes.iter().any(|scheme| scheme.domain == domain.to_string()));
+        let has_scheme = |sid: &Sid| {
+            sid.split().is_some_and(|(domain, _)| self.schemes.iter().any(|scheme| scheme.domain == domain.to_string()))
+        };
         let counts = |entry: &FixedId| entry.ids.iter().all(|id| of.range.contains(&id.number())) && !has_scheme(&entry.sid);
         let lines = dump.lines().filter(|line| line.starts_with("UID ") || line.starts_with("GID "));
-        let entries: BTreeSet<FixedId> = lines.filter_map(|line| line.parse().ok()).filter(counts).chain(self.table.iter().cloned()).collect();
+        let entries: BTreeSet<FixedId> =
+            lines.filter_map(|line| line.parse().ok()).filter(counts).chain(self.table.iter().cloned()).collect();
         self.table = entries.into_iter().collect();
     }
 

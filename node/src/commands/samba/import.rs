@@ -121,7 +121,14 @@ impl Plan {
             ("user", users.clone().into()),
             ("group", groups.clone().into()),
         ];
-        Change::Document(parts.into_iter().map(|(key, value)| (key.to_owned(), value)).chain(self.membership.clone()).collect::<Table>().to_string())
+        Change::Document(
+            parts
+                .into_iter()
+                .map(|(key, value)| (key.to_owned(), value))
+                .chain(self.membership.clone())
+                .collect::<Table>()
+                .to_string(),
+        )
     }
 
     /// Has the cluster take the computer account over, and adds the id map. Returns warnings.
@@ -139,15 +146,21 @@ impl Plan {
                 self.account = Some(format!("{}$@{}", account.name, account.realm));
                 carried.extend(["realm", "security", "server role", "workgroup", "additional dns hostnames"].map(str::to_owned));
                 if is_new && how.dry_run {
-                    warnings.push("a dry run has no account to look names of the domain up with, and may leave out the shares that have some".to_owned());
+                    warnings.push(
+                        "a dry run has no account to look names of the domain up with, and may leave out the shares that have some"
+                            .to_owned(),
+                    );
                 } else if is_new {
                     self.membership.insert("domain".to_owned(), member::administrators(file).into());
                 }
             }
-            Err(Failure::Refused(why) | Failure::Usage(why)) => notes.push(format!("the computer account: {}", why.trim_end_matches(UNCHANGED))),
+            Err(Failure::Refused(why) | Failure::Usage(why)) => {
+                notes.push(format!("the computer account: {}", why.trim_end_matches(UNCHANGED)))
+            }
             Err(unavailable @ Failure::Unavailable(_)) => return Err(unavailable),
         }
-        self.not_carried.retain(|note| note.section != "global" || note.text.split_once(" = ").is_none_or(|(name, _)| !carried.contains(name)));
+        self.not_carried
+            .retain(|note| note.section != "global" || note.text.split_once(" = ").is_none_or(|(name, _)| !carried.contains(name)));
         self.note("global", notes);
         Ok(warnings)
     }
@@ -155,7 +168,10 @@ impl Plan {
     /// Leaves the id map out if a cluster with older nodes has refused it. False if the refusal has another cause.
     fn leave_id_map_out(&mut self, refusal: &str) -> bool {
         let is_meant = refusal.contains("an id map needs rule level") && self.membership.remove("idmap").is_some();
-        self.note("global", is_meant.then(|| format!("idmap config: {}", refusal.trim_end_matches(UNCHANGED))).into_iter().collect());
+        self.note(
+            "global",
+            is_meant.then(|| format!("idmap config: {}", refusal.trim_end_matches(UNCHANGED))).into_iter().collect(),
+        );
         is_meant
     }
 
@@ -206,11 +222,14 @@ pub(crate) async fn import(file: &Path, how: &Changing) -> Result<(), Failure> {
     let mut plan = Plan::of(&config, &mut accounts, &limited);
     plan.note("global", notes);
     let records = accounts.records().map_err(Failure::Refused)?;
-    let warnings = if config.of(&Section::new()).is_in_domain() { plan.add_membership(&file, &config, how).await? } else { Vec::new() };
+    let warnings =
+        if config.of(&Section::new()).is_in_domain() { plan.add_membership(&file, &config, how).await? } else { Vec::new() };
     let mut changed = loop {
         match change(plan.document(&records), how, true).await {
             Err(Failure::Refused(why) | Failure::Usage(why)) if plan.leave_id_map_out(&why) || plan.leave_out(&why) => {}
-            Err(failure) if plan.account.is_some() && !how.dry_run => return Err(failure.with(". Only the computer account is taken over")),
+            Err(failure) if plan.account.is_some() && !how.dry_run => {
+                return Err(failure.with(". Only the computer account is taken over"));
+            }
             changed => break changed?,
         }
     };

@@ -32,22 +32,32 @@ fn after<'a>(dump: &'a str, name: &str) -> Option<&'a str> {
 /// The keys of one password. A key's bytes are in lines such as `[0000] EF DB 82 F6 3F AA 95 51   11 5F 6A 4B 15 EF 44 65   ....?..Q`.
 fn secret(dump: &str) -> Option<Secret> {
     let key = |part: &str| {
-        let kind = field(part, "keytype")?.rsplit_once('(')?.1.trim_end_matches(')').parse().ok().filter(|kind| [17, 18].contains(kind))?;
+        let kind = field(part, "keytype")?
+            .rsplit_once('(')?
+            .1
+            .trim_end_matches(')')
+            .parse()
+            .ok()
+            .filter(|kind| [17, 18].contains(kind))?;
         let rows = after(part, "value")?.lines().skip(1).take_while(|line| line.starts_with('['));
         let bytes = rows.flat_map(|row| row.split_whitespace().skip(1).take(16)).map(|byte| from_hex::<1>(byte).map(|[byte]| byte));
         Some((kind, bytes.collect::<Option<Vec<u8>>>()?))
     };
     let hash = from_hex::<16>(field(dump, "hash")?)?;
-    Some(Secret::of_keys(dump.split("struct secrets_domain_info1_kerberos_key").skip(1).filter_map(key).chain([(RC4, hash.to_vec())])))
+    Some(Secret::of_keys(
+        dump.split("struct secrets_domain_info1_kerberos_key").skip(1).filter_map(key).chain([(RC4, hash.to_vec())]),
+    ))
 }
 
 /// Reads the output of `net primarytrust dumpinfo`.
 pub(super) fn account_in(dump: &str, further_hosts: &[String]) -> Option<Account> {
-    let (realm, name) = (realm(field(after(dump, "dns_domain:")?, "string")?).ok()?, computer_name(field(dump, "account_name")?).ok()?);
+    let (realm, name) =
+        (realm(field(after(dump, "dns_domain:")?, "string")?).ok()?, computer_name(field(dump, "account_name")?).ok()?);
     // A change that Samba has not finished comes before the current password.
     let (before, older) = dump.split_once(" old_password ")?;
     let current = before.rsplit_once("struct secrets_domain_info1_password")?.1;
-    let changed = chrono::NaiveDateTime::parse_from_str(field(dump, "password_last_change")?.trim_end_matches(" UTC"), "%a %b %e %T %Y");
+    let changed =
+        chrono::NaiveDateTime::parse_from_str(field(dump, "password_last_change")?.trim_end_matches(" UTC"), "%a %b %e %T %Y");
     let mut account = Account {
         domain: field(after(dump, "domain_info:")?, "string")?.to_owned(),
         sid: field(dump, "sid")?.parse().ok()?,
@@ -68,7 +78,8 @@ pub(super) fn account_in(dump: &str, further_hosts: &[String]) -> Option<Account
 
 pub(super) fn read(file: &Path, server: Parameters<'_>) -> Result<Account, String> {
     let dump = run("net", file, &["primarytrust", "dumpinfo", "--force"])?;
-    account_in(&dump, &server.list("additional dns hostnames")).ok_or_else(|| "net primarytrust dumpinfo shows no account of Active Directory".to_owned())
+    account_in(&dump, &server.list("additional dns hostnames"))
+        .ok_or_else(|| "net primarytrust dumpinfo shows no account of Active Directory".to_owned())
 }
 
 /// Has the cluster take the account over. Returns true if it had not joined before.
@@ -80,7 +91,9 @@ pub(super) async fn take_over(account: &Account, how: &Changing) -> Result<bool,
 
 /// The keys of the domain that keep Samba's administrators. Without that group, smbd has Domain Admins, as the cluster does.
 pub(super) fn administrators(file: &Path) -> Table {
-    let of_domains = |members: String| members.lines().filter(|sid| sid.parse().is_ok_and(|sid: Sid| sid.is_of_domain())).map(Value::from).collect();
+    let of_domains = |members: String| {
+        members.lines().filter(|sid| sid.parse().is_ok_and(|sid: Sid| sid.is_of_domain())).map(Value::from).collect()
+    };
     let members: Option<Vec<Value>> = run("net", file, &["groupmap", "listmem", "S-1-5-32-544"]).ok().map(of_domains);
     members.map(|members| ("administrators".to_owned(), members.into())).into_iter().collect()
 }

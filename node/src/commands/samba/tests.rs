@@ -2,6 +2,7 @@
 
 use super::accounts::Accounts;
 use super::config::Config;
+use super::idmap::{Carried, Sources};
 use super::import::Plan;
 
 fn plan(text: &str) -> Option<Plan> {
@@ -54,5 +55,41 @@ fn a_share_is_left_out_if_somebody_would_gain_a_right() {
         };
         assert!(plan.shares.len() == 1 && plan.left_out[0].text.contains(why), "{lines}: {plan:?}");
         assert!(plan.not_carried.iter().any(|note| note.section == "two" && note.text == "max connections = 5"), "{plan:?}");
+    }
+}
+
+#[test]
+fn the_id_map_keeps_the_numbers_or_says_why_not() {
+    const DUMP: &str = "RANGE 0: ALLOC\nRANGE 1: S-1-5-32\nRANGE 2: S-1-5-21-1-2-3#1\nUSER HWM 3001\nUID 3000 S-1-5-21-1-2-3-1104\nGID 3000 S-1-5-11\n";
+    let rid = "*:range=3000-7999|Example:backend=RID|Example:range=10000 - 99999";
+    for (lines, dump, record, note) in [
+        (rid, Ok(DUMP), "S-1-5-21-1-2-3 rid 10000-99999, GID 3000 S-1-5-11", ""),
+        (
+            &format!("{rid}|OTHER:backend=rid|OTHER:range=200000-299999"),
+            Ok(""),
+            "S-1-5-21-1-2-3 rid 10000-99999",
+            "its SID is unknown",
+        ),
+        ("*:range=3000-7999", Ok(DUMP), "GID 3000 S-1-5-11, UID 3000 S-1-5-21-1-2-3-1104", "not seen yet"),
+        (
+            "*:backend=autorid|*:range=5000-999999",
+            Ok(DUMP),
+            "autorid 5000-999999 size=100000, 1=S-1-5-32#0, 2=S-1-5-21-1-2-3#1",
+            "",
+        ),
+        ("*:backend=autorid|*:range=5000-999999", Err("CTDB does not run"), "", "CTDB does not run"),
+        ("*:range=3000-7999|EXAMPLE:backend=sss|EXAMPLE:range=10000-99999", Ok(DUMP), "", "backend sss"),
+        ("EXAMPLE:backend=ad|EXAMPLE:range=10000-99999|EXAMPLE:schema_mode=sfu", Ok(DUMP), "", "backend ad"),
+    ] {
+        let (file, mut notes) = (tempfile::NamedTempFile::new().unwrap(), Vec::new());
+        std::fs::write(&file, format!("[global]\nworkgroup = EXAMPLE\nidmap config {}\n", lines.replace('|', "\nidmap config ")))
+            .unwrap();
+        let Ok(config) = Config::read(file.path()) else { return };
+        let sid = |domain: &str| (domain == "example").then(|| "S-1-5-21-1-2-3".parse().unwrap());
+        let sources = Sources { dump: dump.map(str::to_owned).map_err(str::to_owned), sid: &sid };
+        let table = Carried::of(&config, &sources, &mut notes).record();
+        let items: Vec<&str> = table.values().flat_map(|items| items.as_array().unwrap()).filter_map(toml::Value::as_str).collect();
+        assert_eq!((&*items.join(", "), notes.is_empty()), (record, note.is_empty()), "{lines}: {notes:?}");
+        assert!(notes.concat().contains(note), "{lines}: {notes:?}");
     }
 }

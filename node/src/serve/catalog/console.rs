@@ -32,13 +32,20 @@ fn sentence(status: &Status) -> String {
 
 impl CatalogNode {
     /// Asks each member. One that does not answer is left out, since it is most likely down and has no clients.
-    async fn ask_all<T, F: Future<Output = Result<Vec<T>, AdminError>>>(&self, ask: impl Fn(MemberStatus) -> F) -> Result<Vec<T>, String> {
+    async fn ask_all<T, F: Future<Output = Result<Vec<T>, AdminError>>>(
+        &self,
+        ask: impl Fn(MemberStatus) -> F,
+    ) -> Result<Vec<T>, String> {
         let (members, mut all) = (self.members().await.map_err(|status| sentence(&status))?, Vec::new());
         for (member, answer) in members.iter().zip(join_all(members.iter().cloned().map(ask)).await) {
             match answer {
-                Ok(entries) if entries.len() > LISTED_MAX => return Err(format!("{} has more than {LISTED_MAX}: name a user or a folder", member.node)),
+                Ok(entries) if entries.len() > LISTED_MAX => {
+                    return Err(format!("{} has more than {LISTED_MAX}: name a user or a folder", member.node));
+                }
                 Ok(entries) => all.extend(entries),
-                Err(error) => tracing::warn!(node = %member.node, %error, "a list for an administrator lacks the clients of a node"),
+                Err(error) => {
+                    tracing::warn!(node = %member.node, %error, "a list for an administrator lacks the clients of a node")
+                }
             }
         }
         Ok(all)
@@ -52,7 +59,11 @@ impl CatalogNode {
     async fn opens_of(&self, member: MemberStatus, wanted: &pb::ListOwnOpensRequest) -> Result<Vec<pb::OpenFile>, AdminError> {
         let (others, mut opens) = (self.others.clone().within(ANSWER_WITHIN), Vec::<pb::OpenFile>::new());
         loop {
-            let request = pb::ListOwnOpensRequest { after: opens.last().map_or(0, |last| last.id), page_size: OPENS_PER_PAGE, ..wanted.clone() };
+            let request = pb::ListOwnOpensRequest {
+                after: opens.last().map_or(0, |last| last.id),
+                page_size: OPENS_PER_PAGE,
+                ..wanted.clone()
+            };
             let page = if member.node == self.config.node {
                 self.own_opens(&request)
             } else {
@@ -81,7 +92,8 @@ impl CatalogNode {
             let (user, path) = (if name.is_empty() { user } else { name }, format!("{}\\{}", share.name, open.name));
             Some(pb::OpenFile { id: open.id.get(), user, path, access: open.access })
         });
-        let by_id: BTreeMap<u64, pb::OpenFile> = kept.filter(|open| smb::is_wanted(&wanted, open)).chain(live).map(|open| (open.id, open)).collect();
+        let by_id: BTreeMap<u64, pb::OpenFile> =
+            kept.filter(|open| smb::is_wanted(&wanted, open)).chain(live).map(|open| (open.id, open)).collect();
         Ok(by_id.into_iter().map(|(id, open)| (open, locks.get(&OpenId::new(id)).copied().unwrap_or_default())).collect())
     }
 
@@ -104,7 +116,8 @@ impl CatalogNode {
     async fn end_sessions(&self, sessions: &[ClusterSession]) -> Result<(), Status> {
         let others = self.others.clone().within(ANSWER_WITHIN);
         let end = async |member: MemberStatus| {
-            let own: Vec<u64> = sessions.iter().filter(|(node, _)| *node == member.node.get()).map(|(_, session)| session.id).collect();
+            let own: Vec<u64> =
+                sessions.iter().filter(|(node, _)| *node == member.node.get()).map(|(_, session)| session.id).collect();
             if member.node == self.config.node {
                 self.end_own(&own).await;
             } else if !own.is_empty() {
@@ -137,7 +150,8 @@ impl Console for ForAdministrators {
 
     fn end(&self, sessions: Vec<ClusterSession>, by: String) -> BoxFuture<'_, Result<(), String>> {
         const NAMED_MAX: usize = 20;
-        let named: Vec<String> = sessions.iter().take(NAMED_MAX).map(|(_, one)| format!("{} at {}", quoted(&one.user), one.address)).collect();
+        let named: Vec<String> =
+            sessions.iter().take(NAMED_MAX).map(|(_, one)| format!("{} at {}", quoted(&one.user), one.address)).collect();
         let what = format!("end {}: {}", crate::output::count(sessions.len() as u64, "session"), named.join(", "));
         Box::pin(async move {
             let ended = self.0.audited((what, by), |node| async move { node.end_sessions(&sessions).await }).await;

@@ -123,10 +123,12 @@ impl CatalogNode {
 
     /// The keys and the controllers of the catalog's domain, or else of the one in the node's file.
     fn credentials(&self, catalog: &Catalog) -> Option<(Arc<Keytab>, Wanted)> {
-        let of_catalog = keytab(catalog).map(|keys| (Arc::new(keys), Record::single(catalog, Kind::Domain).list("controllers").to_vec()));
+        let of_catalog =
+            keytab(catalog).map(|keys| (Arc::new(keys), Record::single(catalog, Kind::Domain).list("controllers").to_vec()));
         let of_file = || self.front.as_ref()?.domain.as_ref().map(|domain| (domain.keytab(), domain.config().controllers.clone()));
         let (keys, named) = of_catalog.or_else(of_file)?;
-        let wanted = account(catalog).map_or_else(|| Wanted { realm: keys.realm(), ..Wanted::default() }, |account| Wanted::of(&account, &[]));
+        let wanted = account(catalog)
+            .map_or_else(|| Wanted { realm: keys.realm(), ..Wanted::default() }, |account| Wanted::of(&account, &[]));
         Some((keys, Wanted { named, ..wanted }))
     }
 
@@ -172,9 +174,12 @@ impl CatalogNode {
                     }
                 }
             };
-            let may_repeat = |status: &Status| status.code() == Code::Unavailable || status.code() == Code::DeadlineExceeded && !is_logon;
+            let may_repeat =
+                |status: &Status| status.code() == Code::Unavailable || status.code() == Code::DeadlineExceeded && !is_logon;
             match answer {
-                Err(status) if may_repeat(&status) && Instant::now() < *deadline.get_or_insert_with(|| Instant::now() + LEADER_WITHIN) => {
+                Err(status)
+                    if may_repeat(&status) && Instant::now() < *deadline.get_or_insert_with(|| Instant::now() + LEADER_WITHIN) =>
+                {
                     sleep(RETRY_PAUSE).await;
                 }
                 answer => return answer,
@@ -187,17 +192,20 @@ impl CatalogNode {
         if !self.leads() {
             return Err(Status::unavailable("the node does not lead"));
         }
-        let node = Arc::clone(self);
+        let (node, is_logon) = (Arc::clone(self), matches!(request, Request::Logon(_)));
         let work = async move {
             Ok(match request {
                 Request::Logon(logon) => Response::Logon(node.check_logon(&logon).await?),
-                Request::Ids(wanted) => Response::Ids(node.extend_ids(wanted.sids.iter().filter_map(|sid| Sid::decode(sid)).collect()).await?),
+                Request::Ids(wanted) => {
+                    Response::Ids(node.extend_ids(wanted.sids.iter().filter_map(|sid| Sid::decode(sid)).collect()).await?)
+                }
                 Request::Describe(_) => Response::Describe(node.describe_domain().await),
                 Request::Join(request) => Response::Join(node.take_join_step(request).await?),
                 Request::ChangePassword(request) => Response::ChangePassword(node.change_password_on_command(request.id).await?),
             })
         };
-        rpc::for_caller(Box::pin(work)).await
+        // A controller may have seen a logon whose task has ended early, so no node may repeat it.
+        rpc::for_caller(Box::pin(work)).await.map_err(|status| if is_logon { Status::aborted(status.message()) } else { status })
     }
 
     async fn check_logon(&self, logon: &pb::NetworkLogon) -> Result<pb::LogonVerdict, Status> {

@@ -115,7 +115,11 @@ impl CatalogNode {
             if imported && let Err(error) = catalog_files::note_files_imported(&self.config.data) {
                 tracing::warn!(%error, "cannot note in the data folder that the node's files no longer count; tenure user may go on editing them");
             }
-            if [Kind::Domain, Kind::Computer, Kind::Idmap, Kind::DirectoryIds].into_iter().any(is_new) { self.follow_domain(front, &catalog) } else { front.users.domain() }
+            if [Kind::Domain, Kind::Computer, Kind::Idmap, Kind::DirectoryIds].into_iter().any(is_new) {
+                self.follow_domain(front, &catalog)
+            } else {
+                front.users.domain()
+            }
         });
         front.users.set_directory(Arc::new(Accounts::new(catalog.clone(), domain)));
         front.shares.set_server_rules(server_rules(&catalog));

@@ -154,9 +154,17 @@ fn addresses(registry: &mut Registry, web: &Web) {
 /// The last check of the computer account. Only the leader makes it.
 fn domain(registry: &mut Registry, state: AccountState) {
     for (name, help, of) in [
-        ("domain_account_refused", "1 if this node leads, and the domain does not accept the computer account", AccountState::Refused),
+        (
+            "domain_account_refused",
+            "1 if this node leads, and the domain does not accept the computer account",
+            AccountState::Refused,
+        ),
         ("domain_unreachable", "1 if this node leads, and no domain controller answers it", AccountState::Unreachable),
-        ("domain_password_change_failing", "1 if this node leads, and cannot change the account's password", AccountState::ChangeFails),
+        (
+            "domain_password_change_failing",
+            "1 if this node leads, and cannot change the account's password",
+            AccountState::ChangeFails,
+        ),
     ] {
         gauge(registry, name, help, (state == of).into());
     }

@@ -54,7 +54,12 @@ impl Acceptor {
         if let Some((domain, member)) = self.domain.as_ref().zip(self.member()).filter(|(_, member)| !member.groups.is_empty())
             && let Err(error) = domain.provide_ids(std::iter::once(&member.sid).chain(&member.groups)).await
         {
-            tracing::warn!(client, user = self.domain_user(), error, "a user logs on without the Unix ids that the id map still lacks");
+            tracing::warn!(
+                client,
+                user = self.domain_user(),
+                error,
+                "a user logs on without the Unix ids that the id map still lacks"
+            );
         }
         step.map_err(|error| if error == AuthError::Malformed { NtStatus::INVALID_PARAMETER } else { status })
     }
@@ -94,7 +99,12 @@ impl Acceptor {
     }
 
     /// Ends NTLM with a controller's verdict.
-    pub(super) fn take_verdict(&mut self, ntlm: &Challenged, message: &[u8], verdict: pb::LogonVerdict) -> Result<Authenticated, AuthError> {
+    pub(super) fn take_verdict(
+        &mut self,
+        ntlm: &Challenged,
+        message: &[u8],
+        verdict: pb::LogonVerdict,
+    ) -> Result<Authenticated, AuthError> {
         let pb::LogonVerdict { status, problem, domain, user, sid, groups, session_key } = verdict;
         let groups = groups.iter().map(|group| Sid::decode(group)).collect::<Option<Vec<Sid>>>();
         let (0, Some(sid), Some(groups), Ok(key)) = (status, Sid::decode(&sid), groups, session_key.try_into()) else {

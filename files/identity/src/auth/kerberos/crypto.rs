@@ -162,7 +162,8 @@ fn keys_after(rounds: u32, password: &str, salt: &str) -> [(u16, Vec<u8>); 2] {
     /// The n-fold of "kerberos" (RFC 3961, appendix A.1).
     const FOLDED: [u8; BLOCK] = *b"kerberos\x7b\x9b\x5b\x2b\x93\x13\x2b\x93";
     let stretched = pbkdf2::pbkdf2_hmac_array::<Sha1, 32>(password.as_bytes(), salt.as_bytes(), rounds);
-    [Aes128Sha1, Aes256Sha1].map(|kind| (kind as u16, Key { kind, bytes: stretched[..kind.key_bytes()].to_vec() }.derive_from(FOLDED)))
+    [Aes128Sha1, Aes256Sha1]
+        .map(|kind| (kind as u16, Key { kind, bytes: stretched[..kind.key_bytes()].to_vec() }.derive_from(FOLDED)))
 }
 
 /// Compares two codes in a time that does not depend on where they differ.

@@ -110,7 +110,8 @@ impl Challenged {
     pub(crate) fn network_logon(&self, message: &[u8]) -> Option<pb::NetworkLogon> {
         let client = Authenticate::decode(message).ok().filter(|client| !client.user.is_empty())?;
         Response::decode(client.nt).ok()?;
-        let name = |bytes| message::from_utf16(bytes).filter(|name| name.chars().count() <= USER_NAME_CHARS_MAX && !name.contains('\0'));
+        let name =
+            |bytes| message::from_utf16(bytes).filter(|name| name.chars().count() <= USER_NAME_CHARS_MAX && !name.contains('\0'));
         Some(pb::NetworkLogon {
             domain: name(client.domain)?,
             user: name(client.user)?,

@@ -77,7 +77,17 @@ fn the_parts_are_read_as_people_write_them() {
     }
     assert_eq!("AD ad 5-9".parse::<Scheme>().unwrap().domain, "AD");
     assert_eq!("* autorid 2000-9999999".parse::<Scheme>().unwrap().to_string(), "autorid 2000-9999999 size=100000");
-    for text in ["", "rid", "rid 0-100", "rid 9-5", "tdb 1-9", "autorid 1000-100999", "A autorid 1-9999999", "ad 1-9 size=5", "size rid 1-9 x"] {
+    for text in [
+        "",
+        "rid",
+        "rid 0-100",
+        "rid 9-5",
+        "tdb 1-9",
+        "autorid 1000-100999",
+        "A autorid 1-9999999",
+        "ad 1-9 size=5",
+        "size rid 1-9 x",
+    ] {
         assert!(text.parse::<Scheme>().is_err(), "{text}");
     }
     assert_eq!("RANGE 2: S-1-5-21-1-2-3".parse::<Slot>().unwrap().to_string(), "2=S-1-5-21-1-2-3#0");

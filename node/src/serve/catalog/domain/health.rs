@@ -20,7 +20,8 @@ const CHECK_EVERY: Duration = Duration::from_secs(60);
 const FRESH_FOR: Duration = Duration::from_secs(5);
 const AWAITED_FOR: Duration = Duration::from_millis(500);
 /// What `kinit` says of an account that the controller does not accept.
-const REFUSALS: [&str; 4] = ["Preauthentication failed", "Password incorrect", "not found in Kerberos database", "have been revoked"];
+const REFUSALS: [&str; 4] =
+    ["Preauthentication failed", "Password incorrect", "not found in Kerberos database", "have been revoked"];
 /// The name of a server whose configuration has none.
 const UNNAMED: &str = "TENURE";
 
@@ -66,7 +67,11 @@ impl Health {
     fn found(&self) -> Found {
         let found = self.last.borrow().as_ref().map(|(_, found)| found.clone()).unwrap_or_default();
         match self.change_problem.lock().as_ref().filter(|_| found.state == AccountState::Accepted) {
-            Some(why) => Found { state: AccountState::ChangeFails, problem: format!("the password of the computer account cannot be changed: {why}"), ..found },
+            Some(why) => Found {
+                state: AccountState::ChangeFails,
+                problem: format!("the password of the computer account cannot be changed: {why}"),
+                ..found
+            },
             None => found,
         }
     }
@@ -98,7 +103,11 @@ impl CatalogNode {
     async fn check_account(&self, catalog: &Catalog) -> Found {
         let Some((keys, wanted)) = self.credentials(catalog) else { return Found::default() };
         let Some(own) = account(catalog) else { return self.check_keytab(&keys, &wanted).await };
-        let refused = |why| Found { state: AccountState::Refused, controller: String::new(), problem: format!("{why}. Run tenure domain join again") };
+        let refused = |why| Found {
+            state: AccountState::Refused,
+            controller: String::new(),
+            problem: format!("{why}. Run tenure domain join again"),
+        };
         match self.member.netlogon.verify((&own, &wanted), &own.secrets().collect::<Vec<_>>()).await {
             Err(failure @ Failure::Refused(_)) => refused(failure.to_string()),
             Err(failure @ Failure::Unreachable(_)) => {
@@ -115,11 +124,16 @@ impl CatalogNode {
 
     /// With only a keytab, a node needs no controller. So only a refusal counts.
     async fn check_keytab(&self, keys: &Keytab, wanted: &Wanted) -> Found {
-        let controller = if keys.account().contains("$@") { self.member.netlogon.locator.directory(wanted).await.ok() } else { None };
+        let controller =
+            if keys.account().contains("$@") { self.member.netlogon.locator.directory(wanted).await.ok() } else { None };
         let Some(controller) = controller else { return Found::default() };
         match try_keys(keys, &controller).await {
             Some(Ok(())) => Found { state: AccountState::Accepted, controller, problem: String::new() },
-            Some(Err(why)) => Found { state: AccountState::Refused, controller, problem: format!("{why}. Run tenure domain join, or store a new keytab") },
+            Some(Err(why)) => Found {
+                state: AccountState::Refused,
+                controller,
+                problem: format!("{why}. Run tenure domain join, or store a new keytab"),
+            },
             None => Found::default(),
         }
     }
@@ -134,7 +148,9 @@ impl CatalogNode {
         let name = self.front.as_ref().map(|front| front.names.netbios()).filter(|name| *name != UNNAMED);
         let default_name = name.unwrap_or_else(|| self.config.cluster.split('.').next().unwrap_or_default()).to_uppercase();
         let (catalog, health) = (self.applied(), &self.member.health);
-        let Some((_, wanted)) = self.credentials(&catalog) else { return pb::DescribeDomainResponse { default_name, ..Default::default() } };
+        let Some((_, wanted)) = self.credentials(&catalog) else {
+            return pb::DescribeDomainResponse { default_name, ..Default::default() };
+        };
         let mut checks = health.last.subscribe();
         if health.is_older_than(FRESH_FOR) {
             health.asked.notify_one();
@@ -142,7 +158,15 @@ impl CatalogNode {
         }
         let Found { state, controller, problem } = health.found();
         let (account, password_changed) = account(&catalog).map(|own| (format!("{}$", own.name), own.changed)).unwrap_or_default();
-        pb::DescribeDomainResponse { realm: wanted.realm, account, default_name, password_changed, controller, state: state.into(), problem }
+        pb::DescribeDomainResponse {
+            realm: wanted.realm,
+            account,
+            default_name,
+            password_changed,
+            controller,
+            state: state.into(),
+            problem,
+        }
     }
 }
 

@@ -66,7 +66,8 @@ impl Ids {
 /// The machine's own accounts. Its name service is not asked, since that may list the domain's. It blocks.
 pub(in crate::serve::catalog) fn host_ids() -> HostIds {
     // A container may have neither file.
-    let texts = ["/etc/passwd", "/etc/group"].map(|file| String::from_utf8_lossy(&std::fs::read(file).unwrap_or_default()).into_owned());
+    let texts =
+        ["/etc/passwd", "/etc/group"].map(|file| String::from_utf8_lossy(&std::fs::read(file).unwrap_or_default()).into_owned());
     let account = |line: &str| Some((line.split(':').nth(2)?.parse().ok()?, line.split(':').next()?.to_owned()));
     texts.iter().flat_map(|text| text.lines().filter_map(account)).collect()
 }
@@ -74,7 +75,8 @@ pub(in crate::serve::catalog) fn host_ids() -> HostIds {
 impl CatalogNode {
     /// Has the leader extend the id map for these SIDs, or for the whole of the cluster's own domain. Returns the version of the catalog afterwards.
     pub(in crate::serve::catalog) async fn ask_for_ids(self: &Arc<Self>, sids: &[Sid]) -> Result<u64, Status> {
-        match self.ask_leader(Request::Ids(pb::WantedIds { sids: sids.iter().map(|sid| sid.as_bytes().to_vec()).collect() })).await {
+        match self.ask_leader(Request::Ids(pb::WantedIds { sids: sids.iter().map(|sid| sid.as_bytes().to_vec()).collect() })).await
+        {
             Ok(Response::Ids(version)) => Ok(version),
             other => Err(Status::failed_precondition(problem(other))),
         }
@@ -119,7 +121,8 @@ impl CatalogNode {
     /// Copies the ids of these accounts from the directory, or of all if none is named.
     async fn copy_ids(&self, sids: &[Sid]) -> Result<Catalog, Status> {
         let (ids, are_all) = (&self.member.ids, sids.is_empty());
-        let failed = |why: &str| Status::failed_precondition(format!("the leader cannot read uids and gids from the directory: {why}"));
+        let failed =
+            |why: &str| Status::failed_precondition(format!("the leader cannot read uids and gids from the directory: {why}"));
         let turn = ids.searches.acquire().await;
         if let Some((_, why)) = ids.failure.lock().as_ref().filter(|(since, _)| !are_all && since.elapsed() < FAILURE_LASTS) {
             return Err(failed(why));
@@ -146,7 +149,10 @@ impl CatalogNode {
         loop {
             sleep(ROUND).await;
             if self.leads() && Instant::now() >= next && self.member.ids.map(&self.applied()).uses_directory() {
-                let copied = self.copy_ids(&[]).await.inspect_err(|status| tracing::warn!("{}; the last ones stay in use", status.message()));
+                let copied = self
+                    .copy_ids(&[])
+                    .await
+                    .inspect_err(|status| tracing::warn!("{}; the last ones stay in use", status.message()));
                 next = Instant::now() + if copied.is_ok() { COPY_EVERY } else { COPY_EVERY / 5 };
             }
         }

@@ -33,7 +33,9 @@ fn account_of(record: Option<pb::CatalogRecord>) -> Result<Account, Status> {
             && smb::domain::Keytab::read(account.keytab(None)).is_ok()
     };
     let account = record.and_then(|record| account_in(&Record::of_message(Kind::Computer, record))).filter(is_sound);
-    account.ok_or_else(|| Status::invalid_argument(format!("account: it needs a plain name, AES keys, an NT hash, and at most {HOSTS_MAX} DNS names")))
+    account.ok_or_else(|| {
+        Status::invalid_argument(format!("account: it needs a plain name, AES keys, an NT hash, and at most {HOSTS_MAX} DNS names"))
+    })
 }
 
 impl CatalogNode {
@@ -43,7 +45,8 @@ impl CatalogNode {
         self.require_privacy().await?;
         let _alone = self.member.changing.lock().await;
         let catalog = self.newest().await?;
-        let is_ours = |catalog: &lease::Catalog| account(catalog).is_some_and(|own| own.secrets().any(|secret| *secret == new.current));
+        let is_ours =
+            |catalog: &lease::Catalog| account(catalog).is_some_and(|own| own.secrets().any(|secret| *secret == new.current));
         if step != JoinStep::Abort {
             Draft::new(catalog.clone()).check_join(&new, self.credentials(&catalog).as_ref().map(|(keys, _)| &**keys))?;
         }

@@ -41,7 +41,10 @@ impl CatalogNode {
                 match self.tend_account().await {
                     Ok(wait) => (pause, next) = (RETRY_PAUSE.0, Instant::now() + wait),
                     Err(status) => {
-                        tracing::warn!(why = status.message(), "cannot change the password of the computer account; the leader tries again");
+                        tracing::warn!(
+                            why = status.message(),
+                            "cannot change the password of the computer account; the leader tries again"
+                        );
                         self.member.health.note_change(Err(status.message()));
                         (pause, next) = ((pause * 2).min(RETRY_PAUSE.1), Instant::now() + pause);
                     }
@@ -96,7 +99,10 @@ impl CatalogNode {
         tracing::info!("a new password of the computer account is pending");
         let (_, lagging) = self.await_members(pb::AwaitCatalogRequest { version, shares: Vec::new() }).await;
         if !lagging.is_empty() {
-            return Err(failed(format!("{} may serve clients without the new keys. The leader goes on with the change", lagging.join(" and "))));
+            return Err(failed(format!(
+                "{} may serve clients without the new keys. The leader goes on with the change",
+                lagging.join(" and ")
+            )));
         }
         // Only a leader that still leads, and whose password is still pending, may tell the controller.
         let catalog = self.newest().await?;
@@ -109,7 +115,10 @@ impl CatalogNode {
         }
         let controller = match controller {
             Some(controller) => controller,
-            None => netlogon.set_password(member, &new).await.map_err(|why| failed(format!("{why}. The leader goes on with the change")))?,
+            None => netlogon
+                .set_password(member, &new)
+                .await
+                .map_err(|why| failed(format!("{why}. The leader goes on with the change")))?,
         };
         let finish = |account: &mut Account| {
             if account.pending.take_if(|pending| *pending == new).is_some() {
@@ -130,7 +139,9 @@ impl CatalogNode {
     async fn draw_password(&self, account: &Account) -> Result<NewPassword, Status> {
         let refused = |why: String| Status::failed_precondition(format!("{why}. Nothing was changed"));
         if account.former.len() >= FORMER_MAX {
-            return Err(refused(format!("the password was changed {FORMER_MAX} times in two days, and tickets for each may be in use")));
+            return Err(refused(format!(
+                "the password was changed {FORMER_MAX} times in two days, and tickets for each may be in use"
+            )));
         }
         let (wanted, secrets) = (wanted(&self.applied(), account), account.secrets().collect::<Vec<_>>());
         self.member.netlogon.verify((account, &wanted), &secrets).await.map_err(|failure| refused(failure.to_string()))?;

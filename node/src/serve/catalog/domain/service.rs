@@ -43,7 +43,10 @@ impl DomainService for Service {
         self.0.audited((format!("{verb} the domain {realm} as {name}"), String::new()), step).await
     }
 
-    async fn change_account_password(&self, request: Request<pb::ChangeAccountPasswordRequest>) -> Answer<pb::ChangeAccountPasswordResponse> {
+    async fn change_account_password(
+        &self,
+        request: Request<pb::ChangeAccountPasswordRequest>,
+    ) -> Answer<pb::ChangeAccountPasswordResponse> {
         // The node repeats the request after the loss of the leader, so it needs an id.
         let id = Some(request.into_inner().id).filter(|id| *id != 0).unwrap_or_else(|| rand::random_range(1..=u64::MAX));
         let change = move |node: Arc<CatalogNode>| async move {
@@ -61,7 +64,8 @@ impl DomainService for Service {
 #[tonic::async_trait]
 impl NetlogonService for Service {
     async fn ask_leader(&self, request: Request<pb::AskLeaderRequest>) -> Answer<pb::AskLeaderResponse> {
-        let request = request.into_inner().request.ok_or_else(|| Status::invalid_argument("request: this version does not know it"))?;
+        let request =
+            request.into_inner().request.ok_or_else(|| Status::invalid_argument("request: this version does not know it"))?;
         Ok(Response::new(pb::AskLeaderResponse { response: Some(self.0.lead(request).await?) }))
     }
 }
