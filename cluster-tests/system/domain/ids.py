@@ -10,11 +10,33 @@ from pathlib import Path
 
 from harness.catalog_cluster import DENIED, WORKS
 from harness.client import File
-from harness.domain_controller import DATABASE, NAS, PASSWORD, directory, has, output, sid, tool
+from harness.domain_controller import (
+    DATABASE,
+    NAS,
+    PASSWORD,
+    directory,
+    has,
+    output,
+    sid,
+    tool,
+)
 from harness.host import PATIENCE, equal, folder, run, start, until
 from harness.joined_cluster import Cluster, put
-from harness.member_cluster import ADMINISTRATOR, by_address, by_ticket, cluster_beside, connected, domain, joined, new_ticket
-from smbprotocol.open import SMB2QueryInfoRequest, SMB2QueryInfoResponse, SMB2SetInfoRequest
+from harness.member_cluster import (
+    ADMINISTRATOR,
+    by_address,
+    by_ticket,
+    cluster_beside,
+    connected,
+    domain,
+    joined,
+    new_ticket,
+)
+from smbprotocol.open import (
+    SMB2QueryInfoRequest,
+    SMB2QueryInfoResponse,
+    SMB2SetInfoRequest,
+)
 
 USERS = 1000
 DEFAULT = "idmap config * : range = 3000-7999\n"

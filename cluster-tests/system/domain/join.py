@@ -136,7 +136,7 @@ def check_passwords_are_checked_through_every_node() -> None:
             has(by_address(node=node), WORKS)
         cluster.serve(leader)
         tickets = new_ticket()
-        for away, back in ((signal.SIGSTOP, lambda: signal_controller(signal.SIGCONT)), (signal.SIGKILL, start_controller)):
+        for away in (signal.SIGSTOP, signal.SIGKILL):
             signal_controller(away)
             # smbclient itself gives up after 20 s, with another status.
             has(by_address(node=leader), NO_SERVERS)
@@ -144,7 +144,10 @@ def check_passwords_are_checked_through_every_node() -> None:
             assert away == signal.SIGSTOP or WORKS in by_ticket(tickets)
             has(by_address(r"NAS\alice%secret"), WORKS)
             until("the status says so", lambda: "Degraded, no domain controller answers" in cluster.do("status"))
-            back()
+            if away == signal.SIGSTOP:
+                signal_controller(signal.SIGCONT)
+            else:
+                start_controller()
             until("the controller is back", lambda: WORKS in by_address() and "Healthy" in cluster.do("status"))
         cluster.do("domain", "set", "ntlm=false")
         equal([NO_LOGON in by_address(user) for user in (ALICE, r"NAS\alice%secret")], [True, True])

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from harness import writer
 from harness.client import CREATE
-from harness.domain_controller import NAS, PASSWORD, has, member
+from harness.domain_controller import NAS, PASSWORD, controller, has, kinit, member
 from harness.guest import guest
 from harness.host import equal, until
 from harness.machines import ROOT, V4, Cluster, holders
@@ -97,6 +97,17 @@ UNIX_PERMISSIONS = """
     stat --format '%n %u %g %a' /var/share/team/made{,/file}
 """
 
+# The mount names no domain, and the guest's node has no user bob.
+JOIN = f"""
+    printf 'nameserver 10.0.0.10\\n' >/etc/resolv.conf
+    until /var/tenure share list >/dev/null 2>&1; do sleep 0.2; done
+    echo '{PASSWORD}' | /var/tenure domain join example.test --user Administrator --name guest
+    mkdir /run/m && mount -t cifs //127.0.0.1/share /run/m -o 'user=bob,pass={PASSWORD}' && touch /run/m/first
+    /var/tenure domain change-password
+    /var/tenure idmap lookup 'EXAMPLE\\engineers'
+    echo "the node is $(stat --format %U /proc/$(systemctl show --property MainPID --value tenure)), and has $(ls /var/share)"
+"""
+
 
 def under_systemd(number: int, files: Cluster, permissions: str, steps: str) -> AbstractContextManager[Path]:
     script = INSTALL.format(package=ROOT / "node/package", program=files.program, own=files.own, address=V4, permissions=permissions, steps=steps)
@@ -160,3 +171,11 @@ def check_unix_permissions_under_systemd() -> None:
         until("the guest has ended", lambda: "\nended" in (own / "output").read_text())
         # The four capabilities for files, and the three for the network.
         has((own / "output").read_text(), "000000000000341b", "made 61001 62001 2755", "file 61001 62001 744")
+
+
+def check_a_join_and_a_default_mount_under_systemd() -> None:
+    controller()
+    kinit("alice")
+    with Cluster() as files, under_systemd(114, files, "windows", JOIN) as own:
+        until("the guest has ended", lambda: "\nended" in (own / "output").read_text(), 180)
+        has((own / "output").read_text(), "has joined", "have the new password", r"EXAMPLE\engineers  EXAMPLE\engineers", "the node is tenure, and has first")

@@ -12,7 +12,15 @@ from smbprotocol.session import Session
 from smbprotocol.tree import TreeConnect
 
 from harness.client import Client
-from harness.domain_controller import NAS, PASSWORD, controller, directory, kinit, output, tool
+from harness.domain_controller import (
+    NAS,
+    PASSWORD,
+    controller,
+    directory,
+    kinit,
+    output,
+    tool,
+)
 from harness.host import PATIENCE, folder
 from harness.joined_cluster import Cluster
 from harness.machines import V4

@@ -21,6 +21,8 @@ const CACHED_MAX: usize = 200_000;
 static THREADS: LazyLock<Threads> = LazyLock::new(|| Threads::new(8));
 static IDS: Cache<Sid, Vec<UnixId>> = Cache(Mutex::new(BTreeMap::new()));
 static SIDS: Cache<UnixId, Option<Sid>> = Cache(Mutex::new(BTreeMap::new()));
+/// The other direction of `SIDS`. It tells which id to ask about again when a client is shown a SID.
+static SHOWN: Cache<Sid, Option<UnixId>> = Cache(Mutex::new(BTreeMap::new()));
 
 /// The host's last answers. An old one still counts while the host fails.
 struct Cache<K, V>(Mutex<BTreeMap<K, (V, Instant)>>);
@@ -57,20 +59,36 @@ pub(super) fn ids(sid: &Sid) -> Vec<UnixId> {
     IDS.get(sid)
 }
 
-/// The SID that the host has given an id within the last minute. After that, [`learn_sids`] has to ask again.
+/// The SID that the host has last given an id.
 pub(super) fn sid(id: UnixId) -> Option<Sid> {
-    SIDS.get(&id).filter(|_| SIDS.due([id]).is_empty())
+    SIDS.get(&id)
+}
+
+/// The id for which [`sid`] has last given this SID.
+pub(super) fn id_shown_as(sid: &Sid) -> Option<UnixId> {
+    SHOWN.get(sid)
+}
+
+fn note_sid(id: UnixId, sid: Option<Sid>) {
+    if let Some(sid) = &sid {
+        SHOWN.put(sid.clone(), Some(id));
+    }
+    SIDS.put(id, sid);
 }
 
 fn note(sid: Sid, ids: Vec<UnixId>) {
-    ids.iter().for_each(|id| SIDS.put(*id, Some(sid.clone())));
+    for id in &ids {
+        note_sid(*id, Some(sid.clone()));
+    }
     IDS.put(sid, ids);
 }
 
 /// Asks the host for the ids of these SIDs. It takes the accounts' names, or winbind's word for the SIDs that have none.
 pub(super) async fn learn_ids(domain: &Domain, sids: impl IntoIterator<Item = Sid>) -> Result<(), String> {
     let mut due = IDS.due(sids.into_iter().filter(Sid::is_of_domain));
-    if !domain.config().winbind && !due.is_empty() {
+    if due.is_empty() {
+        return Ok(());
+    } else if !domain.config().winbind {
         let named = domain.find(&due.iter().cloned().map(Query::Sid).collect::<Vec<_>>()).await;
         let ask = move || {
             for Named { sid, domain, name, kind } in named.into_iter().flatten() {
@@ -80,20 +98,30 @@ pub(super) async fn learn_ids(domain: &Domain, sids: impl IntoIterator<Item = Si
                 } else {
                     unix::gid_on_host(&name)?.map(UnixId::Group)
                 };
-                id.into_iter().for_each(|id| note(sid.clone(), vec![id]));
+                if let Some(id) = id {
+                    note(sid, vec![id]);
+                }
             }
             Ok(())
         };
         ask_host(ask).await?;
         due = IDS.due(due);
     }
-    match winbind::ids(&due).await {
+    match if has_winbind(domain).await? { winbind::ids(&due).await } else { Err(String::new()) } {
         Ok(found) => due.into_iter().zip(found).for_each(|(sid, ids)| note(sid, ids)),
         Err(why) if domain.config().winbind => return Err(why),
-        // This host need not have a winbind.
+        // This host need not run a winbind.
         Err(_) => due.into_iter().for_each(|sid| IDS.put(sid.clone(), IDS.get(&sid))),
     }
     Ok(())
+}
+
+/// True if winbind's numbers are the host's. One that merely runs beside sssd may have others, which belong to other groups there.
+async fn has_winbind(domain: &Domain) -> Result<bool, String> {
+    let names_it =
+        |line: &str| line.trim_start().starts_with("group:") && line.split('#').next().is_some_and(|line| line.contains("winbind"));
+    let read = move || Ok(std::fs::read_to_string("/etc/nsswitch.conf").is_ok_and(|text| text.lines().any(names_it)));
+    Ok(domain.config().winbind || ask_host(read).await?)
 }
 
 /// The ids that the host is being asked about. However that ends, it is not asked again at once.
@@ -117,11 +145,8 @@ pub(super) async fn learn_sids(domain: &Domain, ids: &[UnixId]) -> Result<(), St
     let Asking(due) = &Asking(SIDS.due(ids.iter().copied()));
     let mut unknown = due.clone();
     if !domain.config().winbind && !due.is_empty() {
-        let (ids, name) =
-            (
-                due.clone(),
-                |id: UnixId| if id.is_user() { unix::name_on_host(id.number()) } else { unix::group_name_on_host(id.number()) },
-            );
+        let name = |id: UnixId| if id.is_user() { unix::name_on_host(id.number()) } else { unix::group_name_on_host(id.number()) };
+        let ids = due.clone();
         let names: Vec<Option<String>> = ask_host(move || ids.into_iter().map(name).collect()).await?;
         // A name without a domain may be that of a local account.
         let foreign =
@@ -129,11 +154,11 @@ pub(super) async fn learn_sids(domain: &Domain, ids: &[UnixId]) -> Result<(), St
         let (ids, queries): (Vec<UnixId>, Vec<Query>) = due.iter().zip(names).filter_map(foreign).unzip();
         for (id, named) in ids.into_iter().zip(domain.find(&queries).await).filter_map(|(id, named)| Some((id, named?))) {
             unknown.retain(|other| *other != id);
-            SIDS.put(id, Some(named.sid));
+            note_sid(id, Some(named.sid));
         }
     }
-    match winbind::sids(&unknown).await {
-        Ok(found) => unknown.into_iter().zip(found).for_each(|(id, sid)| SIDS.put(id, sid.filter(Sid::is_of_domain))),
+    match if has_winbind(domain).await? { winbind::sids(&unknown).await } else { Err(String::new()) } {
+        Ok(found) => unknown.into_iter().zip(found).for_each(|(id, sid)| note_sid(id, sid.filter(Sid::is_of_domain))),
         Err(why) if domain.config().winbind => return Err(why),
         Err(_) => {}
     }

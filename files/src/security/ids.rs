@@ -126,14 +126,15 @@ impl Ids {
         self.sid_in_catalog(id).or_else(|| host::sid(id).filter(|_| self.asks_host())).unwrap_or_else(|| id.sid())
     }
 
-    /// Asks the host which accounts of the domain have the ids among these SIDs. True if [`Ids::sid`] has a better SID for one now.
+    /// Asks the host which accounts of the domain have the ids among these SIDs. True if [`Ids::sid`] now gives another SID for one.
     pub(crate) async fn learn_sids(&self, sids: impl Iterator<Item = Sid>) -> bool {
         let Some(domain) = self.accounts().domain().filter(|_| self.asks_host()) else { return false };
-        let ids: Vec<UnixId> = sids.filter_map(|sid| UnixId::of(sid.as_bytes())).collect();
+        let with_id = |sid: Sid| Some((UnixId::of(sid.as_bytes()).or_else(|| host::id_shown_as(&sid))?, sid));
+        let (ids, shown): (Vec<UnixId>, Vec<Sid>) = sids.filter_map(with_id).unzip();
         let learnt = tokio::time::timeout(SIDS_WITHIN, host::learn_sids(&domain, &ids)).await;
         if let Err(why) = learnt.unwrap_or_else(|_| Err("no answer in time".to_owned())) {
             tracing::warn!(why, "the node cannot ask the host for the SIDs of a file's owners, so clients may see their uids");
         }
-        ids.into_iter().any(|id| host::sid(id).is_some())
+        ids.into_iter().zip(shown).any(|(id, shown)| self.sid(id) != shown)
     }
 }

@@ -73,8 +73,8 @@ impl Netlogon {
     /// Has a controller check a logon. No controller sees it twice, because each wrong password counts towards a lockout.
     pub async fn check_logon(&self, (account, wanted): (&Account, &Wanted), logon: &pb::NetworkLogon) -> pb::LogonVerdict {
         let checked = async {
-            let waited = timeout(TURN_WITHIN, self.state.lock()).await;
-            let mut state = waited.map_err(|_| format!("the logons before this one have taken over {TURN_WITHIN:?}"))?;
+            let turn = timeout(TURN_WITHIN, self.state.lock()).await;
+            let mut state = turn.map_err(|_| format!("the logons before this one have taken over {TURN_WITHIN:?}"))?;
             for _ in 0..2 {
                 let mut channel = self.take_channel(&mut state, (account, wanted)).await?;
                 let verdict =

@@ -49,7 +49,7 @@ impl View {
             });
             kept.collect()
         };
-        self.files.iter().flat_map(|file| of_file(file)).collect()
+        self.files.iter().flat_map(of_file).collect()
     }
 }
 

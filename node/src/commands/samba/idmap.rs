@@ -60,7 +60,7 @@ impl Carried {
                     return Carried::default();
                 }
                 Err(why) => {
-                    notes.push(format!("the ids of the domain {domain}: {why}. Its users get no uid, and its groups no gid"))
+                    notes.push(format!("the ids of the domain {domain}: {why}. Its users get no uid, and its groups no gid"));
                 }
             }
         }
@@ -82,7 +82,7 @@ impl Carried {
         match &*backend {
             "rid" => self.schemes.push(scheme(format!("{} rid {range} {}", sid()?, option("base_rid", "base_rid")))?),
             "ad" if is_own && value("schema_mode").is_none_or(|mode| mode == "rfc2307") => {
-                self.schemes.push(scheme(format!("{} ad {range}", sid()?))?)
+                self.schemes.push(scheme(format!("{} ad {range}", sid()?))?);
             }
             "autorid" => {
                 let (scheme, dump) = (scheme(format!("autorid {range} {}", option("rangesize", "size")))?, sources.dump.clone()?);

@@ -155,7 +155,7 @@ impl Plan {
                 }
             }
             Err(Failure::Refused(why) | Failure::Usage(why)) => {
-                notes.push(format!("the computer account: {}", why.trim_end_matches(UNCHANGED)))
+                notes.push(format!("the computer account: {}", why.trim_end_matches(UNCHANGED)));
             }
             Err(unavailable @ Failure::Unavailable(_)) => return Err(unavailable),
         }

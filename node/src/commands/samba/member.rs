@@ -72,7 +72,9 @@ pub(super) fn account_in(dump: &str, further_hosts: &[String]) -> Option<Account
         realm,
         name,
     };
-    secret(older.split(" older_password ").next()?).into_iter().for_each(|former| account.retire(former, now()));
+    if let Some(former) = secret(older.split(" older_password ").next()?) {
+        account.retire(former, now());
+    }
     Some(account)
 }
 

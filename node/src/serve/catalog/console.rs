@@ -44,7 +44,7 @@ impl CatalogNode {
                 }
                 Ok(entries) => all.extend(entries),
                 Err(error) => {
-                    tracing::warn!(node = %member.node, %error, "a list for an administrator lacks the clients of a node")
+                    tracing::warn!(node = %member.node, %error, "a list for an administrator lacks the clients of a node");
                 }
             }
         }

@@ -52,12 +52,13 @@ impl Health {
     }
 
     fn note(&self, found: Found) {
-        let before = self.last.send_replace(Some((Instant::now(), found.clone()))).map(|(_, before)| before).unwrap_or_default();
+        let before = self.last.borrow().as_ref().map(|(_, before)| before.clone()).unwrap_or_default();
         if found.state != before.state && !found.problem.is_empty() {
             tracing::warn!("{}", found.problem);
         } else if found.state == AccountState::Accepted && !before.problem.is_empty() {
             tracing::info!(controller = found.controller, "a domain controller accepts the computer account again");
         }
+        self.last.send_replace(Some((Instant::now(), found)));
     }
 
     fn is_older_than(&self, age: Duration) -> bool {

@@ -173,15 +173,15 @@ impl CatalogNode {
             }
         };
         let queries: Vec<Option<Query>> = accounts.iter().map(query).collect();
-        let mut names = Vec::new();
+        let mut found = Vec::new();
         if let Some(domain) = self.domain_in_use() {
             for queries in queries.iter().flatten().cloned().collect::<Vec<_>>().chunks(500) {
-                names.extend(domain.find(queries).await);
+                found.extend(domain.find(queries).await);
             }
         }
-        let mut names = names.into_iter();
+        let mut found = found.into_iter();
         let entry = |query: Option<Query>| {
-            let (query, named) = query.map(|query| (query, names.next().flatten()))?;
+            let (query, named) = query.map(|query| (query, found.next().flatten()))?;
             let sid = if let Query::Sid(sid) = query { sid } else { named.as_ref()?.sid.clone() };
             let is_group = named.as_ref().is_some_and(|named| named.kind != SidType::User);
             let id = |as_user| map.ids(&sid).into_iter().find(|id| id.is_user() == as_user).map(UnixId::number);

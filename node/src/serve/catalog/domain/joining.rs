@@ -108,10 +108,13 @@ impl CatalogNode {
             return Ok(false);
         }
         let _alone = self.member.changing.lock().await;
-        let Some(staged) = staged_account(&self.newest().await?).filter(is_left) else { return Ok(false) };
-        if let Err(Failure::Refused(_)) = self.finish_join(&staged, true).await?
-            && now().abs_diff(staged.changed) >= FORGOTTEN_AFTER.as_secs()
-        {
+        let catalog = self.newest().await?;
+        let Some(staged) = staged_account(&catalog).filter(is_left) else { return Ok(false) };
+        // The cluster may have got another account since.
+        let fits =
+            Draft::new(catalog.clone()).check_join(&staged, self.credentials(&catalog).as_ref().map(|(keys, _)| &**keys)).is_ok();
+        let is_old = now().abs_diff(staged.changed) >= FORGOTTEN_AFTER.as_secs();
+        if !fits || matches!(self.finish_join(&staged, true).await?, Err(Failure::Refused(_))) && is_old {
             self.edit_account(|draft| draft.unstage(&staged)).await?;
         }
         Ok(true)
