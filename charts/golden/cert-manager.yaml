@@ -370,6 +370,27 @@ spec:
           annotations:
             summary: The audit log of {{ $labels.instance }} has a gap.
             description: The reader of the node's standard error is too slow. Check journald or the container runtime.
+        - alert: TenureDomainRefusesAccount
+          expr: max by (namespace, job) (tenure_domain_account_refused) > 0
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: The domain no longer accepts the computer account of {{ $labels.job }}.
+            description: Users of the domain cannot log on. `tenure domain status` names the cause, and `tenure domain join` mends it.
+        - alert: TenureDomainUnreachable
+          expr: max by (namespace, job) (tenure_domain_unreachable) > 0
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: No domain controller answers the leader of {{ $labels.job }}.
+            description: Users of the domain can log on only with a ticket. `tenure domain status` names the cause.
+        - alert: TenureDomainPasswordNotChanged
+          expr: max by (namespace, job) (tenure_domain_password_change_failing) > 0
+          for: 30m
+          labels: {severity: warning}
+          annotations:
+            summary: The leader of {{ $labels.job }} cannot change the password of the computer account.
+            description: Logons go on meanwhile. `tenure domain status` names the cause.
   
 ---
 apiVersion: v1

@@ -52,9 +52,9 @@ cp {program} /var/tenure
 cp {own}/users /etc/tenure
 echo 'cluster = "one"
 node = "n1"
-listen = "127.0.0.1:7100"
+listen = "127.0.0.1:7101"
 data = "/var/lib/tenure"
-members = {{ n1 = "127.0.0.1:7100" }}
+members = {{ n1 = "127.0.0.1:7101" }}
 smb = {{ listen = "0.0.0.0:445", users = "/etc/tenure/users", addresses = ["{address}/24 on vec0"] }}
 share = [{{ id = 1, name = "share", path = "/var/share", permissions = "{permissions}" }}]' >/etc/tenure/tenure.toml
 chown tenure /var/share /etc/tenure/users
@@ -100,7 +100,7 @@ UNIX_PERMISSIONS = """
 # The mount names no domain, and the guest's node has no user bob.
 JOIN = f"""
     printf 'nameserver 10.0.0.10\\n' >/etc/resolv.conf
-    until /var/tenure share list >/dev/null 2>&1; do sleep 0.2; done
+    until /var/tenure share list &>/dev/null; do sleep 0.2; done
     echo '{PASSWORD}' | /var/tenure domain join example.test --user Administrator --name guest
     mkdir /run/m && mount -t cifs //127.0.0.1/share /run/m -o 'user=bob,pass={PASSWORD}' && touch /run/m/first
     /var/tenure domain change-password
