@@ -6,9 +6,12 @@ use rpc::proto::v1;
 use rpc::proto::v1::catalog_service_client::CatalogServiceClient;
 use rpc::proto::v1::certificate_service_client::CertificateServiceClient;
 use rpc::proto::v1::change_catalog_request::Change;
+use rpc::proto::v1::console_service_client::ConsoleServiceClient;
+use rpc::proto::v1::domain_service_client::DomainServiceClient;
 use rpc::proto::v1::fence_service_client::FenceServiceClient;
 use rpc::proto::v1::file_server_service_client::FileServerServiceClient;
 use rpc::proto::v1::member_service_client::MemberServiceClient;
+use rpc::proto::v1::netlogon_service_client::NetlogonServiceClient;
 use tonic::{Code, Status};
 
 fn record(kind: &str, name: &str, key: &str, values: &[&str]) -> v1::CatalogRecord {
@@ -67,6 +70,31 @@ async fn a_request_without_sense_is_refused_and_leaves_the_catalog_alone() -> Re
     let entered = MemberServiceClient::connect(cluster.endpoint(0)).await?.enter_orders(orders).await;
     is_refused(entered, Code::InvalidArgument, "orders")?;
     ensure!(catalog.change_catalog(nothing()).await?.into_inner().version == before);
+    cluster.done();
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_request_about_a_domain_or_its_sessions_gets_a_clear_answer_without_one() -> Result<()> {
+    let cluster = Cluster::start(Options { nodes: 1, ..Options::default() }).await?;
+    let mut domain = DomainServiceClient::connect(cluster.endpoint(0)).await?;
+    for account in [None, Some(record("computer", "", "realm", &["A\n[realms]"]))] {
+        let join = v1::JoinDomainRequest { step: v1::JoinStep::Adopt.into(), account };
+        is_refused(domain.join_domain(join).await, Code::InvalidArgument, "account")?;
+    }
+    let changed = domain.change_account_password(v1::ChangeAccountPasswordRequest::default()).await;
+    is_refused(changed, Code::FailedPrecondition, "joined no domain")?;
+    let too_many = v1::LookUpIdsRequest { accounts: vec!["uid:0".to_owned(); 10_001] };
+    is_refused(domain.look_up_ids(too_many).await, Code::InvalidArgument, "at most")?;
+    let mut leader = NetlogonServiceClient::connect(cluster.endpoint(0)).await?;
+    is_refused(leader.ask_leader(v1::AskLeaderRequest::default()).await, Code::InvalidArgument, "request")?;
+    let logon = Some(v1::ask_leader_request::Request::Logon(v1::NetworkLogon::default()));
+    is_refused(leader.ask_leader(v1::AskLeaderRequest { request: logon }).await, Code::Aborted, "joined no domain")?;
+    let mut console = ConsoleServiceClient::connect(cluster.endpoint(0)).await?;
+    console.end_own_sessions(v1::EndOwnSessionsRequest { sessions: vec![0, u64::MAX] }).await?;
+    let all = v1::ListOwnOpensRequest { page_size: u32::MAX, ..Default::default() };
+    ensure!(console.list_own_opens(all).await?.into_inner().opens.is_empty());
+    ensure!(domain.describe_domain(v1::DescribeDomainRequest {}).await?.into_inner().realm.is_empty());
     cluster.done();
     Ok(())
 }
