@@ -64,6 +64,9 @@ def check_the_manual_from_a_running_cluster_to_a_first_file() -> None:
         has(follow(cluster, "Join"), "has made the account CN=NAS,CN=Computers")
         alice = cluster.json("idmap", "lookup", r"EXAMPLE\alice")["accounts"][0]
         equal((alice["sid"], (cluster.root / "projects/notes.txt").stat().st_uid), (sid("alice"), alice["uid"]))
+        for name in ("weiß", "weiss"):
+            tool(f"user create {name} {PASSWORD}")
+        equal(cluster.json("idmap", "lookup", r"EXAMPLE\weiß")["accounts"][0]["name"], r"EXAMPLE\weiß")
         has(by_ticket(new_ticket("bob"), "get notes.txt -"), "monday")
         has(follow(cluster, "The account's password"), "have the new password", "accepted")
         has(cluster.do("domain", "check"), "accepts the key", "opens tickets")

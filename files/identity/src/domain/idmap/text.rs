@@ -52,7 +52,7 @@ pub fn both(number: u32) -> Vec<UnixId> {
 
 fn words(text: &str) -> Vec<String> {
     let parts = text.split(|c: char| c.is_whitespace() || ":=#,;\"".contains(c));
-    parts.filter(|word| !word.is_empty()).map(str::to_uppercase).collect()
+    parts.filter(|word| !word.is_empty()).map(str::to_ascii_uppercase).collect()
 }
 
 /// Root's id must never be a domain's, and the kernel takes the highest for "no change".

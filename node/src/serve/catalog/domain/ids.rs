@@ -165,7 +165,8 @@ impl CatalogNode {
         }
         let map = self.member.ids.map(&self.newest().await?);
         let query = |text: &String| {
-            let text = text.trim().to_uppercase();
+            // Unicode would turn the user weiß into the user WEISS.
+            let text = text.trim().to_ascii_uppercase();
             match text.split_once([':', '=']).and_then(|(kind, number)| Some((kind, number.parse().ok()?))) {
                 Some(("UID", uid)) => map.sid(UnixId::User(uid)).map(Query::Sid),
                 Some(("GID", gid)) => map.sid(UnixId::Group(gid)).map(Query::Sid),
