@@ -20,7 +20,7 @@ pub struct Token {
     member: OfDomain,
 }
 
-/// What a controller has said of the user, and the version of the domain's settings from which the rest of a token follows.
+/// The user and the groups that a controller has named, and a version of the domain's settings. The server rebuilds the token when those change.
 #[derive(Debug, Clone, Default)]
 struct OfDomain(Option<(Arc<Member>, u64)>);
 

@@ -10,7 +10,7 @@ pub use self::text::{Backend, FixedId, Scheme, Slot, both};
 use crate::Sid;
 use crate::unix::UnixId;
 
-/// The same on all nodes, since it follows from the catalog alone.
+/// Maps SIDs to Unix ids and back. Each node builds it from the catalog alone, so all nodes give the same numbers.
 #[derive(Debug, Default)]
 pub struct IdMap {
     /// The schemes `rid` and `ad`, by the SID of their domain.

@@ -1,4 +1,4 @@
-//! What a cluster adds to a domain: its computer account, its id map, further SIDs, and the way to its leader.
+//! The node gives its SMB server the catalog's computer account, id map and SID map, and forwards that server's requests to the leader.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;

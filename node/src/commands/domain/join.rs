@@ -66,7 +66,7 @@ struct Outcome {
     realm: String,
     /// As `NAS$`.
     account: String,
-    /// What has become of the account in the directory: `made`, `taken over`, `deleted`, `kept` or `missing`.
+    /// The command's effect on the account in the directory: `made`, `taken over`, `deleted`, `kept` or `missing`.
     in_directory: &'static str,
     warnings: Vec<String>,
     #[serde(skip)]

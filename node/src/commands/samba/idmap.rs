@@ -23,7 +23,7 @@ pub(super) struct Carried {
     pub(super) parameters: BTreeSet<String>,
 }
 
-/// What only the server's databases know.
+/// The parts of the id map that Samba keeps in its databases, and not in its configuration.
 pub(super) struct Sources<'a> {
     /// The output of `net idmap dump`.
     pub(super) dump: Result<String, String>,

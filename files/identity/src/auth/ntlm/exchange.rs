@@ -106,7 +106,7 @@ impl Challenged {
         self.admit(message, identity, keys::session_base_key(&key, &response.proof))
     }
 
-    /// What a controller needs to judge an AUTHENTICATE. None unless that has a user's NTLMv2 response.
+    /// The fields of an AUTHENTICATE that a controller checks. None unless the message has a user's NTLMv2 response.
     pub(crate) fn network_logon(&self, message: &[u8]) -> Option<pb::NetworkLogon> {
         let client = Authenticate::decode(message).ok().filter(|client| !client.user.is_empty())?;
         Response::decode(client.nt).ok()?;

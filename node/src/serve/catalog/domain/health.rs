@@ -19,7 +19,7 @@ const CHECK_EVERY: Duration = Duration::from_secs(60);
 /// An operator who asks gets a new check if the last one is older, and waits so long for it. `tenure status` gives a node a second.
 const FRESH_FOR: Duration = Duration::from_secs(5);
 const AWAITED_FOR: Duration = Duration::from_millis(500);
-/// What `kinit` says of an account that the controller does not accept.
+/// `kinit` prints one of these if the controller does not accept the account.
 const REFUSALS: [&str; 4] =
     ["Preauthentication failed", "Password incorrect", "not found in Kerberos database", "have been revoked"];
 /// The name of a server whose configuration has none.
