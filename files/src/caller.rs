@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{Limit, OpenId, Rejection, SessionId};
+use smb_files::NoRoom;
 use smb_logon::Token;
 use tenure_sdk::PendingRequest;
 use tokio::time::timeout;
@@ -69,6 +70,11 @@ pub trait Waiter: Debug + Send + Sync {
         None
     }
 
+    /// The name of the user, as `alice` or `EXAMPLE\alice`, if the protocol has names.
+    fn user(&self) -> Option<&str> {
+        None
+    }
+
     /// True if the client has asked for Apple's extensions.
     fn is_mac(&self) -> bool {
         false
@@ -103,6 +109,10 @@ pub trait Waiter: Debug + Send + Sync {
 
     /// The share's file system has not answered for [`Share::SLOW_AFTER`].
     fn note_slow_storage(&mut self) {}
+
+    /// The storage has refused data for this cause. The request may fail with `DiskFull` because of it.
+    #[doc(hidden)]
+    fn note_no_room(&mut self, _cause: NoRoom) {}
 
     /// The table has granted this open at this log index, so breaks of its lease may follow. None if the service asks again.
     fn note_granted(&self, _granted: Option<(OpenId, u64)>) {}
@@ -149,7 +159,12 @@ impl Caller<'_> {
         cost: Cost,
         work: impl FnOnce() -> smb_files::Result<T> + Send + 'static,
     ) -> smb_files::Result<T> {
-        self.wait_for_storage(share.run_for(Some(self.session), cost, work)).await
+        let work = move || Ok(NoRoom::during(work));
+        let (done, cause) = self.wait_for_storage(share.run_for(Some(self.session), cost, work)).await?;
+        if let Some(cause) = cause {
+            self.waiter.note_no_room(cause);
+        }
+        done
     }
 
     /// Runs work that opens a file. Its descriptors count from when it begins, so that the queue of a hung share uses up none.

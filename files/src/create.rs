@@ -64,6 +64,7 @@ impl Share {
     pub async fn open(self: &Arc<Self>, caller: &mut Caller<'_>, mut wanted: Wanted) -> Result<Created> {
         let audited = self.config().audit.then(|| (wanted.path.clone(), wanted.options.contains(CreateOptions::DELETE_ON_CLOSE)));
         caller.enter(self)?;
+        self.follow_size(caller).await;
         wanted.path = self.spelled(caller, wanted.path).await?;
         self.volume.keep_places(caller.service.shares.is_exported(self.volume.id()));
         let of_link = link::may_be_meant(self, &wanted).then(|| wanted.clone());
@@ -135,6 +136,10 @@ impl Share {
                 return Ok(ControlFlow::Break(created));
             }
             if wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) {
+                // A file that is made for deletion is a program's temporary one.
+                if !target.made {
+                    self.prepare_deletion(caller, &target.handle).await?;
+                }
                 caller.service.tell_looks_at(&target.handle.key()).await;
             }
             if target.may_be_new && !self.config().early_answers {

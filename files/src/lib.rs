@@ -25,6 +25,7 @@ mod notify;
 mod open;
 pub mod posix;
 mod rate;
+mod recycle;
 mod rules;
 pub mod samba;
 mod security;
@@ -44,11 +45,14 @@ pub use error::{Error, Result};
 pub use notify::{Notification, Watch};
 pub use open::{Copied, Details, Extent, FILE_BYTES_MAX, ListRequest, Open, WriteAt};
 pub use rate::Rates;
+pub use recycle::Recycling;
 pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, UnixRules};
 pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
 pub use share::{Connecting, NotConnected, Share};
 #[doc(hidden)]
 pub use shares::{Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, is_wanted, means_user};
 pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
+#[doc(hidden)]
+pub use smb_files::NoRoom;
 pub use terms::*;
 pub use traffic::{Fault, LATENCY_BOUNDS_MICROS, Traffic, TrafficTotals};

@@ -15,8 +15,8 @@ use smb_files::{self as files, ChangedFolders, Handle, Kind, Link, Named, Permit
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::notify::Event;
-use crate::security;
 use crate::share::Share;
+use crate::{recycle, security};
 
 /// How long a request starts again while other clients keep changing its names.
 const CONTENDED_FOR: Duration = Duration::from_secs(20);
@@ -140,8 +140,14 @@ impl Share {
     /// Removes the name by which an entry was found. Clients that have the file open keep it.
     pub(crate) async fn remove_entry(self: &Arc<Self>, caller: &mut Caller<'_>, by: By, entry: Entry, link: Link) -> Result<()> {
         let intent = self.intent(&entry, &link, NameChange::Remove);
+        let recycles = caller.service.shares.recycles(self.volume.id());
         let remove = move |share: &Share, permit: Permit<'_>| {
-            let (named, changed) = (entry.named(), share.volume.remove_exactly(entry.named(), &link, permit)?);
+            let recycled = match &entry {
+                Entry::File(handle) if recycles => recycle::move_to_bin(&share.changes, handle, Some(&link), permit)?,
+                Entry::File(_) | Entry::Special(_) => None,
+            };
+            let named = entry.named();
+            let changed = recycled.map_or_else(|| share.volume.remove_exactly(named, &link, permit), Ok)?;
             share.changes.tell(&[Event::unlinked(link.path, named.kind())]);
             match (&entry, by) {
                 _ if named.kind() == Kind::Directory => share.changes.tell_deletion(named.id()),

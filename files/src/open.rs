@@ -177,6 +177,11 @@ impl Open {
         Ok(caller.run(&self.share, Cost::Long, move || volume.snapshot_times(&path, &resolve)).await?)
     }
 
+    /// The room that the user has in its folder, and the attributes of the share's top folder.
+    pub async fn space(&self, caller: &mut Caller<'_>) -> Result<(files::Space, files::Stat)> {
+        self.share.space_at(caller, Some(&self.handle)).await
+    }
+
     /// Fails unless the open has all of these rights.
     pub fn require(&self, access: AccessMask) -> Result<()> {
         if self.access.contains(access) { Ok(()) } else { Err(FileError::AccessDenied.into()) }

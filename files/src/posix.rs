@@ -174,6 +174,11 @@ impl Inode {
         Ok(own & self.share.config().allows(token))
     }
 
+    /// The room that the caller has in this folder, or beside this file.
+    pub async fn space(&self, caller: &mut Caller<'_>) -> Result<files::Space> {
+        Ok(self.share.space_at(caller, self.handle().ok()).await?.0)
+    }
+
     /// All that the caller may do with it. EXECUTE on a folder allows lookups.
     pub async fn rights(&self, caller: &mut Caller<'_>) -> Result<AccessMask> {
         self.run(caller, Cost::Short, |inode, token| {

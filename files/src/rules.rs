@@ -8,12 +8,13 @@ use std::ops::Deref;
 
 use ipnet::IpNet;
 use lease::ShareId;
-use smb_files::{HostView, Pattern, SnapshotFolder};
+use smb_files::{HostView, Name, Pattern, SnapshotFolder};
 use smb_logon::{Sid, Token};
 
 pub use self::origin::{Origin, Protocol};
 pub use self::unix::{Permissions, UnixRules};
 use crate::config::ShareConfig;
+use crate::recycle::Recycling;
 use crate::terms::AccessMask;
 
 /// All settings of a share. It derefs to those that a node's file can have.
@@ -57,8 +58,17 @@ pub struct ShareSpec {
     pub nfs_root_squash: bool,
     /// The folder with the snapshots of its volume. None means those of CephFS.
     pub snapshots: Option<SnapshotFolder>,
-    /// The size that clients see, in bytes.
+    /// Why the last snapshot of its schedule has failed, or has left older ones behind.
+    #[doc(hidden)]
+    pub schedule_problem: Option<String>,
+    /// The size that clients see, in bytes. CephFS enforces it.
     pub size: Option<u64>,
+    /// The node makes a user's folder at the first connect.
+    pub make_folders: bool,
+    /// Set if a deletion moves a file to its user's recycle bin.
+    pub recycle: Option<Recycling>,
+    /// The extended attribute in which Samba has stored its access lists. None means `security.NTACL`, or else `user.NTACL`.
+    pub acl_attribute: Option<String>,
     /// The reads and writes that all its clients may make in a second, on all nodes together.
     pub max_iops: Option<u64>,
     /// The bytes that they may read and write in a second.
@@ -74,6 +84,8 @@ pub struct ShareSpec {
     pub mac_streams: bool,
     /// Clients have to encrypt.
     pub encrypt: bool,
+    /// Clients that can encrypt are told to. The others may use it too.
+    pub prefer_encryption: bool,
     /// The list of shares shows it.
     pub browseable: bool,
     /// Its remark in that list.
@@ -102,6 +114,8 @@ pub enum Homes {
 pub struct ServerRules {
     /// Every session has to encrypt.
     pub encrypt: bool,
+    /// Sessions that can encrypt are told to. The others may log on too.
+    pub prefer_encryption: bool,
     /// The lowest dialect of SMB, as its number on the wire.
     pub min_dialect: u16,
 }
@@ -129,7 +143,12 @@ impl From<ShareConfig> for ShareSpec {
             nfs: Vec::new(),
             nfs_root_squash: true,
             snapshots: None,
+            schedule_problem: None,
             size: None,
+            make_folders: false,
+            recycle: None,
+            acl_attribute: None,
+            prefer_encryption: false,
             max_iops: None,
             max_bandwidth: None,
             foreign_names: Vec::new(),
@@ -154,6 +173,11 @@ impl Deref for ShareSpec {
     }
 }
 
+/// True if this name in a share's path depends on the user.
+pub(crate) fn is_variable(name: &str) -> bool {
+    name.contains("%U") || name.contains("%D")
+}
+
 pub(crate) fn names(list: &[Sid], token: &Token) -> bool {
     list.iter().any(|sid| token.is(sid.as_bytes()))
 }
@@ -166,6 +190,16 @@ impl ShareSpec {
             (Some(Permissions::Unix), false) => HostView::UnixHidingDotFiles,
             (Some(Permissions::Windows) | None, _) => HostView::Windows,
         }
+    }
+
+    /// True if its folder depends on the user.
+    pub(crate) fn is_personal(&self) -> bool {
+        self.top.iter().any(|name| is_variable(name))
+    }
+
+    /// True if some user may get this folder of the volume as the share's top.
+    pub(crate) fn may_have_top(&self, folder: &[Name]) -> bool {
+        self.top.len() == folder.len() && self.top.iter().zip(folder).all(|(own, name)| is_variable(own) || name.same(own))
     }
 
     /// True if the lists let this user in.
@@ -212,12 +246,13 @@ impl ShareSpec {
     /// True if a share that is served with these settings can go on with the others, without closing its opens.
     pub(crate) fn can_become(&self, other: &ShareSpec) -> bool {
         let fixed = |spec: &ShareSpec| (spec.share, spec.volume, spec.follow_symlinks, spec.early_answers, spec.scale_out);
-        let acts = |spec: &ShareSpec| (spec.host_view(), spec.inside, spec.homes);
+        let acts = |spec: &ShareSpec| (spec.host_view(), spec.inside, spec.homes, spec.unix.guest_only);
         let forces_alike = self.unix.force_user.as_ref().map(Token::uid) == other.unix.force_user.as_ref().map(Token::uid);
         fixed(self) == fixed(other)
             && acts(self) == acts(other)
             && forces_alike
             && self.top == other.top
+            && self.acl_attribute == other.acl_attribute
             && self.path == other.path
             && lease::case::same(&self.name, &other.name)
     }

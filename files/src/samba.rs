@@ -7,7 +7,7 @@ pub use smb_files::samba::Formats;
 use smb_files::samba::{ClientAttribute, ForSamba, Visited};
 use smb_files::{self as files, Abilities, Handle, History, Name, Setting, SmbPath, Volume};
 
-use crate::rules::ShareSpec;
+use crate::rules::{ShareSpec, is_variable};
 use crate::terms::FullEa;
 use crate::{extended, security};
 
@@ -38,8 +38,9 @@ pub fn convert(
     let setting =
         Setting { mount: Arc::new(Abilities::of(&share.path).map_err(unusable)?.mount()), cluster: None, follow_symlinks: false };
     let volume = Volume::open_as(&share.path, share.volume, setting, share.host_view()).map_err(unusable)?;
+    volume.set_acl_attribute(share.acl_attribute.as_deref());
     let top: files::Result<Vec<Name>> =
-        share.top.iter().take_while(|name| !name.contains("%U") && !name.contains("%D")).map(|name| Name::file(name)).collect();
+        share.top.iter().take_while(|name| !is_variable(name)).map(|name| Name::file(name)).collect();
     let one = |visited: &Visited<'_>| match direction {
         Direction::FromSamba => visited.convert(formats, add_attributes),
         Direction::ToSamba(clean) => {

@@ -18,6 +18,7 @@ mod mac;
 mod mode;
 mod nfs_user;
 mod posix;
+mod private;
 #[cfg(test)]
 mod tests;
 mod unix;
@@ -29,4 +30,5 @@ pub(crate) use file::take_along;
 use file::{allowed, keeps, of_new};
 pub(crate) use ids::{Ids, OfHost};
 pub(crate) use mode::OwnerChange;
+pub(crate) use private::OwnFolder;
 pub(crate) use smb_logon::Token;

@@ -1,8 +1,10 @@
 //! A share that is served: its settings, its files, and the one way in which work reaches them.
 
+mod folders;
 mod space;
 mod version;
 mod view;
+mod warnings;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,8 +17,9 @@ use smb_logon::Token;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use self::view::View;
 pub use self::view::{Connecting, NotConnected};
+pub(crate) use self::view::{View, top};
+pub(crate) use self::warnings::{Concern, Warnings};
 use crate::budget::{self, Descriptors, Readers};
 use crate::notify::{Changes, Signals};
 use crate::rate::Limiter;
@@ -37,6 +40,7 @@ pub(crate) struct Registration {
     pub(crate) removed: CancellationToken,
     pub(crate) traffic: Traffic,
     pub(crate) limiter: Limiter,
+    pub(crate) warnings: Warnings,
 }
 
 /// A share that is served.
@@ -115,6 +119,7 @@ impl Share {
         let (listed, descriptors) = (Arc::new(Semaphore::new(names)), Descriptors::in_use(budget::OF_SHARE));
         let (changes, (writing, readers, bundles, withdrawn, base, view)) = (Arc::new(changes), Default::default());
         volume.set_snapshot_folder(config.snapshots.as_ref());
+        volume.set_acl_attribute(config.acl_attribute.as_deref());
         Share { registration, volume, changes, listed, writing, readers, bundles, withdrawn, base, view, descriptors }
     }
 
@@ -192,7 +197,7 @@ impl Share {
         // A folder that depends on the user, and the ids of the host, are known only at a tree connect.
         let (config, share) = (self.config(), Arc::clone(&self));
         let has_ids = !self.volume.is_unix() || config.unix.acting(&token, &[]).uid().is_some();
-        let Some(top) = view::top(&config.top, None).filter(|_| has_ids) else { return true };
+        let Some(top) = top(&config.top, None).filter(|_| has_ids) else { return true };
         let allowed = move || {
             let top = share.volume.open_existing(&SmbPath::default().below(&top))?;
             share.allowed(&token, &top, top.above())

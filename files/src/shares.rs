@@ -18,6 +18,7 @@ mod members;
 mod permissions;
 mod snapshots;
 mod supervisor;
+mod upkeep;
 mod users;
 mod verdict;
 
@@ -48,7 +49,7 @@ use crate::config::ShareConfig;
 use crate::notify::Signals;
 use crate::rules::{ServerRules, ShareSpec};
 use crate::service::Service;
-use crate::share::{Registration, Share};
+use crate::share::{Registration, Share, Warnings};
 use crate::traffic::Traffic;
 
 /// How long a client that connects waits for a node that is still comparing its folder.
@@ -203,7 +204,13 @@ impl Slot {
         let problems = vec!["the node has not looked at its folder yet".to_owned()];
         let (spec, removed, traffic) = (Arc::new(spec).into(), tokio_util::sync::CancellationToken::new(), Traffic::default());
         Slot {
-            registration: Arc::new(Registration { spec, removed, traffic, limiter: crate::rate::Limiter::default() }),
+            registration: Arc::new(Registration {
+                spec,
+                removed,
+                traffic,
+                limiter: crate::rate::Limiter::default(),
+                warnings: Warnings::default(),
+            }),
             state: watch::Sender::new(State { undecided: true, problems, ..State::default() }),
             probes: Threads::new(PROBES_MAX),
             findings: Arc::default(),
@@ -274,8 +281,12 @@ impl Slot {
 impl NearShares for Shares {
     fn statuses(&self) -> Vec<pb::ShareStatus> {
         let status = |slot: Arc<Slot>| {
-            let State { served, undecided: _, hangs, confirmed, established, problems, file_system, space: _ } =
+            let State { served, undecided: _, hangs, confirmed, established, mut problems, file_system, space: _ } =
                 slot.state.borrow().clone();
+            if served.is_some() {
+                problems.extend(slot.registration.warnings.all());
+                problems.extend(slot.config().schedule_problem.iter().map(|why| format!("its schedule of snapshots fails: {why}")));
+            }
             let (id, name) = (slot.config().share.get(), slot.config().name.clone());
             pb::ShareStatus { id, name, served: served.is_some(), hangs, confirmed, established, problems, file_system }
         };

@@ -22,7 +22,8 @@
 /// | 14 | a file can have [more opens](crate::limits::opens_per_file_max); nodes signal the writes to their change journals |
 /// | 15 | a lent folder stops only the promises in that folder, not those of its whole volume |
 /// | 16 | the catalog has a computer account, administrators and an id map |
-pub const RULE_LEVEL: u32 = 16;
+/// | 17 | every node knows recycle bins, shares for guests only and preferred encryption, and enforces a share's size |
+pub const RULE_LEVEL: u32 = 17;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -70,3 +71,6 @@ pub const PROMISES_BESIDE_CUSTODY_SINCE: u32 = 15;
 /// From this rule level on every node knows the catalog's computer account, administrators and id map.
 #[doc(hidden)]
 pub const MEMBERSHIP_SINCE: u32 = 16;
+/// From this rule level on every node knows recycle bins, shares for guests only and preferred encryption, and enforces a share's size.
+#[doc(hidden)]
+pub const QUOTAS_SINCE: u32 = 17;

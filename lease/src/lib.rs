@@ -48,7 +48,7 @@ pub use levels::{
     NFS_EVICTION_SINCE, PROMISES_SINCE, RULE_LEVEL, SEED_SINCE,
 };
 #[doc(hidden)]
-pub use levels::{MEMBERSHIP_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE};
+pub use levels::{MEMBERSHIP_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE};
 pub use oplock::{OPLOCK_LEVEL_LEASE, OplockLevel};
 pub use order::Order;
 pub use outcome::{CreateAction, Durable, Grant, GrantV2, Limit, OpenedAs, Outcome, Rejection};

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use smb_logon::Token;
 use smb_service::budget::{Memory, MemoryAccount};
-use smb_service::{Audited, Caller, Origin, Protocol, Waiter};
+use smb_service::{Audited, Caller, NoRoom, Origin, Protocol, Waiter};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::listing::Listings;
@@ -71,6 +71,7 @@ struct Patience {
     peer: Arc<Peer>,
     cancel: CancellationToken,
     audited: Vec<Audited>,
+    no_room: Option<NoRoom>,
 }
 
 impl Waiter for Patience {
@@ -80,6 +81,10 @@ impl Waiter for Patience {
 
     fn cancellation(&self) -> CancellationToken {
         self.cancel.clone()
+    }
+
+    fn note_no_room(&mut self, cause: NoRoom) {
+        self.no_room = Some(cause);
     }
 
     fn note_audited(&mut self, audited: Audited) {
@@ -224,7 +229,7 @@ impl Compound {
         let (client, export) = (self.client()?, self.current.as_ref().and_then(|current| current.export.clone()));
         self.await_memory(&operation, is_last).await?;
         let asked = audit::Asked::of(&operation);
-        let mut waiter = Patience { peer: Arc::clone(&self.peer), cancel: self.cancel.clone(), audited: Vec::new() };
+        let mut waiter = Patience { peer: Arc::clone(&self.peer), cancel: self.cancel.clone(), audited: Vec::new(), no_room: None };
         let token = export.as_ref().map_or_else(|| Arc::new(Token::anonymous()), |export| Arc::clone(&export.token));
         let session = client.session().ok_or(Status::BADSESSION)?;
         let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
@@ -249,6 +254,7 @@ impl Compound {
         {
             done = Err(Status::DELAY);
         }
+        done = done.map_err(|status| status.with_cause(waiter.no_room));
         let status = done.err().unwrap_or(Status::OK);
         export.inspect(|export| self.audit(&export.share, (&asked, waiter.audited), status));
         if status == Status::BADSESSION {

@@ -1,7 +1,7 @@
 //! The results of operations (RFC 8881, 15.1), and the result for each error of the file service.
 
 use lease::Rejection;
-use smb_service::{Error, Fault, FileError};
+use smb_service::{Error, Fault, FileError, NoRoom};
 
 /// An nfsstat4.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,7 +27,8 @@ macro_rules! statuses {
 
 statuses! {
     OK = 0, PERM = 1, NOENT = 2, IO = 5, ACCESS = 13, EXIST = 17, XDEV = 18, NOTDIR = 20, ISDIR = 21, INVAL = 22, FBIG = 27,
-    NOSPC = 28, ROFS = 30, MLINK = 31, NAMETOOLONG = 63, NOTEMPTY = 66, STALE = 70, BADHANDLE = 10_001, BAD_COOKIE = 10_003,
+    NOSPC = 28, ROFS = 30, MLINK = 31, NAMETOOLONG = 63, NOTEMPTY = 66, DQUOT = 69, STALE = 70, BADHANDLE = 10_001,
+    BAD_COOKIE = 10_003,
     NOTSUPP = 10_004, TOOSMALL = 10_005, SERVERFAULT = 10_006, BADTYPE = 10_007, DELAY = 10_008, SAME = 10_009, DENIED = 10_010,
     LOCKED = 10_012, GRACE = 10_013, SHARE_DENIED = 10_015, CLID_INUSE = 10_017, NOFILEHANDLE = 10_020, MINOR_VERS_MISMATCH = 10_021,
     STALE_CLIENTID = 10_022, OLD_STATEID = 10_024, BAD_STATEID = 10_025, NOT_SAME = 10_027, SYMLINK = 10_029,
@@ -42,6 +43,15 @@ impl Status {
     /// Fails with this status if the condition holds.
     pub(crate) fn when(self, condition: bool) -> Result<()> {
         if condition { Err(self) } else { Ok(()) }
+    }
+
+    /// NOSPC becomes the status for the cause that the storage has given.
+    pub(crate) fn with_cause(self, cause: Option<NoRoom>) -> Status {
+        match cause.filter(|_| self == Status::NOSPC) {
+            Some(NoRoom::Quota) => Status::DQUOT,
+            Some(NoRoom::FileSize) => Status::FBIG,
+            None => self,
+        }
     }
 
     /// The kind of failure, for the metrics of a share.

@@ -34,6 +34,9 @@ fn main() -> ExitCode {
 
 /// Runs a node or one of its child processes. They go on, and they end, even if nobody reads their standard error.
 fn run_unattended(verb: Verb) -> Result<(), Failure> {
+    if let Err(error) = serve::obey_quotas() {
+        eprintln!("tenure: cannot give up CAP_SYS_RESOURCE, so disk quotas will not bind clients: {error}");
+    }
     if let Err(error) = stderr::start() {
         eprintln!("tenure: cannot start threads: {error}");
         return Err(Failure::Refused(error.to_string()));

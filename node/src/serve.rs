@@ -106,3 +106,13 @@ fn warn_of_variables(known: &[String]) {
         tracing::warn!("ignoring the unknown environment variable {name}; did you mean {near}?");
     }
 }
+
+/// Gives up the capability with which root writes beyond disk quotas. Each thread has its own capabilities, so this comes before the first is started.
+pub(crate) fn obey_quotas() -> rustix::io::Result<()> {
+    let mut own = rustix::thread::capabilities(None)?;
+    if !own.effective.contains(rustix::thread::CapabilitySet::SYS_RESOURCE) {
+        return Ok(());
+    }
+    own.effective.remove(rustix::thread::CapabilitySet::SYS_RESOURCE);
+    rustix::thread::set_capabilities(None, own)
+}

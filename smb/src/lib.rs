@@ -43,8 +43,8 @@ pub use server::{Figures, Served, SmbServer, StartError};
 pub use smb_logon::{Accounts, Sid, Token, auth, domain, unix};
 pub use smb_service::budget::descriptor_refusals;
 pub use smb_service::{
-    AUDIT_TARGET, Fault, Homes, LATENCY_BOUNDS_MICROS, LateClient, Permissions, ServerRules, ShareConfig, ShareSource, ShareSpec,
-    Shares, Snapshotting, TrafficTotals, UnixRules, samba,
+    AUDIT_TARGET, Fault, Homes, LATENCY_BOUNDS_MICROS, LateClient, Permissions, Recycling, ServerRules, ShareConfig, ShareSource,
+    ShareSpec, Shares, Snapshotting, TrafficTotals, UnixRules, samba,
 };
 #[doc(hidden)]
 pub use smb_service::{

@@ -149,7 +149,8 @@ async fn serve_again(
         Err(error) => {
             // Nobody could ever close it: its client does not have it.
             if caller.service.table.close(caller.session, id).await == Ok(true) {
-                caller.service.delete(share, before.file, &before.name).await;
+                // The client gets the first error, and the log has a failure of the deletion.
+                caller.service.delete(share, before.file, &before.name).await.unwrap_or_default();
             }
             return Err(error.into());
         }

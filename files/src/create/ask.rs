@@ -10,6 +10,7 @@ use super::Wanted;
 use super::target::Target;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
+use crate::recycle;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
 
@@ -103,7 +104,8 @@ pub(super) async fn ask_replay(caller: &Caller<'_>, share: &Share, wanted: &Want
 fn asked(caller: &Caller<'_>, share: &Share, wanted: &Wanted, directory: bool) -> Open {
     // A client that cannot cache folders gets no lease on one, but may still not name a key that is another file's.
     // A share with early answers grants none either: the table lends no folder that a client caches.
-    let leased = !directory || wanted.directory_leases && !share.config().early_answers;
+    // Files enter a recycle bin without the table, so no client may cache its folders.
+    let leased = !directory || wanted.directory_leases && !share.config().early_answers && !recycle::has_bins_in(&wanted.path);
     Open {
         session: caller.session,
         directory,

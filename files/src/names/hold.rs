@@ -71,7 +71,9 @@ impl Share {
         let path = Arc::clone(&intent.path);
         let syncs = matches!(by, By::Nfs) || self.config().continuously_available;
         // A replaced file loses its blocks in the rename, since nobody has it open.
-        let cost = Cost::short_if(!syncs && !intent.is_folder && intent.new_name().is_none_or(|name| name.replaces.is_none()));
+        let is_short =
+            intent.new_name().map_or_else(|| !caller.service.shares.recycles(self.volume.id()), |name| name.replaces.is_none());
+        let cost = Cost::short_if(!syncs && !intent.is_folder && is_short);
         let (service, until) = (Arc::clone(&caller.service), Instant::now() + EARLY_ANSWER_HOLDS);
         let hold = if let By::Open(open) = by
             && service.table.with_custodian(|custodian, now| custodian.begin_change(&intent, now)) == Some(true)

@@ -5,13 +5,13 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use lease::{FileKey, Operation};
-use smb_files::{self as files, ChangedFolders, Handle, Permit};
+use smb_files::{self as files, ChangedFolders, Handle};
 
 use super::Open;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::names::{Entry, Retry};
-use crate::notify::Event;
+use crate::recycle;
 use crate::share::Cost;
 use crate::terms::CreateOptions;
 
@@ -107,7 +107,8 @@ impl Open {
         if self.share.is_read_only() || self.deletes() && self.share.is_read_only_for(&caller.token) {
             // The open that asked for the deletion is older than this setting, so the file stays.
             caller.audit_open(self, "undelete", None);
-            return Ok(caller.service.table.report_deleted(self.key.clone()).await?);
+            caller.service.table.report_deleted(self.key.clone()).await?;
+            return if self.deletes() { Err(files::Error::AccessDenied.into()) } else { Ok(()) };
         }
         self.delete_file(caller, early_until).await
     }
@@ -117,17 +118,17 @@ impl Open {
         let (service, meant, syncs) = (Arc::clone(&caller.service), self.deletes(), self.share.config().continuously_available);
         // The file is open here, so the host does not free its blocks yet.
         let (fence, share, token) = (Arc::clone(&service), Arc::clone(&self.share), Arc::clone(&caller.token));
+        let recycles = service.shares.recycles(self.key.volume);
         let unlink = move |handle: &Handle| {
             let permit = || fence.allows() && early_until.is_none_or(|until| Instant::now() < until);
-            let folders = match unlink_last(handle, meant, &permit) {
-                Err(files::Error::NotEmpty) if meant && super::hidden::clear_vetoed(&share, &token, handle, true)? => {
-                    unlink_last(handle, meant, &permit)
-                }
+            let unlink = || unlink_last(handle, meant, || recycle::delete(&share.changes, handle, recycles, &permit));
+            let folders = match unlink() {
+                Err(files::Error::NotEmpty) if meant && super::hidden::clear_vetoed(&share, &token, handle, true)? => unlink(),
                 unlinked => unlinked,
             };
             Ok(folders?.map(|folders| if syncs { folders.sync() } else { Ok(()) }))
         };
-        match self.run(caller, Cost::short_if(!syncs), unlink).await {
+        match self.run(caller, Cost::short_if(!syncs && !recycles), unlink).await {
             // An incarnation that has ended owes nothing any more. The table tells another node to delete the file.
             Err(files::Error::Unavailable) if !service.allows() => return Err(Error::Unavailable),
             Ok(None) | Err(files::Error::Unavailable) if early_until.is_some() => {
@@ -138,11 +139,9 @@ impl Open {
             }
             Ok(None) => {
                 // Another machine has renamed it, and the table knows its path.
-                caller.wait_for_storage(service.delete(&self.share, self.key.clone(), &self.handle.table_path())).await;
-                return Ok(());
+                return caller.wait_for_storage(service.delete(&self.share, self.key.clone(), &self.handle.table_path())).await;
             }
             Ok(Some(synced)) => {
-                self.share.changes.tell(&[Event::removed(&self.handle)]);
                 service.report_gone(self.key.clone()).await;
                 return Ok(synced?);
             }
@@ -187,12 +186,16 @@ impl Open {
 }
 
 /// Removes the name of a file. None if the file has another name by now, which this node cannot find.
-fn unlink_last(handle: &Handle, meant: bool, permit: Permit<'_>) -> files::Result<Option<ChangedFolders>> {
+fn unlink_last(
+    handle: &Handle,
+    meant: bool,
+    delete: impl FnOnce() -> files::Result<ChangedFolders>,
+) -> files::Result<Option<ChangedFolders>> {
     if !meant && handle.has_other_names()? {
         // Who wanted one name of several gone is not here any more to say which.
         return Err(files::Error::NotFound);
     }
-    match handle.unlink_if(permit) {
+    match delete() {
         Err(files::Error::NotFound) if handle.stream_name().is_none() && handle.stat()?.links > 0 => Ok(None),
         unlinked => unlinked.map(Some),
     }

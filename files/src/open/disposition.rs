@@ -28,6 +28,7 @@ impl Open {
         if delete {
             self.require_writable(caller)?;
             self.check_deletable(caller, even_read_only && self.access.contains(AccessMask::WRITE_ATTRIBUTES)).await?;
+            self.share.prepare_deletion(caller, &self.handle).await?;
             caller.service.tell_looks_at(&self.key).await;
         }
         self.ask(caller, &Operation::Dispose { delete }).await?;

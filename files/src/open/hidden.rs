@@ -11,6 +11,7 @@ use crate::caller::Caller;
 use crate::error::Result;
 use crate::names::{By, Entry};
 use crate::notify::Notification;
+use crate::recycle::{BINS, has_bins_in};
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, ChangeAction};
 
@@ -67,7 +68,9 @@ impl Open {
         caller.enter(&self.share)?;
         let (config, share, token) = (self.share.config(), Arc::clone(&self.share), Arc::clone(&caller.token));
         let Notification::Changes(changes) = told else { return Ok(Some(told)) };
-        let is_deep = share.volume.is_unix() && changes.iter().any(|change| change.name.contains('\\'));
+        let is_deep =
+            |name: &str| name.contains('\\') && (share.volume.is_unix() || name.contains(BINS) || has_bins_in(&self.path()));
+        let is_deep = changes.iter().any(|change| is_deep(&change.name));
         if !config.hide_unreadable && config.veto.is_empty() && !is_deep {
             return Ok(Some(Notification::Changes(changes)));
         }

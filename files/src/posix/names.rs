@@ -72,6 +72,9 @@ impl Inode {
         // A check of rights may follow the file to another name.
         let link = self.entry.named().link();
         self.run(caller, Cost::short_if(self.file_type() != FileType::Folder), Inode::check_giving_way).await?;
+        if let Entry::File(handle) = &self.entry {
+            self.share.prepare_deletion(caller, handle).await?;
+        }
         self.share.remove_entry(caller, By::Nfs, self.entry.clone(), link).await
     }
 

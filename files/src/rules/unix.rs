@@ -22,6 +22,8 @@ pub struct UnixRules {
     pub admins: Vec<Sid>,
     /// All others act as this user.
     pub force_user: Option<Token>,
+    /// All users act as guests, unless a user is forced.
+    pub guest_only: bool,
     /// The primary group of all users, with its gid.
     pub force_group: Option<(Sid, u32)>,
     /// That group is forced only on its members.
@@ -50,6 +52,7 @@ impl Default for UnixRules {
         UnixRules {
             admins,
             force_user,
+            guest_only: false,
             force_group,
             forces_only_members,
             missing_account,
@@ -64,9 +67,14 @@ impl Default for UnixRules {
 }
 
 impl UnixRules {
+    /// True if several users act under one uid.
+    pub(crate) fn shares_uid(&self) -> bool {
+        self.guest_only || self.force_user.is_some()
+    }
+
     /// The token with which a user acts. `of_host` has the ids that the host gives a user who has none.
     pub(crate) fn acting(&self, user: &Token, of_host: &[UnixId]) -> Token {
-        let own = if user.is_anonymous() { Token::of_guest() } else { user.clone().with_ids(of_host) };
+        let own = if user.is_anonymous() || self.guest_only { Token::of_guest() } else { user.clone().with_ids(of_host) };
         let is_member = |(sid, gid): &&(Sid, u32)| own.is(sid.as_bytes()) || own.gids().contains(gid);
         let group = self.force_group.as_ref().filter(|group| !self.forces_only_members || is_member(group));
         let token = self.force_user.clone().unwrap_or(own);

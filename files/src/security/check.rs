@@ -24,7 +24,15 @@ impl Share {
     /// All that a user may do with an open file below these folders.
     pub(crate) fn allowed(&self, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> files::Result<AccessMask> {
         let allowed = match self.actor(token)? {
-            Some(actor) => actor.allowed(&unix_rights(handle)?, above),
+            _ if self.is_in_others_bin(token, above)? => AccessMask::empty(),
+            Some(actor) => {
+                let own = [handle.extra(Extra::SecurityDescriptor)?];
+                if self.is_in_others_bin(token, &own)? {
+                    AccessMask::empty()
+                } else {
+                    actor.allowed(&UnixRights::decode(&own[0]), above)
+                }
+            }
             None => file::allowed(&self.config(), token, handle, above)?,
         };
         self.bounded_by_today(token, handle, allowed)
@@ -45,6 +53,9 @@ impl Share {
 
     /// True if a user may put such a file into the last of these folders.
     pub(crate) fn may_add(&self, token: &Token, folders: &[Vec<u8>], kind: Kind) -> files::Result<bool> {
+        if self.is_in_others_bin(token, folders)? {
+            return Ok(false);
+        }
         Ok(self
             .actor(token)?
             .map_or_else(|| file::may_add(&self.config(), token, folders, kind), |actor| actor.may_add(folders, kind)))
@@ -112,6 +123,7 @@ impl Share {
                 None => (true, file::own(&self.config(), token, &handle)?),
             };
             let own = self.bounded_by_today(token, &handle, own)?;
+            let passes = passes && !self.is_in_others_bin(token, handle.above())?;
             Ok(passes && self.reaches(&handle.path()) && (!must_be_readable || own.contains(READABLE)))
         };
         match shows() {

@@ -62,6 +62,11 @@ impl Actor {
         self.uid == 0 || rights.permits(self.uid, self.token.gids(), bits)
     }
 
+    /// The uid and the primary gid.
+    pub(crate) fn owners(&self) -> (u32, u32) {
+        (self.uid, self.token.gids().first().copied().unwrap_or(smb_logon::unix::NOBODY))
+    }
+
     /// True if the user may pass all these folders.
     pub(crate) fn passes(&self, folders: &[Vec<u8>]) -> bool {
         folders.iter().all(|folder| self.permits(&UnixRights::decode(folder), EXECUTE))

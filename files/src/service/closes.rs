@@ -58,7 +58,8 @@ impl Service {
             service.closes.0.lock().opens.remove(&open);
             // Another client of this node may have marked the file for deletion at the same moment.
             if let Ok((_, Outcome::Closed { delete: true })) = closed {
-                Box::pin(service.delete(&share, file, &name)).await;
+                // The client has its answer, and the log has a failure.
+                Box::pin(service.delete(&share, file, &name)).await.unwrap_or_default();
             }
         };
         futures::future::join_all(unfollowed.into_iter().map(follow)).await;

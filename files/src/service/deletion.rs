@@ -8,7 +8,8 @@ use smb_files as files;
 use tenure_sdk::Deletion;
 
 use super::Service;
-use crate::notify::Event;
+use crate::error::{Error, Result};
+use crate::recycle;
 use crate::share::{Cost, Share};
 
 /// How often the service looks again for a node that serves the share of a file that it has to delete.
@@ -30,7 +31,8 @@ impl Service {
                 return;
             }
             if let Some(share) = self.shares.of_volume(volume).and_then(|slot| slot.served_now()) {
-                return self.delete(&share, deletion.file, &deletion.name).await;
+                // No client waits for the result, and the log has a failure.
+                return self.delete(&share, deletion.file, &deletion.name).await.unwrap_or_default();
             }
             tokio::time::sleep(UNSERVED_RETRY).await;
             // Below rule level 5 the cluster refuses it.
@@ -41,19 +43,21 @@ impl Service {
     }
 
     /// Deletes a file that has lost its last open, unless it has no name any more that the table knows.
-    pub(crate) async fn delete(self: &Arc<Self>, share: &Share, file: FileKey, name: &str) {
-        loop {
+    pub(crate) async fn delete(self: &Arc<Self>, share: &Share, file: FileKey, name: &str) -> Result<()> {
+        let deleted = loop {
             match self.unlink_known(share, &file, name).await {
-                Ok(()) | Err(files::Error::NotFound | files::Error::PathNotFound) => break,
+                Ok(()) | Err(files::Error::NotFound | files::Error::PathNotFound) => break Ok(()),
                 // The table tells another node to delete it.
-                Err(files::Error::Unavailable) if !self.allows() => return,
+                Err(files::Error::Unavailable) if !self.allows() => return Err(Error::Unavailable),
                 Err(files::Error::Unavailable) => tokio::time::sleep(UNSERVED_RETRY).await,
                 Err(error) => {
-                    break tracing::warn!(%file, name, %error, "cannot delete a file that has lost its last open; the file remains");
+                    tracing::warn!(%file, name, %error, "cannot delete a file that has lost its last open; the file remains");
+                    break Err(error.into());
                 }
             }
-        }
+        };
         self.report_deleted(file).await;
+        deleted
     }
 
     async fn unlink_known(self: &Arc<Self>, share: &Share, file: &FileKey, name: &str) -> files::Result<()> {
@@ -69,8 +73,7 @@ impl Service {
                 // The table does not know which of its names was meant.
                 return Err(files::Error::NotFound);
             }
-            let folders = handle.unlink_if(&|| service.allows())?;
-            changes.tell(&[Event::removed(&handle)]);
+            let folders = recycle::delete(&changes, &handle, service.shares.recycles(handle.volume().id()), &|| service.allows())?;
             if syncs { folders.sync() } else { Ok(()) }
         };
         share.run(Cost::Long, unlink).await

@@ -33,6 +33,11 @@ impl Service {
         self.intent_counts().is_some()
     }
 
+    /// True once every node enforces the key `size`. An older node would leave a quota behind when the key goes.
+    pub(crate) fn enforces_sizes(&self) -> bool {
+        self.intent_counts().is_some_and(|counts| counts.rule_level >= lease::QUOTAS_SINCE)
+    }
+
     /// True if the table has granted the intent of this request, and no client has its files open.
     pub(crate) async fn holds_unopened(&self, request: RequestId) -> bool {
         let Some(near) = &self.near else { return false };

@@ -68,7 +68,8 @@ impl Share {
         let path = path.seen_from(&folder).ok_or(files::Error::NotFound)?;
         let top = self.view.top.get(folder.len()..).unwrap_or_default().to_vec();
         let version = Some(Version { live: Arc::clone(self), seconds, folder });
-        let view = View { top, of_host: self.view.of_host.lock().clone().into(), ids: self.view.ids.clone(), version };
+        let view =
+            View { top, of_host: self.view.of_host.lock().clone().into(), ids: self.view.ids.clone(), version, ..View::default() };
         // Nothing changes in a snapshot, so its watchers hear nothing.
         let (changes, readers, descriptors) = (Arc::default(), Arc::default(), Descriptors::in_use(DESCRIPTORS));
         Ok((Share { volume, changes, readers, descriptors, ..self.beside(Arc::clone(&self.registration), view) }, path))

@@ -9,6 +9,7 @@ use super::{Cost, Registration, Share};
 use crate::budget::Descriptors;
 use crate::caller::Caller;
 use crate::security::{Ids, OfHost};
+use crate::service::Service;
 
 /// The state of a share that belongs to one tree connect.
 #[derive(Debug, Default)]
@@ -19,6 +20,8 @@ pub(crate) struct View {
     pub(crate) of_host: parking_lot::Mutex<OfHost>,
     /// Maps SIDs to Unix ids and back.
     pub(crate) ids: Option<Ids>,
+    /// The share's size when the node last gave the user's folder its quota.
+    pub(super) limited_to: parking_lot::Mutex<Option<u64>>,
     /// Set if the volume is a snapshot.
     pub(crate) version: Option<super::version::Version>,
 }
@@ -70,6 +73,24 @@ impl Share {
 
     /// The share as this client is to see it.
     pub async fn connect(self: Arc<Self>, client: Connecting<'_>) -> Result<Arc<Share>, NotConnected> {
+        self.connect_with(None, client).await
+    }
+
+    /// Also makes the user's folder and gives it its quota, if the share asks for that.
+    #[doc(hidden)]
+    pub async fn connect_through(
+        self: Arc<Self>,
+        service: &Arc<Service>,
+        client: Connecting<'_>,
+    ) -> Result<Arc<Share>, NotConnected> {
+        self.connect_with(Some(service), client).await
+    }
+
+    async fn connect_with(
+        self: Arc<Self>,
+        service: Option<&Arc<Service>>,
+        client: Connecting<'_>,
+    ) -> Result<Arc<Share>, NotConnected> {
         let (config, mut view) = (self.config(), View::default());
         if config.top.is_empty() && !self.volume.is_unix() {
             return Ok(self);
@@ -91,18 +112,35 @@ impl Share {
         view.top =
             top(&config.top, user).ok_or_else(|| NotConnected::NoFolder("the user's name gives no name of a folder".to_owned()))?;
         let share = Arc::new(self.beside(Arc::clone(&self.registration), view));
-        let looked = Arc::clone(&share);
-        // A symbolic link or a short name must not lead to another user's folder.
-        let is_there = move || {
-            looked.volume.open_existing(&looked.top()).map(|top| top.kind() == Kind::Directory && looked.is_top(&top.path()))
+        let prepare = async {
+            if let Some(service) = service.filter(|service| share.makes_folder_for(service, client)) {
+                Box::pin(share.provide_top(service, client.token)).await?;
+            }
+            let looked = Arc::clone(&share);
+            // A symbolic link or a short name must not lead to another user's folder.
+            let is_there = move || {
+                looked.volume.open_existing(&looked.top()).map(|top| top.kind() == Kind::Directory && looked.is_top(&top.path()))
+            };
+            let is_there = share.run(Cost::Long, is_there).await?;
+            if let Some(service) = service.filter(|_| is_there && config.is_personal()) {
+                share.limit_size(service).await;
+            }
+            crate::Result::Ok(is_there)
         };
-        let why = match tokio::time::timeout(Share::HANGS_AFTER, share.run(Cost::Long, is_there)).await {
+        let why = match tokio::time::timeout(Share::HANGS_AFTER, prepare).await {
             Ok(Ok(true)) => return Ok(share),
             Ok(Ok(false)) => "it is a file or a link".to_owned(),
             Ok(Err(error)) => error.to_string(),
             Err(_) => "the file system does not answer".to_owned(),
         };
         Err(NotConnected::NoFolder(format!("its folder '{}' cannot be used: {why}", share.top())))
+    }
+
+    /// True if the client gets its user's folder made. One that names another user's home, or may only read, gets none.
+    fn makes_folder_for(&self, service: &Service, client: Connecting<'_>) -> bool {
+        let config = self.config();
+        let is_asked = config.make_folders || config.size.is_some() && service.enforces_sizes();
+        is_asked && client.home.is_none() && !self.is_read_only_for(client.token)
     }
 
     /// Asks the host for the gids of a user's new ticket. The groups that the user has left count no longer in any case.
@@ -173,7 +211,7 @@ impl Share {
 }
 
 /// Puts a user's name into the names of a share's folder. None if that gives no plain name, or if there is no user.
-pub(super) fn top(names: &[String], user: Option<&str>) -> Option<Vec<Name>> {
+pub(crate) fn top(names: &[String], user: Option<&str>) -> Option<Vec<Name>> {
     let (domain, user) =
         user.and_then(|user| user.split_once('\\')).map_or((None, user), |(domain, user)| (Some(domain), Some(user)));
     // Unicode joins letters that Windows keeps apart, such as k and the Kelvin sign. Two such users must not get one folder.

@@ -1,13 +1,13 @@
 //! Finds a share in the list, and replaces the list while the node runs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use lease::VolumeId;
-use smb_files::fold;
+use smb_files::{Name, fold};
 
 use super::{Shares, Slot};
 use crate::rules::{ServerRules, ShareSpec};
@@ -41,7 +41,9 @@ pub(super) struct List {
     homes: Option<usize>,
     have_early_answers: bool,
     /// The volumes that NFS clients can reach.
-    exported: std::collections::BTreeSet<VolumeId>,
+    exported: BTreeSet<VolumeId>,
+    /// The volumes on which some share has recycle bins.
+    recycling: BTreeSet<VolumeId>,
 }
 
 impl List {
@@ -55,6 +57,7 @@ impl List {
             }
             list.homes = config.homes.map(|_| position).or(list.homes);
             list.exported.extend((!config.nfs.is_empty()).then_some(config.volume));
+            list.recycling.extend(config.recycle.as_ref().map(|_| config.volume));
             list.have_early_answers |= config.early_answers;
         }
         List { slots, ..list }
@@ -166,6 +169,16 @@ impl Shares {
     /// True if NFS clients can reach this volume through any share.
     pub(crate) fn is_exported(&self, volume: VolumeId) -> bool {
         self.list.borrow().exported.contains(&volume)
+    }
+
+    /// True if any share on this volume has recycle bins.
+    pub(crate) fn recycles(&self, volume: VolumeId) -> bool {
+        self.list.borrow().recycling.contains(&volume)
+    }
+
+    /// The settings of the shares that may show this folder of a volume as their top.
+    pub(crate) fn with_top(&self, volume: VolumeId, folder: &[Name]) -> Vec<Arc<ShareSpec>> {
+        self.iter().map(|slot| slot.config()).filter(|share| share.volume == volume && share.may_have_top(folder)).collect()
     }
 
     pub(crate) fn have_early_answers(&self) -> bool {

@@ -1,6 +1,5 @@
 //! Keeps a node from ignoring a folder's permissions in silence, and from promising Unix permissions that it cannot keep.
 
-use std::path::Path;
 use std::time::Duration;
 
 use rustix::thread::CapabilitySet;
@@ -24,15 +23,16 @@ pub(super) fn check(share: &ShareSpec, established: bool) -> files::Result<Resul
             None => Volume::keep_creation_time(&share.path).map(|()| Ok(None)),
         },
         None if established => {
-            Ok(Ok(ignored(&share.path, true).unwrap_or_else(|error| Some(format!("its permissions cannot be read: {error}")))))
+            Ok(Ok(ignored(share, true).unwrap_or_else(|error| Some(format!("its permissions cannot be read: {error}")))))
         }
-        None => Ok(ignored(&share.path, false)?.map_or(Ok(None), Err)),
+        None => Ok(ignored(share, false)?.map_or(Ok(None), Err)),
     }
 }
 
 /// Says which permissions of a folder a share without the key `permissions` would ignore. It blocks.
-fn ignored(path: &Path, established: bool) -> files::Result<Option<String>> {
-    let example = match Survey::of(path, if established { QUICK_SURVEY_WITHIN } else { SURVEY_WITHIN })? {
+fn ignored(share: &ShareSpec, established: bool) -> files::Result<Option<String>> {
+    let (path, snapshots) = (&share.path, share.snapshots.as_ref().map(files::SnapshotFolder::path));
+    let example = match Survey::without(path, snapshots, if established { QUICK_SURVEY_WITHIN } else { SURVEY_WITHIN })? {
         Survey::Nothing => return Ok(None),
         Survey::Unfinished => {
             if !established {

@@ -120,7 +120,19 @@ impl Snapshotting {
 
     /// Takes a snapshot of CephFS.
     pub async fn take_of_ceph(&self, name: String) -> Result<(), String> {
-        self.on_volume(move |volume| volume.take_ceph_snapshot(&name)).await
+        let take = move |volume: &Volume| match volume.take_ceph_snapshot(&name) {
+            Err(files::Error::AccessDenied) => Ok(false),
+            taken => taken.map(|()| true),
+        };
+        let refusal = "CephFS refuses it: the node's Ceph user needs the flag s, the mount has to show the top of a subvolume, and the \
+                       node's own user needs the right to write there";
+        self.on_volume(take).await?.then_some(()).ok_or_else(|| refusal.to_owned())
+    }
+
+    /// The names of the snapshots of CephFS at the place of the last one, which is the top of a subvolume if the share lies in one.
+    #[doc(hidden)]
+    pub async fn names_of_ceph(&self) -> Result<Vec<String>, String> {
+        self.on_volume(Volume::ceph_snapshot_names).await
     }
 
     /// Removes one.

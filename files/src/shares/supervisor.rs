@@ -66,9 +66,10 @@ pub(super) async fn run_all(shares: &Shares, cluster: &NodeCluster, others: &Adm
         let supervised: BTreeSet<usize> = known.iter().map(|slot| Arc::as_ptr(slot).addr()).collect();
         for slot in slots.iter().filter(|slot| !supervised.contains(&Arc::as_ptr(slot).addr())).cloned() {
             shares.members_wanted.notify_one();
-            running.push(
-                async move { slot.registration.removed.run_until_cancelled(run(shares, &slot, cluster, others, turns)).await },
-            );
+            running.push(async move {
+                let work = futures::future::join(run(shares, &slot, cluster, others, turns), shares.keep_up(&slot));
+                slot.registration.removed.run_until_cancelled(work).await
+            });
         }
         known = slots;
         tokio::select! {
@@ -195,7 +196,7 @@ impl Supervisor<'_> {
     /// Opens a share on a read-only mount. No probe can be written there, so the node cannot compare its folder with those of the others.
     async fn begin_read_only(&mut self, identity: (u64, u64), history: History) -> files::Result<Option<(Folder, Arc<Share>)>> {
         let refusal = match (self.slot.config().read_only, history) {
-            (false, _) => "its file system is mounted read-only; set read_only = true, or mount it writable",
+            (false, _) => "its file system is mounted read-only, or is a snapshot; set read_only = true, or make it writable",
             (true, History::Empty) => "its folder is empty and read-only; is the file system mounted?",
             (true, History::Unserved | History::Unprobed | History::Probed) => {
                 let folder = Folder::new(identity, history, self.on_path(Abilities::of).await?);
@@ -347,7 +348,7 @@ impl Supervisor<'_> {
             // All shares have these few threads, since each needs one at the same moment.
             static MIGRATIONS: LazyLock<Threads> = LazyLock::new(|| Threads::new(LOOKS_AT_ONCE));
             let share = Arc::clone(share);
-            MIGRATIONS.run_detached(move || migrate(&share));
+            MIGRATIONS.run_detached(move || serve::migrate(&share));
         }
         Ok(())
     }
@@ -391,10 +392,4 @@ impl Supervisor<'_> {
 fn look_at(path: &Path) -> files::Result<((u64, u64), History)> {
     let facts = rustix::fs::stat(path)?;
     Ok(((facts.st_dev, facts.st_ino), History::of(path)?))
-}
-
-fn migrate(share: &Share) {
-    if let Err(error) = share.volume.migrate() {
-        tracing::warn!(share = share.config().name, %error, "not all files with named streams have their ids stored; the node tries again at its next start");
-    }
 }

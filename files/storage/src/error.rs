@@ -1,5 +1,7 @@
 //! What can go wrong with a file, each case with its NTSTATUS.
 
+use std::cell::Cell;
+
 use rustix::io::Errno;
 
 /// Why an operation on a file did not happen. Each case is one NTSTATUS (MS-ERREF 2.3.1).
@@ -73,6 +75,34 @@ pub enum Error {
 /// What operations on files return.
 pub type Result<T> = std::result::Result<T, Error>;
 
+/// The cause of an [`Error::DiskFull`] on a file system that has room. SMB has one status for all causes, and NFS has one for each.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NoRoom {
+    /// A quota is used up.
+    Quota,
+    /// The file would be larger than the file system can store.
+    FileSize,
+}
+
+thread_local! {
+    /// Programs match on all variants of [`Error`], so the cause stands beside it, as errno does in C.
+    static NO_ROOM: Cell<Option<NoRoom>> = const { Cell::new(None) };
+}
+
+impl NoRoom {
+    /// Runs work on this thread. Also returns the cause of the last [`Error::DiskFull`] that the work has met.
+    pub fn during<T>(work: impl FnOnce() -> T) -> (T, Option<NoRoom>) {
+        NO_ROOM.set(None);
+        (work(), NO_ROOM.take())
+    }
+}
+
+fn disk_full(cause: Option<NoRoom>) -> Error {
+    NO_ROOM.set(cause);
+    Error::DiskFull
+}
+
 impl From<Errno> for Error {
     fn from(errno: Errno) -> Error {
         match errno {
@@ -88,7 +118,9 @@ impl From<Errno> for Error {
             Errno::ACCESS | Errno::PERM | Errno::LOOP | Errno::BADF => Error::AccessDenied,
             // AGAIN: another program of the host has a kernel lease on it.
             Errno::BUSY | Errno::TXTBSY | Errno::AGAIN => Error::Busy,
-            Errno::NOSPC | Errno::DQUOT | Errno::FBIG => Error::DiskFull,
+            Errno::NOSPC => disk_full(None),
+            Errno::DQUOT => disk_full(Some(NoRoom::Quota)),
+            Errno::FBIG => disk_full(Some(NoRoom::FileSize)),
             Errno::MLINK => Error::TooManyLinks,
             Errno::XDEV => Error::NotSameDevice,
             Errno::ROFS => Error::WriteProtected,

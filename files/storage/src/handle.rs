@@ -64,6 +64,8 @@ pub struct Handle {
     pub(super) uses: AtomicU64,
     /// Where the last read has ended.
     pub(super) read_until: AtomicU64,
+    /// Up to this size, the data needs no further call of [`make_room`](Handle::make_room).
+    pub(super) room_until: AtomicU64,
 }
 
 /// The named stream that a handle is of.
@@ -127,6 +129,7 @@ impl Handle {
             late_errors: LateErrors::default(),
             uses: 0.into(),
             read_until: 0.into(),
+            room_until: 0.into(),
         }
     }
 

@@ -43,6 +43,8 @@ pub use cluster::{Cluster, ClusterLock, Term};
 pub use data::host_file::SharedFile;
 pub use data::late_errors::SyncMark;
 pub use data::streams::{STREAMS_PER_FILE_MAX, StreamInfo};
+#[doc(hidden)]
+pub use error::NoRoom;
 pub use error::{Error, Result};
 pub use handle::{Handle, Times};
 pub use journal::{Follower, Journal, RECORD_BYTES_MAX};
@@ -71,6 +73,8 @@ pub use names::named::{Announce, ChangedFolders, Link, Named, Permit};
 pub use names::object::{Object, Special, SpecialKind};
 pub use names::path::{PATH_BYTES_MAX, SmbPath, StreamPart};
 pub use names::pattern::{PATTERN_CHARS_MAX, Pattern};
+#[doc(hidden)]
+pub use names::recycle::{BIN_GROUP, numbered};
 #[doc(hidden)]
 pub use names::rename::Relocation;
 pub use names::short_name::short_name;

@@ -11,6 +11,7 @@ pub(crate) mod mount_table;
 pub(crate) mod probe;
 pub(crate) mod probe_turns;
 pub(crate) mod quota;
+pub(crate) mod shortcomings;
 pub(crate) mod storage;
 
 use std::fs::File;
@@ -19,19 +20,26 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::RwLock;
-use rustix::fs::{Advice, FallocateFlags, FileType, FsWord, RawDir, Statx, fadvise, fallocate, fstatfs, fsync};
+use rustix::fs::{
+    Access, Advice, AtFlags, FallocateFlags, FileType, FsWord, RawDir, Statx, accessat, fadvise, fallocate, fstatfs, fsync,
+};
 use rustix::io::Errno;
 
+use self::mount_table::{FileSystem, mounts_of};
+use self::shortcomings::Shortcomings;
 use crate::data::late_errors::LateErrors;
 use crate::error::{Error, Result};
-use crate::metadata::identity;
 use crate::metadata::stat::STAT_BLOCK_BYTES;
+use crate::metadata::{identity, xattr};
 use crate::mutation::Mutation;
 use crate::names::directory;
 
+const EXT4: FsWord = 0xef53;
+const XFS: FsWord = 0x5846_5342;
+const BTRFS: FsWord = 0x9123_683e;
 /// File systems on a disk of this machine, by the numbers of statfs(2): ext2 to ext4, XFS, Btrfs, F2FS, ZFS, tmpfs and overlayfs. One kernel has all their
 /// caches and locks.
-const LOCAL: [FsWord; 7] = [0xef53, 0x5846_5342, 0x9123_683e, 0xf2f5_2010, 0x2fc1_2fc1, 0x0102_1994, 0x794c_7630];
+const LOCAL: [FsWord; 7] = [EXT4, XFS, BTRFS, 0xf2f5_2010, 0x2fc1_2fc1, 0x0102_1994, 0x794c_7630];
 /// An offset behind the largest file that a client can write, and within what ext4 can address.
 const BEHIND_ALL_DATA: u64 = (1 << 44) - (32 << 10);
 /// Bytes of entries that are read of a folder to refresh its attributes.
@@ -89,6 +97,7 @@ pub struct Mount {
     /// It has refused `RENAME_NOREPLACE`. Each further refusal would cost a round trip.
     lacks_noreplace: AtomicBool,
     caches: RwLock<Caches>,
+    pub(super) shortcomings: RwLock<Shortcomings>,
 }
 
 // Programs may rely on this for the journal, which refers to the mount. Its one lock guards a value that is replaced in one step.
@@ -115,6 +124,7 @@ impl Mount {
             inodes_differ: false.into(),
             lacks_noreplace: false.into(),
             caches,
+            shortcomings: RwLock::default(),
         }
     }
 
@@ -138,6 +148,13 @@ impl Mount {
     /// True if files of the share are on a network or FUSE file system.
     pub fn is_remote(&self) -> bool {
         self.remote || self.remote_below.load(Ordering::Relaxed)
+    }
+
+    /// True if it is a mount of CephFS.
+    #[doc(hidden)]
+    pub fn is_of_ceph(&self) -> bool {
+        // Only the mounts of CephFS declare this.
+        self.drops_old_pages
     }
 
     /// True if a `flock` may not reach all nodes, so that they lock through the lease table.
@@ -277,9 +294,24 @@ pub(super) fn close(file: impl IntoRawFd) -> Result<()> {
     nix::unistd::close(file).map_err(|errno| Errno::from_raw_os_error(errno as i32).into())
 }
 
-/// True if the file is on a read-only mount.
-pub(super) fn is_read_only(file: impl AsFd) -> Result<bool> {
-    Ok(rustix::fs::fstatvfs(file)?.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY))
+/// True if a folder is on a read-only mount, in a read-only subvolume of btrfs, or in a snapshot of CephFS.
+pub(super) fn is_read_only(folder: impl AsFd) -> Result<bool> {
+    if rustix::fs::fstatvfs(&folder)?.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY) {
+        return Ok(true);
+    }
+    match fstatfs(&folder)?.f_type {
+        BTRFS => Ok(accessat(&folder, ".", Access::WRITE_OK, AtFlags::empty()) == Err(Errno::ROFS)),
+        kind => Ok(!LOCAL.contains(&kind) && is_ceph(&folder)? && xattr::get(&folder, "ceph.snap.btime")?.is_some()),
+    }
+}
+
+pub(super) fn is_ceph(file: impl AsFd) -> Result<bool> {
+    Ok(mounts_of(file)?.iter().any(|mount| mount.file_system == FileSystem::Ceph))
+}
+
+/// True on ext4 and XFS, whose quotas the node can read.
+pub(super) fn has_disk_quotas(file: impl AsFd) -> Result<bool> {
+    Ok([EXT4, XFS].contains(&fstatfs(file)?.f_type))
 }
 
 /// True if a file is on a network or FUSE file system.

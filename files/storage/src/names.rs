@@ -16,6 +16,7 @@ pub(crate) mod open;
 pub(crate) mod path;
 pub(crate) mod path_length;
 pub(crate) mod pattern;
+pub(crate) mod recycle;
 pub(crate) mod remove;
 pub(crate) mod rename;
 pub(crate) mod short_name;

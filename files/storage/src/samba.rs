@@ -31,9 +31,12 @@ pub struct Formats {
     pub native_names: bool,
 }
 
-/// The name that clients see of an attribute of the host. None if the attribute is Samba's or Tenure's own.
-fn client_attribute(name: &[u8]) -> Option<&[u8]> {
-    let own =
-        ["tenure.", "DOSATTRIB", "DosStream.", "DosStreamExt.", "SAMBA_PAI", "SAMBA_STREAMS", "org.netatalk.Metadata", "NTACL"];
-    name.strip_prefix(b"user.").filter(|name| !own.iter().any(|own| name.starts_with(own.as_bytes())))
+impl Visited<'_> {
+    /// The name that clients see of an attribute of the host. None if the attribute is Samba's or Tenure's own.
+    fn client_attribute<'a>(&self, name: &'a [u8]) -> Option<&'a [u8]> {
+        let own =
+            ["tenure.", "DOSATTRIB", "DosStream.", "DosStreamExt.", "SAMBA_PAI", "SAMBA_STREAMS", "org.netatalk.Metadata", "NTACL"];
+        let is_acl = self.volume.acl_attribute().is_some_and(|acl| acl.as_bytes() == name);
+        name.strip_prefix(b"user.").filter(|name| !is_acl && !own.iter().any(|own| name.starts_with(own.as_bytes())))
+    }
 }

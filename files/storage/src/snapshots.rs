@@ -1,5 +1,6 @@
 //! The snapshots of a volume: those of CephFS, or those in a folder that an operator has named.
 
+mod ceph;
 mod folder;
 mod time;
 
@@ -7,16 +8,18 @@ use std::ffi::{OsStr, OsString};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use chrono::Utc;
 use parking_lot::{Mutex, RwLock};
-use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, lgetxattr, mkdirat, openat, unlinkat};
+use rustix::fs::{Dir, FileType, Mode, OFlags, lgetxattr, openat};
 use rustix::io::Errno;
 
 use crate::error::{Error, Result};
 use crate::metadata::record::Records;
-use crate::mount::mount_table::{FileSystem, mounts_of};
+use crate::mount::is_ceph;
 use crate::names::directory::{Directory, open_directory};
 use crate::names::entries::path_of;
 use crate::names::name::Name;
@@ -27,6 +30,8 @@ pub use self::folder::SnapshotFolder;
 
 /// How long a list of snapshots serves for opens. Explorer opens a file once in each of them.
 const LISTED_FOR: Duration = Duration::from_secs(2);
+/// A snapshot of this age is complete.
+const SETTLED_SECONDS: i64 = 10;
 /// A folder with more entries is none of snapshots.
 const SNAPSHOTS_MAX: usize = 100_000;
 /// The node looks for snapshots of single folders down to this depth, because it keeps each folder on the way open.
@@ -53,15 +58,13 @@ pub(super) struct Snapshots {
     folder: RwLock<Option<Arc<SnapshotFolder>>>,
     listed: Mutex<Option<(Instant, Arc<[Snapshot]>)>>,
     is_on_ceph: OnceLock<bool>,
+    /// The number of levels above the root at which CephFS has last taken a snapshot.
+    ceph_levels: AtomicUsize,
 }
 
 /// True if this folder is on CephFS, whose snapshots need no setting.
 pub fn is_on_ceph(path: &Path) -> Result<bool> {
     is_ceph(open_root(path)?)
-}
-
-fn is_ceph(file: impl AsFd) -> Result<bool> {
-    Ok(mounts_of(file)?.iter().any(|mount| mount.file_system == FileSystem::Ceph))
 }
 
 impl Volume {
@@ -90,20 +93,6 @@ impl Volume {
         Ok(!is_named && self.is_on_ceph()?)
     }
 
-    fn ceph_snapshots_of(&self, folder: impl AsFd) -> Result<OwnedFd> {
-        Ok(open_directory(folder, self.mount().snapshot_folder.as_deref().unwrap_or(".snap"))?)
-    }
-
-    /// Takes a snapshot of CephFS.
-    pub fn take_ceph_snapshot(&self, name: &str) -> Result<()> {
-        Ok(mkdirat(self.ceph_snapshots_of(self.root_fd())?, name, Mode::from_raw_mode(0o755))?)
-    }
-
-    /// Removes one.
-    pub fn remove_ceph_snapshot(&self, name: &str) -> Result<()> {
-        Ok(unlinkat(self.ceph_snapshots_of(self.root_fd())?, name, AtFlags::REMOVEDIR)?)
-    }
-
     /// Opens the folder of the snapshots of the whole volume. None if it has none.
     fn open_snapshots(&self, resolve: Resolve<'_>) -> Result<Option<(OwnedFd, Option<Arc<SnapshotFolder>>)>> {
         let named = self.snapshot_state().folder.read().clone();
@@ -124,6 +113,36 @@ impl Volume {
         let all: Arc<[Snapshot]> = list(&folder, named.as_deref())?.into();
         *self.snapshot_state().listed.lock() = Some((Instant::now(), Arc::clone(&all)));
         Ok(all)
+    }
+
+    /// Says why clients get no previous versions from the folder that an operator has named, or not the newest ones.
+    #[doc(hidden)]
+    pub fn snapshot_problem(&self, resolve: Resolve<'_>) -> Option<String> {
+        let named = self.snapshot_state().folder.read().clone()?;
+        let look = || {
+            let folder = named.open(self.root_fd(), resolve)?;
+            let (all, unreadable) = list_and_count(&folder, Some(&named))?;
+            // A tool may be making or removing one of them at this moment.
+            let newest = all.iter().rev().take(2).map(|snapshot| snapshot.open(&folder).map(drop));
+            let is_settled = all.len() > 1 || all.iter().all(|only| Utc::now().timestamp() - only.seconds > SETTLED_SECONDS);
+            match newest.reduce(Result::or) {
+                _ if unreadable > 0 => Err(Error::AccessDenied),
+                Some(Err(Error::NotFound)) => Ok(!is_settled),
+                opened => opened.transpose().map(|_| true),
+            }
+        };
+        let why = match look() {
+            _ if !self.snapshots_keep_rights() => "the file system has no extended attributes for their access lists".to_owned(),
+            Ok(true) => return None,
+            Ok(false) => {
+                "the newest snapshots lack the share's folder; write the path to it behind a *, as in /pool/snap/*/data".to_owned()
+            }
+            Err(Error::AccessDenied) => {
+                "the node's user may not read all of them; with Snapper, set ALLOW_USERS=tenure and SYNC_ACL=yes".to_owned()
+            }
+            Err(error) => error.to_string(),
+        };
+        Some(format!("clients miss previous versions from the snapshots in {}: {why}", named.path().display()))
     }
 
     /// The times of the snapshots that may have this path, newest first. CephFS also has snapshots of single folders.
@@ -201,7 +220,12 @@ fn open_below(top: impl AsFd, path: &Path) -> Result<OwnedFd> {
 
 /// The snapshots in a folder, oldest first. Without a setting they are those of CephFS.
 fn list(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<Vec<Snapshot>> {
-    let mut all = Vec::new();
+    list_and_count(folder, named).map(|(all, _)| all)
+}
+
+/// Also returns the number of snapshots that the node's user may not read.
+fn list_and_count(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<(Vec<Snapshot>, usize)> {
+    let (mut all, mut unreadable) = (Vec::new(), 0);
     for entry in Dir::read_from(folder)?.take(SNAPSHOTS_MAX) {
         let entry = entry?;
         let name = OsStr::from_bytes(entry.file_name().to_bytes());
@@ -211,12 +235,15 @@ fn list(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<Vec<Snapshot
         match named.map_or_else(|| of_ceph(folder, name), |named| named.snapshot(folder, name)) {
             // It was removed meanwhile.
             Err(Error::NotFound) => {}
-            Err(Error::AccessDenied) => tracing::warn!(?name, "the node's user may not read a snapshot, so clients do not see it"),
+            Err(Error::AccessDenied) => {
+                tracing::debug!(?name, "the node's user may not read a snapshot, so clients do not see it");
+                unreadable += 1;
+            }
             snapshot => all.extend(snapshot?),
         }
     }
     all.sort_unstable();
-    Ok(all)
+    Ok((all, unreadable))
 }
 
 fn of_ceph(folder: &OwnedFd, name: &OsStr) -> Result<Option<Snapshot>> {

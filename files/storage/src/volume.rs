@@ -3,9 +3,9 @@
 mod version;
 mod walk;
 
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use lease::{FileId, VolumeId};
 use parking_lot::Mutex;
@@ -70,6 +70,8 @@ struct Inner {
     bare: bool,
     setting: Setting,
     host_view: HostView,
+    /// The attribute with Samba's access lists, if an operator has named it.
+    acl_attribute: OnceLock<String>,
 }
 
 /// How a node serves a volume.
@@ -94,6 +96,14 @@ pub struct Space {
     pub free_units: u64,
     /// Units that users may still take.
     pub available_units: u64,
+}
+
+impl Space {
+    /// The sizes of the file system that a file is on. In a folder with a project quota, they are those of the quota.
+    pub(crate) fn of(file: impl AsFd) -> Result<Space> {
+        let all = fstatvfs(file)?;
+        Ok(Space { unit_bytes: all.f_frsize, total_units: all.f_blocks, free_units: all.f_bfree, available_units: all.f_bavail })
+    }
 }
 
 impl Volume {
@@ -178,6 +188,7 @@ impl Volume {
             bare,
             setting,
             host_view,
+            acl_attribute: OnceLock::new(),
         })))
     }
 
@@ -199,6 +210,18 @@ impl Volume {
 
     pub(super) fn host_view(&self) -> HostView {
         self.0.host_view
+    }
+
+    /// Names the attribute in which Samba has stored its access lists. Only the first name counts.
+    #[doc(hidden)]
+    pub fn set_acl_attribute(&self, name: Option<&str>) {
+        if let Some(name) = name {
+            self.0.acl_attribute.get_or_init(|| name.to_owned());
+        }
+    }
+
+    pub(super) fn acl_attribute(&self) -> Option<&str> {
+        self.0.acl_attribute.get().map(String::as_str)
     }
 
     /// True if the host's permissions count.
@@ -242,8 +265,7 @@ impl Volume {
 
     /// How large it is and how full.
     pub fn space(&self) -> Result<Space> {
-        let all = fstatvfs(&self.0.root)?;
-        Ok(Space { unit_bytes: all.f_frsize, total_units: all.f_blocks, free_units: all.f_bfree, available_units: all.f_bavail })
+        Space::of(&self.0.root)
     }
 
     /// What the node knows of its mount.

@@ -115,7 +115,7 @@ impl Compound {
             }
             return Ok(sources);
         };
-        let space = if wanted & SPACE == 0 { None } else { Some(folder.share.space(caller).await?.0) };
+        let space = if wanted & SPACE == 0 { None } else { Some(folder.space(caller).await?) };
         let files = folder.list(caller, names.iter().map(|(_, name)| name.clone()).collect(), wanted & FILE_HANDLE != 0).await?;
         Ok(files.into_iter().map(|file| Some(source(&folder.share, file?, space))).collect())
     }

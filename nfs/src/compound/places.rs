@@ -236,7 +236,7 @@ impl Compound {
             return Ok(Source { handle, file: of_root(), space: None, lease_time });
         }
         let inode = self.inode(caller).await?;
-        let space = if wanted & SPACE == 0 { None } else { Some(inode.share.space(caller).await?.0) };
+        let space = if wanted & SPACE == 0 { None } else { Some(inode.space(caller).await?) };
         Ok(Source { handle, file: inode.attributes(caller).await.map_err(stale)?, space, lease_time })
     }
 

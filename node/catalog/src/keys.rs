@@ -19,7 +19,7 @@ pub enum Kind {
     Cluster = 6,
     /// A node that has joined with a token. The leader adds and promotes it.
     Newcomer = 7,
-    /// The last interval for which a share has had its scheduled snapshot. It is named by the share's id.
+    /// The last interval for which a share has had its scheduled snapshot, and why the last one has failed. It is named by the share's id.
     Schedule = 8,
     /// The keys of a member's certificates, and the authority that it follows. It is named by the node's id.
     Machine = 9,
@@ -61,6 +61,10 @@ pub enum Type {
     Time,
     /// The time between two snapshots or passwords.
     Interval,
+    /// How long a recycle bin keeps a file.
+    Age,
+    /// The name of an extended attribute of the host.
+    Attribute,
     /// A number of snapshots.
     Count,
     /// A number of bytes.
@@ -120,6 +124,8 @@ const OF_SHARE: &[(&str, Type)] = &[
     ("admins", Type::Names),
     ("force_user", Type::Text),
     ("force_group", Type::Text),
+    ("guest_only", OFF),
+    ("acl_attribute", Type::Attribute),
     ("create_mask", Type::Mode),
     ("directory_mask", Type::Mode),
     ("force_create_mode", Type::Mode),
@@ -129,6 +135,9 @@ const OF_SHARE: &[(&str, Type)] = &[
     ("lists_only", OFF),
     ("show_dot_files", OFF),
     ("homes", Type::Choice(&["own", "all"])),
+    ("make_folders", OFF),
+    ("recycle", Type::Age),
+    ("recycle_except", Type::Patterns),
     ("hide_unreadable", OFF),
     ("veto", Type::Patterns),
     ("delete_vetoed", OFF),
@@ -145,6 +154,7 @@ const OF_SHARE: &[(&str, Type)] = &[
     ("anonymous", OFF),
     ("read_only", OFF),
     ("encrypt", OFF),
+    ("prefer_encryption", OFF),
     ("audit", OFF),
     ("follow_symlinks", OFF),
     ("hide_if_denied", OFF),
@@ -171,7 +181,8 @@ const OF_USER: &[(&str, Type)] = &[
 /// The users store their groups, so `members` is only a way to change them.
 const OF_GROUP: &[(&str, Type)] = &[("sid", Type::Sid), ("gid", Type::UnixId), ("members", Type::Names)];
 const OF_ADDRESS: &[(&str, Type)] = &[("interface", Type::Interface)];
-const OF_SERVER: &[(&str, Type)] = &[("encrypt", OFF), ("min_dialect", Type::Dialect), ("unknown_users_as_guests", OFF)];
+const OF_SERVER: &[(&str, Type)] =
+    &[("encrypt", OFF), ("prefer_encryption", OFF), ("min_dialect", Type::Dialect), ("unknown_users_as_guests", OFF)];
 const OF_DOMAIN: &[(&str, Type)] = &[
     ("keytab", Type::Keytab),
     ("controllers", Type::Hosts),

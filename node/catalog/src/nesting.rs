@@ -11,7 +11,7 @@ use smb::files::Name;
 use super::{Draft, Kind, Record, Refusal};
 
 /// The keys that a volume has only once.
-const OF_VOLUME: [&str; 5] = ["permissions", "follow_symlinks", "early_answers", "scale_out", "show_dot_files"];
+const OF_VOLUME: [&str; 6] = ["permissions", "acl_attribute", "follow_symlinks", "early_answers", "scale_out", "show_dot_files"];
 
 /// The part of a share's path that is the same for all users.
 pub fn folder_of(share: &Record) -> Option<PathBuf> {

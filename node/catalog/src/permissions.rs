@@ -1,14 +1,16 @@
-//! The keys of a share that decide on permissions and on hidden files.
+//! The keys of a share that decide on permissions, on hidden files and on recycle bins.
 
 use lease::Catalog;
 use smb::files::Pattern;
-use smb::{Homes, Permissions, ShareSpec, Token};
+use smb::{Homes, Permissions, Recycling, ShareSpec, Token};
 
 use super::accounts::{group_sids, unix_id};
 use super::{Draft, Kind, Record, Refusal, quoted, values};
 
 /// The keys that do nothing without Unix permissions.
-const OF_UNIX: [&str; 11] = [
+const OF_UNIX: [&str; 13] = [
+    "guest_only",
+    "acl_attribute",
     "admins",
     "force_user",
     "force_group",
@@ -33,8 +35,14 @@ impl Draft {
         if let Some(key) = OF_UNIX.iter().find(|key| share.text(key).is_some() && share.text("permissions") != Some("unix")) {
             return Err(Refusal::Invalid(format!("{share} has the key {key}, which counts only with permissions=unix")));
         }
-        if share.text("homes").is_some() && !share.text("path").is_some_and(|path| path.contains("%U")) {
-            return Err(Refusal::Invalid(format!("{share} has the key homes, so its path needs %U, as in /srv/homes/%U")));
+        let is_personal = share.text("path").is_some_and(|path| path.contains("%U"));
+        if let Some(key) = ["homes", "make_folders"].into_iter().find(|key| share.text(key).is_some() && !is_personal) {
+            return Err(Refusal::Invalid(format!("{share} has the key {key}, so its path needs %U, as in /srv/homes/%U")));
+        }
+        if share.text("recycle_except").is_some() && share.text("recycle").is_none() {
+            return Err(Refusal::Invalid(format!(
+                "{share} has the key recycle_except, which counts only with a key such as recycle=30d"
+            )));
         }
         for (kind, name, id) in
             [(Kind::User, share.text("force_user"), "uid"), (Kind::Group, forced_group(share).map(|(name, _)| name), "gid")]
@@ -57,7 +65,15 @@ pub(super) fn read(share: &Record, catalog: &Catalog, spec: &mut ShareSpec) {
         share.text("permissions").map(|which| if which == "unix" { Permissions::Unix } else { Permissions::Windows });
     spec.homes = share.text("homes").map(|which| if which == "all" { Homes::All } else { Homes::Own });
     (spec.hide_unreadable, spec.delete_vetoed) = (share.flag("hide_unreadable"), share.flag("delete_vetoed"));
-    spec.veto = share.list("veto").iter().filter_map(|pattern| Pattern::parse(pattern).ok()).collect();
+    let patterns = |key| share.list(key).iter().filter_map(|pattern| Pattern::parse(pattern).ok()).collect();
+    spec.veto = patterns("veto");
+    spec.recycle = share.text("recycle").map(|age| {
+        let mut recycling = Recycling::default();
+        (recycling.age, recycling.except) = (values::age_of(age), patterns("recycle_except"));
+        recycling
+    });
+    (spec.make_folders, spec.acl_attribute) = (share.flag("make_folders"), share.text("acl_attribute").map(str::to_owned));
+    spec.unix.guest_only = share.flag("guest_only");
     let (unix, mode) = (&mut spec.unix, |key, default| share.text(key).and_then(values::mode).unwrap_or(default));
     unix.file_mode = (mode("create_mask", unix.file_mode.0), mode("force_create_mode", 0));
     unix.folder_mode = (mode("directory_mask", unix.folder_mode.0), mode("force_directory_mode", 0));

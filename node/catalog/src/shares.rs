@@ -115,10 +115,12 @@ impl Draft {
     }
 }
 
-/// A key of the share that nodes below a rule level would ignore, with that level.
-pub fn needed_level(share: &Record) -> Option<(&'static str, u32)> {
-    let of_rates = ["max_iops", "max_bandwidth"].into_iter().find(|key| share.text(key).is_some());
-    of_rates.map(|key| (key, super::GUARDS_SINCE)).or_else(|| Some((super::snapshots::needs_macs_level(share)?, lease::MACS_SINCE)))
+/// A key of a share or of the server that nodes below a rule level would ignore, with that level.
+pub fn needed_level(record: &Record) -> Option<(&'static str, u32)> {
+    let among = |keys: &[&'static str], level| keys.iter().find(|key| record.text(key).is_some()).map(|key| (*key, level));
+    among(&["recycle", "make_folders", "guest_only", "acl_attribute", "prefer_encryption"], lease::QUOTAS_SINCE)
+        .or_else(|| among(&["max_iops", "max_bandwidth"], super::GUARDS_SINCE))
+        .or_else(|| Some((super::snapshots::needs_macs_level(record)?, lease::MACS_SINCE)))
 }
 
 /// Refuses the key `nfs` beside one that NFS could not keep.
@@ -187,7 +189,8 @@ pub fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
         (share.text("write").map(|_| sids("write")), sids("deny_write"), sids("admins"));
     super::permissions::read(share, catalog, &mut spec);
     place(share, &mut spec);
-    super::snapshots::read(share, &mut spec);
+    super::snapshots::read(share, catalog, &mut spec);
+    spec.prefer_encryption = share.flag("prefer_encryption");
     spec.hosts = share.list("hosts").iter().filter_map(|network| network.parse().ok()).collect();
     spec.nfs = share.list("nfs").iter().filter_map(|network| network.parse().ok()).collect();
     (spec.max_iops, spec.max_bandwidth) = (share.parsed("max_iops"), share.parsed("max_bandwidth").map(|Capacity(bytes)| bytes));
@@ -213,7 +216,7 @@ pub fn address_of(record: &Record) -> Option<PoolAddress> {
 
 pub fn server_rules(catalog: &Catalog) -> ServerRules {
     let (server, mut rules) = (Record::single(catalog, Kind::Server), ServerRules::default());
-    rules.encrypt = server.flag("encrypt");
+    (rules.encrypt, rules.prefer_encryption) = (server.flag("encrypt"), server.flag("prefer_encryption"));
     rules.min_dialect =
         DIALECT_NAMES.iter().find(|(_, name)| Some(*name) == server.text("min_dialect")).map_or(0, |(dialect, _)| dialect.0);
     rules

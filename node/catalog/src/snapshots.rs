@@ -39,7 +39,9 @@ pub(super) fn needs_macs_level(share: &Record) -> Option<&'static str> {
     OF_VOLUME.into_iter().chain(["size", "time_machine", "mac_modes", "mac_streams"]).find(|key| share.text(key).is_some())
 }
 
-pub(super) fn read(share: &Record, spec: &mut ShareSpec) {
+pub(super) fn read(share: &Record, catalog: &lease::Catalog, spec: &mut ShareSpec) {
+    let schedule = Schedule::of(share).and_then(|_| Record::find(catalog, Kind::Schedule, share.text("id")?));
+    spec.schedule_problem = schedule.and_then(|schedule| schedule.text("problem").map(str::to_owned));
     spec.snapshots = snapshot_folder(share).and_then(Result::ok);
     spec.size = share.parsed("size").map(|Capacity(bytes)| bytes);
     (spec.time_machine, spec.mac_modes, spec.mac_streams) =

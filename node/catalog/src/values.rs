@@ -27,7 +27,8 @@ const TEXT_BYTES_MAX: usize = 1024;
 const SHARE_NAME_BYTES_MAX: usize = 256;
 const PATH_BYTES_MAX: usize = 4096;
 const INTERVAL_SECONDS: std::ops::RangeInclusive<u64> = 10..=31 * 24 * 3600;
-const KEPT_MAX: u16 = 10_000;
+const DAY_SECONDS: u64 = 24 * 3600;
+const KEPT_MAX: i64 = 10_000;
 const KEYTAB_BYTES_MAX: usize = 256 << 10;
 
 /// A new record with this name. The error says what is wrong with the name.
@@ -108,7 +109,7 @@ pub(super) fn read((key, of_type): (&str, Type), written: &[String]) -> Result<V
 }
 
 fn is_default(of_type: Type, value: &str) -> bool {
-    value.parse().is_ok_and(|flag| of_type == Type::Flag(flag))
+    value.parse().is_ok_and(|flag| of_type == Type::Flag(flag) || of_type == Type::Age && !flag)
 }
 
 /// One value, or one item of a list. The error follows the key in a sentence, and shows no secret.
@@ -116,16 +117,11 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
     let wrong = |example: &str| format!("cannot be {}: write {example}", quoted(text));
     let is_text = |bytes_max: usize| text.len() <= bytes_max && !text.contains(char::is_control);
     match of_type {
-        Type::Flag(_) => truth(text).map(|flag| flag.to_string()).map_err(|_| wrong("true or false")),
-        Type::Id => {
-            text.parse::<i64>().ok().filter(|id| *id > 0).map(|id| id.to_string()).ok_or_else(|| wrong("a number from 1 on"))
-        }
-        Type::UnixId => text
-            .parse::<u32>()
-            .ok()
-            .filter(|id| *id != u32::MAX)
-            .map(|id| id.to_string())
-            .ok_or_else(|| wrong("a number, such as 1001")),
+        Type::Flag(_) => flag(key, text).map_err(wrong),
+        Type::Age => age(text).ok_or_else(|| wrong("a time from 1s to 3650d, such as 30d, or forever, or false")),
+        Type::Attribute => attribute(text).ok_or_else(|| wrong("a name that begins with user. or security., such as user.NTACL")),
+        Type::Id => number(text, 1..=i64::MAX).ok_or_else(|| wrong("a number from 1 on")),
+        Type::UnixId => number(text, 0..=i64::from(u32::MAX - 1)).ok_or_else(|| wrong("a number, such as 1001")),
         Type::Mode => mode(text).map(|mode| format!("{mode:04o}")).ok_or_else(|| wrong("an octal mode, such as 0664")),
         Type::Choice(words) | Type::Choices(words) => words
             .iter()
@@ -157,7 +153,7 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
         }
         Type::Interval if key == "password_every" && text.eq_ignore_ascii_case("never") => Ok("never".to_owned()),
         Type::Interval => interval(text).ok_or_else(|| wrong("a time from 10s to 31d, such as 1h or daily")),
-        Type::Count => count(text).ok_or_else(|| wrong(&format!("a number from 1 to {KEPT_MAX}"))),
+        Type::Count => number(text, 1..=KEPT_MAX).ok_or_else(|| wrong(&format!("a number from 1 to {KEPT_MAX}"))),
         Type::Capacity => capacity(key, text).map_err(wrong),
         Type::Sid => text
             .to_ascii_uppercase()
@@ -213,8 +209,47 @@ fn interval(text: &str) -> Option<String> {
         .map(|time| time.to_string())
 }
 
-fn count(text: &str) -> Option<String> {
-    text.parse::<u16>().ok().filter(|count| (1..=KEPT_MAX).contains(count)).map(|count| count.to_string())
+fn number(text: &str, range: std::ops::RangeInclusive<i64>) -> Option<String> {
+    text.parse().ok().filter(|number| range.contains(number)).map(|number: i64| number.to_string())
+}
+
+/// The error is a right example.
+fn flag(key: &str, text: &str) -> Result<String, &'static str> {
+    let example = if key == "encrypt" {
+        "true or false; prefer_encryption=true lets in clients that cannot encrypt"
+    } else {
+        "true or false"
+    };
+    truth(text).map(|flag| flag.to_string()).map_err(|_| example)
+}
+
+/// Reads how long a recycle bin keeps a file. `true` means 30 days, and `false` no bins.
+fn age(text: &str) -> Option<String> {
+    match (truth(text), age_of(text)) {
+        // A number without a unit could mean days.
+        (Ok(true), _) if text != "1" => Some("30d".to_owned()),
+        (Ok(false), _) => Some(false.to_string()),
+        _ if ["forever", "never"].iter().any(|word| word.eq_ignore_ascii_case(text)) => Some("forever".to_owned()),
+        (_, Some(time)) if time.as_secs().is_multiple_of(DAY_SECONDS) => Some(format!("{}d", time.as_secs() / DAY_SECONDS)),
+        (_, time) => time.map(|time| Period(time).to_string()),
+    }
+}
+
+/// Reads a time, also in days and weeks. None for `forever`.
+pub(super) fn age_of(text: &str) -> Option<Duration> {
+    let lower = text.to_ascii_lowercase();
+    let units = [("d", 1), ("day", 1), ("days", 1), ("w", 7), ("week", 7), ("weeks", 7)];
+    let days =
+        units.into_iter().find_map(|(unit, days)| Some(u64::from(lower.strip_suffix(unit)?.trim().parse::<u16>().ok()?) * days));
+    let time = days.map(|days| Duration::from_secs(days * DAY_SECONDS)).or_else(|| text.parse().ok().map(|Period(time)| time));
+    time.filter(|time| time.subsec_nanos() == 0 && (1..=3650 * DAY_SECONDS).contains(&time.as_secs()))
+}
+
+/// The nodes' own attributes cannot hold Samba's lists, and they cannot read those of other namespaces.
+fn attribute(text: &str) -> Option<String> {
+    let own = text.strip_prefix("user.").or_else(|| text.strip_prefix("security."))?;
+    let is_plain = (1..=200).contains(&own.len()) && own.bytes().all(|byte| byte.is_ascii_graphic()) && !own.starts_with("tenure.");
+    is_plain.then(|| text.to_owned())
 }
 
 /// Reads a size, or the bytes in a second. The error is a right example.

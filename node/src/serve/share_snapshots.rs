@@ -16,6 +16,7 @@ use tenure_sdk::AdminError;
 use tonic::Status;
 
 use super::catalog::CatalogNode;
+use crate::config::SnapshotCommands;
 
 /// How long a member may take to finish the writes under way, and to take a snapshot with the longest time limit of a command.
 const WRITES_WITHIN: Duration = Duration::from_secs(4);
@@ -25,6 +26,8 @@ const LATE_MAX: usize = 1000;
 const SCHEDULED: &str = "scheduled-";
 /// The time in the name of a snapshot, and its length there.
 const STAMP: (&str, usize) = ("%Y%m%dT%H%M%SZ", 16);
+/// The end of the one warning that does not count as a failure of a schedule. A node that is down causes it.
+const UNCONFIRMED: &str = "has not confirmed that its writes are in the snapshot";
 const NO_COMMAND: &str = "the node makes only snapshots of CephFS by itself, on a share without the key snapshots: name a command under \
                           [snapshots] in the configuration of each node";
 
@@ -133,30 +136,11 @@ impl CatalogNode {
             return Ok(pb::TakeSnapshotResponse::default());
         }
         let name = format!("{}{}-{}", if is_scheduled { SCHEDULED } else { "manual-" }, Utc::now().format(STAMP.0), request.share);
-        let path = folder_of(share).unwrap_or_default();
-        let run = async |words: &[String], name: &str| {
-            command::run(words, [name, &share.name, &path.to_string_lossy()], commands.map(|own| own.timeout.0).unwrap_or_default())
-                .await
-        };
-        let schedule = Schedule::of(share).filter(|_| is_scheduled);
-        let prune = async |names: &[String]| {
-            let mut warnings = Vec::new();
-            for old in schedule.map(|schedule| outdated(names, request.share, schedule.keep)).unwrap_or_default() {
-                let removed = match commands {
-                    Some(commands) => run(&commands.remove, old).await,
-                    None => served.remove_of_ceph(old.to_owned()).await,
-                };
-                warnings.extend(removed.err().map(|why| format!("the old snapshot {old} stays: {why}")));
-            }
-            warnings
-        };
-        let made = match commands {
-            Some(commands) => run(&commands.create, &name).await,
-            None => served.take_of_ceph(name.clone()).await,
-        };
-        if let Err(why) = made {
+        let maker = Maker { served, commands, share, id: request.share };
+        let keep = Schedule::of(share).filter(|_| is_scheduled).map(|schedule| schedule.keep);
+        if let Err(why) = maker.create(&name).await {
             // A lower number to keep has to make room also on storage that takes no more snapshots.
-            let mut whys = [vec![why], prune(&names_of(&before)).await].concat();
+            let mut whys = Vec::from_iter([why].into_iter().chain(maker.prune(keep).await.err()));
             if is_scheduled {
                 whys.extend(self.claim_interval(request, false).await.err());
             }
@@ -165,7 +149,7 @@ impl CatalogNode {
         let all = served.list().await.inspect_err(|why| warnings.push(format!("the node cannot list the snapshots: {why}")));
         let names = names_of(&all.unwrap_or_default());
         if names.iter().any(|other| other.contains(&name)) {
-            warnings.extend(prune(&names).await);
+            warnings.extend(maker.prune(keep).await.err());
         } else {
             warnings
                 .push("clients do not see the snapshot: the share's key snapshots has to name the folder that has it".to_owned());
@@ -183,7 +167,7 @@ impl CatalogNode {
 
     /// Waits for the writes that any node has received. Returns a warning for each node that has not confirmed them.
     async fn await_all_writes(&self, share: u64) -> Vec<String> {
-        let Ok(members) = self.members().await else { return vec!["the node cannot ask the others about their writes".to_owned()] };
+        let Ok(members) = self.members().await else { return vec![format!("each other node {UNCONFIRMED}")] };
         let others = &self.others.clone().within(WRITES_WITHIN);
         let ask = |member: raft::MemberStatus| async move {
             let is_done = if member.node == self.config.node {
@@ -191,7 +175,7 @@ impl CatalogNode {
             } else {
                 others.await_writes(&member.member.address, pb::AwaitWritesRequest { share }).await.is_ok_and(|answer| answer.done)
             };
-            (!is_done).then(|| format!("{} has not confirmed that its writes are in the snapshot", member.node))
+            (!is_done).then(|| format!("{} {UNCONFIRMED}", member.node))
         };
         join_all(members.into_iter().map(ask)).await.into_iter().flatten().collect()
     }
@@ -212,6 +196,59 @@ fn late_client(LateClient { first, files, .. }: LateClient) -> pb::LateClient {
     let (client, user, path) =
         (first.client.to_string(), first.user.as_deref().unwrap_or_default().to_owned(), first.path.to_string());
     pb::LateClient { client, user, path, files: files as u64 }
+}
+
+/// Makes and removes the snapshots of one share.
+struct Maker<'a> {
+    served: &'a Snapshotting,
+    /// None on CephFS, where the node needs no command.
+    commands: Option<&'a SnapshotCommands>,
+    share: &'a Record,
+    id: u64,
+}
+
+impl Maker<'_> {
+    async fn run(&self, words: &[String], name: &str, within: Duration) -> Result<(), String> {
+        let path = folder_of(self.share).unwrap_or_default();
+        command::run(words, [name, &self.share.name, &path.to_string_lossy()], within).await
+    }
+
+    async fn create(&self, name: &str) -> Result<(), String> {
+        match self.commands {
+            Some(commands) => self.run(&commands.create, name, commands.timeout.0).await,
+            None => self.served.take_of_ceph(name.to_owned()).await,
+        }
+    }
+
+    async fn remove(&self, name: &str) -> Result<(), String> {
+        match self.commands {
+            Some(commands) => self.run(&commands.remove, name, commands.timeout.0).await,
+            None => self.served.remove_of_ceph(name.to_owned()).await,
+        }
+    }
+
+    async fn names(&self) -> Result<Vec<String>, String> {
+        let names = match self.commands {
+            Some(_) => self.served.list().await.map(|all| names_of(&all)),
+            None => self.served.names_of_ceph().await,
+        };
+        names.map_err(|why| format!("the node cannot list the snapshots: {why}"))
+    }
+
+    /// Removes the scheduled snapshots beyond the number to keep, if there is one. The error names a snapshot that stays, even after
+    /// a command that has succeeded.
+    async fn prune(&self, keep: Option<usize>) -> Result<(), String> {
+        let Some(keep) = keep else { return Ok(()) };
+        let (before, mut cause) = (self.names().await?, None);
+        for old in outdated(&before, self.id, keep) {
+            cause = cause.or(self.remove(old).await.err());
+        }
+        let after = self.names().await?;
+        // Another name in each message would change the catalog in each interval, so it names the oldest.
+        let Some(oldest) = outdated(&after, self.id, keep).first().copied() else { return Ok(()) };
+        let cause = cause.unwrap_or_else(|| "its removal has had no effect".to_owned());
+        Err(format!("the old snapshot {oldest} stays: {cause}"))
+    }
 }
 
 /// The scheduled snapshots of a share beyond the newest `keep`, by the names that a node has given them. A command may have added to those.

@@ -31,7 +31,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let serial = context.identity().serial_number(open.share.config().volume);
     let information = match InfoType::from_code(request.info_type).ok_or(NtStatus::INVALID_PARAMETER)? {
         InfoType::File => file::query(&mut context.caller()?, &open, request.class, serial, newest, budget).await?,
-        InfoType::FileSystem => filesystem::query(&mut context.caller()?, &open.share, request.class, serial).await?,
+        InfoType::FileSystem => filesystem::query(&mut context.caller()?, &open, request.class, serial).await?,
         InfoType::Security => {
             let asked = SecurityInformation::from_bits_retain(request.additional);
             let descriptor = open.security(&mut context.caller()?, asked).await.map_err(status)?;

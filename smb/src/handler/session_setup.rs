@@ -95,8 +95,10 @@ async fn start(
 ) -> Result<SessionFlags, NtStatus> {
     let (connection, id) = (Arc::clone(&context.connection), SessionId::new(context.header.session_id));
     let negotiated = connection.negotiated().ok_or(NtStatus::INVALID_PARAMETER)?;
-    let (anonymous, encrypt) = (*identity == Identity::Anonymous, context.life.service.shares.server_rules().encrypt);
-    if encrypt && (anonymous || negotiated.cipher.is_none()) {
+    let (anonymous, rules) = (*identity == Identity::Anonymous, context.life.service.shares.server_rules());
+    let can_encrypt = !anonymous && negotiated.cipher.is_some();
+    let encrypt = can_encrypt && (rules.encrypt || rules.prefer_encryption);
+    if rules.encrypt && !can_encrypt {
         tracing::info!(
             client = connection.peer,
             "a logon failed: the server requires encryption, which needs SMB 3 and a user's key"

@@ -81,7 +81,7 @@ async fn connect_to_disk(
     }
     let share = slot.served().await.ok_or(NtStatus::BAD_NETWORK_NAME)?;
     let client = Connecting { token: &token, user: session.user_name(), home, accounts: context.life.config.accounts() };
-    let share = share.connect(client).await.map_err(|why| {
+    let share = share.connect_through(&context.life.service, client).await.map_err(|why| {
         tracing::info!(
             user = session.user_name(),
             share = config.name,
@@ -96,7 +96,7 @@ async fn connect_to_disk(
     let has_witness = context.life.config.witness.is_some() && context.connection.is_3x();
     capabilities.set(ShareCapabilities::CLUSTER, has_witness && config.continuously_available);
     let mut body = response(ShareType::Disk, capabilities, config.allows(&token).bits());
-    body.flags.set(ShareFlags::ENCRYPT_DATA, config.encrypt);
+    body.flags.set(ShareFlags::ENCRYPT_DATA, config.encrypt || config.prefer_encryption && can_encrypt);
     body.flags.set(ShareFlags::ACCESS_BASED_DIRECTORY_ENUM, config.hide_unreadable);
     Ok((Target::Disk(share), body))
 }

@@ -70,6 +70,10 @@ impl Waiter for Context {
         Some(&self.connection.origin)
     }
 
+    fn user(&self) -> Option<&str> {
+        self.session.as_ref().map(|session| session.user_name())
+    }
+
     fn is_breaking(&self, open: &Open) -> bool {
         self.session.as_ref().is_some_and(|session| self.life.is_breaking(session.client, open))
     }

@@ -45,3 +45,9 @@ impl Supervisor<'_> {
         self.shares.withdrawals.send_replace(());
     }
 }
+
+pub(super) fn migrate(share: &Share) {
+    if let Err(error) = share.volume.migrate() {
+        tracing::warn!(target: "smb_service::shares::supervisor", share = share.config().name, %error, "not all files with named streams have their ids stored; the node tries again at its next start");
+    }
+}

@@ -22,6 +22,7 @@ impl Handle {
         if identity::facts(input)?.stx_size < end {
             return Ok(false);
         }
+        self.make_room(to.saturating_add(length as u64))?;
         self.change_data(|output| copy(input, output, (from, to), length))
     }
 }

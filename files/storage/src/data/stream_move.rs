@@ -5,7 +5,6 @@
 
 use lease::{FileId, FileKey};
 use rustix::fs::{AtFlags, Mode, OFlags, openat, renameat, unlinkat};
-use rustix::io::Errno;
 
 use crate::error::{Error, Result};
 use crate::handle::Handle;
@@ -86,9 +85,10 @@ impl Handle {
 
 impl Volume {
     pub(crate) fn remove_draft(&self, file: FileId) -> Result<()> {
-        match unlinkat(self.streams(), draft_name(file), AtFlags::empty()) {
-            Ok(()) | Err(Errno::NOENT) => Ok(()),
-            Err(errno) => Err(errno.into()),
+        let name = Name::stream(&draft_name(file))?;
+        match self.remove_stream(self.streams(), &name, || unlinkat(self.streams(), name.on_host(), AtFlags::empty())) {
+            Err(Error::NotFound) => Ok(()),
+            removed => removed,
         }
     }
 }

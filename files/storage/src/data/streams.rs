@@ -119,6 +119,10 @@ impl Handle {
         lock.confirm()?;
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let fd = openat(&directory, name.on_host(), flags, Mode::from_raw_mode(0o666))?;
+        if let Err(error) = self.give_to_owner(&fd) {
+            unlinkat(&directory, name.on_host(), AtFlags::empty())?;
+            return Err(error);
+        }
         Handle { new_name: true.into(), ..self }.with_stream(OpenEntry::new(fd, true)?, name.clone())
     }
 
@@ -291,6 +295,7 @@ impl Volume {
         remove: impl FnOnce() -> std::result::Result<(), Errno>,
     ) -> Result<()> {
         let stream = if_usable(directory::open_entry(directory, name, FileType::RegularFile, false))?;
+        stream.as_ref().map_or(Ok(()), |stream| self.lower_charges(&stream.fd, 0))?;
         remove()?;
         if let Some(OpenEntry { fd: stream, facts, .. }) = stream {
             self.graveyard().bury(stream, Stat::new(Kind::File, &facts, None).created);

@@ -12,6 +12,7 @@ use crate::handle::{Handle, timespec};
 use crate::metadata::identity;
 use crate::metadata::stat::STAT_BLOCK_BYTES;
 use crate::mutation::Mutation;
+use crate::volume::Space;
 
 /// A longer write holds the lock of its file for a noticeable time.
 const SPINS_FROM_BYTES: usize = 64 << 10;
@@ -22,6 +23,7 @@ impl Handle {
     /// # Errors
     /// [`Error::DiskFull`], after which a part may have been written; [`Error::AccessDenied`] if the host lets the file only be read.
     pub fn write_at(&self, bytes: &[u8], offset: u64) -> Result<()> {
+        self.make_room(offset.saturating_add(bytes.len() as u64))?;
         self.change_data(|file| {
             // The kernel lets one thread write a file at a time, and the others would spin on its lock.
             let _turn = (bytes.len() > SPINS_FROM_BYTES).then(|| self.large_write.lock());
@@ -44,8 +46,13 @@ impl Handle {
     /// Sets the end of the stream (MS-FSA 2.1.5.15.4). What is beyond the old one reads as zeroes.
     pub fn set_len(&self, bytes: u64) -> Result<()> {
         // NFS drops a truncation to the size that it has cached.
-        self.refresh(self.data()?)?;
-        self.change_data(|file| Ok(file.set_len(bytes)?))
+        let facts = self.refresh(self.data()?)?;
+        if bytes > facts.stx_size {
+            self.make_room(bytes)?;
+        }
+        self.change_data(|file| Ok(file.set_len(bytes)?))?;
+        let shortened = self.stream.as_ref().filter(|_| bytes < facts.stx_size);
+        shortened.map_or(Ok(()), |stream| self.volume.lower_charges(&stream.file, bytes))
     }
 
     /// Sets what the host keeps for the stream (MS-FSA 2.1.5.15.1): more than there is keeps room, less cuts the stream off. Room is no data:
@@ -63,11 +70,12 @@ impl Handle {
         // What is kept behind the end stays: cutting it off would take along what somebody writes there at this moment.
         let missing = bytes.saturating_sub(facts.stx_blocks.saturating_mul(STAT_BLOCK_BYTES));
         if missing > 0 {
-            let space = self.volume.space()?;
+            let space = Space::of(data)?;
             if missing > space.available_units.saturating_mul(space.unit_bytes) {
                 // The host would give all that it has before it says so, and nobody else could write meanwhile.
                 return Err(Error::DiskFull);
             }
+            self.make_room(bytes)?;
             match fallocate(data, FallocateFlags::KEEP_SIZE, 0, bytes) {
                 Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => {}
                 Err(errno) => return Err(errno.into()),

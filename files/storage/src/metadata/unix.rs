@@ -88,6 +88,13 @@ impl UnixRights {
         decode().unwrap_or_default()
     }
 
+    /// The stored security descriptor in those bytes, without decoding the rest.
+    pub(crate) fn descriptor_in(bytes: &[u8]) -> Option<&[u8]> {
+        let (head, rest) = bytes.split_first_chunk::<24>()?;
+        let [.., access, default] = head.as_chunks::<4>().0 else { return None };
+        rest.get(u32::from_le_bytes(*access) as usize + u32::from_le_bytes(*default) as usize..)
+    }
+
     pub(crate) fn encode(&self) -> Vec<u8> {
         let (access, default) = (self.access.encode(), self.default.encode());
         let length = |bytes: &[u8]| u32::try_from(bytes.len()).unwrap_or(u32::MAX);
@@ -183,16 +190,30 @@ impl Volume {
         let names = xattr::Names::of(&file)?;
         let mut rights = UnixRights::of_host(&file, &facts, &names)?;
         let stamp = if names.has(STAMP_XATTR) { xattr::get(&file, STAMP_XATTR)? } else { None };
-        if names.has(ntacl::XATTR)
+        if let Some(name) = self.acl_attribute_among(&names)
             && stamp.is_none()
-            && let Some(stored) = xattr::get(&file, ntacl::XATTR)?
+            && let Some(stored) = xattr::get(&file, name)?
         {
             (rights.descriptor, rights.is_cancelled) = ntacl::decode(&stored, &rights).unwrap_or_default();
+            // Samba's hash covers the POSIX ACLs. If this mount hides them, the list has to count, or its denials would be lost.
+            rights.is_cancelled = rights.is_cancelled && xattr::is_supported(&file, ACCESS_ACL)?;
         } else if names.has(Extra::SecurityDescriptor.xattr()) {
             rights.is_cancelled = stamp.is_some_and(|stamp| !ntacl::is_hash_of(&stamp, &rights));
             rights.descriptor = self.extra(&file, id, Extra::SecurityDescriptor)?;
         }
         Ok(rights)
+    }
+
+    /// Fails if the mount has accepted a chown(2) or chmod(2), and the file does not have these owners or this mode.
+    pub(crate) fn confirm_rights(&self, file: impl AsFd, (uid, gid): (Option<u32>, Option<u32>), mode: Option<u32>) -> Result<()> {
+        // Elsewhere a difference can only come from another client's change.
+        if !self.mount().ignores_owners() {
+            return Ok(());
+        }
+        let facts = identity::synced_facts(file)?;
+        let has_owners = uid.is_none_or(|uid| uid == facts.stx_uid) && gid.is_none_or(|gid| gid == facts.stx_gid);
+        let has_mode = mode.is_none_or(|mode| (mode ^ u32::from(facts.stx_mode)).trailing_zeros() >= 9);
+        if has_owners && has_mode { Ok(()) } else { Err(Error::Unsupported) }
     }
 }
 
@@ -216,14 +237,18 @@ impl Handle {
         let changed = self.apply(&change, &identity::facts(&self.file)?, false);
         self.volume.forget_attributes(self.id);
         // A change that has failed may have been made in part.
-        changed.and(self.volume.note_rights_changed(&self.file, self.kind))
+        changed.and(self.volume.note_rights_changed(&self.file, self.kind))?;
+        if change.uid.is_some() || change.gid.is_some() { self.give_streams_to_owner() } else { Ok(()) }
     }
 
     /// A new file does without ACLs that the mount refuses, since its mode is no wider than the share's masks.
     pub(crate) fn apply(&self, change: &UnixChange, before: &Statx, is_new: bool) -> Result<()> {
         let special = u32::from(before.stx_mode) & (SETGID | STICKY);
         let special = if identity::file_type(before) == FileType::Directory && !change.is_exact { special } else { 0 };
-        let set_mode = |mode: u32| fchmod(&self.file, Mode::from_raw_mode(mode | special));
+        let set_mode = |mode: u32| {
+            fchmod(&self.file, Mode::from_raw_mode(mode | special))?;
+            self.volume.confirm_rights(&self.file, (None, None), Some(mode))
+        };
         if let Some((access, default)) = &change.acls {
             let set = xattr::set(&self.file, ACCESS_ACL, &access.encode()).and_then(|()| match default.0[..] {
                 [] if identity::file_type(before) != FileType::Directory => Ok(()),
@@ -238,6 +263,7 @@ impl Handle {
         let (uid, gid) = (change.uid.filter(|uid| *uid != before.stx_uid), change.gid.filter(|gid| *gid != before.stx_gid));
         if uid.is_some() || gid.is_some() {
             fchown(&self.file, uid.map(Uid::from_raw), gid.map(Gid::from_raw))?;
+            self.volume.confirm_rights(&self.file, (uid, gid), None)?;
         }
         if let Some(mode) = change
             .mode

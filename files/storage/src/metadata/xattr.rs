@@ -29,6 +29,15 @@ pub(crate) fn get(file: impl AsFd, name: impl Arg + Copy) -> Result<Option<Vec<u
     fetch(|buffer| fgetxattr(&file, name, buffer))
 }
 
+/// False if the mount has no attributes of this kind.
+pub(crate) fn is_supported(file: impl AsFd, name: &str) -> Result<bool> {
+    match fgetxattr(file, name, &mut [0; 0][..]) {
+        Ok(_) | Err(Errno::NODATA) => Ok(true),
+        Err(Errno::OPNOTSUPP) => Ok(false),
+        Err(errno) => Err(errno.into()),
+    }
+}
+
 pub(crate) fn set(file: impl AsFd, name: impl Arg, value: &[u8]) -> Result<()> {
     Ok(fsetxattr(file, name, value, XattrFlags::empty())?)
 }

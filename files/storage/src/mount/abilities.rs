@@ -10,6 +10,8 @@ use rustix::io::Errno;
 use super::Mount;
 use super::declared::Declared;
 use super::probe::{Defect, PROBE_XATTR, Probe, RENAMED, open, present};
+use super::shortcomings::Shortcomings;
+use super::storage::Storage;
 use crate::error::{Error, Result};
 use crate::metadata::identity;
 use crate::mount;
@@ -42,6 +44,7 @@ pub struct Abilities {
     pub declared: Declared,
     punches: bool,
     attribute_blocks: u64,
+    shortcomings: Shortcomings,
 }
 
 impl Abilities {
@@ -56,7 +59,7 @@ impl Abilities {
         if untried.read_only {
             return Ok(Abilities { declared, ..untried });
         }
-        let mut abilities = match Abilities::tried(path) {
+        let mut abilities = match Abilities::tried(path, &declared) {
             Err(Error::DiskFull) => untried,
             tried => tried?,
         };
@@ -64,7 +67,7 @@ impl Abilities {
         Ok(Abilities { declared, ..abilities })
     }
 
-    /// True if the folder is on a read-only mount.
+    /// True if the folder is on a read-only mount, or in a read-only snapshot.
     pub fn is_read_only_at(path: &Path) -> Result<bool> {
         mount::is_read_only(open_root(path)?)
     }
@@ -80,7 +83,7 @@ impl Abilities {
         self.declared.stale_data().filter(|_| defect == Defect::StaleData).unwrap_or_else(|| defect.to_string())
     }
 
-    fn tried(path: &Path) -> Result<Abilities> {
+    fn tried(path: &Path, declared: &Declared) -> Result<Abilities> {
         let probe = Probe::prepare(path)?;
         let (folder, file) = (probe.folder(), &probe.overwritten);
         let remote = mount::is_remote(folder)?;
@@ -102,6 +105,12 @@ impl Abilities {
             declared: Declared::default(),
             punches: remote && syncs && punching_is_harmless(file)?,
             attribute_blocks,
+            // Local file systems, CephFS and GlusterFS have none, and each call there delays the start of a share.
+            shortcomings: if declared.storage == Storage::Other {
+                Shortcomings::of(folder, file)?
+            } else {
+                Shortcomings::default()
+            },
         })
     }
 
@@ -118,12 +127,13 @@ impl Abilities {
     pub fn apply_to(&self, mount: &Mount) {
         if self.tried {
             mount.note_tried(self.punches, self.attribute_blocks);
+            *mount.shortcomings.write() = self.shortcomings;
         }
     }
 }
 
 /// False if the file system lacks a call. Any other error leaves that unknown, and is returned.
-fn works(result: Result<()>) -> Result<bool> {
+pub(super) fn works(result: Result<()>) -> Result<bool> {
     match result {
         Ok(()) => Ok(true),
         Err(Error::Unsupported | Error::InvalidParameter | Error::AccessDenied) => Ok(false),

@@ -77,9 +77,18 @@ impl Declared {
         }
     }
 
-    /// Why the mount shows stale data whatever the node does, and the remedy. A dispersed volume has no call that refreshes these caches.
+    /// Why the mount shows stale data whatever the node does, and the remedy.
+    ///
+    /// No call refreshes the caches of a dispersed volume, nor the sizes that the shard translator keeps of open files.
     pub(crate) fn stale_data(&self) -> Option<String> {
         let has = |wanted: &str| self.translators.iter().any(|translator| translator == wanted);
+        if has("features/shard") {
+            return Some(
+                "this node's mount of a sharded GlusterFS volume does not show what another node has written; copy the files to a volume \
+                 without features.shard, since turning that option off damages them"
+                    .to_owned(),
+            );
+        }
         let options: Vec<&str> =
             GLUSTER_CACHES.iter().filter(|(translator, _)| has(translator)).map(|(_, option)| *option).collect();
         (has("cluster/disperse") && !options.is_empty()).then(|| {
@@ -104,11 +113,16 @@ mod tests {
     }
 
     #[test]
-    fn only_a_dispersed_volume_with_caches_is_known_to_be_stale() {
+    fn a_dispersed_volume_is_stale_only_with_caches() {
         let remedy = declared(&["cluster/disperse", "performance/md-cache"]).stale_data().expect("a defect");
         assert!(remedy.ends_with("turn off the volume's performance.stat-prefetch"), "{remedy}");
         assert_eq!(declared(&["cluster/disperse", "performance/write-behind"]).stale_data(), None);
         assert_eq!(declared(&["cluster/distribute", "performance/quick-read"]).stale_data(), None);
+    }
+
+    #[test]
+    fn a_sharded_volume_is_stale_even_without_caches() {
+        assert!(declared(&["cluster/distribute", "features/shard"]).stale_data().expect("a defect").contains("features.shard"));
     }
 
     #[test]

@@ -14,6 +14,8 @@ pub(crate) enum FileSystem {
     Ceph,
     Gluster,
     Zfs,
+    Ext4,
+    Xfs,
     Other,
 }
 
@@ -25,6 +27,8 @@ pub(crate) struct MountEntry {
     /// As `major:minor`.
     pub(crate) device: String,
     pub(crate) point: PathBuf,
+    /// The block device of a local file system.
+    pub(crate) source: PathBuf,
     /// False for a bind mount of a folder.
     pub(crate) shows_top: bool,
     /// The options of the file system, separated by commas.
@@ -38,7 +42,7 @@ pub(crate) fn mounts_of(file: impl AsFd) -> Result<Vec<MountEntry>> {
 }
 
 pub(crate) fn mounts_of_device(device: &str) -> Result<Vec<MountEntry>> {
-    Ok(parse(&std::fs::read("/proc/self/mountinfo")?, device))
+    Ok(parse(&std::fs::read("/proc/self/mountinfo")?, Some(device)))
 }
 
 /// All mounts of the process. It tells where two paths lead to the same files through a bind mount.
@@ -49,6 +53,15 @@ impl MountTable {
     /// Reads the mounts of this process from the kernel.
     pub fn read() -> std::io::Result<MountTable> {
         std::fs::read("/proc/self/mountinfo").map(|table| MountTable::parse(&table))
+    }
+
+    /// One mount point for each mounted CephFS, without bind mounts of its folders.
+    pub fn ceph_points() -> std::io::Result<Vec<PathBuf>> {
+        let mut all = parse(&std::fs::read("/proc/self/mountinfo")?, None);
+        all.retain(|mount| mount.file_system == FileSystem::Ceph && mount.shows_top);
+        all.sort_by(|one, other| one.device.cmp(&other.device));
+        all.dedup_by(|one, other| one.device == other.device);
+        Ok(all.into_iter().map(|mount| mount.point).collect())
     }
 
     /// Keeps each mount's device, the folder of that device which it shows, and its place.
@@ -83,21 +96,25 @@ impl MountTable {
     }
 }
 
-fn parse(table: &[u8], device: &str) -> Vec<MountEntry> {
+/// The mounts of one device, or all.
+fn parse(table: &[u8], device: Option<&str>) -> Vec<MountEntry> {
     let entry = |line: &[u8]| {
         let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
         let [_, _, own, root, point, rest @ ..] = fields.as_slice() else { return None };
-        let [.., b"-", kind, _source, options] = rest else { return None };
+        let [.., b"-", kind, source, options] = rest else { return None };
         let file_system = match *kind {
             b"ceph" | b"fuse.ceph" | b"fuse.ceph-fuse" => FileSystem::Ceph,
             b"fuse.glusterfs" => FileSystem::Gluster,
             b"zfs" => FileSystem::Zfs,
+            b"ext2" | b"ext3" | b"ext4" => FileSystem::Ext4,
+            b"xfs" => FileSystem::Xfs,
             _ => FileSystem::Other,
         };
-        (*own == device.as_bytes()).then(|| MountEntry {
+        device.is_none_or(|device| *own == device.as_bytes()).then(|| MountEntry {
             file_system,
             is_fuse: kind.starts_with(b"fuse"),
-            device: device.to_owned(),
+            device: String::from_utf8_lossy(own).into_owned(),
+            source: OsString::from_vec(unescaped(source)).into(),
             point: OsString::from_vec(unescaped(point)).into(),
             shows_top: *root == b"/",
             options: String::from_utf8_lossy(&unescaped(options)).into_owned(),
@@ -140,12 +157,12 @@ mod tests {
             41 21 0:50 /sales /srv/sales rw - fuse.glusterfs store:/v0 rw,allow_other\n\
             42 21 0:5 / /mnt/ceph rw - ceph 10.0.0.1:/ rw,snapdirname=old\n";
         let found: Vec<_> =
-            parse(table, "0:50").into_iter().map(|mount| (mount.file_system, mount.point, mount.shows_top)).collect();
+            parse(table, Some("0:50")).into_iter().map(|mount| (mount.file_system, mount.point, mount.shows_top)).collect();
         assert_eq!(
             found,
             [(FileSystem::Gluster, "/mnt/our files".into(), true), (FileSystem::Gluster, "/srv/sales".into(), false)]
         );
-        let [ceph] = &parse(table, "0:5")[..] else { panic!("one mount has that device") };
+        let [ceph] = &parse(table, Some("0:5"))[..] else { panic!("one mount has that device") };
         assert_eq!((ceph.file_system, ceph.options.as_str()), (FileSystem::Ceph, "rw,snapdirname=old"));
     }
 }

@@ -1,16 +1,23 @@
 //! How much a folder may hold, and how much it holds.
 
-use std::os::fd::AsFd;
+mod owners;
+mod size;
+mod streams;
 
+use std::os::fd::{AsFd, OwnedFd};
+
+use lease::FileId;
 use rustix::fs::Dir;
 
 use crate::error::{Error, Result};
 use crate::handle::Handle;
+use crate::metadata::stat::Kind;
 use crate::metadata::{identity, xattr};
 use crate::names::directory::open_directory;
 use crate::names::hidden_folder;
+use crate::volume::{Space, Volume};
 
-/// A limit of CephFS on a folder and all below it.
+/// A limit on a folder and all below it, or on the files of one owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quota {
     /// The limit.
@@ -19,6 +26,28 @@ pub struct Quota {
     pub free_bytes: u64,
 }
 
+/// A folder with a quota of CephFS, or the top of a project of ext4 or XFS.
+#[derive(Debug)]
+struct LimitedFolder {
+    size_bytes: u64,
+    /// The bytes that the file system counts.
+    used_bytes: u64,
+    /// The bytes of the [named streams](streams) that the nodes count.
+    charged_bytes: u64,
+    /// None for the root of the volume and the folders above it. Their quotas cover the streams in `.tenure`.
+    id: Option<FileId>,
+}
+
+impl LimitedFolder {
+    fn quota(&self) -> Quota {
+        // CephFS lets a folder exceed its quota for a moment.
+        let free_bytes = self.size_bytes.saturating_sub(self.used_bytes).saturating_sub(self.charged_bytes);
+        Quota { size_bytes: self.size_bytes, free_bytes }
+    }
+}
+
+const CEPH_QUOTA: &str = "ceph.quota.max_bytes";
+const CEPH_USED: &str = "ceph.dir.rbytes";
 /// The endings of the folders in which Time Machine keeps a disk image.
 const BUNDLES: [&str; 3] = [".sparsebundle", ".backupbundle", ".incomplete"];
 
@@ -26,34 +55,98 @@ fn number(folder: impl AsFd, attribute: &str) -> Result<Option<u64>> {
     Ok(xattr::get(folder, attribute)?.and_then(|value| String::from_utf8_lossy(&value).trim_end_matches('\0').trim().parse().ok()))
 }
 
+/// The limit and the used bytes of a folder of CephFS, if it has a quota.
+fn of_ceph(folder: &OwnedFd) -> Result<Option<(u64, u64)>> {
+    let Some(limit) = number(folder, CEPH_QUOTA)?.filter(|bytes| *bytes > 0) else { return Ok(None) };
+    Ok(Some((limit, number(folder, CEPH_USED)?.unwrap_or_default())))
+}
+
+/// The limit and the used bytes of a project, if this folder is its top. statfs(2) reports them in place of the file system's.
+fn of_project(folder: &OwnedFd, above: &OwnedFd) -> Result<Option<(u64, u64)>> {
+    let Space { unit_bytes, total_units, available_units, .. } = Space::of(folder)?;
+    let bytes = |units: u64| units.saturating_mul(unit_bytes);
+    let is_top = total_units != Space::of(above)?.total_units;
+    Ok(is_top.then(|| (bytes(total_units), bytes(total_units.saturating_sub(available_units)))))
+}
+
+impl Volume {
+    /// True if its file system can have quotas on folders, and the node can read them.
+    fn has_folder_quotas(&self) -> Result<bool> {
+        if self.mount().is_remote() { self.is_on_ceph() } else { super::has_disk_quotas(self.root_fd()) }
+    }
+}
+
 impl Handle {
-    /// The quotas of this folder and of those above it in its mount.
+    /// The quotas of the folders that this file or folder lies in, up to the top of its mount.
     pub fn quotas(&self) -> Result<Vec<Quota>> {
-        let mut quotas = Vec::new();
-        if !self.volume.is_on_ceph()? {
-            return Ok(quotas);
+        Ok(self.limited_folders()?.iter().map(LimitedFolder::quota).collect())
+    }
+
+    /// The sizes of the file system that it is on.
+    #[doc(hidden)]
+    pub fn space(&self) -> Result<Space> {
+        // The daemon of a FUSE mount may answer only for a folder.
+        Space::of(self.nearest_folder()?)
+    }
+
+    /// This folder, or the one that has this file. A deleted file counts where it was.
+    fn nearest_folder(&self) -> Result<OwnedFd> {
+        if self.kind == Kind::Directory {
+            return Ok(self.file.try_clone()?.into());
         }
-        let (mut here, mut last) = (open_directory(&self.file, ".")?, None);
+        let last = || self.volume.directory(self.path().base().parent().unwrap_or_default().names());
+        let folder = match self.locate().map(|(folder, _)| folder) {
+            Err(Error::NotFound) => last().map(|(folder, _)| folder),
+            located => located,
+        };
+        match folder {
+            Err(Error::PathNotFound) => Ok(self.volume.root_fd().try_clone()?),
+            folder => Ok(folder?.fd.try_clone()?),
+        }
+    }
+
+    /// The nearest folder with a quota below the root that it lies in. No rename leads from one such folder to another.
+    pub(crate) fn limited_folder(&self) -> Result<Option<FileId>> {
+        Ok(self.limited_folders()?.first().and_then(|folder| folder.id))
+    }
+
+    /// The folders with quotas that it lies in, the nearest first.
+    fn limited_folders(&self) -> Result<Vec<LimitedFolder>> {
+        let mut limited = Vec::new();
+        if !self.volume.has_folder_quotas()? {
+            return Ok(limited);
+        }
+        let (is_ceph, root) = (self.volume.is_on_ceph()?, identity::facts(self.volume.root_fd())?.stx_ino);
+        let (mut here, mut last, mut is_below_root) = (self.nearest_folder()?, None, true);
+        if !is_ceph && Space::of(&here)?.total_units == self.volume.space()?.total_units {
+            return Ok(limited);
+        }
         loop {
             let facts = identity::facts(&here)?;
+            is_below_root &= facts.stx_ino != root;
             if !self.volume.is_on_top_device(&facts) || last.replace(facts.stx_ino) == Some(facts.stx_ino) {
-                return Ok(quotas);
+                return Ok(limited);
             }
-            if let Some(size_bytes) = number(&here, "ceph.quota.max_bytes")?.filter(|bytes| *bytes > 0) {
-                // CephFS lets a folder exceed its quota for a moment.
-                let free_bytes = size_bytes.saturating_sub(number(&here, "ceph.dir.rbytes")?.unwrap_or_default());
-                quotas.push(Quota { size_bytes, free_bytes });
-            }
-            here = match open_directory(&here, "..").map_err(Error::from) {
-                Err(Error::AccessDenied) => return Ok(quotas),
+            let above = match open_directory(&here, "..").map_err(Error::from) {
+                Err(Error::AccessDenied | Error::NotFound) => here.try_clone()?,
                 above => above?,
             };
+            if let Some((size_bytes, used_bytes)) = if is_ceph { of_ceph(&here)? } else { of_project(&here, &above)? } {
+                let id = is_below_root.then(|| self.volume.id_of(&here, &facts)).transpose()?;
+                let charged_bytes = id.map_or(Ok(0), |id| self.volume.charged_to(id))?;
+                limited.push(LimitedFolder { size_bytes, used_bytes, charged_bytes, id });
+                // A file belongs to one project at most.
+                if !is_ceph {
+                    return Ok(limited);
+                }
+            }
+            here = above;
         }
     }
 
     /// The bytes of all files below this folder. None unless the file system counts them, as CephFS does.
     pub fn bytes_below(&self) -> Result<Option<u64>> {
-        if self.volume.is_on_ceph()? { number(&self.file, "ceph.dir.rbytes") } else { Ok(None) }
+        if self.volume.is_on_ceph()? { number(&self.file, CEPH_USED) } else { Ok(None) }
     }
 
     /// The bytes of Time Machine's disk images in this folder, if each of their bands were full. That spares a stat for each band.

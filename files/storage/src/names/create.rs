@@ -1,6 +1,6 @@
 //! Making files and directories.
 
-use rustix::fs::{AtFlags, Mode, OFlags, mkdirat, openat, unlinkat};
+use rustix::fs::{AtFlags, Mode, OFlags, mkdirat, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
 use super::directory::{self, Directory, OpenEntry};
@@ -14,6 +14,9 @@ use crate::metadata::attributes::Attributes;
 use crate::metadata::stat::{Kind, time_of};
 use crate::metadata::unix::UnixChange;
 use crate::volume::Volume;
+
+/// The name of a folder while a node gives it its permissions. The node holds the lock of the folder above, so one name is enough.
+const UNFINISHED: &str = ".tenure-new-folder";
 
 /// The permissions of a file that is about to be made.
 #[derive(Debug, Clone)]
@@ -108,18 +111,8 @@ impl Volume {
             opened => opened,
         }?;
         parent.added(name, opened.facts.stx_ino);
-        let (born, place) = (time_of(opened.facts.stx_mtime), Location { parent: parent.id, names });
-        let made = self.id_of_new(&opened).and_then(|id| {
-            let facts = opened.facts;
-            let handle = Handle::with_id(self.clone(), opened, (id, kind), place);
-            handle.set_first_attributes(attributes, born)?;
-            if self.is_unix() {
-                handle.apply(&rights, &facts, true)?;
-            } else {
-                handle.set_first_descriptor(&rights.descriptor)?;
-            }
-            Ok(Handle { above, new_name: true.into(), ..handle })
-        });
+        let made = self.finish_new(opened, (kind, attributes), &rights, Location { parent: parent.id, names });
+        let made = made.map(|handle| Handle { above, new_name: true.into(), ..handle });
         if made.is_err() {
             // Without what was asked for it was not made. It is empty, and nobody was told of it.
             let flags = if kind == Kind::Directory { AtFlags::REMOVEDIR } else { AtFlags::empty() };
@@ -129,6 +122,63 @@ impl Volume {
             lock.finish();
         }
         made
+    }
+
+    /// Makes a folder that has its permissions from the moment at which it has its name, even if the node dies meanwhile.
+    ///
+    /// # Errors
+    /// As for [`create_announced`](Volume::create_announced). It follows no symbolic link.
+    #[doc(hidden)]
+    pub fn create_whole_folder(
+        &self,
+        path: &SmbPath,
+        (attributes, new): (Attributes, &NewFile),
+        announce: Announce<'_>,
+    ) -> Result<()> {
+        self.check_length(path)?;
+        let (parent, names, name) = self.parent_of(path, false)?.ok_or(Error::Exists)?;
+        if parent.hides(name) {
+            return Err(Error::AccessDenied);
+        }
+        let (lock, unfinished) = (self.lock_announced(&parent, announce)?, Name::file(UNFINISHED)?);
+        if parent.find(name)?.is_some() {
+            return Err(Error::Exists);
+        }
+        // A node has died here, or this mount still has the name from an earlier folder.
+        match parent.entry_now(&unfinished) {
+            Err(Error::NotFound) => parent.clear(&unfinished)?,
+            left => left.and_then(|_| Ok(unlinkat(&parent, UNFINISHED, AtFlags::REMOVEDIR)?))?,
+        }
+        lock.confirm()?;
+        let opened = make_entry(&parent, &unfinished, Kind::Directory, Mode::from_raw_mode(new.mode & 0o777))?;
+        let (inode, place) = (opened.facts.stx_ino, Location { parent: parent.id, names: [names, vec![name.clone()]].concat() });
+        let made = self.finish_new(opened, (Kind::Directory, attributes), &new.rights, place).and_then(|_| {
+            parent.clear(name).and_then(|()| lock.confirm())?;
+            Ok(renameat(&parent, UNFINISHED, &parent, name.on_host())?)
+        });
+        if made.is_err() {
+            lock.confirm()?;
+            unlinkat(&parent, UNFINISHED, AtFlags::REMOVEDIR)?;
+            return made;
+        }
+        parent.added(name, inode);
+        lock.finish();
+        Ok(())
+    }
+
+    /// Gives a new entry its id, attributes and permissions.
+    fn finish_new(
+        &self,
+        opened: OpenEntry,
+        (kind, attributes): (Kind, Attributes),
+        rights: &UnixChange,
+        place: Location,
+    ) -> Result<Handle> {
+        let (id, facts) = (self.id_of_new(&opened)?, opened.facts);
+        let handle = Handle::with_id(self.clone(), opened, (id, kind), place);
+        handle.set_first_attributes(attributes, time_of(facts.stx_mtime))?;
+        if self.is_unix() { handle.apply(rights, &facts, true) } else { handle.set_first_descriptor(&rights.descriptor) }?;
+        Ok(handle)
     }
 
     /// Locks a folder for a new entry. Where the lock comes from the table, it shares a log entry with the announcement.

@@ -116,10 +116,23 @@ impl Handle {
     /// True if an entry with these attributes is the file. A local file system gives the inode of an open file to no other.
     fn is(&self, parent: &Directory, name: &Name, facts: &Statx) -> Result<bool> {
         if self.volume.mount().is_remote() || !self.volume.is_on_top_device(facts) {
-            return Ok(self.volume.id_at(parent, name, facts)? == Some(self.id));
+            let id = self.volume.id_at(parent, name, facts)?;
+            return Ok(id == Some(self.id) || self.is_renumbered_as(id, facts)?);
         }
         let own = identity::facts(&self.file)?;
         Ok(own.stx_ino == facts.stx_ino && self.volume.is_on_top_device(&own))
+    }
+
+    /// True if the open file has this other id by now. mergerfs derives a folder's inode number from its path, so a rename makes it look like a copy.
+    fn is_renumbered_as(&self, id: Option<FileId>, facts: &Statx) -> Result<bool> {
+        if self.kind != Kind::Directory && !self.volume.mount().renumbers() {
+            return Ok(false);
+        }
+        let is_it = |own: Statx| Ok(own.stx_ino == facts.stx_ino && Some(self.volume.id_of(&self.file, &own)?) == id);
+        match identity::synced_facts(&self.file).and_then(is_it) {
+            Err(Error::NotFound) => Ok(false),
+            is_it => is_it,
+        }
     }
 
     /// The place of these names, if the file is there.

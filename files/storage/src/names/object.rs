@@ -1,5 +1,7 @@
 //! Entries as a POSIX client sees them: found by their exact names, and with special files, which the node never opens or follows.
 
+use std::os::fd::OwnedFd;
+
 use lease::FileId;
 use rustix::fs::{
     AtFlags, FileType, Gid, Mode, OFlags, Statx, Timestamps, Uid, chmod, chownat, makedev, mknodat, openat, readlinkat, symlinkat,
@@ -174,16 +176,20 @@ impl Volume {
         }
         .map_err(no_parent)?;
         if let Some((uid, gid)) = owners
-            && let Err(error) =
-                chownat(&parent, name.on_host(), Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)), AtFlags::SYMLINK_NOFOLLOW)
+            && let Err(error) = open_special(&parent, name).and_then(|file| self.own_special(&file, (Some(uid), Some(gid))))
         {
             lock.confirm()?;
             unlinkat(&parent, name.on_host(), AtFlags::empty())?;
-            return Err(error.into());
+            return Err(error);
         }
         parent.added(name, identity::facts_at(&parent, name)?.stx_ino);
         lock.finish();
         Ok((self.open_in_folder(&parent, &names, name)?, ChangedFolders::of(&[&parent])))
+    }
+
+    fn own_special(&self, file: &OwnedFd, (uid, gid): (Option<u32>, Option<u32>)) -> Result<()> {
+        chownat(file, "", uid.map(Uid::from_raw), gid.map(Gid::from_raw), AtFlags::EMPTY_PATH)?;
+        self.confirm_rights(file, (uid, gid), None)
     }
 
     /// Deletes a special file, unless its name has gone to something else.
@@ -196,13 +202,14 @@ impl Volume {
     pub fn change_special(&self, link: &Special, change: &UnixChange, times: Times) -> Result<()> {
         self.with_special(link, |parent, name| {
             // The descriptor keeps a user of the host from putting another file under the name meanwhile.
-            let file = openat(parent, name.on_host(), OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?;
+            let file = open_special(parent, name)?;
             link.check(&identity::facts(&file)?)?;
             if change.uid.is_some() || change.gid.is_some() {
-                chownat(&file, "", change.uid.map(Uid::from_raw), change.gid.map(Gid::from_raw), AtFlags::EMPTY_PATH)?;
+                self.own_special(&file, (change.uid, change.gid))?;
             }
             if let Some(mode) = change.mode.filter(|_| link.kind != SpecialKind::Symlink) {
                 chmod(super::entries::path_of(&file), Mode::from_raw_mode(mode))?;
+                self.confirm_rights(&file, (None, None), Some(mode))?;
             }
             let stamps = Timestamps { last_access: timespec(times.accessed), last_modification: timespec(times.written) };
             Ok(utimensat(parent, name.on_host(), &stamps, AtFlags::SYMLINK_NOFOLLOW)?)
@@ -244,6 +251,10 @@ impl Volume {
         lock.finish();
         Ok(())
     }
+}
+
+fn open_special(parent: &Directory, name: &Name) -> Result<OwnedFd> {
+    Ok(openat(parent, name.on_host(), OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?)
 }
 
 impl Special {

@@ -9,7 +9,7 @@ use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use rustix::fs::{AtFlags, Gid, Mode, OFlags, Uid, fchmod, fchown, openat, renameat, unlinkat};
 
 use super::walk::keeping_time;
-use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, Visited, apple, client_attribute, dosattrib, ntacl};
+use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, Visited, apple, dosattrib, ntacl};
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::{identity, xattr};
@@ -35,7 +35,8 @@ impl Visited<'_> {
         let (file, before) = (&handle.file, xattr::Names::of(&handle.file)?);
         if !metadata.descriptor.is_empty() {
             let rights = self.volume.is_unix().then(|| self.volume.unix_rights(file, handle.id, false)).transpose()?;
-            xattr::set(file, ntacl::XATTR, &ntacl::encode(&metadata.descriptor, rights.as_ref()))?;
+            let name = self.volume.acl_attribute().or_else(|| self.volume.acl_attribute_among(&before)).unwrap_or(ntacl::XATTRS[0]);
+            xattr::set(file, name, &ntacl::encode(&metadata.descriptor, rights.as_ref()))?;
         }
         if before.has(crate::metadata::record::RECORD_XATTR) || !self.volume.is_unix() {
             let stat = handle.stat()?;
@@ -44,7 +45,7 @@ impl Visited<'_> {
         let named = |(name, value): ClientAttribute| (OsString::from_vec([b"user.", &name[..]].concat()), value);
         let mut wanted: BTreeMap<OsString, Vec<u8>> = metadata.attributes.into_iter().map(named).collect();
         // A client could name an extended attribute as one of Samba's.
-        wanted.retain(|name, _| client_attribute(name.as_bytes()).is_some());
+        wanted.retain(|name, _| self.client_attribute(name.as_bytes()).is_some());
         let mut fork = None;
         for name in handle.streams()?.into_iter().filter_map(|stream| stream.name) {
             let stream = self.open()?.open_stream(&name)?;
@@ -62,7 +63,7 @@ impl Visited<'_> {
         let is_converted = |name: &OsString| {
             name.as_bytes().starts_with(STREAM_XATTR.0.as_bytes())
                 || name == apple::NETATALK_XATTR
-                || client_attribute(name.as_bytes()).is_some()
+                || self.client_attribute(name.as_bytes()).is_some()
         };
         // A client has deleted these since the move.
         for name in before.iter().filter(|name| before.has(CONVERTED_XATTR) && is_converted(name) && !wanted.contains_key(name)) {

@@ -8,7 +8,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use rustix::fs::{FileType, Mode, OFlags, openat};
 use rustix::io::Errno;
 
-use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, Visited, apple, client_attribute};
+use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, Visited, apple};
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::{identity, xattr};
@@ -28,7 +28,7 @@ impl Visited<'_> {
             let name = name.as_bytes();
             name.starts_with(STREAM_XATTR.0.as_bytes())
                 || name == apple::NETATALK_XATTR.as_bytes()
-                || client_attribute(name).is_some()
+                || self.client_attribute(name).is_some()
         };
         let converts = !names.has(CONVERTED_XATTR) && names.iter().any(has_data);
         if converts {
@@ -45,7 +45,7 @@ impl Visited<'_> {
         let (handle, mut attributes) = (self.open()?, Vec::new());
         for name in names.iter() {
             let value = || Ok::<_, Error>(xattr::get(&handle.file, &name)?.unwrap_or_default());
-            if let Some(own) = client_attribute(name.as_bytes()) {
+            if let Some(own) = self.client_attribute(name.as_bytes()) {
                 attributes.push((own.to_vec(), value()?));
             } else if name == apple::NETATALK_XATTR {
                 apple::info_stream(&value()?).map_or(Ok(()), |info| self.add_stream(apple::INFO_STREAM, &info[..]))?;

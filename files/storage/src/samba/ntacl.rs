@@ -1,14 +1,27 @@
-//! `security.NTACL`: the access list that Samba's module `acl_xattr` stores, with a hash of the Unix permissions that it belongs to.
+//! The attribute NTACL: the access list that Samba's module `acl_xattr` stores, with a hash of the Unix permissions that it belongs to.
 
 use sha2::{Digest as _, Sha256};
 
 use crate::metadata::acl::{Acl, AclTag};
 use crate::metadata::unix::UnixRights;
+use crate::metadata::xattr;
+use crate::volume::Volume;
 
-pub(crate) const XATTR: &str = "security.NTACL";
+/// Samba's default name, and the one that Ceph's smb module and Samba in containers use.
+pub(crate) const XATTRS: [&str; 2] = ["security.NTACL", "user.NTACL"];
 /// Where version 4 has the hash of the Unix permissions, and where it has the descriptor.
 const HASH_AT: usize = 96;
 const DESCRIPTOR_AT: u32 = 160;
+
+impl Volume {
+    /// The attribute that has the access list of a file with these attributes, if it has one.
+    pub(crate) fn acl_attribute_among(&self, names: &xattr::Names) -> Option<&str> {
+        match self.acl_attribute() {
+            Some(name) => names.has(name).then_some(name),
+            None => XATTRS.into_iter().find(|name| names.has(name)),
+        }
+    }
+}
 
 /// The descriptor, and true if a change of the Unix permissions has cancelled it. None for an unknown version, which smbd ignores.
 ///

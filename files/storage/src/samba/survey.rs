@@ -37,6 +37,12 @@ pub enum Survey {
 impl Survey {
     /// Looks at a folder for at most this time, and changes nothing. An empty folder has nothing to protect.
     pub fn of(top: &Path, within: Duration) -> Result<Survey> {
+        Survey::without(top, None, within)
+    }
+
+    /// Looks at a folder, except for its folder of snapshots, which no client can open.
+    #[doc(hidden)]
+    pub fn without(top: &Path, snapshots: Option<&Path>, within: Duration) -> Result<Survey> {
         let (begun, mut folders, mut count) = (Instant::now(), VecDeque::from([top.to_owned()]), 0);
         while let Some(folder) = folders.pop_front() {
             let entries = match std::fs::read_dir(&folder) {
@@ -47,7 +53,7 @@ impl Survey {
             };
             for entry in entries {
                 let entry = entry?;
-                if entry.file_name() == hidden_folder::HIDDEN {
+                if entry.file_name() == hidden_folder::HIDDEN || snapshots.is_some_and(|folder| folder.starts_with(entry.path())) {
                     continue;
                 }
                 count += 1;
@@ -76,7 +82,8 @@ fn look_at(path: &Path) -> Result<Option<Survey>> {
         if uid != rustix::process::geteuid().as_raw() && mode & 0o004 == 0 {
             return Ok(Some(Survey::Closed { path: path.to_owned(), uid, mode }));
         }
-        Ok(xattr::Names::at(path)?.has(ntacl::XATTR).then(|| Survey::SambaList(path.to_owned())))
+        let names = xattr::Names::at(path)?;
+        Ok(ntacl::XATTRS.iter().any(|name| names.has(name)).then(|| Survey::SambaList(path.to_owned())))
     };
     match look() {
         // It is gone, or the node cannot reach it, and then no client can.

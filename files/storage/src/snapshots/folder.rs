@@ -8,6 +8,7 @@ use rustix::fs::{AtFlags, StatxFlags, statx};
 
 use super::{Resolve, Snapshot, open_below, time};
 use crate::error::{Error, Result};
+use crate::metadata::identity;
 use crate::names::hidden_folder;
 use crate::names::name::{Name, fold};
 use crate::names::pattern::Pattern;
@@ -124,6 +125,12 @@ impl SnapshotFolder {
             .is_some_and(|(rest, name, is_own)| !is_own || *name == self.prefix && !follows_name(rest))
     }
 
+    /// True if a node reads the time in a name with this text as UTC, and not as its local time.
+    #[doc(hidden)]
+    pub fn is_named_in_utc(text: &str) -> bool {
+        time::is_in_utc(text)
+    }
+
     /// The folder's own path.
     pub fn path(&self) -> &Path {
         &self.path
@@ -173,9 +180,17 @@ fn of_snapper(folder: &OwnedFd, name: &str) -> Result<Option<i64>> {
     if name.parse::<u32>().is_err() {
         return Ok(None);
     }
-    let info = match open_below(folder, Path::new(name)) {
+    let numbered = match open_below(folder, Path::new(name)) {
         Err(Error::NotDirectory) => return Ok(None),
-        numbered => hidden_folder::text_of(numbered?, "info.xml")?,
+        numbered => numbered?,
+    };
+    let info = match hidden_folder::text_of(&numbered, "info.xml") {
+        // Snapper 0.10 keeps the file for root, even with ALLOW_USERS. It makes the numbered folder right before the snapshot.
+        Err(Error::AccessDenied) => {
+            let facts = identity::facts(&numbered)?;
+            return Ok(Some(if identity::has_birth(&facts) { facts.stx_btime } else { facts.stx_mtime }.tv_sec));
+        }
+        info => info?,
     };
     Ok(info.split_once("<date>").and_then(|(_, date)| time::in_name(&format!("UTC {}", date.get(..19)?))))
 }

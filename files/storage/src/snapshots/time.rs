@@ -1,6 +1,6 @@
 //! Finds the time in the name of a snapshot, as the usual tools spell it.
 
-use chrono::{Local, NaiveDate, NaiveDateTime, TimeZone};
+use chrono::{Local, NaiveDate, NaiveDateTime, TimeDelta, TimeZone};
 
 /// The characters that can stand between the parts of a date or a time.
 const SEPARATORS: &[u8] = b"-_.: Tthm";
@@ -14,6 +14,11 @@ pub(super) fn in_name(name: &str) -> Option<i64> {
     in_zone(name, &Local)
 }
 
+pub(super) fn is_in_utc(name: &str) -> bool {
+    let lower = name.to_ascii_lowercase();
+    IN_UTC.iter().any(|word| lower.contains(word))
+}
+
 fn in_zone(name: &str, local: &impl TimeZone) -> Option<i64> {
     let bytes = name.as_bytes();
     let mut starts = (0..bytes.len()).filter(|at| bytes[*at].is_ascii_digit() && (*at == 0 || !bytes[at - 1].is_ascii_digit()));
@@ -23,8 +28,10 @@ fn in_zone(name: &str, local: &impl TimeZone) -> Option<i64> {
             .filter_map(|digits| digits.parse().ok())
             .find(|time| UNIX_TIMES.contains(time));
     };
-    let lower = name.to_ascii_lowercase();
-    match offset(rest).or_else(|| IN_UTC.iter().any(|word| lower.contains(word)).then_some(0)) {
+    // btrbk counts the further snapshots of one day or minute from _1 on. Clients tell snapshots apart by their second.
+    let count = if let [.., b'_', digit @ b'1'..=b'9'] = rest { digit - b'0' } else { 0 };
+    let time = time + TimeDelta::seconds(count.into());
+    match offset(rest).or_else(|| is_in_utc(name).then_some(0)) {
         Some(offset) => Some(time.and_utc().timestamp() - offset),
         // A time that the change to summer time skips counts as UTC.
         None => Some(local.from_local_datetime(&time).earliest().map_or(time.and_utc().timestamp(), |time| time.timestamp())),
@@ -56,8 +63,12 @@ fn date_and_time(mut text: &[u8]) -> Option<(NaiveDateTime, &[u8])> {
     Some((date.and_hms_opt(clock[0], clock[1], clock[2])?, text))
 }
 
-/// The zone at the front of a text, as seconds ahead of UTC: `Z`, `+0100` or `-05:00`.
+/// The zone at the front of a text, as seconds ahead of UTC: `Z`, `+0100`, `-05:00`, or syncoid's `-GMT01:00` and `-GMT-05:00`.
 fn offset(text: &[u8]) -> Option<i64> {
+    if let Some(zone) = text.strip_prefix(b"-GMT") {
+        // ZFS allows no plus sign in a name.
+        return offset(zone).or_else(|| offset(&[b"+", zone].concat()));
+    }
     let (sign, mut rest) = text.split_first()?;
     if *sign == b'Z' {
         return Some(0);
@@ -81,6 +92,14 @@ mod tests {
             ("snap1_GMT-2015.10.31-19.40.30", "2015-10-31 19:40:30"),
             ("zfs-auto-snap_hourly-2024-01-31-1217", "2024-01-31 12:17:00"),
             ("autosnap_2024-01-31_12:00:01_daily", "2024-01-31 12:00:01"),
+            ("autosnap_2024-01-31_12:00:01dst_hourly", "2024-01-31 12:00:01"),
+            ("zfs-auto-snap_frequent-2024-01-31-0500", "2024-01-31 05:00:00"),
+            ("syncoid_nas2_2024-01-31:12:00:05-GMT01:00", "2024-01-31 11:00:05"),
+            ("syncoid_offsitepve2001_2024-01-31:12:00:05-GMT-03:30", "2024-01-31 15:30:05"),
+            ("syncoid_nas_2024-01-31:12:00:05-GMT00:00", "2024-01-31 12:00:05"),
+            ("syncoid_nas_2024-01-31:12:00:05", "2024-01-31 10:00:05"),
+            ("home.20240131_1", "2024-01-30 22:00:01"),
+            ("home.20240131T1230_2", "2024-01-31 10:30:02"),
             ("scheduled-20240131T120005Z-1001", "2024-01-31 12:00:05"),
             ("auto-2024-01-31_12-30", "2024-01-31 10:30:00"),
             ("auto-20240131.1230-2w", "2024-01-31 10:30:00"),

@@ -53,6 +53,7 @@ impl Volume {
             bare,
             setting: Setting { mount, cluster: None, follow_symlinks: self.follows_symlinks() },
             host_view: self.host_view(),
+            acl_attribute: self.0.acl_attribute.clone(),
         })))
     }
 

@@ -10,7 +10,7 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use smb::Sid;
 use smb::domain::{Query, look_up};
-use tenure_catalog::{Draft, Kind, OWN_DOMAIN, Record, Refusal, differences, document, needed_level};
+use tenure_catalog::{Capacity, Draft, Kind, OWN_DOMAIN, Record, Refusal, differences, document, needed_level, quoted};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 
@@ -151,11 +151,25 @@ impl CatalogNode {
                     Err(status) => response.warnings.push(status.message().to_owned()),
                 }
             }
-            let (problems, lagging) = self.await_members(pb::AwaitCatalogRequest { version: response.version, shares }).await;
-            response.warnings.extend(problems);
+            let request = pb::AwaitCatalogRequest { version: response.version, shares: shares.clone() };
+            let (problems, lagging) = self.await_members(request).await;
+            response.warnings.extend(problems.into_iter().chain(self.unenforced_sizes(&before, &shares)));
             response.lagging = lagging;
         }
         Ok(response)
+    }
+
+    /// A warning for each of these shares that has got a new size which its file system does not enforce.
+    fn unenforced_sizes(&self, before: &Catalog, shares: &[u64]) -> Vec<String> {
+        let slots = shares.iter().filter_map(|id| self.front.as_ref()?.shares.with_id(*id)).filter(|slot| slot.only_shows_size());
+        let size_before = |name: &str| Record::find(before, Kind::Share, name)?.parsed("size").map(|Capacity(bytes)| bytes);
+        let changed =
+            slots.map(|slot| slot.config()).filter(|share| share.size.is_some() && share.size != size_before(&share.name));
+        changed
+            .map(|share| {
+                format!("the size of share {} is only shown to clients, and not enforced: that takes CephFS", quoted(&share.name))
+            })
+            .collect()
     }
 
     /// Drafts and checks an operator's change. Also returns its response so far, and the ids of the shares that it adds or changes.
@@ -184,7 +198,8 @@ impl CatalogNode {
             Ok::<_, Refusal>((draft, checked, has_secret, differences))
         })
         .await??;
-        if let Some((key, needed)) = checked.iter().filter_map(needed_level).max_by_key(|(_, needed)| *needed) {
+        let needed = draft.changed().filter_map(|(_, after)| needed_level(after?)).max_by_key(|(_, needed)| *needed);
+        if let Some((key, needed)) = needed {
             self.require_level(&format!("the key {key}"), needed).await?;
         }
         if has_secret {

@@ -93,10 +93,14 @@ impl CatalogNode {
         }
         self.restrict();
         self.follow_applied().await;
-        let slots = request.shares.iter().filter_map(|id| self.front.as_ref()?.shares.with_id(*id));
-        let problem = slots.map(|slot| async move {
-            let why = slot.decided().await.err()?;
-            Some(format!("does not serve share {} yet: {why}", quoted(&slot.config().name)))
+        let Some(front) = &self.front else { return Ok(pb::AwaitCatalogResponse::default()) };
+        let problem = request.shares.iter().filter_map(|id| front.shares.with_id(*id)).map(|slot| async move {
+            let name = quoted(&slot.config().name);
+            if let Err(why) = slot.decided().await {
+                return Some(format!("does not serve share {name} yet: {why}"));
+            }
+            let warnings = front.shares.review(&slot).await;
+            (!warnings.is_empty()).then(|| format!("serves share {name}, but {}", warnings.join("; ")))
         });
         Ok(pb::AwaitCatalogResponse { problems: join_all(problem).await.into_iter().flatten().collect() })
     }

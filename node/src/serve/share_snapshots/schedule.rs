@@ -9,6 +9,7 @@ use rpc::proto::v1 as pb;
 use tenure_catalog::{Draft, Kind, Record, Schedule};
 use tokio::task::JoinHandle;
 
+use super::UNCONFIRMED;
 use crate::serve::catalog::CatalogNode;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -16,6 +17,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 /// The snapshots that are taken at a time.
 const AT_ONCE: usize = 4;
+/// The part of a failure that the catalog keeps. The log has all of it.
+const PROBLEM_CHARS_MAX: usize = 500;
 
 /// The start of the last interval that has its snapshot, in seconds since 1970.
 fn last_interval(record: Option<Record>) -> u64 {
@@ -61,7 +64,19 @@ impl CatalogNode {
         turns: Arc<tokio::sync::Semaphore>,
     ) {
         let turn = turns.acquire().await;
-        match self.take_anywhere(request).await {
+        let taken = self.take_anywhere(request).await;
+        match &taken {
+            Ok(taken) if taken.name.is_empty() => {}
+            Ok(taken) => {
+                self.note_problem(
+                    request.share,
+                    taken.warnings.iter().find(|warning| !warning.ends_with(UNCONFIRMED)).map(|why| &**why),
+                )
+                .await
+            }
+            Err(status) => self.note_problem(request.share, Some(status.message())).await,
+        }
+        match taken {
             // An earlier leader has had it taken.
             Ok(taken) if taken.name.is_empty() => {}
             Ok(pb::TakeSnapshotResponse { name, share, node, late, warnings }) => {
@@ -93,6 +108,23 @@ impl CatalogNode {
         }
     }
 
+    /// Stores why a schedule has failed, or that it works. The catalog has it, so that every node shows it, whichever leads.
+    async fn note_problem(&self, share: u64, problem: Option<&str>) {
+        let problem: Option<String> = problem.map(|text| text.chars().take(PROBLEM_CHARS_MAX).collect());
+        let name = share.to_string();
+        let prepare = |mut draft: Draft| {
+            let mut record = draft.get(Kind::Schedule, &name).unwrap_or_else(|| Record::new(Kind::Schedule, &name));
+            if record.text("problem") != problem.as_deref() {
+                record.set_list("problem", problem.iter().cloned().collect());
+                draft.put(record);
+            }
+            std::future::ready(Ok((draft, ())))
+        };
+        if let Err(status) = self.transact(rand::random(), prepare).await {
+            tracing::warn!(target: "tenure::serve::catalog::schedule", share, why = status.message(), "cannot store the state of a schedule; the next snapshot does");
+        }
+    }
+
     /// Claims an interval, or gives the claim up. False if that changes nothing.
     pub(in crate::serve) async fn claim_interval(&self, request: pb::TakeOwnSnapshotRequest, claims: bool) -> Result<bool, String> {
         let name = request.share.to_string();
@@ -104,7 +136,8 @@ impl CatalogNode {
                 for gone in draft.all(Kind::Schedule).iter().filter(|record| !scheduled.contains(&record.name)) {
                     draft.delete(Kind::Schedule, &gone.name);
                 }
-                draft.put(Record::new(Kind::Schedule, &name).with("interval", request.interval - u64::from(!claims)));
+                let record = draft.get(Kind::Schedule, &name).unwrap_or_else(|| Record::new(Kind::Schedule, &name));
+                draft.put(record.with("interval", request.interval - u64::from(!claims)));
             }
             std::future::ready(Ok((draft, changes)))
         };

@@ -18,6 +18,7 @@ struct Share {
     /// As the value of a label. The client library escapes nothing.
     name: String,
     working: bool,
+    schedule_fails: bool,
     space: ShareSpace,
     connections: u64,
     totals: TrafficTotals,
@@ -25,7 +26,10 @@ struct Share {
 
 type Value = fn(&Share) -> u64;
 
-const GAUGES: [(&str, &str, Value); 4] = [
+const GAUGES: [(&str, &str, Value); 5] = [
+    ("share_schedule_failing", "1 if the last scheduled snapshot has failed, or old ones stay", |share| {
+        share.schedule_fails.into()
+    }),
     ("share_working", "1 if this node serves the share and its file system answers", |share| share.working.into()),
     ("share_size_bytes", "Size of the share's file system; 0 if it is unknown", |share| share.space.size_bytes),
     ("share_free_bytes", "Free space of the share's file system", |share| share.space.free_bytes),
@@ -42,6 +46,7 @@ impl ShareMetrics {
         let shares = shares.iter().map(|slot| Share {
             name: slot.config().name.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"),
             working: slot.is_working(),
+            schedule_fails: slot.config().schedule_problem.is_some(),
             space: slot.space().unwrap_or_default(),
             connections: connections.get(&slot.config().share.get()).copied().unwrap_or_default(),
             totals: slot.traffic().totals(),

@@ -1,6 +1,6 @@
 //! What is known of a share's file system (MS-SMB2 3.3.5.20.2, MS-FSA 2.1.5.13).
 
-use smb_service::{Caller, Share, Space, Stat};
+use smb_service::{Caller, Open, Share, Space, Stat};
 
 use super::Information;
 use crate::ntstatus::status;
@@ -23,10 +23,12 @@ const VOLUME_AT_LEAST: usize = 24;
 const ATTRIBUTE_AT_LEAST: usize = 16;
 
 /// Answers one class of information.
-pub(super) async fn query(caller: &mut Caller<'_>, share: &Share, class: u8, serial: u64) -> Result<Information, NtStatus> {
+pub(super) async fn query(caller: &mut Caller<'_>, open: &Open, class: u8, serial: u64) -> Result<Information, NtStatus> {
     let class = FileSystemClass::from_code(class).ok_or(NtStatus::INVALID_INFO_CLASS)?;
-    let (space, root) = share.space(caller).await.map_err(status)?;
-    of_class(share, class, serial, space, &root)
+    let is_about_room = matches!(class, FileSystemClass::Size | FileSystemClass::FullSize);
+    let (space, root) =
+        if is_about_room { open.space(caller).await } else { open.share.volume_facts(caller).await }.map_err(status)?;
+    of_class(&open.share, class, serial, space, &root)
 }
 
 fn of_class(share: &Share, class: FileSystemClass, serial: u64, space: Space, root: &Stat) -> Result<Information, NtStatus> {

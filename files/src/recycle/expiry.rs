@@ -1,0 +1,100 @@
+//! Deletes the files that have been in a recycle bin for longer than their share allows.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use lease::Rejection;
+use smb_files::{self as files, Kind, Name, Object, SmbPath, Volume};
+use smb_logon::Token;
+
+use super::is_of_bins;
+use crate::caller::{Caller, SilentWaiter};
+use crate::error::{Error, Result};
+use crate::names::{By, Entry};
+use crate::rules::is_variable;
+use crate::service::Service;
+use crate::share::{Cost, Share};
+
+impl Share {
+    /// Goes through all bins of the share. It goes on after a failure, and returns the first.
+    pub(crate) async fn empty_bins(self: &Arc<Self>, service: Arc<Service>) -> Result<()> {
+        let (volume, config, session) = (self.volume.clone(), self.config(), service.own_session().await?);
+        let caller = &mut Caller { service, session, token: Arc::new(Token::anonymous()), waiter: &mut SilentWaiter };
+        let mut outcome = Ok(());
+        for bin in caller.run(self, Cost::Long, move || possible_bins(&volume, &config.top)).await? {
+            // Of several shares with this folder, the one that keeps files longest decides.
+            let shares = caller.service.shares.with_top(self.volume.id(), &bin.names()[..bin.names().len() - 2]);
+            let ages: Option<Vec<Duration>> = shares.iter().filter_map(|share| share.recycle.as_ref()).map(|own| own.age).collect();
+            if let Some(age) = ages.into_iter().flatten().max() {
+                outcome = outcome.and(unless_in_use(self.empty_bin(caller, bin, age).await));
+            }
+        }
+        outcome
+    }
+
+    async fn empty_bin(self: &Arc<Self>, caller: &mut Caller<'_>, bin: SmbPath, age: Duration) -> Result<()> {
+        let volume = self.volume.clone();
+        let list = move || match volume.open_exact(&bin)? {
+            Object::File(bin)
+                if bin.kind() == Kind::Directory && bin.with_above()?.last().is_some_and(|own| volume.bin_owner(own).is_some()) =>
+            {
+                bin.expired_in_bin(age)
+            }
+            Object::File(_) | Object::Special(_) => Ok(Vec::new()),
+        };
+        let mut outcome = Ok(());
+        for path in caller.run(self, Cost::Long, list).await? {
+            outcome = outcome.and(unless_in_use(self.remove_expired(caller, path, age).await));
+        }
+        outcome
+    }
+
+    /// Removes one entry as a client would, so that leases break and a file that is in use stays.
+    async fn remove_expired(self: &Arc<Self>, caller: &mut Caller<'_>, path: SmbPath, age: Duration) -> Result<()> {
+        let (volume, is_wanted) =
+            (self.volume.clone(), self.config().recycle.as_ref().is_some_and(|now| now.age.is_some_and(|now| now <= age)));
+        // Another file may have the name by now.
+        let open = move || match volume.open_exact(&path)? {
+            Object::File(handle) if handle.has_expired(age)? => Ok(Some(Entry::File(handle.into()))),
+            Object::File(_) | Object::Special(_) => Ok(None),
+        };
+        if !is_wanted || self.is_read_only() {
+            return Ok(());
+        }
+        let Some(entry) = caller.run(self, Cost::Long, open).await? else { return Ok(()) };
+        let link = entry.named().link();
+        self.remove_entry(caller, By::Smb, entry, link).await
+    }
+}
+
+/// An entry that its user has open, or has changed meanwhile, waits for the next round.
+fn unless_in_use(removed: Result<()>) -> Result<()> {
+    use Rejection::{AccessDenied, BeingDeleted, DeletePending, SharingViolation};
+    use files::Error::{NotEmpty, NotFound, PathNotFound};
+    match removed {
+        Err(
+            Error::File(NotFound | PathNotFound | NotEmpty)
+            | Error::Rejected(SharingViolation | AccessDenied | DeletePending | BeingDeleted),
+        ) => Ok(()),
+        removed => removed,
+    }
+}
+
+/// The paths at which a share with this top may have bins. It blocks.
+fn possible_bins(volume: &Volume, top: &[String]) -> files::Result<Vec<SmbPath>> {
+    let below = |folders: Vec<SmbPath>, is_meant: &dyn Fn(&Name) -> bool| {
+        let mut found = Vec::new();
+        for folder in folders {
+            match volume.open_existing(&folder).and_then(|folder| folder.entry_names()) {
+                Err(
+                    files::Error::NotFound | files::Error::PathNotFound | files::Error::NotDirectory | files::Error::AccessDenied,
+                ) => {}
+                names => found.extend(names?.iter().filter(|name| is_meant(name)).map(|name| folder.join(name))),
+            }
+        }
+        files::Result::Ok(found)
+    };
+    let tops =
+        top.iter().try_fold(vec![SmbPath::default()], |folders, own| below(folders, &|name| is_variable(own) || name.same(own)))?;
+    below(below(tops, &is_of_bins)?, &|_| true)
+}

@@ -1,0 +1,80 @@
+//! The permissions of the folders that a node makes by itself: users' folders and recycle bins. Each function blocks.
+
+use smb_files::{self as files, Acl, BIN_GROUP, Extra, Handle, Kind, NewFile, UnixChange, UnixRights};
+use smb_logon::Token;
+use smb_logon::sid::{ADMINISTRATORS, NETWORK};
+
+use super::descriptor::{DACL_PRESENT, DACL_PROTECTED, Descriptor};
+use super::list::{self, CONTAINER_INHERIT, Entry, OBJECT_INHERIT};
+use crate::share::Share;
+use crate::terms::AccessMask;
+
+/// The purpose of such a folder.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OwnFolder {
+    /// It has the folders of several users. All may list it, and only administrators may change it.
+    Common,
+    /// The folder of one user on a share with `%U`.
+    Home,
+    /// The recycle bin of one user.
+    Bin,
+}
+
+impl Share {
+    /// The permissions of such a folder, which the node makes for this user.
+    pub(crate) fn permissions_of(&self, purpose: OwnFolder, token: &Token) -> files::Result<NewFile> {
+        let user = token.user().as_bytes();
+        let mut descriptor = Descriptor { owner: user.to_vec(), ..Descriptor::default() };
+        if purpose == OwnFolder::Bin {
+            descriptor.group = BIN_GROUP.to_vec();
+        }
+        if let Some(actor) = self.actor(token)? {
+            let own = (actor.token.uid(), Some(actor.owners().1), 0o700);
+            let (uid, gid, mode) = if purpose == OwnFolder::Common { (None, None, 0o755) } else { own };
+            // A home keeps the default ACL of the folder above, for the files that its user makes.
+            let acls = (purpose != OwnFolder::Home).then(|| (Acl::of_mode(mode), Acl::default()));
+            let descriptor = if purpose == OwnFolder::Bin { descriptor.to_keep() } else { Vec::new() };
+            return Ok(NewFile {
+                mode,
+                rights: UnixChange { uid, gid, mode: Some(mode), acls, descriptor, ..UnixChange::default() },
+            });
+        }
+        // A bin hands nothing down to files, so that a restored file has the permissions that it had.
+        let below = if purpose == OwnFolder::Home { OBJECT_INHERIT | CONTAINER_INHERIT } else { CONTAINER_INHERIT };
+        let first = if purpose == OwnFolder::Common {
+            descriptor.owner = ADMINISTRATORS.to_vec();
+            Entry::allowed(&NETWORK, AccessMask::FILE_GENERIC_READ | AccessMask::FILE_GENERIC_EXECUTE, 0)
+        } else {
+            Entry::allowed(user, AccessMask::FILE_ALL, below)
+        };
+        let entries = list::encode([first, Entry::allowed(&ADMINISTRATORS, AccessMask::FILE_ALL, below)]);
+        (descriptor.control, descriptor.list) = (DACL_PRESENT | DACL_PROTECTED, entries.unwrap_or_else(|| list::NOBODY.to_vec()));
+        Ok(NewFile::with_descriptor(Kind::Directory, descriptor.to_keep()))
+    }
+
+    /// True if one of these folders is the recycle bin of another user.
+    ///
+    /// A file keeps its own permissions there. Windows checks none of the folders above a file, and users may act under one uid, so those are not enough.
+    pub(super) fn is_in_others_bin(&self, token: &Token, folders: &[Vec<u8>]) -> files::Result<bool> {
+        if folders.iter().filter_map(|folder| self.volume.bin_owner(folder)).all(|owner| token.is(owner)) {
+            return Ok(false);
+        }
+        Ok(!self.actor(token)?.map_or_else(|| token.is_administrator(), |actor| actor.uid == 0))
+    }
+
+    /// True if this folder is the user's bin. A folder that the user owns alone becomes that, such as the one that Samba has made.
+    pub(crate) fn claims_bin(&self, token: &Token, folder: &Handle) -> files::Result<bool> {
+        let permissions = folder.extra(Extra::SecurityDescriptor)?;
+        let (owner, user) = (self.volume.bin_owner(&permissions), token.user().as_bytes());
+        let Some(actor) = self.actor(token)? else { return Ok(owner == Some(user)) };
+        let rights = UnixRights::decode(&permissions);
+        if Some(rights.uid) != actor.token.uid() || owner.map_or(self.config().unix.shares_uid(), |owner| owner != user) {
+            return Ok(false);
+        }
+        if owner.is_none() {
+            let bin = self.permissions_of(OwnFolder::Bin, token)?;
+            folder.change_unix_rights(|_| Ok(bin.rights))?;
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,37 @@
+//! The warnings about a share that a node serves. `tenure doctor`, `tenure status` and the log show them.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+
+use super::Share;
+
+/// The subject of a warning. A share has at most one warning for each.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Concern {
+    Mount,
+    Size,
+    Quotas,
+    Snapshots,
+    Recycling,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Warnings(Mutex<BTreeMap<Concern, String>>);
+
+impl Warnings {
+    pub(crate) fn all(&self) -> Vec<String> {
+        self.0.lock().values().cloned().collect()
+    }
+}
+
+impl Share {
+    /// Sets or ends a warning, and logs one that is new.
+    pub(crate) fn warn(&self, concern: Concern, warning: Option<String>) {
+        let mut all = self.registration.warnings.0.lock();
+        let Some(warning) = warning else { return drop(all.remove(&concern)) };
+        if all.insert(concern, warning.clone()).as_ref() != Some(&warning) {
+            tracing::warn!(share = self.config().name, "the share is served with a warning: {warning}");
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! Moves deleted files into recycle bins, and finds those that have been there too long.
+//!
+//! A file goes at its last close, which may be another user's, on another node, or after a crash. So the node that gets the request marks the file
+//! with the bin of the user who has asked. The node that would unlink the file reads that mark.
+
+use std::time::Duration;
+
+use rustix::fs::{FileType, Statx};
+
+use super::create::NewFile;
+use super::directory::Directory;
+use super::entries::path_of;
+use super::name::{NAME_BYTES_MAX, Name};
+use super::named::{ChangedFolders, Link, Named, Permit};
+use super::path::SmbPath;
+use super::rename::Relocation;
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::metadata::attributes::Attributes;
+use crate::metadata::extra::Extra;
+use crate::metadata::stat::{Kind, time_of};
+use crate::metadata::unix::{UnixChange, UnixRights};
+use crate::metadata::{identity, xattr};
+use crate::volume::Volume;
+
+/// The SID S-1-9-1-2. A folder is a bin if its security descriptor has this group, so a bin stays private under any name.
+#[doc(hidden)]
+pub const BIN_GROUP: [u8; 16] = [1, 2, 0, 0, 0, 0, 0, 9, 1, 0, 0, 0, 2, 0, 0, 0];
+/// The path of the bin in the volume.
+const MARK_XATTR: &str = "user.tenure.bin";
+/// A bin keeps this many files of one name under small numbers. Further ones get random numbers, so that a deletion takes few lookups.
+const COUNTED_MAX: u32 = 20;
+/// How often a move is tried while other nodes change the bin.
+const TRIES_MAX: u32 = 4;
+
+/// The name with a number before its extension, as in `report (2).docx`. The number 1 leaves it as it is.
+#[doc(hidden)]
+pub fn numbered(name: &Name, number: u32) -> Result<Name> {
+    if number == 1 {
+        return Ok(name.clone());
+    }
+    let text = name.as_str();
+    let (stem, extension) = text.split_at(text.rfind('.').filter(|dot| *dot > 0 && text.len() - dot <= 16).unwrap_or(text.len()));
+    let ending = format!(" ({number}){extension}");
+    let fitting = (0..=NAME_BYTES_MAX - ending.len()).rev().find_map(|end| stem.get(..end)).unwrap_or_default();
+    Name::file(&[fitting, &ending].concat())
+}
+
+/// The names that a file or folder may get in a bin, in the order of preference.
+fn names_for(name: &Name) -> impl Iterator<Item = Result<Name>> {
+    let random = std::iter::repeat_with(|| rand::random_range(COUNTED_MAX + 1..u32::MAX)).take(TRIES_MAX as usize);
+    (1..=COUNTED_MAX).chain(random).map(|number| numbered(name, number))
+}
+
+impl Volume {
+    /// The SID of a bin's user. None unless these are the permissions of a bin, as this volume gives them for a folder.
+    #[doc(hidden)]
+    pub fn bin_owner<'a>(&self, permissions: &'a [u8]) -> Option<&'a [u8]> {
+        let descriptor = if self.is_unix() { UnixRights::descriptor_in(permissions)? } else { permissions };
+        let sid = |at: usize| {
+            let offset = Some(u32::from_le_bytes(*descriptor.get(at..)?.first_chunk()?)).filter(|offset| *offset != 0)?;
+            let sid = descriptor.get(offset as usize..)?;
+            sid.get(..8 + 4 * usize::from(*sid.get(1)?))
+        };
+        sid(8).filter(|group| *group == BIN_GROUP).and_then(|_| sid(4))
+    }
+}
+
+impl Handle {
+    /// True if the file lies in a bin, where a deletion is final.
+    #[doc(hidden)]
+    pub fn is_in_bin(&self) -> Result<bool> {
+        Ok(self.above_now()?.iter().any(|folder| self.volume.bin_owner(folder).is_some()))
+    }
+
+    /// Notes the bin that the file goes to when it is deleted, or that it goes to none.
+    ///
+    /// # Errors
+    /// [`Error::NotSameDevice`] if no rename could take it there.
+    #[doc(hidden)]
+    pub fn mark_for_bin(&self, bin: Option<&Handle>) -> Result<()> {
+        let Some(bin) = bin else {
+            return if xattr::get(&self.file, MARK_XATTR)?.is_some() { xattr::remove(&self.file, MARK_XATTR) } else { Ok(()) };
+        };
+        let device = |facts: Statx| (facts.stx_dev_major, facts.stx_dev_minor);
+        if device(identity::facts(&self.file)?) != device(identity::facts(&bin.file)?)
+            || self.limited_folder()? != bin.limited_folder()?
+        {
+            return Err(Error::NotSameDevice);
+        }
+        xattr::set(&self.file, MARK_XATTR, bin.path().to_string().as_bytes())
+    }
+
+    /// The bin that the file goes to. None if its deletion is final, or takes only one of its names.
+    ///
+    /// # Errors
+    /// [`Error::AccessDenied`] if the mark names no bin any more.
+    #[doc(hidden)]
+    pub fn marked_bin(&self) -> Result<Option<Handle>> {
+        let is_plain = self.kind == Kind::File && self.stream.is_none();
+        let Some(mark) = is_plain.then(|| xattr::get(&self.file, MARK_XATTR)).transpose()?.flatten() else { return Ok(None) };
+        if self.has_other_names()? || self.is_in_bin()? {
+            return Ok(None);
+        }
+        match self.volume.open_file(&SmbPath::parse(&String::from_utf8_lossy(&mark))?, false) {
+            Ok(bin) if self.volume.bin_owner(&bin.extra(Extra::SecurityDescriptor)?).is_some() => Ok(Some(bin)),
+            Ok(_) | Err(Error::NotFound | Error::PathNotFound) => Err(Error::AccessDenied),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Moves the file from this name into a bin, below the names of its folders. Also returns its path there.
+    #[doc(hidden)]
+    pub fn move_to_bin(&self, from: &Link, bin: &Handle, permit: Permit<'_>) -> Result<(ChangedFolders, SmbPath)> {
+        let top = bin.path().parent().and_then(|bins| bins.parent()).unwrap_or_default();
+        let below = from.path.parent().and_then(|folder| folder.seen_from(top.names())).unwrap_or_default();
+        let (mut folders, name) = (below.names(), from.path.file_name().ok_or(Error::AccessDenied)?);
+        for _ in 0..TRIES_MAX {
+            let moved = bin.free_place(folders, name).and_then(|to| {
+                let planned = Relocation { from: from.clone(), to, replaces: None, posix: false };
+                Ok((self.volume.rename_exactly(Named::File(self), &planned, permit)?, planned.to.path))
+            });
+            match moved {
+                // Another node has taken the name, or has removed an empty folder on the way.
+                Err(Error::Exists | Error::PathNotFound) => {}
+                Err(Error::TooLong | Error::InvalidName | Error::DiskFull) if !folders.is_empty() => folders = &[],
+                moved => return moved,
+            }
+        }
+        Err(Error::Busy)
+    }
+
+    /// A name that is free below these folders of this bin. It makes the folders that are missing.
+    fn free_place(&self, folders: &[Name], name: &Name) -> Result<Link> {
+        let (mut path, mut here) = (self.path(), self.as_directory()?);
+        let facts = identity::facts(&self.file)?;
+        let rights = UnixChange { uid: Some(facts.stx_uid), gid: Some(facts.stx_gid), mode: Some(0o700), ..UnixChange::default() };
+        let new = NewFile { mode: 0o700, rights };
+        for folder in folders {
+            let (name, exists) = first_usable(&here, folder, true)?;
+            path = path.join(&name);
+            if !exists {
+                self.volume.create_whole_folder(&path, (Attributes::default(), &new), &|parent| parent == here.id)?;
+            }
+            here = here.enter(&name)?.0;
+        }
+        let path = path.join(&first_usable(&here, name, false)?.0);
+        self.volume.check_length(&path).map(|()| Link { folder: here.id, path })
+    }
+
+    /// The files that were moved into this bin more than this time ago, each before the folders that are empty without them.
+    #[doc(hidden)]
+    pub fn expired_in_bin(&self, age: Duration) -> Result<Vec<SmbPath>> {
+        let mut expired = Vec::new();
+        note_expired(&self.as_directory()?, &self.path(), age, &mut expired).map(|_| expired)
+    }
+
+    /// True if this file was moved into a bin more than this time ago, or if this is a folder.
+    #[doc(hidden)]
+    pub fn has_expired(&self, age: Duration) -> Result<bool> {
+        Ok(self.kind == Kind::Directory
+            || is_older(&self.refresh(&self.file)?, age) && xattr::get(&self.file, MARK_XATTR)?.is_some())
+    }
+}
+
+/// The first of the [names for](names_for) an entry that is free, or that a folder has if `takes_folder`. Also returns true in the second case.
+fn first_usable(folder: &Directory, name: &Name, takes_folder: bool) -> Result<(Name, bool)> {
+    for name in names_for(name) {
+        let name = name?;
+        match folder.find(&name)? {
+            None if !folder.hides(&name) => return Ok((name, false)),
+            Some((name, facts)) if takes_folder && identity::file_type(&facts) == FileType::Directory => return Ok((name, true)),
+            Some(_) | None => {}
+        }
+    }
+    Err(Error::Exists)
+}
+
+/// The move into the bin has set the change time, and no client can set that time back on the host.
+fn is_older(facts: &Statx, age: Duration) -> bool {
+    time_of(facts.stx_ctime).elapsed().is_ok_and(|elapsed| elapsed > age)
+}
+
+/// Returns true if the folder is empty without the entries that it adds to `expired`.
+fn note_expired(folder: &Directory, path: &SmbPath, age: Duration, expired: &mut Vec<SmbPath>) -> Result<bool> {
+    let mut becomes_empty = true;
+    for name in folder.names()?.collect::<Result<Vec<Name>>>()? {
+        let (path, before) = (path.join(&name), expired.len());
+        let goes = folder.entry_now(&name).and_then(|facts| match identity::file_type(&facts) {
+            FileType::Directory => {
+                let becomes_empty = note_expired(&folder.enter(&name)?.0, &path, age, expired)?;
+                Ok(becomes_empty && (expired.len() > before || is_older(&facts, age)))
+            }
+            FileType::RegularFile if is_older(&facts, age) => {
+                Ok(xattr::Names::at(&path_of(folder).join(name.on_host()))?.has(MARK_XATTR))
+            }
+            _ => Ok(false),
+        });
+        match goes {
+            Ok(true) => expired.push(path),
+            Ok(false) => becomes_empty = false,
+            // Its user has restored or deleted it meanwhile.
+            Err(Error::NotFound | Error::PathNotFound) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(becomes_empty)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Name, numbered};
+
+    #[test]
+    fn a_number_goes_before_the_extension_and_fits() {
+        let second = |name: &str| numbered(&Name::file(name).unwrap(), 2).unwrap().to_string();
+        assert_eq!(["report.docx", ".profile", "Makefile"].map(second), ["report (2).docx", ".profile (2)", "Makefile (2)"]);
+        assert_eq!(second(&format!("{}.txt", "é".repeat(125))), format!("{} (2).txt", "é".repeat(123)));
+    }
+}
