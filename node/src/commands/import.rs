@@ -18,6 +18,9 @@ pub(crate) enum Import {
         /// Samba's configuration, such as /etc/samba/smb.conf
         #[arg(value_name = "SMB_CONF")]
         file: PathBuf,
+        /// The mount point of the CephFS or Gluster volume that smbd reaches through a module; repeat it with names for several
+        #[arg(long = "mount", value_name = "[NAME=]DIR")]
+        mounts: Vec<super::samba::Mount>,
         #[command(flatten)]
         how: Changing,
     },
@@ -27,6 +30,6 @@ pub(crate) enum Import {
 pub(crate) async fn run(verb: &Import) -> Result<(), Failure> {
     match verb {
         Import::Files(how) => change_and_print(Change::ImportFiles(true), how, false).await,
-        Import::Samba { file, how } => super::samba::import(file, how).await,
+        Import::Samba { file, mounts, how } => super::samba::import(file, mounts, how).await,
     }
 }

@@ -5,18 +5,25 @@ mod config;
 mod hosts;
 mod idmap;
 mod import;
+mod logons;
 mod member;
 mod metadata;
+mod mounts;
 mod parameters;
+mod server;
 mod share;
 #[cfg(test)]
 mod tests;
+mod text;
+mod usershares;
+mod versions;
 
 use clap::{Args, Subcommand};
 use smb::samba::Direction;
 
 pub(super) use self::import::import;
 pub(super) use self::metadata::convert;
+pub(super) use self::mounts::Mount;
 use super::remote::Remote;
 use crate::exit::Failure;
 

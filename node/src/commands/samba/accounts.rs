@@ -9,7 +9,8 @@ use smb::unix::{UnixId, ids_on_host};
 use tenure_catalog::{from_hex, quoted};
 use toml::{Table, Value};
 
-use super::config::{run, sections};
+use super::config::{Parameters, run, sections};
+use super::logons::{Details, Logons, other_facts};
 
 #[derive(Debug, Default)]
 pub(super) struct SambaUser {
@@ -37,23 +38,6 @@ pub(super) struct Accounts {
 
 fn failed(error: nix::Error) -> String {
     format!("the host's name service has failed: {error}")
-}
-
-/// Says why smbd limits a user's logons, which the catalog cannot. `details` are the lines of `pdbedit -v`.
-fn limit(details: &BTreeMap<String, String>) -> Option<&'static str> {
-    let text = |name: &str| details.get(name).map_or("", String::as_str);
-    let limits = [
-        (text("account flags").contains('D'), "the account is disabled"),
-        (text("account flags").contains('L'), "the account is locked"),
-        (!text("workstations").is_empty(), "smbd admits the user only from some workstations"),
-        (text("logon hours").chars().any(|digit| digit != 'F'), "smbd admits the user only at some hours"),
-        (
-            !["never", "0", ""].contains(&text("kickoff time")) && !text("kickoff time").contains("06 Feb 2036"),
-            "the account has a time of expiry",
-        ),
-        (text("password last set") == "0", "the user has to change the password first"),
-    ];
-    limits.into_iter().find(|(holds, _)| *holds).map(|(_, why)| why)
 }
 
 impl SambaUser {
@@ -89,14 +73,15 @@ impl Accounts {
     }
 
     /// `notes` gets a line for each user who is left out or gets no password.
-    pub(super) fn read(file: &Path, notes: &mut Vec<String>) -> Result<Accounts, String> {
+    pub(super) fn read(file: &Path, server: Parameters<'_>, notes: &mut Vec<String>) -> Result<Accounts, String> {
         let (lines, verbose) = (run("pdbedit", file, &["-L", "-w"])?, run("pdbedit", file, &["-L", "-v"])?);
         let hashes: BTreeMap<&str, &str> =
             lines.lines().filter_map(|line| line.split(':').next().zip(line.split(':').nth(3))).collect();
-        let mut accounts = Accounts::default();
+        let (mut accounts, logons) = (Accounts::default(), Logons::read(server, notes)?);
         // pdbedit puts a line of dashes before each user.
-        for (_, details) in sections(&format!("\n{verbose}").replace("\n---------------\n", "\n[user]\n"), ':') {
-            let details: BTreeMap<String, String> = details.into_iter().collect();
+        let all = sections(&format!("\n{verbose}").replace("\n---------------\n", "\n[user]\n"), ':');
+        let all: Vec<Details> = all.into_iter().map(|(_, details)| details.into_iter().collect()).collect();
+        for details in &all {
             let text = |name: &str| details.get(name).cloned().unwrap_or_default();
             let name = text("unix username");
             if text("account flags").contains(['W', 'S', 'I']) {
@@ -109,11 +94,13 @@ impl Accounts {
             let hash = hashes.get(&*name).filter(|hash| from_hex::<16>(hash).is_some());
             (user.sid, user.sids) =
                 (text("user sid"), [text("primary group sid")].into_iter().filter(|sid| sid.starts_with("S-1-")).collect());
-            match hash.ok_or("the account has none").and_then(|hash| limit(&details).map_or(Ok(hash), Err)) {
+            let limit = logons.limit(user, details)?;
+            match hash.ok_or("the account has none").and_then(|hash| limit.map_or(Ok(hash), Err)) {
                 Ok(hash) => (*hash).clone_into(&mut user.hash),
                 Err(why) => notes.push(format!("user {} gets no password: {why}", quoted(&name))),
             }
         }
+        notes.extend(other_facts(file, &all)?);
         accounts.read_groups(file)?;
         Ok(accounts)
     }
@@ -159,6 +146,14 @@ impl Accounts {
             );
         }
         Ok(self.users.get_mut(&case::fold(name)))
+    }
+
+    /// The catalog's name for the SID that Samba makes of a uid or gid. None for any other SID.
+    pub(super) fn of_unix_sid(&mut self, sid: &str) -> Result<Option<String>, String> {
+        let id = |prefix| sid.strip_prefix(prefix)?.parse::<u32>().ok();
+        let user = id("S-1-22-1-").and_then(|uid| self.users.values().find(|user| user.uid == uid)).map(|user| user.name.clone());
+        let gid = id("S-1-22-2-").filter(|gid| self.has_member(*gid));
+        Ok(user.or(gid.map(|gid| self.group_name(gid)).transpose()?))
     }
 
     /// The gid of a group that the host or `net groupmap` knows by this name.

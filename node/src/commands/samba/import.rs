@@ -7,15 +7,16 @@ use std::path::{Path, PathBuf};
 
 use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
-use tenure_catalog::{dialect, document, quoted};
+use tenure_catalog::{document, quoted};
 use toml::{Table, Value};
 
 use super::accounts::Accounts;
 use super::config::{Config, Section, run, sections};
 use super::idmap::Carried;
-use super::member;
+use super::mounts::Mount;
 use super::parameters::not_carried;
 use super::share::Share;
+use super::{member, server, usershares};
 use crate::commands::catalog::{Changed, Changing, change};
 use crate::exit::Failure;
 use crate::output::{self, Report, printable};
@@ -72,16 +73,17 @@ impl Report for Imported {
 
 impl Plan {
     /// `limited` has the shares whose own access list keeps somebody out.
-    pub(super) fn of(config: &Config, accounts: &mut Accounts, limited: &[String]) -> Plan {
+    pub(super) fn of(config: &Config, accounts: &mut Accounts, limited: &[String], mounts: &[Mount]) -> Plan {
         let (mut plan, none) = (Plan::default(), Section::new());
         let server = config.of(&none);
         plan.note("global", not_carried(&config.global));
+        let of_users = plan.usershares(config);
         // A share that lies in another needs that one first.
-        let (mut all, mut folders) = (config.shares.iter().collect::<Vec<_>>(), Vec::new());
+        let (mut all, mut folders) = (config.shares.iter().chain(&of_users).collect::<Vec<_>>(), Vec::new());
         all.sort_by_key(|(_, section)| Path::new(config.of(section).text("path")));
         for (name, section) in all {
             let mut notes = not_carried(section);
-            let mut share = Share { name, own: config.of(section), server, folders: &folders, accounts, notes: &mut notes };
+            let mut share = Share { name, own: config.of(section), server, folders: &folders, mounts, accounts, notes: &mut notes };
             let record = if limited.contains(name) {
                 Err("it has an access list of its own: see sharesec".to_owned())
             } else {
@@ -97,16 +99,25 @@ impl Plan {
                 Err(text) => plan.left_out.push(Note { section: name.clone(), text }),
             }
         }
-        let lowest = match server.text("server min protocol") {
-            "SMB2" => Some("2.1"),
-            "SMB3" => Some("3.1.1"),
-            name => dialect(name).filter(|name| *name != "2.0.2"),
-        };
-        plan.server.extend(lowest.map(|name| ("min_dialect".to_owned(), name.into())));
-        plan.server.extend(
-            (!server.is("map to guest", &["never", "bad uid"])).then(|| ("unknown_users_as_guests".to_owned(), true.into())),
-        );
+        let unserved = |(name, _): &(String, Section)| Note { section: name.clone(), text: "smbd does not serve it".to_owned() };
+        plan.left_out.extend(config.unserved.iter().map(unserved));
+        let mut notes = Vec::new();
+        plan.server = server::record(server, &mut notes);
+        plan.note("global", notes);
         plan
+    }
+
+    /// The usershares that smbd serves. It notes the others as left out.
+    fn usershares(&mut self, config: &Config) -> Vec<(String, Section)> {
+        let all = usershares::read(config).unwrap_or_else(|why| vec![("usershares".to_owned(), Err(why))]);
+        let mut served = Vec::new();
+        for (name, section) in all {
+            match section {
+                Ok(section) => served.push((name, section)),
+                Err(text) => self.left_out.push(Note { section: name, text }),
+            }
+        }
+        served
     }
 
     fn note(&mut self, section: &str, notes: Vec<String>) {
@@ -175,19 +186,46 @@ impl Plan {
         is_meant
     }
 
-    /// Leaves out the share that a refusal names first. False if it names none.
+    /// Gives up a key that a cluster with older nodes has refused, or its shares if somebody would gain a right. False for another cause.
+    fn leave_key_out(&mut self, refusal: &str) -> bool {
+        let keys = [("prefer_encryption", false), ("recycle", false), ("guest_only", true), ("acl_attribute", true)];
+        let refused = keys.into_iter().find(|(key, _)| refusal.contains(&format!("the key {key} needs rule level")));
+        let Some((key, limits)) = refused else { return false };
+        let note = |section| Note { section, text: refusal.trim_end_matches(UNCHANGED).to_owned() };
+        let having: Vec<Note> = self.shares.iter().filter(|share| share.contains_key(key)).map(name_of).map(note).collect();
+        let of_server = self.server.remove(key).map(|_| note("global".to_owned()));
+        let has_changed = !having.is_empty() || of_server.is_some();
+        if limits {
+            self.shares.retain(|share| !share.contains_key(key));
+            self.left_out.extend(having);
+        } else {
+            self.shares.iter_mut().for_each(|share| share.retain(|own, _| !own.starts_with(key)));
+            self.not_carried.extend(having.into_iter().chain(of_server));
+        }
+        has_changed
+    }
+
+    /// Leaves out the share that a refusal names first, or only its snapshots if those are the cause. False if it names none.
     fn leave_out(&mut self, refusal: &str) -> bool {
-        let name = |share: &Table| share.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
         let named = self
             .shares
             .iter()
             .enumerate()
-            .filter_map(|(place, share)| Some((refusal.find(&format!("share {}", quoted(&name(share))))?, place)));
+            .filter_map(|(place, share)| Some((refusal.find(&format!("share {}", quoted(&name_of(share))))?, place)));
         let Some((_, place)) = named.min() else { return false };
-        let (section, text) = (name(&self.shares.remove(place)), refusal.trim_end_matches(UNCHANGED).to_owned());
-        self.left_out.push(Note { section, text });
+        let note = Note { section: name_of(&self.shares[place]), text: refusal.trim_end_matches(UNCHANGED).to_owned() };
+        if refusal.contains("snapshots") && self.shares[place].remove("snapshots").is_some() {
+            self.not_carried.push(note);
+        } else {
+            self.shares.remove(place);
+            self.left_out.push(note);
+        }
         true
     }
+}
+
+fn name_of(share: &Table) -> String {
+    share.get("name").and_then(Value::as_str).unwrap_or_default().to_owned()
 }
 
 /// The shares whose own access list does not give everyone everything.
@@ -202,13 +240,14 @@ fn limited_shares(file: &Path) -> Result<Vec<String>, String> {
         .collect())
 }
 
-pub(crate) async fn import(file: &Path, how: &Changing) -> Result<(), Failure> {
+pub(crate) async fn import(file: &Path, mounts: &[Mount], how: &Changing) -> Result<(), Failure> {
     let file = std::path::absolute(file).and_then(|file| file.metadata().map(|_| file));
     let file = file.map_err(|error| {
         Failure::Usage(format!("cannot read Samba's configuration: {error}; name it as in /etc/samba/smb.conf"))
     })?;
     let (config, mut notes) = (Config::read(&file).map_err(Failure::Usage)?, Vec::new());
-    let read = Accounts::read(&file, &mut notes).and_then(|accounts| Ok((accounts, limited_shares(&file)?)));
+    let read =
+        Accounts::read(&file, config.of(&Section::new()), &mut notes).and_then(|accounts| Ok((accounts, limited_shares(&file)?)));
     let (mut accounts, limited) = match read {
         Ok(read) => read,
         Err(why) if config.of(&Section::new()).flag("clustering") => {
@@ -219,14 +258,15 @@ pub(crate) async fn import(file: &Path, how: &Changing) -> Result<(), Failure> {
             return Err(Failure::Refused(format!("{why}. Run the import as root on the Samba server. Nothing was changed")));
         }
     };
-    let mut plan = Plan::of(&config, &mut accounts, &limited);
+    let mut plan = Plan::of(&config, &mut accounts, &limited, mounts);
     plan.note("global", notes);
     let records = accounts.records().map_err(Failure::Refused)?;
     let warnings =
         if config.of(&Section::new()).is_in_domain() { plan.add_membership(&file, &config, how).await? } else { Vec::new() };
     let mut changed = loop {
         match change(plan.document(&records), how, true).await {
-            Err(Failure::Refused(why) | Failure::Usage(why)) if plan.leave_id_map_out(&why) || plan.leave_out(&why) => {}
+            Err(Failure::Refused(why) | Failure::Usage(why))
+                if plan.leave_id_map_out(&why) || plan.leave_key_out(&why) || plan.leave_out(&why) => {}
             Err(failure) if plan.account.is_some() && !how.dry_run => {
                 return Err(failure.with(". Only the computer account is taken over"));
             }

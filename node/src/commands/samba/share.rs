@@ -5,17 +5,21 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use lease::case;
+use smb::unix::{UnixId, ids_on_host};
 use toml::{Table, Value};
 
 use super::accounts::Accounts;
 use super::config::Parameters;
-use super::{hosts, parameters};
+use super::logons::entry_on_host;
+use super::mounts::{self, Mount};
+use super::versions::{self, NOT_IN_PATTERNS};
+use super::{hosts, parameters, server};
 
 const NOBODY: &str = "S-1-0-0";
 const ANONYMOUS: &str = "S-1-5-7";
 const AUTHENTICATED: &str = "S-1-5-11";
 /// NETWORK: every client.
-const ANYBODY: &str = "S-1-5-2";
+pub(super) const ANYBODY: &str = "S-1-5-2";
 
 /// One share on its way into the catalog.
 pub(super) struct Share<'a> {
@@ -24,6 +28,7 @@ pub(super) struct Share<'a> {
     pub(super) server: Parameters<'a>,
     /// The folders of the shares that are imported so far.
     pub(super) folders: &'a [PathBuf],
+    pub(super) mounts: &'a [Mount],
     pub(super) accounts: &'a mut Accounts,
     /// A line for each setting that the import does not carry over.
     pub(super) notes: &'a mut Vec<String>,
@@ -33,13 +38,18 @@ impl Share<'_> {
     pub(super) fn record(&mut self) -> Result<Table, String> {
         parameters::obstacle(self.own).map_or(Ok(()), Err)?;
         let (own, mut record) = (self.own, Table::new());
+        let root = mounts::point(self.mounts, self.name, own)?;
+        let (path, (encrypt, prefer_encryption)) = (self.path(root.as_deref())?, server::encryption(self.server, own)?);
+        let fixed: PathBuf = Path::new(&path).iter().take_while(|name| !name.to_string_lossy().contains('%')).collect();
+        let snapshots = versions::snapshots(own, (root.as_deref().unwrap_or(Path::new("/")), &fixed), self.notes);
         let mut set = |key: &str, value: Value| record.insert(key.to_owned(), value);
         set("name", self.name.into());
-        set("path", self.path()?.into());
+        set("path", path.into());
         set("permissions", "unix".into());
         set("hosts", hosts::admitted(self.server, own, self.notes)?.into());
         set("anonymous", self.admits_guests().into());
-        set("encrypt", own.is("server smb encrypt", &["required", "mandatory"]).into());
+        set("encrypt", encrypt.into());
+        set("prefer_encryption", prefer_encryption.into());
         set("audit", ["full_audit", "audit", "extd_audit"].iter().any(|module| own.has_module(module)).into());
         set("show_dot_files", (!own.flag("hide dot files")).into());
         set("comment", own.text("comment").into());
@@ -49,21 +59,63 @@ impl Share<'_> {
             ("hide_unreadable", "hide unreadable"),
             ("delete_vetoed", "delete veto files"),
             ("inherit_permissions", "inherit permissions"),
+            ("guest_only", "guest only"),
         ] {
             set(key, own.flag(name).into());
         }
-        for (key, value) in self.lists()?.into_iter().chain(self.forced()?).chain(self.modes()).chain(self.formats()?) {
+        let lists = if own.flag("guest only") { self.lists_for_guest()? } else { self.lists()? };
+        let attribute = Some(own.text("acl_xattr:security_acl_name")).filter(|name| !["", "security.NTACL"].contains(name));
+        let optional = [("snapshots", snapshots.as_deref()), ("acl_attribute", attribute.filter(|_| own.has_module("acl_xattr")))];
+        let optional = optional.into_iter().filter_map(|(key, value)| Some((key, value?.into())));
+        let keys = lists.into_iter().chain(self.forced()?).chain(self.modes()).chain(self.formats()?).chain(optional);
+        for (key, value) in keys.chain(versions::recycle(own, self.notes)) {
             set(key, value);
         }
-        Ok(record)
+        // Nodes of an earlier release know neither key.
+        record.retain(|key, value| !["guest_only", "prefer_encryption"].contains(&key) || value.as_bool() == Some(true));
+        self.note_differences(root.as_deref());
+        self.check_trusts().map(|()| record)
+    }
+
+    /// Names the values that have another effect on the nodes, although their parameters are carried over.
+    fn note_differences(&mut self, root: Option<&Path>) {
+        let own = self.own;
+        let differences = [
+            ("comment", own.text("comment").contains('%'), "the nodes show it with its variables unreplaced"),
+            ("fruit:resource", own.is("fruit:resource", &["xattr"]), "tenure convert samba does not copy such resource forks"),
+        ];
+        let differing = differences.into_iter().filter(|(_, differs, _)| *differs);
+        self.notes.extend(differing.map(|(name, _, why)| format!("{name} = {}: {why}", own.text(name))));
+        if let Some(root) = root.filter(|root| mounts::lacks_acls(root)) {
+            self.notes.push(format!("POSIX ACLs: the mount {} hides them, so only modes and Samba's lists count", root.display()));
+        }
+    }
+
+    /// The nodes admit the users of every trusted domain, if those get Unix ids.
+    fn check_trusts(&self) -> Result<(), String> {
+        let gives_ids = self.server.is("idmap config *:backend", &["autorid"]) || !self.own.text("force user").is_empty();
+        let is_open = self.own.list("valid users").iter().all(|item| item.contains('%')) && !self.own.flag("guest ok");
+        if self.server.is_in_domain() && !self.server.flag("allow trusted domains") && gives_ids && is_open {
+            return Err("allow trusted domains = No: users of other domains would get in, so give it valid users".to_owned());
+        }
+        Ok(())
     }
 
     fn is_homes(&self) -> bool {
         self.name.eq_ignore_ascii_case("homes")
     }
 
+    /// With `guest only`, all users act as the guest account. The nodes' own is nobody.
+    fn forced_user(&self) -> &str {
+        let guest = self.server.text("guest account");
+        match self.own.text("force user") {
+            "" if self.own.flag("guest only") && guest != "nobody" => guest,
+            user => user,
+        }
+    }
+
     fn admits_guests(&mut self) -> bool {
-        let is_nobody = self.server.is("guest account", &["nobody"]) || !self.own.text("force user").is_empty();
+        let is_nobody = self.server.is("guest account", &["nobody"]) || !["", "%U", "%u"].contains(&self.forced_user());
         if self.own.flag("guest ok") && !is_nobody {
             self.notes
                 .push(format!("guest ok = yes: guests would act as nobody, and not as {}", self.server.text("guest account")));
@@ -71,8 +123,14 @@ impl Share<'_> {
         self.own.flag("guest ok") && is_nobody && !self.server.is("restrict anonymous", &["2"])
     }
 
-    fn path(&mut self) -> Result<String, String> {
+    /// `root` is the mount point that the path starts from, if smbd uses no mount.
+    fn path(&mut self, root: Option<&Path>) -> Result<String, String> {
         let written = if self.is_homes() && self.own.text("path").is_empty() { "%H" } else { self.own.text("path") };
+        let acts_as_other = self.own.flag("guest only") || !["", "%U", "%u"].contains(&self.forced_user());
+        let has_domain = self.server.is_in_domain() && !self.server.flag("winbind use default domain");
+        if written.contains("%u") && (acts_as_other || has_domain) || written.contains("%H") && acts_as_other && !self.is_homes() {
+            return Err(format!("path = {written}: its variable means the Unix user, whose name is not the client's here"));
+        }
         let mut path = written.replace("%S", if self.is_homes() { "%U" } else { self.name }).replace("%u", "%U");
         if path.contains("%H") {
             path = path.replace("%H", &self.homes()?);
@@ -80,10 +138,14 @@ impl Share<'_> {
         if path.replace("%U", "").replace("%D", "").contains('%') {
             return Err(format!("path = {written}: only %U, %u, %S, %H and %D can be carried over"));
         }
+        if let Some(root) = root {
+            path = root.join(path.trim_start_matches('/')).components().collect::<PathBuf>().to_string_lossy().into_owned();
+        }
         // smbd goes to the folder as the user. The nodes check only the folders in the share.
         let fixed = Path::new(path.split('%').next().unwrap_or_default());
         let above = fixed.ancestors().skip(usize::from(!path.contains('%') || fixed.is_dir()));
-        match above.into_iter().find(|folder| folder.metadata().is_ok_and(|facts| facts.mode() & 0o001 == 0)) {
+        let mut above = above.take_while(|folder| root.is_none_or(|root| folder.starts_with(root)));
+        match above.find(|folder| folder.metadata().is_ok_and(|facts| facts.mode() & 0o001 == 0)) {
             Some(folder) if !self.folders.iter().any(|shared| folder.starts_with(shared)) => {
                 Err(format!("not everybody may pass {} above its folder, which the nodes would not check", folder.display()))
             }
@@ -136,11 +198,12 @@ impl Share<'_> {
         if ["%U", "%u"].contains(&item) {
             return Ok(Some(AUTHENTICATED.to_owned()));
         }
-        if name.contains('%') || marks == "&" {
+        // smbd tries a name with @ or & as a netgroup.
+        if name.contains('%') || marks == "&" || marks.contains(['@', '&']) && entry_on_host("netgroup", &name)?.is_some() {
             return Err(format!("only smbd can tell whom '{item}' means"));
         }
         if name.contains('\\') || name.parse::<smb::Sid>().is_ok() {
-            return Ok(Some(name));
+            return Ok(self.accounts.of_unix_sid(&name)?.or(Some(name)));
         }
         if !marks.is_empty() && self.server.is_in_domain() && self.accounts.has_other_members(&name)? {
             return Err(format!(
@@ -174,7 +237,8 @@ impl Share<'_> {
             } else {
                 self.account(&item)
             } {
-                Ok(name) => names.extend(name),
+                Ok(Some(name)) => names.push(name),
+                Ok(None) => self.notes.push(format!("{parameter} = {item}: Samba has no such user or group")),
                 Err(why) if gives => self.notes.push(format!("{parameter} = {item}: {why}")),
                 Err(why) => return Err(format!("{parameter}: {why}")),
             }
@@ -211,11 +275,39 @@ impl Share<'_> {
         Ok(keys)
     }
 
+    /// True if a list of Samba names the guest account or one of its groups.
+    fn names_guest(&self, parameter: &str) -> Result<bool, String> {
+        let guest = self.server.text("guest account");
+        let ids = ids_on_host(guest).map_err(|error| format!("the host's name service has failed: {error}"))?.unwrap_or_default();
+        let mut is_named = false;
+        for item in self.own.list(parameter) {
+            if item.contains(['%', '&']) || item.parse::<smb::Sid>().is_ok() && item != ANYBODY {
+                return Err(format!("{parameter}: only smbd can tell whether '{item}' means the guest account"));
+            }
+            let name = item.trim_start_matches(['@', '+']).rsplit('\\').next().unwrap_or_default();
+            let is_member = self.accounts.gid(name)?.is_some_and(|gid| ids.contains(&UnixId::Group(gid)));
+            is_named |= item == ANYBODY || case::same(name, guest) || is_member;
+        }
+        Ok(is_named)
+    }
+
+    /// With `guest only`, smbd checks its lists against the guest account, so they give all users the same.
+    fn lists_for_guest(&mut self) -> Result<Vec<(&'static str, Value)>, String> {
+        if self.names_guest("invalid users")? || !self.own.text("valid users").is_empty() && !self.names_guest("valid users")? {
+            return Err("guest only = Yes: its lists keep the guest account out, so nobody can connect to it".to_owned());
+        }
+        if self.names_guest("admin users")? {
+            self.notes.push("admin users: guests do not act as root".to_owned());
+        }
+        let may_write = self.names_guest("write list")? || !self.own.flag("read only") && !self.names_guest("read list")?;
+        Ok(vec![("read_only", (!may_write).into())])
+    }
+
     fn forced(&mut self) -> Result<Vec<(&'static str, Value)>, String> {
-        let (user, group, mut keys) = (self.own.text("force user"), self.own.text("force group"), Vec::new());
-        if !["", "%U", "%u"].contains(&user) {
+        let (user, group, mut keys) = (self.forced_user().to_owned(), self.own.text("force group"), Vec::new());
+        if !["", "%U", "%u"].contains(&&*user) {
             let found =
-                self.accounts.add_from_host(user)?.ok_or_else(|| format!("force user = {user}: the host has no such user"))?;
+                self.accounts.add_from_host(&user)?.ok_or_else(|| format!("force user = {user}: the host has no such user"))?;
             keys.push(("force_user", found.name.clone().into()));
         }
         if !group.is_empty() {
@@ -258,12 +350,18 @@ impl Share<'_> {
             ("netatalk", fruit && own.is("fruit:metadata", &["", "netatalk"])),
             ("native_names", fruit && own.has_module("catia") && own.is("fruit:encoding", &["native"])),
         ];
-        // A pattern of the catalog cannot have these characters, so it vetoes any in their place.
+        // The catalog cannot have some characters, and trims spaces, so it vetoes any character in their place.
+        let widened = |pattern: &str| {
+            let edge = |trimmed: &str| "?".repeat(pattern.len() - trimmed.len());
+            let inner = pattern.trim_matches(' ').replace(NOT_IN_PATTERNS, "?").replace('"', "*");
+            if inner.is_empty() {
+                edge("")
+            } else {
+                edge(pattern.trim_start_matches(' ')) + &inner + &edge(pattern.trim_end_matches(' '))
+            }
+        };
         let patterns = own.text("veto files").split('/').filter(|pattern| !pattern.is_empty());
-        let veto: Vec<String> = patterns
-            .map(|pattern| pattern.replace([',', ';', ':', '|', '\\'], "?"))
-            .chain(formats[0].1.then(|| "._*".to_owned()))
-            .collect();
+        let veto: Vec<String> = patterns.map(widened).chain(formats[0].1.then(|| "._*".to_owned())).collect();
         if let Some(pattern) = veto.iter().find(|pattern| pattern.contains('%')) {
             return Err(format!("veto files: only smbd can tell what '{pattern}' means"));
         }

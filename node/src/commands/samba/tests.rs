@@ -9,7 +9,12 @@ fn plan(text: &str) -> Option<Plan> {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, text).unwrap();
     let config = Config::read(file.path()).inspect_err(|why| assert!(why.contains("install samba"), "{why}"));
-    Some(Plan::of(&config.inspect_err(|why| eprintln!("SKIPPED, since {why}")).ok()?, &mut Accounts::default(), &[]))
+    Some(Plan::of(
+        &config.inspect_err(|why| eprintln!("SKIPPED, since {why}")).ok()?,
+        &mut Accounts::default(),
+        &[],
+        &["archive=/usr".parse().unwrap()],
+    ))
 }
 
 #[test]
@@ -31,6 +36,28 @@ fn parameters_become_keys_with_the_defaults_of_samba() {
         ("hosts deny = 128.0.0.0/1", "hosts", "[\"0.0.0.0/1\", \"::/0\"]"),
         ("veto files = /*.tmp/a b/\nvfs objects = fruit", "veto", "[\"*.tmp\", \"a b\", \"._*\"]"),
         ("path = /srv/%S/%u", "path", "\"/srv/one/%U\""),
+        ("smb encrypt = desired", "prefer_encryption", "true"),
+        ("smb encrypt = off\n[global]\nserver smb encrypt = required", "encrypt", "true"),
+        ("[global]\nserver smb transports = quic", "encrypt", "true"),
+        ("guest only = yes\nwrite list = nobody", "read_only", "false"),
+        ("only guest = yes\nwrite list = root", "read_only", "true"),
+        ("guest only = yes\n[global]\nguest account = daemon", "force_user", "\"daemon\""),
+        ("veto files = / a/", "veto", "[\"?a\"]"),
+        ("vfs objects = acl_xattr\nacl_xattr : security_acl_name = user.NTACL", "acl_attribute", "\"user.NTACL\""),
+        ("vfs objects = acl_xattr\nacl_xattr:IgnoreSystemACLs = yes", "lists_only", "true"),
+        ("vfs objects = ceph_new\nceph_new:filesystem = archive", "path", "\"/usr/srv/one\""),
+        (
+            "vfs objects = recycle\nrecycle:exclude = *.tmp, ~$*\nrecycle:exclude_dir = cache",
+            "recycle_except",
+            r#"["*.tmp", "~$*", "cache"]"#,
+        ),
+        ("vfs objects = snapper", "snapshots", "\".snapshots\""),
+        ("vfs objects = shadow_copy2\nshadow:mountpoint = /srv", "snapshots", "\"/srv/.snapshots/@GMT-*/one\""),
+        (
+            "vfs objects = shadow_copy2\nshadow:snapdir = /old\nshadow:basedir = /srv/one\nshadow:format = daily-%Y%m%d",
+            "snapshots",
+            "\"/old/daily-*\"",
+        ),
     ] {
         let Some(plan) = plan(&format!("[one]\npath = /srv/one\n{lines}\n")) else { return };
         assert_eq!(plan.shares.first().map(|share| share[key].to_string()).as_deref(), Some(value), "{lines}: {plan:?}");
@@ -49,6 +76,12 @@ fn a_share_is_left_out_if_somebody_would_gain_a_right() {
         ("force user = no-such-user", "no such user"),
         ("acl_xattr:default acl style = windows", "have no list"),
         ("inherit owner = yes", "would own"),
+        ("veto files : bob = /list/", "would reach those files"),
+        ("server addresses = 192.0.2.1", "at every address"),
+        ("include = /etc/samba/%m.conf\ninclude = /dev/null", "depend on the client"),
+        ("-valid = no", "does not serve it"),
+        ("guest only = yes\nvalid users = root", "nobody can connect"),
+        ("path = /srv/%u\nforce user = root", "means the Unix user"),
     ] {
         let Some(plan) = plan(&format!("[one]\npath = /srv/one\n{lines}\n[two]\npath = /srv/two\nmax connections = 5\n")) else {
             return;
@@ -56,6 +89,30 @@ fn a_share_is_left_out_if_somebody_would_gain_a_right() {
         assert!(plan.shares.len() == 1 && plan.left_out[0].text.contains(why), "{lines}: {plan:?}");
         assert!(plan.not_carried.iter().any(|note| note.section == "two" && note.text == "max connections = 5"), "{plan:?}");
     }
+}
+
+#[test]
+fn a_value_with_another_effect_is_named() {
+    for line in ["map to guest = Bad Password", "server min protocol = NT1", "server smb encrypt = No", "a newer parameter = 1"] {
+        let Some(plan) = plan(&format!("[global]\n{line}\n")) else { return };
+        assert!(plan.not_carried.iter().any(|note| note.text.starts_with(line)), "{line}: {plan:?}");
+    }
+}
+
+#[test]
+fn a_usershare_keeps_its_acl_and_the_checks_of_smbd() {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, path, acl) in
+        [("Videos", "/usr", "S-1-1-0:R,S-1-5-21-1-2-3-1000:f,S-1-5-21-1-2-3-1001:D"), ("etc", "/etc", "S-1-1-0:F")]
+    {
+        let text = format!("#VERSION 2\npath={path}\ncomment=\nusershare_acl={acl}\nguest_ok=y\nsharename={name}\n");
+        std::fs::write(folder.path().join(name.to_ascii_lowercase()), text).unwrap();
+    }
+    let settings = "usershare max shares = 9\nusershare owner only = no\nusershare prefix deny list = /etc";
+    let Some(plan) = plan(&format!("[global]\n{settings}\nusershare path = {}\n", folder.path().display())) else { return };
+    let values = ["name", "write", "deny", "anonymous"].map(|key| plan.shares[0][key].to_string());
+    assert_eq!(values, ["\"Videos\"", "[\"S-1-5-21-1-2-3-1000\"]", "[\"S-1-5-21-1-2-3-1001\"]", "false"]);
+    assert!(plan.shares.len() == 1 && plan.left_out[0].text.contains("prefix deny list"), "{plan:?}");
 }
 
 #[test]
