@@ -216,6 +216,18 @@ tests:
           - {labels: '{alertname="TenureAuditLinesDropped", instance="n2", severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m}
 
+  - name: A schedule of snapshots fails, with one alert for all nodes; a failure that the next try mends is nothing.
+    interval: 30s
+    input_series:
+      - {series: 'tenure_share_schedule_failing{job="nas", instance="n1", share="stuck"}', values: "1x40"}
+      - {series: 'tenure_share_schedule_failing{job="nas", instance="n2", share="stuck"}', values: "1x40"}
+      - {series: 'tenure_share_schedule_failing{job="nas", instance="n1", share="short"}', values: "0x10 1x3 0x30"}
+    promql_expr_test:
+      - expr: count by (alertname, share, severity) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="TenureSnapshotsFail", share="stuck", severity="warning"}', value: 1}
+
   - name: A share is slow; one slow request in a thousand, and an idle share, are nothing.
     interval: 30s
     input_series:

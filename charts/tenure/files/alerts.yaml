@@ -165,6 +165,13 @@ groups:
         annotations:
           summary: Requests for the share {{ $labels.share }} fail on {{ $labels.instance }}.
           description: The file system is full or has failed, or the cluster has not answered.
+      - alert: TenureSnapshotsFail
+        expr: max by (namespace, job, share) (tenure_share_schedule_failing) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The schedule of the share {{ $labels.share }} of {{ $labels.job }} cannot take or remove snapshots.
+          description: Users get no new versions, or old ones fill the storage. `tenure doctor` names the cause.
       - alert: TenureSlowShare
         expr: histogram_quantile(0.99, rate(tenure_share_request_seconds_bucket[5m])) > 1
         for: 10m

@@ -1,6 +1,6 @@
 /* A FUSE view of a local folder with the bad habits of cluster file systems. Several views of one folder stand for the mounts of several nodes.
  *
- *     habits FOLDER MOUNT-POINT [no-xattrs | no-sync | own-inodes | stale-once | late-journal | -oFUSE-OPTION]
+ *     habits FOLDER MOUNT-POINT [no-xattrs | no-sync | no-chown | own-inodes | stale-once | late-journal | -oFUSE-OPTION]
  *
  * The kernel caches contents, attributes, names and missing names for a minute. There is no RENAME_NOREPLACE and no time of birth. flock succeeds without
  * reaching other views. Calls that change names are slow, and close waits for this program. Each fsync prints the path that it is for.
@@ -26,7 +26,7 @@ typedef struct fuse_file_info info;
 
 /* The kernel's number for a file is an O_PATH descriptor of it. The root is descriptor 1, as FUSE wants. */
 static struct { ino_t inode; uint64_t lookups; } nodes[NODES_MAX];
-static bool no_xattrs, no_sync, stale_once, late_journal;
+static bool no_xattrs, no_sync, no_chown, stale_once, late_journal;
 static ino_t inode_offset;
 static char buffer[1 << 20];
 
@@ -102,8 +102,8 @@ static void on_setattr(fuse_req_t call, fuse_ino_t node, struct stat *to, int wh
 {
     struct timespec stays = {.tv_nsec = UTIME_OMIT};
     struct timespec times[] = {which & FUSE_SET_ATTR_ATIME ? to->st_atim : stays, which & FUSE_SET_ATTR_MTIME ? to->st_mtim : stays};
-    if (which & FUSE_SET_ATTR_UID && failed(call, chown(path(node), to->st_uid, -1))) return;
-    if (which & FUSE_SET_ATTR_GID && failed(call, chown(path(node), -1, to->st_gid))) return;
+    if (which & FUSE_SET_ATTR_UID && !no_chown && failed(call, chown(path(node), to->st_uid, -1))) return;
+    if (which & FUSE_SET_ATTR_GID && !no_chown && failed(call, chown(path(node), -1, to->st_gid))) return;
     if (which & FUSE_SET_ATTR_MODE && failed(call, chmod(path(node), to->st_mode))) return;
     if (which & FUSE_SET_ATTR_SIZE && failed(call, truncate(path(node), to->st_size))) return;
     if (!failed(call, utimensat(AT_FDCWD, path(node), times, 0))) on_getattr(call, node, file);
@@ -213,11 +213,12 @@ static void on_init(void *unused, struct fuse_conn_info *connection) { connectio
 int main(int count, char **arguments)
 {
     if (count < 3 || dup2(open(arguments[1], O_PATH), FUSE_ROOT_ID) < 0) {
-        fprintf(stderr, "usage: habits FOLDER MOUNT-POINT [no-xattrs | no-sync | own-inodes | stale-once | late-journal | -oFUSE-OPTION]\n");
+        fprintf(stderr, "usage: habits FOLDER MOUNT-POINT [no-xattrs | no-sync | no-chown | own-inodes | stale-once | late-journal | -oFUSE-OPTION]\n");
         return 2;
     }
     no_xattrs = count > 3 && !strcmp(arguments[3], "no-xattrs");
     no_sync = count > 3 && !strcmp(arguments[3], "no-sync");
+    no_chown = count > 3 && !strcmp(arguments[3], "no-chown");
     stale_once = count > 3 && !strcmp(arguments[3], "stale-once");
     late_journal = count > 3 && !strcmp(arguments[3], "late-journal");
     char *options[] = {arguments[0], count > 3 && arguments[3][0] == '-' ? arguments[3] : NULL, NULL};

@@ -83,7 +83,8 @@ def check_sambas_tests() -> None:
         # Most of them demand that the server announces Unix modes.
         host = cluster.add_share("fruit", "mac_modes=true")
         cluster.do("share", "add", "plain", "--path", host, "mac_streams=false")
-        cluster.add_share("tm", "mac_modes=true", "time_machine=true", "size=32K")
+        cluster.add_share("tm", "mac_modes=true", "time_machine=true")
+        cluster.do("share", "set", "tm", "size=32K")
         found = as_alice("fruit", "vfs.fruit", localdir=host, share2="plain") | as_alice("fruit", "vfs.fruit_file_id") | as_alice("tm", "vfs.fruit_timemachine")
         print(f"        {list(found.values()).count('success')} of {len(found)} pass", flush=True)
         assert len(found) > 30
@@ -155,7 +156,8 @@ def check_the_requests_of_a_mac() -> None:
             return int(struct.unpack_from("<I", answered[b"DH2Q"])[0])
 
         cluster.refused("time_machine=true", "share", "avahi")
-        cluster.add_share("Mum & Dad", "time_machine=true", "size=1GB")
+        cluster.add_share("Mum & Dad", "time_machine=true")
+        assert "only shown" in cluster.do("share", "set", "Mum & Dad", "size=1GB")
         backup, (_, volume) = mount("Mum & Dad", 3)
         equal((capabilities, volume, granted(mac), granted(backup)), ((0x17, 0), FULL_SYNC, 300_000, 960_000))
         (cluster.root / "Mum & Dad/odd.sparsebundle/Info.plist").mkdir(parents=True)

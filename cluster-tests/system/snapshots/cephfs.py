@@ -6,18 +6,26 @@ from functools import partial
 
 from harness import mounts
 from harness.catalog_cluster import WORKS, connect, logon, smbclient
-from harness.client import OK, READ, Client, status
+from harness.client import CREATE, OK, READ, Client, status
 from harness.host import equal, until
 from harness.machines import NODES
 from harness.nfs_cluster import Mounted, booted, each
 
 from snapshots.versions import cached_writes_are_in_it, labels, old, pass_smbtorture
 
+DISK_FULL, MIB = 0xC000007F, 1 << 20
 
-def size_and_free(client: Client) -> tuple[int, int]:
-    with client.open("", access=READ) as top:
+
+def size_and_free(client: Client, folder: str = "") -> tuple[int, int]:
+    with client.open(folder, access=READ) as top:
         total, free, sectors, sector = struct.unpack("<QQII", top.query(3, kind=2))
     return total * sectors * sector, free * sectors * sector
+
+
+def fill(client: Client, name: str, mebibytes: int) -> None:
+    with client.open(name, CREATE) as file:
+        for offset in range(0, mebibytes * MIB, 1 << 16):
+            file.write(bytes(1 << 16), offset)
 
 
 def check_snapshots_and_quotas() -> None:
@@ -64,7 +72,55 @@ def check_snapshots_and_quotas() -> None:
         cluster.do("share", "set", "limited", "size=32M")
         assert size_and_free(client)[0] == 32 << 20 and 23 << 20 < size_and_free(client)[1] <= 24 << 20
 
+    def the_size_holds_for_each_user() -> None:
+        (points[0] / "homes").mkdir()
+        cluster.do("share", "add", "homes-of", "--path", cluster.root / "homes/%U", "size=4M", "recycle=30d")
+        until("all nodes serve the share", lambda: all(WORKS in smbclient("homes-of", node=node) for node in NODES))
+        home, client, other = points[0] / "homes/alice", connect(logon(2), "homes-of"), connect(logon(3), "homes-of")
+        equal((os.getxattr(home, "ceph.quota.max_bytes"), size_and_free(client)[0]), (b"%d" % (4 * MIB), 4 * MIB))
+        equal(status(fill, client, "large", 16), DISK_FULL)
+        client.delete("large")
+        if status(client.facts, r".recycle\alice\large") == OK:
+            client.delete(r".recycle\alice\large")
+        until("the room is back", lambda: size_and_free(other)[1] > 3 * MIB)
+        client.put("file", b"")
+        fill(client, "file:one", 3)
+        assert size_and_free(other)[1] <= MIB
+        equal((status(fill, other, "file:two", 3), status(fill, other, "beside", 3)), (DISK_FULL, DISK_FULL))
+        cluster.do("share", "set", "homes-of", "size=64M")
+        equal(size_and_free(connect(logon(1), "homes-of"))[0], 64 * MIB)
+
+    def a_client_sees_the_quota_of_the_folder() -> None:
+        client = share("nested")
+        client.mkdir("small")
+        os.setxattr(points[1] / "nested/small", "ceph.quota.max_bytes", b"%d" % (8 * MIB))
+        assert size_and_free(client, "small")[0] == 8 * MIB < size_and_free(client)[0]
+        cluster.do("share", "set", "nested", "size=16M")
+        equal(os.getxattr(points[0] / "nested", "ceph.quota.max_bytes"), b"%d" % (16 * MIB))
+        cluster.do("share", "set", "nested", "size=")
+        until("the quota has gone with the key", lambda: size_and_free(client)[0] > 64 * MIB)
+
+    def a_subvolume_takes_them_at_its_top() -> None:
+        (inner := points[0] / "subvolume/data").mkdir(parents=True)
+        os.setxattr(inner.parent, "ceph.dir.subvolume", b"1")
+        cluster.do("share", "add", "sub", "--path", cluster.root / "subvolume/data")
+        until("all nodes serve the share", lambda: all(WORKS in smbclient("sub", node=node) for node in NODES))
+        client = connect(logon(2), "sub")
+        seen: set[str] = set()
+        client.put("file", b"old")
+        cluster.do("share", "snapshot", "sub")
+        client.put("file", b"new")
+        equal(old(client, "file", labels(client, "file")[0]), b"old")
+        cluster.do("share", "set", "sub", "snapshot_every=10s", "snapshot_keep=1")
+
+        def scheduled() -> list[str]:
+            seen.update(names := [name for name in os.listdir(inner.parent / ".snap") if name.startswith("scheduled")])
+            return names
+
+        until("the second has replaced the first", lambda: len(scheduled()) == 1 and len(seen) > 1)
+
     with Mounted(mounts.ceph()) as cluster, booted() as linux:
         points = cluster.points
         of_folders = (partial(of_a_folder, "below", "below/sub"), partial(of_a_folder, "above", "."))
-        each(they_need_no_setting, *of_folders, a_schedule_keeps_its_number, the_size_is_the_quota)
+        of_quotas = (the_size_is_the_quota, the_size_holds_for_each_user, a_client_sees_the_quota_of_the_folder)
+        each(they_need_no_setting, *of_folders, a_schedule_keeps_its_number, a_subvolume_takes_them_at_its_top, *of_quotas)

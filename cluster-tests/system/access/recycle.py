@@ -1,0 +1,74 @@
+"""Recycle bins: a deleted file goes to its user's bin, which nobody else reads, and leaves it with age."""
+
+import os
+from functools import partial
+
+from harness.client import ALL
+from harness.domain_controller import has
+from harness.host import equal, until
+from harness.joined_cluster import UIDS, put
+from harness.package_cluster import AS_ROOT, AS_USER, NODE_UID, Packaged, smbclient
+from harness.runner import Checks
+
+from access.connection import outcome
+from access.nfs_client import Nfs
+from access.rules import EXPORTED
+from access.smb_client import DISPOSITION, Smb
+
+
+def delete(client: Smb, path: str) -> None:
+    with client.opened(path, 0x10000) as file:
+        client.set(file, DISPOSITION, b"\1")
+
+
+def bins(permissions: str) -> None:
+    with Packaged(through=AS_ROOT if permissions == "unix" else AS_USER) as cluster:
+        top = put(cluster.root / "data", None)
+        os.chown(top, NODE_UID, NODE_UID)
+        cluster.form(3)
+        cluster.share("data", f"permissions={permissions}", "recycle=forever", "recycle_except=*.tmp", EXPORTED)
+        alice, bob = Smb("alice", "data", 1), Smb("bob", "data", 2)
+        smbclient("alice", "data", "mkdir sub")
+        for text in (b"first", b"second"):
+            alice.put("sub/plan.txt", text)
+            alice.put("sub/plan.txt:note", text.upper())
+            delete(alice, "sub/plan.txt")
+        other = Smb("alice", "data", 3)
+        equal([other.get(f".recycle/alice/sub/{name}") for name in ("plan.txt", "plan (2).txt", "plan.txt:note")], [b"first", b"second", b"FIRST"])
+        equal({outcome(bob.get, path) for path in (".recycle/alice", ".recycle/alice/sub/plan.txt")}, {"ACCESS_DENIED"})
+        assert outcome(Nfs(UIDS["bob"], 2).read, "data/.recycle/alice/sub/plan.txt") == "ACCESS"
+        assert outcome(delete, bob, ".recycle/alice/sub/plan.txt") != "OK"
+
+        # A user restores a file with a rename, and a deletion in the bin is final.
+        with other.opened(".recycle/alice/sub/plan (2).txt", ALL) as file:
+            other.name(file, "restored")
+        delete(alice, ".recycle/alice/sub/plan.txt")
+        alice.put("scratch.tmp")
+        delete(alice, "scratch.tmp")
+        equal((alice.get("restored"), [path for path in (top / ".recycle").rglob("*") if path.is_file()]), (b"second", []))
+
+        # The last close is another user's on another node, after the first node has died.
+        kept = bob.open("restored")
+        delete(alice, "restored")
+        cluster.kill(1)
+        until("the others have a leader", cluster.leader)
+        bob.close(kept)
+        until("the file is in the bin of the user who has deleted it", (top / ".recycle/alice/restored").exists)
+
+        nfs = Nfs(UIDS["bob"], 2)
+        bob.put("by-nfs")
+        nfs.remove("data", "by-nfs")
+        equal(len(list((top / ".recycle").glob("*/by-nfs"))), 1)
+
+        # A file that is open outlasts its age.
+        held = other.open(".recycle/alice/restored")
+        cluster.do("share", "set", "data", "recycle=2s", on=2)
+        until("the old file has gone", lambda: not list((top / ".recycle").glob("*/by-nfs")))
+        equal(other.read(held), b"second")
+        other.close(held)
+        until("the other has gone", lambda: not (top / ".recycle/alice/restored").exists())
+        has(cluster.do("share", "show", "data", on=2), "2s")
+
+
+def checks() -> Checks:
+    return ((f"bins with {kind} permissions", partial(bins, kind)) for kind in ("unix", "windows"))

@@ -1,0 +1,90 @@
+"""The import of settings and accounts that limit users: each has the same effect on a node, or the import names it."""
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+from harness.domain_controller import has
+from harness.host import equal, folder, run
+from harness.joined_cluster import put
+from harness.package_cluster import AS_ROOT, Packaged, smbclient
+
+USERS = {"ann": 61001, "ben": 61002, "mapped": 61003, "expired": 61004}
+CONFIGURATION = """[global]
+{folders}
+usershare max shares = 10
+usershare path = {own}/usershares
+username map = {own}/map
+obey pam restrictions = yes
+read only = no
+[desired]
+path = {top}/desired
+server smb encrypt = desired
+vfs objects = recycle shadow_copy2
+recycle:repository = .recycle/%U
+shadow:mountpoint = {top}/desired
+[public]
+path = {top}/public
+guest only = yes
+guest ok = yes
+[vetoed]
+path = {top}/public
+veto files : ben = /list/
+[subvolume]
+path = /volumes/one
+vfs objects = acl_xattr ceph_snapshots ceph_new
+acl_xattr:security_acl_name = user.NTACL
+"""
+
+
+def samba(top: Path) -> Path:
+    """Samba's configuration and accounts, which only this program's mount namespace has."""
+    own = folder("samba")
+    added = {
+        "passwd": [f"{name}:x:{uid}:{uid}::/nonexistent:/bin/false" for name, uid in USERS.items()],
+        "group": [f"{name}:x:{uid}:" for name, uid in USERS.items()],
+        "shadow": [f"{name}:*:19000:::::{'19001' * (name == 'expired')}:" for name in USERS],
+    }
+    for name, lines in added.items():
+        (own / name).write_text("".join(f"{line}\n" for line in Path("/etc", name).read_text().splitlines() * (name != "shadow") + lines))
+        run("mount", "--bind", own / name, f"/etc/{name}")
+    kinds = ("lock directory", "state directory", "cache directory", "private dir")
+    (file := own / "smb.conf").write_text(CONFIGURATION.format(folders="\n".join(f"{kind} = {own}" for kind in kinds), own=own, top=top))
+    (own / "map").write_text("nobody = mapped\n")
+    (own / "usershares").mkdir()
+    (own / "usershares").chmod(0o1770)
+    for name in USERS:
+        subprocess.run(["pdbedit", "-s", file, "-t", "-a", "-u", name, "-f", name.upper() + " N."], input=b"secret\nsecret\n", capture_output=True, check=True)
+    run("net", "-s", file, "usershare", "add", "Videos", top / "videos", "", f"S-1-1-0:R,S-1-22-1-{USERS['ann']}:F")
+    return file
+
+
+def check_each_is_carried_over_or_named() -> None:
+    with Packaged(through=AS_ROOT) as cluster:
+        top = cluster.root
+        for name in ("desired/file", "public/list", "videos/film", "ceph/volumes/one/file"):
+            put(top / name)
+        put(top / "desired/.snapshots/@GMT-2024.01.31-12.00.00/file", "older")
+        cluster.form()
+        file = samba(top)
+        said = cluster.do("import", "samba", file, "--mount", top / "ceph")
+        has(said, "left out [vetoed]", "'mapped' gets no password", "'expired' gets no password", "the full name of")
+
+        has(smbclient("ann", "desired", "get @GMT-2024.01.31-12.00.00/file -; del file", "-d", "5"), "ncrypted SMB2", "older")
+        assert (top / "desired/.recycle/ann/file").exists()
+        assert "ncrypted SMB2" not in smbclient("ann", "public", "mkdir made", "-d", "5")
+        equal((top / "public/made").stat().st_uid, 65534)
+        equal(["DENIED" in smbclient(user, "videos", f"ls; mkdir {user}") for user in ("ann", "ben")], [False, True])
+        has(smbclient("ben", "videos", "get film -"), "old")
+        has(smbclient("mapped", "videos", "ls"), "LOGON_FAILURE")
+
+        # The way back stores a list where Ceph's module does, and the list binds from there alone.
+        acl = "REVISION:1,ACL:S-1-22-1-61002:DENIED/0x0/0x1,ACL:S-1-1-0:ALLOWED/0x0/FULL"
+        shutil.chown(listed := top / "ceph/volumes/one/file", USERS["ann"])
+        run("smbcacls", "//127.0.0.1/subvolume", "file", "-s", "/dev/null", "-U", "ann%secret", "--numeric", "--set", acl)
+        cluster.do("export", "samba", "subvolume", "--clean")
+        equal([name for name in os.listxattr(listed) if name.endswith(("NTACL", ".sd"))], ["user.NTACL"])
+        cluster.kill(1)
+        cluster.serve(1)
+        equal(["DENIED" in smbclient(user, "subvolume", "get file -") for user in ("ann", "ben")], [False, True])
