@@ -142,12 +142,12 @@ impl Share {
         let intent = self.intent(&entry, &link, NameChange::Remove);
         let recycles = caller.service.shares.recycles(self.volume.id());
         let remove = move |share: &Share, permit: Permit<'_>| {
-            let recycled = match &entry {
+            let moved = match &entry {
                 Entry::File(handle) if recycles => recycle::move_to_bin(&share.changes, handle, Some(&link), permit)?,
                 Entry::File(_) | Entry::Special(_) => None,
             };
             let named = entry.named();
-            let changed = recycled.map_or_else(|| share.volume.remove_exactly(named, &link, permit), Ok)?;
+            let changed = moved.map_or_else(|| share.volume.remove_exactly(named, &link, permit), Ok)?;
             share.changes.tell(&[Event::unlinked(link.path, named.kind())]);
             match (&entry, by) {
                 _ if named.kind() == Kind::Directory => share.changes.tell_deletion(named.id()),

@@ -142,7 +142,7 @@ pub(crate) fn move_to_bin(
 ) -> files::Result<Option<ChangedFolders>> {
     let Some(bin) = handle.marked_bin()? else { return Ok(None) };
     let from = link.map_or_else(|| handle.present_link(), |link| Ok(link.clone()))?;
-    let (changed, to) = match security::take_along(handle).and_then(|()| handle.move_to_bin(&from, &bin, permit)) {
+    let (folders, to) = match security::take_along(handle).and_then(|()| handle.move_to_bin(&from, &bin, permit)) {
         Err(files::Error::DiskFull) => {
             tracing::warn!(path = %from.path, "a deletion is final, because there is no room for the recycle bin");
             return Ok(None);
@@ -151,5 +151,5 @@ pub(crate) fn move_to_bin(
     };
     let left = link.is_none().then(|| Event::unlinked(from.path, Kind::File));
     changes.tell(&left.into_iter().chain([Event::linked(to)]).collect::<Vec<_>>());
-    Ok(Some(changed))
+    Ok(Some(folders))
 }

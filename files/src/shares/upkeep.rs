@@ -68,7 +68,7 @@ impl Shares {
     }
 
     async fn empty_bins_regularly(&self, slot: &Slot) {
-        let (mut last, mut list) = (None::<Instant>, self.list.subscribe());
+        let (mut emptied, mut list) = (None::<Instant>, self.list.subscribe());
         loop {
             let share = slot.await_working().await;
             let age = share.config().recycle.as_ref().and_then(|recycling| recycling.age);
@@ -82,10 +82,10 @@ impl Shares {
             };
             if !self.is_first_to_serve(share.config().share) {
                 share.warn(Concern::Recycling, None);
-            } else if let Some(service) = self.service().filter(|_| last.is_none_or(|last| last.elapsed() >= every)) {
+            } else if let Some(service) = self.service().filter(|_| emptied.is_none_or(|emptied| emptied.elapsed() >= every)) {
                 let failure = Box::pin(share.empty_bins(service)).await.err();
                 share.warn(Concern::Recycling, failure.map(|error| format!("old files stay in its recycle bins: {error}")));
-                last = Some(Instant::now());
+                emptied = Some(Instant::now());
             }
             drop(share);
             sleep(BINS_EVERY.0).await;

@@ -140,7 +140,8 @@ impl CatalogNode {
         let keep = Schedule::of(share).filter(|_| is_scheduled).map(|schedule| schedule.keep);
         if let Err(why) = maker.create(&name).await {
             // A lower number to keep has to make room also on storage that takes no more snapshots.
-            let mut whys = Vec::from_iter([why].into_iter().chain(maker.prune(keep).await.err()));
+            let mut whys = vec![why];
+            whys.extend(maker.prune(keep).await.err());
             if is_scheduled {
                 whys.extend(self.claim_interval(request, false).await.err());
             }

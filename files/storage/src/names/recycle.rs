@@ -194,7 +194,13 @@ fn note_expired(folder: &Directory, path: &SmbPath, age: Duration, expired: &mut
             FileType::RegularFile if is_older(&facts, age) => {
                 Ok(xattr::Names::at(&path_of(folder).join(name.on_host()))?.has(MARK_XATTR))
             }
-            _ => Ok(false),
+            FileType::RegularFile
+            | FileType::Symlink
+            | FileType::Fifo
+            | FileType::Socket
+            | FileType::CharacterDevice
+            | FileType::BlockDevice
+            | FileType::Unknown => Ok(false),
         });
         match goes {
             Ok(true) => expired.push(path),

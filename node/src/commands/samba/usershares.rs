@@ -8,8 +8,10 @@ use lease::case;
 use super::config::{Config, Parameters, Section};
 use super::share::ANYBODY;
 
-/// Each usershare by its name. An error says why smbd does not serve it, or why the import cannot carry it over.
-pub(super) fn read(config: &Config) -> Result<Vec<(String, Result<Section, String>)>, String> {
+/// A usershare's name and settings. An error says why smbd does not serve it, or why the import cannot carry it over.
+type Usershare = (String, Result<Section, String>);
+
+pub(super) fn read(config: &Config) -> Result<Vec<Usershare>, String> {
     let none = Section::new();
     let server = config.of(&none);
     let folder = Path::new(server.text("usershare path"));

@@ -68,11 +68,8 @@ impl CatalogNode {
         match &taken {
             Ok(taken) if taken.name.is_empty() => {}
             Ok(taken) => {
-                self.note_problem(
-                    request.share,
-                    taken.warnings.iter().find(|warning| !warning.ends_with(UNCONFIRMED)).map(|why| &**why),
-                )
-                .await
+                let problem = taken.warnings.iter().find(|warning| !warning.ends_with(UNCONFIRMED));
+                self.note_problem(request.share, problem.map(String::as_str)).await;
             }
             Err(status) => self.note_problem(request.share, Some(status.message())).await,
         }
