@@ -7,9 +7,37 @@ use smb_files::{Extra, Handle};
 
 use crate::terms::FullEa;
 
-/// What a file has.
+/// The attributes that SMB clients see. An empty value means a deletion to them.
 pub(crate) fn of(handle: &Handle) -> files::Result<Vec<FullEa>> {
+    Ok(with_empty(handle)?.into_iter().filter(|attribute| !attribute.value.is_empty()).collect())
+}
+
+/// All attributes of a file. Only NFS clients set empty ones.
+pub(crate) fn with_empty(handle: &Handle) -> files::Result<Vec<FullEa>> {
     Ok(kept::decode(&handle.extra(Extra::ExtendedAttributes)?))
+}
+
+/// Sets or removes the attribute with exactly this name, as setxattr(2) does. With `must_exist` it fails unless the attribute's presence is that.
+pub(crate) fn set_exactly(
+    handle: &Handle,
+    (name, value): (Vec<u8>, Option<Vec<u8>>),
+    must_exist: Option<bool>,
+) -> files::Result<()> {
+    if !(1..=u8::MAX.into()).contains(&name.len()) {
+        return Err(files::Error::InvalidName);
+    } else if value.as_ref().is_some_and(|value| value.len() > u16::MAX.into()) {
+        return Err(files::Error::AttributesTooLarge);
+    }
+    handle.change_extra(Extra::ExtendedAttributes, |bytes| {
+        let mut all = kept::decode(&bytes);
+        match (all.extract_if(.., |other| other.name == name).count() > 0, must_exist) {
+            (true, Some(false)) => return Err(files::Error::Exists),
+            (false, Some(true)) => return Err(files::Error::NotFound),
+            (true | false, _) => all.extend(value.map(|value| FullEa { flags: 0, name, value })),
+        }
+        // A record that is nearly full would drop the case of the names.
+        kept::encode(&all).filter(|bytes| kept::decode(bytes) == all).ok_or(files::Error::AttributesTooLarge)
+    })
 }
 
 /// Sets attributes beside those that are there; one without a value goes. Names that differ in case only are the same, and the first stays, as with

@@ -11,6 +11,7 @@ mod list;
 mod lock;
 mod operate;
 mod query;
+mod ranges;
 mod read;
 mod rename;
 mod rename_stream;
@@ -29,6 +30,7 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::apple::AppleStream;
 pub use self::copy::{Copied, Extent};
+pub(crate) use self::hidden::clear_vetoed;
 pub use self::list::ListRequest;
 pub use self::query::Details;
 pub use self::write::{FILE_BYTES_MAX, WriteAt};

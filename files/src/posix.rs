@@ -9,6 +9,7 @@
 
 mod attributes;
 mod lasting;
+mod metadata;
 mod names;
 mod new;
 mod search;
@@ -26,6 +27,7 @@ use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::names::Entry;
 use crate::open::Open;
+pub use crate::security::Ace;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateOptions, FileError, Kind, Name, SmbPath};
 pub use smb_files::SpecialKind;
@@ -179,6 +181,12 @@ impl Inode {
         Ok(self.share.space_at(caller, self.handle().ok()).await?.0)
     }
 
+    /// The inodes of its file system that users may still take, that are free, and all.
+    #[doc(hidden)]
+    pub async fn inode_counts(&self, caller: &mut Caller<'_>) -> Result<[u64; 3]> {
+        self.run(caller, Cost::Long, |inode, _| Ok(inode.share.volume.inode_counts()?)).await
+    }
+
     /// All that the caller may do with it. EXECUTE on a folder allows lookups.
     pub async fn rights(&self, caller: &mut Caller<'_>) -> Result<AccessMask> {
         self.run(caller, Cost::Short, |inode, token| {
@@ -227,6 +235,7 @@ impl Inode {
 
     /// The folder above this one. None for the top of the share.
     pub async fn parent(&self, caller: &mut Caller<'_>) -> Result<Option<Inode>> {
+        self.require(caller, AccessMask::EXECUTE).await?;
         let Some(path) = self.path().parent().filter(|_| !self.share.is_top(&self.path())) else { return Ok(None) };
         self.share.find_inode(caller, move |share| share.volume.open_exact(&path)).await.map(Some)
     }

@@ -71,6 +71,6 @@ pub const PROMISES_BESIDE_CUSTODY_SINCE: u32 = 15;
 /// From this rule level on every node knows the catalog's computer account, administrators and id map.
 #[doc(hidden)]
 pub const MEMBERSHIP_SINCE: u32 = 16;
-/// From this rule level on every node knows recycle bins, shares for guests only and preferred encryption, and enforces a share's size.
+/// From this rule level on every node knows recycle bins, shares for guests only and preferred encryption, enforces a share's size, and speaks NFS 4.2.
 #[doc(hidden)]
 pub const QUOTAS_SINCE: u32 = 17;

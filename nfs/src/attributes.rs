@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use smb_service::posix::{FileType, InodeAttributes, NewAttributes, NewTime, SpecialKind};
+use smb_service::posix::{Ace, FileType, InodeAttributes, NewAttributes, NewTime, SpecialKind};
 use smb_service::{FILE_BYTES_MAX, Space, index_number};
 
 use crate::handle::FileHandle;
@@ -22,17 +22,22 @@ const fn bits(mut numbers: &[u32]) -> u128 {
 
 pub(crate) const SIZE: u128 = 1 << 4;
 pub(crate) const READ_ERROR: u128 = 1 << 11;
+pub(crate) const ACL: u128 = 1 << 12;
 pub(crate) const FILE_HANDLE: u128 = 1 << 19;
+pub(crate) const INODES: u128 = bits(&[21, 22, 23]);
 pub(crate) const SPACE: u128 = bits(&[42, 43, 44]);
 /// time_access_set and time_modify_set.
 pub(crate) const WRITE_ONLY: u128 = bits(&[48, 54]);
-const SETTABLE: u128 = SIZE | WRITE_ONLY | bits(&[33, 36, 37]);
+const SETTABLE: u128 = SIZE | ACL | WRITE_ONLY | bits(&[33, 36, 37]);
 const SUPPORTED: u128 = SETTABLE
     | SPACE
+    | INODES
     | bits(&[
         0, 1, 2, 3, 5, 6, 7, 8, 9, 10, 11, 13, 15, 16, 17, 18, 19, 20, 26, 27, 28, 29, 30, 31, 34, 35, 41, 45, 47, 50, 51, 52, 53,
-        55, 75,
+        55, 75, 82,
     ]);
+/// More entries than a DACL has room for.
+const ACES_MAX: usize = 4096;
 /// Linux stamps files with a clock that advances only every 10 ms at worst.
 const CLOCK_TICK_NANOS: u128 = 12_000_000;
 
@@ -58,6 +63,7 @@ impl Fattr {
         Status::INVAL.when(self.mask & !SETTABLE != 0)?;
         let (from, has) = (&mut Reader::new(self.values.clone()), |number: u32| self.mask & 1 << number != 0);
         let size = has(4).then(|| from.u64()).transpose()?;
+        has(12).then(|| from.list(ACES_MAX, ace)).transpose()?;
         let new = NewAttributes {
             mode: has(33).then(|| from.u32()).transpose()?,
             uid: has(36).then(|| numeric_id(from)).transpose()?,
@@ -70,6 +76,20 @@ impl Fattr {
         Status::FBIG.when(size.is_some_and(|size| size > FILE_BYTES_MAX))?;
         Ok((size, new))
     }
+
+    /// The ACL to set. Of the attributes that a client may set, only the size comes before it.
+    pub(crate) fn acl(&self) -> Result<Option<Vec<Ace>>> {
+        let from = &mut Reader::new(self.values.clone());
+        (self.mask & SIZE != 0).then(|| from.u64()).transpose()?;
+        (self.mask & ACL != 0).then(|| from.list(ACES_MAX, ace)).transpose()
+    }
+}
+
+fn ace(from: &mut Reader) -> Result<Ace> {
+    let (kind, flags, mask, who) = (from.u32()?, from.u32()?, from.u32()?, from.bytes(1024)?);
+    // Entries for auditing and alarms.
+    Status::ATTRNOTSUPP.when(kind > 1)?;
+    Ok(Ace { allows: kind == 0, flags, mask, who: String::from_utf8(who.to_vec()).map_err(|_| Status::BADOWNER)? })
 }
 
 /// With AUTH_SYS, clients write owners as numbers (RFC 8881, 5.9).
@@ -106,18 +126,27 @@ pub(crate) fn fresh_change() -> u64 {
 }
 
 /// All that the attributes of one object come from.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) struct Source {
     pub(crate) handle: FileHandle,
     pub(crate) file: InodeAttributes,
-    /// Only if the client has asked for it.
+    /// This field and the next two are set only if the client has asked for them.
     pub(crate) space: Option<Space>,
+    pub(crate) inodes: [u64; 3],
+    pub(crate) acl: Option<Vec<Ace>>,
+    /// The client must not keep it in its cache.
+    pub(crate) is_volatile: bool,
     pub(crate) lease_time: Duration,
 }
 
 impl Source {
+    pub(crate) fn new(handle: FileHandle, file: InodeAttributes, lease_time: Duration) -> Source {
+        Source { handle, file, space: None, inodes: [0; 3], acl: None, is_volatile: false, lease_time }
+    }
+
     /// Appends an fattr4 with the wanted attributes that the server has.
     pub(crate) fn encode(&self, wanted: u128, out: &mut Vec<u8>) {
+        let wanted = if self.acl.is_some() { wanted } else { wanted & !ACL };
         let at = out.bitmap(wanted & SUPPORTED).u32(0).len();
         self.values(wanted, out);
         out.patch(at - 4, word(out.len() - at));
@@ -138,16 +167,22 @@ impl Source {
                     FileType::Special(SpecialKind::Socket) => 6,
                     FileType::Special(SpecialKind::Pipe) => 7,
                 }),
-                // Handles never expire. No named attributes, no error, no ACLs, and names are exact. A file has one handle for each share.
-                2 | 7 | 9 | 11 | 13 | 16 => out.u32(0),
-                3 => out.u64(change(stat.changed)),
+                // Handles never expire. No named attributes, no error, and names are exact. A file has one handle for each share.
+                2 | 7 | 9 | 11 | 16 => out.u32(0),
+                3 => out.u64(if self.is_volatile { fresh_change() } else { change(stat.changed) }),
                 4 => out.u64(if file_type == FileType::Folder { 4096 } else { stat.size }),
-                // Hard and symbolic links, settable times, preserved case, restricted chown, homogeneous, and no truncation of names.
-                5 | 6 | 15 | 17 | 18 | 26 | 34 => out.flag(true),
+                // Hard and symbolic links, settable times, preserved case, restricted chown, homogeneous, no truncation of names, and xattrs.
+                5 | 6 | 15 | 17 | 18 | 26 | 34 | 82 => out.flag(true),
                 8 => out.u64(if let FileHandle::File { share, .. } = self.handle { share } else { 0 }).u64(0),
                 10 => out.u32(u32::try_from(self.lease_time.as_secs()).unwrap_or(u32::MAX)),
+                12 => self.acl.iter().flatten().fold(out.count(self.acl.as_ref().map_or(0, Vec::len)), |out, ace| {
+                    out.flag(!ace.allows).u32(ace.flags).u32(ace.mask).bytes(ace.who.as_bytes())
+                }),
+                // Entries that allow, and entries that deny.
+                13 => out.u32(3),
                 19 => out.bytes(&self.handle.encode()),
                 20 | 55 => out.u64(index_number(id)),
+                21..=23 => out.u64(self.inodes[number - 21]),
                 27 => out.u64(FILE_BYTES_MAX),
                 28 => out.u32(65_000),
                 29 => out.u32(255),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -83,6 +83,8 @@ pub(crate) struct Client {
     /// The ids of the shares that it has used.
     pub(crate) shares: Mutex<BTreeSet<u64>>,
     pub(crate) has_completed_reclaim: AtomicBool,
+    /// The minor version of its last request.
+    pub(crate) minor_version: AtomicU32,
     renewed: Mutex<Instant>,
 }
 
@@ -101,6 +103,7 @@ impl Client {
             states,
             shares,
             has_completed_reclaim,
+            minor_version: 1.into(),
             renewed: since.into(),
         }
     }

@@ -7,7 +7,9 @@ mod locks;
 mod names;
 mod opens;
 mod places;
+mod ranges;
 mod setup;
+mod xattrs;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -144,14 +146,15 @@ pub(crate) async fn run(
 impl Compound {
     async fn run_all(&mut self, head: &Head, from: &mut Reader, length: usize) -> Status {
         let count_at = self.out.u32(0).bytes(&head.tag).count(0).len() - 4;
-        let mut status = if head.minor_version == 1 { Status::OK } else { Status::MINOR_VERS_MISMATCH };
+        let is_spoken = head.minor_version == 1 || head.minor_version == 2 && !self.life.service.lacks_nfs_4_2();
+        let mut status = if is_spoken { Status::OK } else { Status::MINOR_VERS_MISMATCH };
         let mut is_uncached = false;
         for index in 0..head.count {
             if status != Status::OK {
                 break;
             }
-            let code = from.u32().unwrap_or(OP_ILLEGAL);
-            let start = self.out.u32(if Operation::is_known(code) { code } else { OP_ILLEGAL }).u32(0).len();
+            let code = from.u32().ok().filter(|code| Operation::is_known(*code, head.minor_version)).unwrap_or(OP_ILLEGAL);
+            let start = self.out.u32(code).u32(0).len();
             let done = match Operation::decode(code, from) {
                 _ if is_uncached => Err(Status::RETRY_UNCACHED_REP),
                 Ok(Operation::Sequence(request)) if index == 0 => match self.sequence(request, head, length) {
@@ -197,6 +200,7 @@ impl Compound {
         Status::REQ_TOO_BIG.when(length > session.limits.request_bytes as usize)?;
         let (turn, highest) = (session.slots.begin(request)?, session.limits.slots - 1);
         session.client.renew();
+        session.client.minor_version.store(head.minor_version, Ordering::Relaxed);
         self.bind(session.id);
         self.out.fixed(&session.id).u32(request.number).u32(request.slot).u32(highest).u32(highest).u32(0);
         self.session = (turn == Turn::New).then_some((session, request));
@@ -290,16 +294,20 @@ impl Compound {
             OnFile::Remove(name) => Box::pin(self.remove(caller, &name)).await,
             OnFile::Rename(old, new) => Box::pin(self.rename(caller, &old, &new)).await,
             OnFile::SetAttributes(state, attributes) => Box::pin(self.set_attributes(caller, state, &attributes)).await,
+            OnFile::Open(open) if open.reclaims => self.reclaim_open(&open),
             OnFile::Open(open) => Box::pin(self.open(caller, open)).await,
             OnFile::Downgrade { state, access, deny } => Box::pin(self.downgrade(caller, state, (access, deny))).await,
             OnFile::Close(state) => Box::pin(self.close(caller, state)).await,
             OnFile::Read { state, offset, count } => Box::pin(self.read(caller, state, offset, count)).await,
             OnFile::Write { state, offset, stable, data } => Box::pin(self.write(caller, state, (offset, data), stable)).await,
             OnFile::Commit { offset, count } => Box::pin(self.commit(caller, offset, count)).await,
-            OnFile::Lock { reclaim: true, .. } => Err(Status::NO_GRACE),
-            OnFile::Lock { range, state, new_owner, .. } => Box::pin(self.lock(caller, range, state, new_owner)).await,
+            OnFile::Lock { range, reclaim, state, new_owner } => {
+                Box::pin(self.lock(caller, (range, reclaim), state, new_owner)).await
+            }
             OnFile::TestLock { range, owner } => Box::pin(self.test_lock(caller, range, &owner)).await,
             OnFile::Unlock { range, state } => self.unlock(range, state).await,
+            OnFile::Range(operation) => Box::pin(self.on_range(caller, operation)).await,
+            OnFile::Xattr(operation) => Box::pin(self.on_xattr(caller, operation)).await,
         };
         // Only OPEN may return SHARE_DENIED. Linux would repeat a request that gets FILE_OPEN, and the program would hang.
         done.map_err(|status| if status == Status::SHARE_DENIED && !is_open { Status::ACCESS } else { status })

@@ -1,8 +1,11 @@
 //! The arguments of each operation (RFC 8881, 18). Decoding has no effect and does no I/O.
 
+mod minor_2;
+
 use bytes::Bytes;
 use smb_service::posix::SpecialKind;
 
+pub(crate) use self::minor_2::{OnRange, OnXattr};
 use crate::attributes::Fattr;
 use crate::onc::{AUTH_SYS, Credential};
 use crate::session::{Channel, SessionId};
@@ -133,6 +136,8 @@ pub(crate) enum OnFile {
         range: Range,
         state: StateId,
     },
+    Range(OnRange),
+    Xattr(OnXattr),
 }
 
 #[derive(Debug)]
@@ -143,6 +148,8 @@ pub(crate) struct Open {
     pub(crate) create: Option<Creation>,
     /// None opens the current file.
     pub(crate) name: Option<Bytes>,
+    /// The client has had this open at another node.
+    pub(crate) reclaims: bool,
 }
 
 #[derive(Debug)]
@@ -161,10 +168,11 @@ pub(crate) struct Range {
 }
 
 impl Operation {
-    pub(crate) fn is_known(code: u32) -> bool {
-        (3..=58).contains(&code)
+    pub(crate) fn is_known(code: u32, minor_version: u32) -> bool {
+        (3..=if minor_version == 1 { 58 } else { 75 }).contains(&code)
     }
 
+    /// `code` is that of a known operation, or [`OP_ILLEGAL`].
     pub(crate) fn decode(code: u32, from: &mut Reader) -> Result<Operation> {
         if let Some(setup) = Setup::decode(code, from)? {
             return Ok(Operation::Setup(setup));
@@ -184,7 +192,7 @@ impl Operation {
             }
             55 => Operation::TestStateIds(from.list(OPAQUE_MAX, StateId::decode)?),
             58 => Operation::ReclaimComplete { one_file_system: from.flag()? },
-            _ if Operation::is_known(code) => Operation::Unsupported,
+            _ if Operation::is_known(code, 2) => Operation::Unsupported,
             _ => return Err(Status::OP_ILLEGAL),
         })
     }
@@ -318,7 +326,7 @@ impl OnFile {
             29 => OnFile::Rename(from.bytes(ANY)?, from.bytes(ANY)?),
             OP_SETATTR => OnFile::SetAttributes(StateId::decode(from)?, Fattr::decode(from)?),
             38 => OnFile::Write { state: StateId::decode(from)?, offset: from.u64()?, stable: from.u32()?, data: from.bytes(ANY)? },
-            _ => return Ok(None),
+            _ => return minor_2::decode(code, from),
         }))
     }
 }
@@ -333,16 +341,17 @@ impl Open {
             Some(3) => Some(Creation { guarded: true, verifier: Some(from.u64()?), attributes: Fattr::decode(from)? }),
             Some(_) => return Err(Status::BADXDR),
         };
-        let name = match from.u32()? {
+        let claim = from.u32()?;
+        let name = match claim {
             0 => Some(from.bytes(ANY)?),
             4 => None,
-            // The table keeps all state, so no client has to reclaim any.
-            1 => return Err(Status::NO_GRACE),
+            // CLAIM_PREVIOUS has the kind of the former delegation.
+            1 => from.u32().map(|_| None)?,
             // The server grants no delegations.
             2 | 5 => return Err(Status::BAD_STATEID),
             3 | 6 => return Err(Status::NOTSUPP),
             _ => return Err(Status::BADXDR),
         };
-        Ok(Open { access, deny, owner, create, name })
+        Ok(Open { access, deny, owner, create, name, reclaims: claim == 1 })
     }
 }

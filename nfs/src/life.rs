@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use lease::{OpenId, Rejection};
+use lease::{OpenId, Rejection, VolumeId};
 use parking_lot::Mutex;
 use smb_logon::Token;
-use smb_service::{Caller, Error, Service, SilentWaiter};
+use smb_service::{Caller, Error, Service, Share, SilentWaiter};
 
 use crate::client::{Client, ClientId};
 use crate::compound::Listings;
@@ -31,15 +30,23 @@ pub(crate) struct Life {
     pub(crate) config: Arc<Config>,
     pub(crate) clients: Mutex<BTreeMap<ClientId, Arc<Client>>>,
     pub(crate) sessions: Mutex<BTreeMap<SessionId, Arc<Session>>>,
-    /// The write verifier. A client sends its uncommitted writes again when it sees another.
-    pub(crate) verifier: AtomicU64,
+    /// The write verifier of each volume. A client sends its uncommitted writes again when it sees another.
+    verifiers: Mutex<BTreeMap<VolumeId, u64>>,
     pub(crate) listings: Listings,
 }
 
 impl Life {
     pub(crate) fn new(service: Arc<Service>, config: Arc<Config>) -> Life {
-        let (clients, sessions, listings) = Default::default();
-        Life { service, config, clients, sessions, verifier: rand::random::<u64>().into(), listings }
+        let (clients, sessions, verifiers, listings) = Default::default();
+        Life { service, config, clients, sessions, verifiers, listings }
+    }
+
+    pub(crate) fn verifier(&self, share: &Share) -> u64 {
+        *self.verifiers.lock().entry(share.config().volume).or_insert_with(rand::random)
+    }
+
+    pub(crate) fn change_verifier(&self, share: &Share) {
+        self.verifiers.lock().remove(&share.config().volume);
     }
 
     pub(crate) fn all_clients(&self) -> Vec<Arc<Client>> {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use lease::OpenId;
@@ -23,7 +24,7 @@ use crate::life::Life;
 const CONNECTIONS_MAX: usize = 65_536;
 /// Linux opens up to 16 connections to a server.
 const CONNECTIONS_PER_ADDRESS_MAX: usize = 16_384;
-/// The pause after the host has failed to hand over a connection.
+/// The pause after the host has failed to open the port, or to hand over a connection.
 const RETRY: Duration = Duration::from_millis(500);
 
 /// The settings of the server.
@@ -52,18 +53,69 @@ pub struct NfsServer {
 
 /// A handle to the clients of a server. It has none while the node has no contact with the cluster.
 #[derive(Debug, Clone)]
-pub struct Clients(watch::Receiver<Option<(Arc<Life>, CancellationToken)>>);
+pub struct Clients(Arc<Port>);
+
+/// The address on which a server listens, or will.
+#[derive(Debug)]
+struct Port {
+    address: SocketAddr,
+    is_open: Mutex<bool>,
+    lives: watch::Receiver<Option<(Arc<Life>, CancellationToken)>>,
+    pool: Arc<Pool>,
+    stop: CancellationToken,
+}
+
+impl Port {
+    fn open(self: &Arc<Self>) -> io::Result<()> {
+        let mut is_open = self.is_open.lock();
+        if !*is_open {
+            let listener = smb_pool::listen(self.address)?;
+            tracing::info!(address = %listener.local_addr()?, "serving NFS");
+            tokio::spawn(self.stop.clone().run_until_cancelled_owned(accept(listener, Arc::clone(self))));
+            *is_open = true;
+        }
+        Ok(())
+    }
+
+    /// Listens once a share is exported. If that fails, each exported share gets a warning.
+    fn follow_exports(self: &Arc<Self>) {
+        let Some((life, _)) = self.lives.borrow().clone() else { return };
+        let is_wanted = life.service.shares.iter().any(|slot| !slot.config().nfs.is_empty());
+        let failure = is_wanted.then(|| self.open().err()).flatten();
+        let warning = failure.map(|error| format!("the node cannot listen on {} for its NFS clients: {error}", self.address));
+        for slot in life.service.shares.iter() {
+            slot.warn_of_nfs(warning.clone().filter(|_| !slot.config().nfs.is_empty()));
+        }
+    }
+}
 
 impl NfsServer {
     /// Listens, and serves clients while `service` has an incarnation.
     #[expect(clippy::unused_async, reason = "programs await it, and it needs the runtime")]
     pub async fn start(config: Config, service: watch::Receiver<Option<Arc<Service>>>, pool: Arc<Pool>) -> io::Result<NfsServer> {
-        let listener = smb_pool::listen(config.listen)?;
-        tracing::info!(address = %listener.local_addr()?, "serving NFS");
-        let (stop, (present, lives)) = (CancellationToken::new(), watch::channel(None));
+        let server = NfsServer::closed(config, service, pool);
+        server.clients.0.open().map(|()| server)
+    }
+
+    /// Starts a server that listens from the first export of a share on.
+    #[doc(hidden)]
+    pub fn start_on_demand(config: Config, service: watch::Receiver<Option<Arc<Service>>>, pool: Arc<Pool>) -> NfsServer {
+        let server = NfsServer::closed(config, service, pool);
+        let port = Arc::clone(&server.clients.0);
+        tokio::spawn(port.stop.clone().run_until_cancelled_owned(async move {
+            while !*port.is_open.lock() {
+                tokio::time::sleep(RETRY).await;
+                port.follow_exports();
+            }
+        }));
+        server
+    }
+
+    fn closed(config: Config, service: watch::Receiver<Option<Arc<Service>>>, pool: Arc<Pool>) -> NfsServer {
+        let (address, stop, (present, lives)) = (config.listen, CancellationToken::new(), watch::channel(None));
         tokio::spawn(stop.clone().run_until_cancelled_owned(live(Arc::new(config), service, present)));
-        tokio::spawn(stop.clone().run_until_cancelled_owned(accept(listener, Clients(lives.clone()), pool)));
-        Ok(NfsServer { clients: Clients(lives), _stop: stop.drop_guard() })
+        let port = Port { address, is_open: false.into(), lives, pool, stop: stop.clone() };
+        NfsServer { clients: Clients(Arc::new(port)), _stop: stop.drop_guard() }
     }
 
     /// Its clients.
@@ -92,7 +144,8 @@ async fn live(
     }
 }
 
-async fn accept(listener: TcpListener, clients: Clients, pool: Arc<Pool>) {
+async fn accept(listener: TcpListener, port: Arc<Port>) {
+    let pool = &port.pool;
     let counts = Arc::new(Mutex::new(BTreeMap::<IpAddr, usize>::new()));
     loop {
         let (stream, peer) = match listener.accept().await {
@@ -104,7 +157,7 @@ async fn accept(listener: TcpListener, clients: Clients, pool: Arc<Pool>) {
             }
         };
         // Without a life the connection is dropped, and the client tries again.
-        let Some((life, ended)) = clients.0.borrow().clone() else { continue };
+        let Some((life, ended)) = port.lives.borrow().clone() else { continue };
         let Some(descriptors) = Descriptors::for_connection(pool.descriptors_of(&stream), &peer) else { continue };
         let mut counted = counts.lock();
         if counted.values().sum::<usize>() >= CONNECTIONS_MAX || counted.get(&peer.ip()) >= Some(&CONNECTIONS_PER_ADDRESS_MAX) {
@@ -112,7 +165,7 @@ async fn accept(listener: TcpListener, clients: Clients, pool: Arc<Pool>) {
             continue;
         }
         *counted.entry(peer.ip()).or_default() += 1;
-        let (pool, counts) = (Arc::clone(&pool), Arc::clone(&counts));
+        let (pool, counts) = (Arc::clone(pool), Arc::clone(&counts));
         tokio::spawn(async move {
             let serve = |stream, leaving| connection::serve(stream, &life, (leaving, ended));
             if let Err(error) = pool.serve(stream, &life.service, CancellationToken::new(), serve).await {
@@ -129,7 +182,7 @@ async fn accept(listener: TcpListener, clients: Clients, pool: Arc<Pool>) {
 
 impl Clients {
     fn life(&self) -> Option<Arc<Life>> {
-        self.0.borrow().as_ref().map(|(life, _)| Arc::clone(life))
+        self.0.lives.borrow().as_ref().map(|(life, _)| Arc::clone(life))
     }
 
     /// An entry of `tenure session list` for each client, with the id of its session in the table.
@@ -143,7 +196,7 @@ impl Clients {
                 address: client.principal.address.to_string(),
                 client: client.id.in_table().to_bytes().to_vec(),
                 shares: client.shares.lock().iter().filter_map(name).collect(),
-                dialect: "NFSv4.1".to_owned(),
+                dialect: format!("NFSv4.{}", client.minor_version.load(Ordering::Relaxed)),
                 opens: client.states.lock().opens.len() as u64,
                 age_seconds: client.since.elapsed().as_secs(),
                 ..pb::SessionEntry::default()
@@ -164,8 +217,9 @@ impl Clients {
         }
     }
 
-    /// Closes the opens on shares that are no longer exported to their clients.
+    /// Listens if a share is exported now, and closes the opens on shares that are no longer exported to their clients.
     pub async fn apply_changes(&self) {
+        self.0.follow_exports();
         if let Some(life) = self.life() {
             life.apply_changes().await;
         }

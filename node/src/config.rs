@@ -33,6 +33,7 @@ use self::placeholder::filled;
 use self::share::Share;
 
 pub(crate) use self::check::CLUSTER_BYTES_MAX;
+pub(crate) use self::nfs::Nfs;
 pub(crate) use error::ConfigError;
 pub(crate) use fence::FenceCommands;
 pub(crate) use file::{File, Id, LogFormat};
@@ -82,7 +83,7 @@ pub(crate) struct Config {
     /// This node's own SMB front end; none if other SMB servers alone use the cluster.
     pub(crate) smb: Option<Smb>,
     /// Its NFS server, if it has one.
-    pub(crate) nfs: Option<nfs::Nfs>,
+    pub(crate) nfs: Option<Nfs>,
     /// The programs that make and remove snapshots.
     pub(crate) snapshots: Option<SnapshotCommands>,
     /// The programs that fence other machines.
@@ -178,7 +179,7 @@ impl Config {
             rules: Settings::default(),
             shares: BTreeMap::from([Share::example()]),
             smb: Some(Smb::example()),
-            nfs: Some(nfs::Nfs::example()),
+            nfs: Some(Nfs::example()),
             snapshots: Some(SnapshotCommands::example()),
             fence: FenceCommands::example(),
             backup: backup::Backup::example(),
@@ -249,7 +250,7 @@ impl Config {
             http: file::Http { listen: self.http.map(Place::from), plaintext: Some(self.http_plaintext) },
             admin: file::Extra { listen: self.admin.map(Place::from) },
             smb: self.smb.as_ref().map(Smb::written),
-            nfs: self.nfs.map(nfs::Nfs::written),
+            nfs: self.nfs.map(Nfs::written),
             snapshots: self.snapshots.clone(),
             fence: self.fence.clone(),
             backup: self.backup.clone(),

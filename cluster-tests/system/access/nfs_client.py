@@ -1,4 +1,4 @@
-"""A client of NFSv4.1 (RFC 8881). A path begins with its share."""
+"""A client of NFS 4.2 (RFC 8881, RFC 7862). A path begins with its share."""
 
 import uuid
 
@@ -8,7 +8,7 @@ from history.nfs_wire import Reader, opaque, operation, words
 from access.connection import Connection, Refused
 
 SETATTR, SLOTS = 34, 64
-STATUS = {"1": "PERM", "30": "ROFS"}
+STATUS = {"1": "PERM", "30": "ROFS", "10017": "CLID_INUSE", "10033": "NO_GRACE"}
 # The stateid of a request without an open.
 NO_OPEN = bytes(16)
 # A path, or a file handle.
@@ -26,21 +26,22 @@ def to(place: Place) -> list[bytes]:
 
 
 class Nfs(Connection):
-    def __init__(self, uid: int, machine: int = 1, source: str = "127.0.0.20") -> None:
+    def __init__(self, uid: int, machine: int = 1, source: str = "127.0.0.20", name: str = "", reclaims: bool = False) -> None:
         super().__init__(machine, 2049, source)
         self.uid, self.sequences, self.session = uid, [0] * SLOTS, b""
-        made = self.call(operation(wire.EXCHANGE_ID, bytes(8), opaque(uuid.uuid4().hex), words(0, 0, 0))).result(wire.EXCHANGE_ID)
+        made = self.call(operation(wire.EXCHANGE_ID, bytes(8), opaque(name or uuid.uuid4().hex), words(0, 0, 0))).result(wire.EXCHANGE_ID)
         self.client, channel = made.take(8), words(0, 2 << 20, 2 << 20, 4096, 32, SLOTS, 0)
         created = self.call(operation(wire.CREATE_SESSION, self.client, made.take(4), words(0), channel, channel, words(0, 1, 0)))
         self.session = created.result(wire.CREATE_SESSION).take(16)
-        self.call(operation(wire.RECLAIM_COMPLETE, words(0)))
+        if not reclaims:
+            self.call(operation(wire.RECLAIM_COMPLETE, words(0)))
 
     def send(self, *operations: bytes, slot: int = 0) -> None:
         if self.session:
             self.sequences[slot] += 1
             operations = (operation(wire.SEQUENCE, self.session, words(self.sequences[slot], slot, SLOTS - 1, 0)), *operations)
         credential = words(1) + opaque(words(0) + opaque("guards") + words(self.uid, self.uid, 0))
-        call = words(1, 0, 2, wire.PROGRAM, 4, 1) + credential + words(0, 0, 0, 1, len(operations)) + b"".join(operations)
+        call = words(1, 0, 2, wire.PROGRAM, 4, 1) + credential + words(0, 0, 0, 2, len(operations)) + b"".join(operations)
         self.socket.sendall(words(wire.LAST_FRAGMENT | len(call)) + call)
 
     def receive(self) -> Reader:

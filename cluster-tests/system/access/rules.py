@@ -66,7 +66,7 @@ OTHER_KEYS = """
     inherit_acls inherit_permissions lists_only show_dot_files homes hide_unreadable delete_vetoed samba_formats snapshots snapshot_every snapshot_keep size
     max_iops max_bandwidth time_machine mac_modes mac_streams audit follow_symlinks hide_if_denied early_answers continuously_available scale_out
     force_level2_oplock restrict_exclusive_opens force_shared_delete stages_share_epoch break_timeout persistent_lease_break_timeout
-    persistent_oplock_break_timeout durable_timeout"""
+    persistent_oplock_break_timeout durable_timeout guest_only acl_attribute make_folders recycle recycle_except prefer_encryption"""
 
 
 def check_each_way_and_each_key_is_in_the_table() -> None:
@@ -103,6 +103,8 @@ def cross(cluster: Cluster, top: Path, permissions: str, protocol: str, rule: Ru
     for way, request in zip(known, requests, strict=True):
         before, result = contents(top / base / way.name), outcome(request)
         is_forbidden = rule.action != "nothing" and (way.changes or rule.forbids_reading)
+        # With Unix permissions, a handle gives what its own file gives, whatever the folders above it allow.
+        is_forbidden &= not ((permissions, protocol) == ("unix", "nfs") and "closes" in rule.action and way.name != "look up")
         if (result not in REFUSALS or contents(top / base / way.name) != before) if is_forbidden else result != "OK":
             wrong.append(f"{protocol}: {way.name} after {rule.action}: {result}")
     for client in clients:

@@ -122,7 +122,7 @@ def use_files(cluster: Exporting, linux: Linux, permissions: str) -> None:
 def check_files_and_folders() -> None:
     def a_mount_finds_the_version() -> None:
         cluster.export("plain")
-        has(linux.run(f"findmnt -no OPTIONS {linux.mount('10.0.0.3:/plain', 'rw')}"), "vers=4.1")
+        has(linux.run(f"findmnt -no OPTIONS {linux.mount('10.0.0.3:/plain', 'rw')}"), "vers=4.2")
 
     with Exporting() as cluster, booted() as linux:
         each(a_mount_finds_the_version, *(partial(use_files, cluster, linux, permissions) for permissions in ("unix", "windows")))

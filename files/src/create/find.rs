@@ -94,7 +94,14 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
             return Err(Error::Exists.into());
         }
         wanted.allowed_on(&stat)?;
-        let rights = match rights::of_existing(share, token, wanted, &handle, &stat) {
+        // The creator of a file gets its rights whatever the mode, also when it repeats its request after a failover.
+        let is_repeated = stat.size == 0 && !share.is_read_only_for(token) && has_verifier(&handle, wanted)?;
+        let rights = if is_repeated {
+            rights::of_new(share, token, wanted, &handle)
+        } else {
+            rights::of_existing(share, token, wanted, &handle, &stat)
+        };
+        let rights = match rights {
             Err(ServiceError::File(Error::NotFound)) => return Ok(Found::Target(None)),
             rights => rights?,
         };

@@ -73,7 +73,7 @@ impl Open {
         self.modify(caller, CompletionFilter::ATTRIBUTES, move |handle| handle.set_sparse(sparse)).await
     }
 
-    async fn modify(
+    pub(crate) async fn modify(
         &self,
         caller: &mut Caller<'_>,
         filter: CompletionFilter,

@@ -139,8 +139,11 @@ impl Open {
         // Last, so that the data is as new as for a read.
         source.ask(caller, &Operation::Read { range: Some(ByteRange::new(from, length)) }).await?;
         let (source, run, through) = (Arc::clone(&source.handle), run.to_vec(), self.writes_through());
+        let is_posix = self.is_posix;
         let copy = move |handle: &Handle| {
-            check_room(handle, to, length)?;
+            if !is_posix {
+                check_room(handle, to, length)?;
+            }
             let mut copied = Copied::default();
             for extent in run {
                 match handle.copy_from(&source, extent.from, extent.to, extent.length as usize) {

@@ -41,7 +41,7 @@ pub(super) fn is_listed(share: &Share, token: &Token, folder: &Handle, name: &st
 }
 
 /// True if a folder has no entry but vetoed files that go with it. With `really` it deletes those.
-pub(super) fn clear_vetoed(share: &Share, token: &Token, folder: &Handle, really: bool) -> files::Result<bool> {
+pub(crate) fn clear_vetoed(share: &Share, token: &Token, folder: &Handle, really: bool) -> files::Result<bool> {
     let (config, mut listing, mut paths) = (share.config(), Listing::new(Pattern::parse("*")?), Vec::new());
     while let Some(entry) = listing.next_entry(folder)?.filter(|_| !config.veto.is_empty()) {
         // Samba's resource forks stay behind when a client deletes their files.

@@ -29,7 +29,7 @@ impl Open {
     }
 
     /// The file's descriptor. It has the SIDs of the domain for the uids and gids that the host knows.
-    async fn descriptor(&self, caller: &mut Caller<'_>, with_mode: bool) -> Result<Descriptor> {
+    pub(crate) async fn descriptor(&self, caller: &mut Caller<'_>, with_mode: bool) -> Result<Descriptor> {
         let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
         let read = move |handle: &Handle| {
             let descriptor = share.descriptor(&token, handle)?;
@@ -92,7 +92,7 @@ impl Open {
         if has_modes { Box::pin(self.set_mac_mode(caller, mode)).await.map(drop) } else { Ok(()) }
     }
 
-    async fn set_descriptor(&self, caller: &mut Caller<'_>, parts: SecurityInformation, new: Descriptor) -> Result<()> {
+    pub(crate) async fn set_descriptor(&self, caller: &mut Caller<'_>, parts: SecurityInformation, new: Descriptor) -> Result<()> {
         if self.share.volume.is_unix() {
             return Box::pin(self.set_unix_rights(caller, parts, new)).await;
         }

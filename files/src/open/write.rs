@@ -95,6 +95,16 @@ impl Open {
 
     /// Makes all bytes from one offset up to the other zero. The file gets no longer.
     pub async fn zero(&self, caller: &mut Caller<'_>, from: u64, to: u64) -> Result<()> {
+        self.zero_range(caller, (from, to), false).await
+    }
+
+    /// Makes those bytes zero, and frees their space.
+    #[doc(hidden)]
+    pub async fn punch_hole(&self, caller: &mut Caller<'_>, from: u64, to: u64) -> Result<()> {
+        self.zero_range(caller, (from, to), true).await
+    }
+
+    async fn zero_range(&self, caller: &mut Caller<'_>, (from, to): (u64, u64), frees: bool) -> Result<()> {
         self.require_kind(Kind::File)?;
         self.require(AccessMask::WRITE_DATA)?;
         if from > to {
@@ -104,7 +114,7 @@ impl Open {
         while at < to {
             // What takes long is done in pieces: each is asked for, and none is written after the end of this incarnation.
             let operation = Operation::Write { range: Some(ByteRange::new(at, to - at)) };
-            at = self.change(caller, (&operation, Cost::Long), move |handle| handle.zero(at, to)).await?;
+            at = self.change(caller, (&operation, Cost::Long), move |handle| handle.zero_range(at, to, frees)).await?;
         }
         if from < to {
             self.share.changes.tell(&[Event::written(&self.handle)]);

@@ -136,7 +136,7 @@ impl Inode {
         let (before, allowed) = (self.attributes_now()?, self.allowed(token)?);
         let is_owner = self.share.acts_as_owner(token, before.uid)?;
         match &self.entry {
-            // The user may not pass the folders above it.
+            // The user may not traverse the folders above the share, or the file is in another user's recycle bin.
             Entry::File(_) if allowed.is_empty() && is_owner.is_some() => return Err(FileError::AccessDenied.into()),
             Entry::File(handle) => self.share.check_owner_change(token, handle, allowed, new.owners())?,
             Entry::Special(link) if is_owner.is_some() => self.share.check_unix_change(token, link.owners, new.owners())?,

@@ -102,6 +102,12 @@ impl Service {
         self.near.as_ref().is_some_and(|near| near.rule_level() >= LASTING_SINCE)
     }
 
+    /// True while a node of the cluster may lack NFS 4.2. A client that fails over to that node could not go on.
+    #[doc(hidden)]
+    pub fn lacks_nfs_4_2(&self) -> bool {
+        self.near.as_ref().is_some_and(|near| (LASTING_SINCE..lease::QUOTAS_SINCE).contains(&near.rule_level()))
+    }
+
     async fn read_table<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Result<T> {
         self.near.as_ref().ok_or(Error::Unavailable)?.read_newest(read).await.ok_or(Error::Unavailable)
     }

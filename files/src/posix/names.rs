@@ -7,6 +7,7 @@ use super::{FileType, Inode};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::names::{By, Entry, Retry};
+use crate::open::clear_vetoed;
 use crate::share::Cost;
 use crate::terms::{AccessMask, FileError, Kind, Name};
 
@@ -39,11 +40,11 @@ impl Inode {
         if is_allowed { Ok(()) } else { Err(FileError::AccessDenied.into()) }
     }
 
-    /// Fails unless a user may take this entry's name, and a folder is empty. No lease should break for a request that fails anyway. It blocks.
+    /// Fails unless a user may take this entry's name, and a folder has only files that go with it. No lease should break for a request that fails anyway. It blocks.
     fn check_giving_way(&self, token: &Token) -> Result<()> {
         self.check_removable(token)?;
         let is_full = self.file_type() == FileType::Folder && !self.handle()?.entry_names()?.is_empty();
-        if is_full { Err(FileError::NotEmpty.into()) } else { Ok(()) }
+        if is_full && !clear_vetoed(&self.share, token, self.handle()?, false)? { Err(FileError::NotEmpty.into()) } else { Ok(()) }
     }
 
     /// The same entry at the path that it has now.
@@ -75,7 +76,13 @@ impl Inode {
         if let Entry::File(handle) = &self.entry {
             self.share.prepare_deletion(caller, handle).await?;
         }
-        self.share.remove_entry(caller, By::Nfs, self.entry.clone(), link).await
+        let removed = self.share.remove_entry(caller, By::Nfs, self.entry.clone(), link.clone()).await;
+        // Vetoed files go only now, because no client is in the way of the folder's deletion.
+        let clear = |folder: &Inode, token: &Token| Ok(clear_vetoed(&folder.share, token, folder.handle()?, true)?);
+        if removed == Err(FileError::NotEmpty.into()) && self.run(caller, Cost::Long, clear).await? {
+            return Box::pin(self.share.remove_entry(caller, By::Nfs, self.entry.clone(), link)).await;
+        }
+        removed
     }
 
     /// Gives this file one more name, in a folder.

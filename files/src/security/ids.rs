@@ -126,6 +126,11 @@ impl Ids {
         self.sid_in_catalog(id).or_else(|| host::sid(id).filter(|_| self.asks_host())).unwrap_or_else(|| id.sid())
     }
 
+    /// The SID of the account with a name such as `alice`, `alice@example.com` or `EXAMPLE\alice`.
+    pub(super) async fn sid_named(&self, name: &str) -> Option<Sid> {
+        Some(look_up(self.accounts(), &[Query::of_name(name)], false).await.pop()??.sid)
+    }
+
     /// Asks the host which accounts of the domain have the ids among these SIDs. True if [`Ids::sid`] now gives another SID for one.
     pub(crate) async fn learn_sids(&self, sids: impl Iterator<Item = Sid>) -> bool {
         let Some(domain) = self.accounts().domain().filter(|_| self.asks_host()) else { return false };

@@ -28,6 +28,9 @@ pub(crate) struct Actor {
     /// 0 for the share's administrators, whom no permission binds.
     pub(super) uid: u32,
     pub(super) lists_only: bool,
+    /// For a client that uses handles, the number of folders above the share. It has traversed those in the share when it looked the file up,
+    /// and the node may know the file under another of its names.
+    folders_above_share: Option<usize>,
 }
 
 impl Share {
@@ -40,7 +43,8 @@ impl Share {
         let of_host: Vec<UnixId> = self.view.of_host.lock().iter().filter(counts).map(|(_, id)| *id).collect();
         let (config, token) = (self.config(), self.config().unix.acting(user, &of_host));
         let uid = token.uid().filter(|_| config.unix.missing_account.is_none()).ok_or(files::Error::AccessDenied)?;
-        Ok(Some(Actor { token, uid: if names(&config.unix.admins, user) { 0 } else { uid }, lists_only: config.unix.lists_only }))
+        let (uid, lists_only) = (if names(&config.unix.admins, user) { 0 } else { uid }, config.unix.lists_only);
+        Ok(Some(Actor { token, uid, lists_only, folders_above_share: self.view.uses_handles.then_some(self.view.top.len()) }))
     }
 }
 
@@ -67,9 +71,12 @@ impl Actor {
         (self.uid, self.token.gids().first().copied().unwrap_or(smb_logon::unix::NOBODY))
     }
 
-    /// True if the user may pass all these folders.
+    /// True if the user may traverse these folders, which begin at the root of the volume.
     pub(crate) fn passes(&self, folders: &[Vec<u8>]) -> bool {
-        folders.iter().all(|folder| self.permits(&UnixRights::decode(folder), EXECUTE))
+        folders
+            .iter()
+            .take(self.folders_above_share.unwrap_or(usize::MAX))
+            .all(|folder| self.permits(&UnixRights::decode(folder), EXECUTE))
     }
 
     /// The rights in the stored list, or else in the list that smbd derives from the Unix permissions.
@@ -106,7 +113,9 @@ impl Actor {
     /// The rights that a file itself gives.
     pub(super) fn own(&self, rights: &UnixRights) -> AccessMask {
         let (mut mask, pass) = (self.listed(rights), if rights.is_folder() { EXECUTE } else { 0 });
-        for (bits, need) in [(READ | pass, NEED_READ), (WRITE | pass, NEED_WRITE), (EXECUTE, AccessMask::EXECUTE)] {
+        // As on the host, an NFS client gets the names in a folder that it may read and not traverse.
+        let to_read = if self.folders_above_share.is_some() { READ } else { READ | pass };
+        for (bits, need) in [(to_read, NEED_READ), (WRITE | pass, NEED_WRITE), (EXECUTE, AccessMask::EXECUTE)] {
             if !self.permits(rights, bits) {
                 mask.remove(need);
             }
@@ -167,7 +176,12 @@ mod tests {
     #[test]
     fn with_lists_only_the_mode_gives_what_smbd_shows() {
         let (user, group) = (UnixId::User(1), UnixId::Group(2));
-        let actor = Actor { token: Token::of_user(user.sid(), &[]).with_ids(&[user, group]), uid: 1, lists_only: true };
+        let actor = Actor {
+            token: Token::of_user(user.sid(), &[]).with_ids(&[user, group]),
+            uid: 1,
+            lists_only: true,
+            folders_above_share: None,
+        };
         for (uid, gid, mode, mask) in [
             (1, 9, 0o100_600, 0x1f_01ff),
             (1, 9, 0o100_444, 0x1e_00a9),

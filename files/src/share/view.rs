@@ -22,6 +22,8 @@ pub(crate) struct View {
     pub(crate) ids: Option<Ids>,
     /// The share's size when the node last gave the user's folder its quota.
     pub(super) limited_to: parking_lot::Mutex<Option<u64>>,
+    /// The client reaches files by their handles, as NFS clients do, and not by their paths.
+    pub(crate) uses_handles: bool,
     /// Set if the volume is a snapshot.
     pub(crate) version: Option<super::version::Version>,
 }
@@ -156,7 +158,8 @@ impl Share {
 
     /// The share as NFS clients see it. None if its folder depends on the user.
     pub fn for_posix(self: &Arc<Self>, accounts: Accounts<'_>) -> Option<Arc<Share>> {
-        let view = View { top: top(&self.config().top, None)?, ids: Some(Ids::new(accounts)), ..View::default() };
+        let view =
+            View { top: top(&self.config().top, None)?, ids: Some(Ids::new(accounts)), uses_handles: true, ..View::default() };
         Some(Arc::new(self.beside(Arc::clone(&self.registration), view)))
     }
 

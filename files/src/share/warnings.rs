@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 
 use super::Share;
+use crate::shares::Slot;
 
 /// The subject of a warning. A share has at most one warning for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,6 +15,7 @@ pub(crate) enum Concern {
     Quotas,
     Snapshots,
     Recycling,
+    Nfs,
 }
 
 #[derive(Debug, Default)]
@@ -22,6 +24,14 @@ pub(crate) struct Warnings(Mutex<BTreeMap<Concern, String>>);
 impl Warnings {
     pub(crate) fn all(&self) -> Vec<String> {
         self.0.lock().values().cloned().collect()
+    }
+}
+
+impl Slot {
+    /// Sets or ends the warning that NFS clients cannot reach the share through this node.
+    #[doc(hidden)]
+    pub fn warn_of_nfs(&self, warning: Option<String>) {
+        self.served_now().inspect(|share| share.warn(Concern::Nfs, warning));
     }
 }
 

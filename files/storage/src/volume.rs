@@ -268,6 +268,13 @@ impl Volume {
         Space::of(&self.0.root)
     }
 
+    /// The inodes of its file system that users may still take, that are free, and all. Each is 0 if the file system has no such limit.
+    #[doc(hidden)]
+    pub fn inode_counts(&self) -> Result<[u64; 3]> {
+        let all = fstatvfs(&self.0.root)?;
+        Ok([all.f_favail, all.f_ffree, all.f_files])
+    }
+
     /// What the node knows of its mount.
     pub fn mount(&self) -> &Arc<Mount> {
         &self.0.setting.mount

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use smb_service::{Audited, Fault, Name, Share};
 
 use super::Compound;
-use crate::decode::{OnFile, Operation, Place};
+use crate::decode::{OnFile, OnRange, OnXattr, Operation, Place};
 use crate::handle::FileHandle;
 use crate::status::Status;
 
@@ -26,9 +26,10 @@ impl Asked {
                 OnFile::Remove(name) => ("delete", Some(name), None),
                 OnFile::Rename(name, to) => ("rename", Some(name), Some(to)),
                 OnFile::Open(open) => (Audited::OPEN, open.name.as_ref(), None),
-                OnFile::Read { .. } | OnFile::ReadLink => ("read", None, None),
-                OnFile::Write { .. } | OnFile::Commit { .. } => ("write", None, None),
-                OnFile::SetAttributes(..) => ("set", None, None),
+                OnFile::Read { .. } | OnFile::ReadLink | OnFile::Range(OnRange::Seek { .. }) => ("read", None, None),
+                OnFile::Write { .. } | OnFile::Commit { .. } | OnFile::Range(_) => ("write", None, None),
+                OnFile::SetAttributes(..) | OnFile::Xattr(OnXattr::Set { .. }) => ("set", None, None),
+                OnFile::Xattr(_) => ("query", None, None),
                 OnFile::Lock { .. } | OnFile::TestLock { .. } | OnFile::Unlock { .. } => ("lock", None, None),
                 OnFile::Downgrade { .. } | OnFile::Close(_) => ("other", None, None),
             }

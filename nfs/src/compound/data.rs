@@ -1,11 +1,10 @@
 //! READ, WRITE, COMMIT and SETATTR (RFC 8881, 18.22, 18.32, 18.3, 18.30).
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use smb_service::posix::{FileType, Inode};
-use smb_service::{AccessMask, Caller, Error, FILE_BYTES_MAX, Open, WriteAt};
+use smb_service::{AccessMask, Caller, Error, FILE_BYTES_MAX, Open, Share, WriteAt};
 
 use super::Compound;
 use super::places::stale;
@@ -16,7 +15,7 @@ use crate::status::{Result, Status};
 use crate::xdr::{Writer, word};
 
 const UNSTABLE: u32 = 0;
-const FILE_SYNC: u32 = 2;
+pub(super) const FILE_SYNC: u32 = 2;
 
 impl Compound {
     /// The open through which an owner has this access. The node opens the file of one that it has taken over.
@@ -32,7 +31,7 @@ impl Compound {
     }
 
     /// The open through which a request with this stateid reads or writes the current file.
-    async fn open_for(&mut self, caller: &mut Caller<'_>, id: StateId, access: u32) -> Result<Arc<Open>> {
+    pub(super) async fn open_for(&mut self, caller: &mut Caller<'_>, id: StateId, access: u32) -> Result<Arc<Open>> {
         let (inode, id) = (self.regular(caller).await?, self.meant(id, false)?);
         if access == WRITE {
             inode.check_writable(&caller.token)?;
@@ -78,17 +77,17 @@ impl Compound {
         Status::FBIG.when(offset.saturating_add(count as u64) > FILE_BYTES_MAX)?;
         // Without an open, no descriptor would remain that reports a late error at COMMIT.
         let is_synced = stable != UNSTABLE || id.is_anonymous() || open.share.config().continuously_available;
-        let verifier = self.life.verifier.load(Ordering::SeqCst);
+        let verifier = self.life.verifier(&open.share);
         let written = open.write(caller, WriteAt::Offset(offset), data, is_synced).await;
-        self.note_sync(written).map_err(|error| refused(error, id))?;
+        self.note_sync(&open.share, written).map_err(|error| refused(error, id))?;
         self.out.count(count).u32(if is_synced { FILE_SYNC } else { UNSTABLE }).u64(verifier);
         Ok(())
     }
 
-    /// After a failed sync the host may have discarded answered writes. A new verifier makes all clients send theirs again.
-    fn note_sync(&self, synced: smb_service::Result<()>) -> smb_service::Result<()> {
+    /// After a failed sync the host may have discarded answered writes. A new verifier makes the volume's clients send theirs again.
+    pub(super) fn note_sync(&self, share: &Share, synced: smb_service::Result<()>) -> smb_service::Result<()> {
         if synced.is_err_and(|error| Status::from(error).fault() == Some(smb_service::Fault::Storage)) {
-            self.life.verifier.fetch_add(1, Ordering::SeqCst);
+            self.life.change_verifier(share);
         }
         synced
     }
@@ -102,8 +101,8 @@ impl Compound {
             Some(open) => open.sync(caller).await,
             None => inode.without_open(caller, AccessMask::FILE_ALL).await.map_err(stale)?.sync(caller).await,
         };
-        self.note_sync(synced).map_err(stale)?;
-        self.out.u64(self.life.verifier.load(Ordering::SeqCst));
+        self.note_sync(&inode.share, synced).map_err(stale)?;
+        self.out.u64(self.life.verifier(&inode.share));
         Ok(())
     }
 
@@ -116,13 +115,24 @@ impl Compound {
             new.written.take_if(|time| *time == smb_service::posix::NewTime::Now);
         }
         inode.set(caller, new).await.map_err(stale)?;
+        set_acl(caller, &inode, attributes).await?;
         self.note_changed();
         self.out.bitmap(attributes.mask);
         Ok(())
     }
 }
 
+/// Sets the ACL if these attributes have one.
+pub(super) async fn set_acl(caller: &mut Caller<'_>, inode: &Inode, attributes: &Fattr) -> Result<()> {
+    let Some(acl) = attributes.acl()? else { return Ok(()) };
+    Box::pin(inode.set_acl(caller, &acl)).await.map_err(|error| match stale(error) {
+        _ if error == Error::InvalidOwner => Status::BADOWNER,
+        Status::NOTSUPP => Status::ATTRNOTSUPP,
+        status => status,
+    })
+}
+
 /// The result of a read or write that has failed. A deny mode refuses one without an open with LOCKED.
-fn refused(error: Error, id: StateId) -> Status {
+pub(super) fn refused(error: Error, id: StateId) -> Status {
     Some(stale(error)).filter(|status| *status != Status::SHARE_DENIED || !id.is_anonymous()).unwrap_or(Status::LOCKED)
 }

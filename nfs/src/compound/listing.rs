@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use smb_service::posix::Inode;
-use smb_service::{Caller, Name};
+use smb_service::{AccessMask, Caller, Name};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Compound;
 use super::places::stale;
-use crate::attributes::{FILE_HANDLE, SPACE, Source, WRITE_ONLY};
+use crate::attributes::{FILE_HANDLE, INODES, READ_ERROR, SPACE, Source, WRITE_ONLY};
 use crate::handle::FileHandle;
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
@@ -75,13 +75,25 @@ impl Compound {
                 sorted(shown.filter_map(|share| Name::exact(share.name.as_bytes()).ok()))
             }
         };
+        // A handle or an attribute would give a user more than the names of a folder that this user may not traverse.
+        let only_names = match &folder {
+            Some(folder) => !folder.rights(caller).await.map_err(stale)?.contains(AccessMask::EXECUTE),
+            None => false,
+        };
+        Status::ACCESS.when(only_names && wanted != 0 && wanted & READ_ERROR == 0)?;
+        let wanted = if only_names { wanted & READ_ERROR } else { wanted };
         let end = (self.out.len() + bytes_max.min(self.room())).saturating_sub(TAIL_BYTES);
         let first = self.out.u64(0).len();
         Status::TOOSMALL.when(first > end)?;
         for batch in names[names.partition_point(|(of, _)| *of <= cookie)..].chunks(BATCH) {
             for ((cookie, name), source) in batch.iter().zip(self.sources(caller, folder.as_ref(), batch, wanted).await?) {
                 let (Some(source), before) = (source, self.out.len()) else { continue };
-                source.encode(wanted, self.out.flag(true).u64(*cookie).bytes(name.host_bytes()));
+                self.out.flag(true).u64(*cookie).bytes(name.host_bytes());
+                if only_names && wanted != 0 {
+                    self.out.bitmap(READ_ERROR).bytes(&Status::ACCESS.0.to_be_bytes());
+                } else {
+                    source.encode(wanted, &mut self.out);
+                }
                 if self.out.len() > end {
                     Status::TOOSMALL.when(before == first)?;
                     self.out.truncate(before);
@@ -102,22 +114,23 @@ impl Compound {
         names: &[(u64, Name)],
         wanted: u128,
     ) -> Result<Vec<Option<Source>>> {
-        let source = |share: &smb_service::Share, file: smb_service::posix::InodeAttributes, space| {
+        let source = |share: &smb_service::Share, file: smb_service::posix::InodeAttributes, (space, inodes)| {
             let handle = FileHandle::File { share: share.config().share.get(), id: file.id };
-            Source { handle, file, space, lease_time: self.life.config.lease_time }
+            Source { space, inodes, ..Source::new(handle, file, self.life.config.lease_time) }
         };
         let Some(folder) = folder else {
             let mut sources = Vec::new();
             for (_, name) in names {
                 let slot = self.life.service.shares.named(&name.host_text()).ok_or(Status::DELAY)?;
                 let share = self.exported(slot.config().share.get())?;
-                sources.push(Some(source(&share, share.top_inode(caller).await?.attributes(caller).await?, None)));
+                sources.push(Some(source(&share, share.top_inode(caller).await?.attributes(caller).await?, (None, [0; 3]))));
             }
             return Ok(sources);
         };
         let space = if wanted & SPACE == 0 { None } else { Some(folder.space(caller).await?) };
+        let inodes = if wanted & INODES == 0 { [0; 3] } else { folder.inode_counts(caller).await? };
         let files = folder.list(caller, names.iter().map(|(_, name)| name.clone()).collect(), wanted & FILE_HANDLE != 0).await?;
-        Ok(files.into_iter().map(|file| Some(source(&folder.share, file?, space))).collect())
+        Ok(files.into_iter().map(|file| Some(source(&folder.share, file?, (space, inodes)))).collect())
     }
 }
 

@@ -1,5 +1,7 @@
 //! LOCK, LOCKT and LOCKU (RFC 8881, 18.10 to 18.12). The table holds the locks beside those of SMB. A client polls for a lock that is taken.
 
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
 use lease::{ByteRange, FileKey, LockOwner, NfsOwner, RangeLock};
 use smb_service::Caller;
@@ -20,13 +22,18 @@ impl Compound {
     pub(super) async fn lock(
         &mut self,
         caller: &mut Caller<'_>,
-        range: Range,
+        (range, reclaims): (Range, bool),
         id: StateId,
         new_owner: Option<Bytes>,
     ) -> Result<()> {
         let (client, inode, lock, id) = (self.client()?, self.regular(caller).await?, lock_of(range)?, self.meant(id, false)?);
         Status::BAD_STATEID.when(id.is_of_locks() == new_owner.is_some())?;
         let (file, own) = (inode.key(), new_owner.as_ref().map_or(id, |owner| StateId::of_locks(owner, &inode.key())));
+        if reclaims {
+            // The table has kept the owner's locks, so the request below changes nothing. Another client may have used a lock that it lacks.
+            Status::NO_GRACE.when(client.has_completed_reclaim.load(Ordering::Relaxed))?;
+            Status::NO_GRACE.when(!self.life.service.has_locks(file.clone(), client.owner(own.lock_owner())).await?)?;
+        }
         {
             let mut states = client.states.lock();
             let key = states.check(id, &file)?;

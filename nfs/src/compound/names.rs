@@ -4,6 +4,7 @@ use smb_service::Caller;
 use smb_service::posix::{Inode, NewAttributes, SpecialKind};
 
 use super::Compound;
+use super::data::set_acl;
 use super::listing::not_folder;
 use super::places::{name_of, stale};
 use crate::attributes::{Fattr, SIZE, change, fresh_change};
@@ -41,6 +42,7 @@ impl Compound {
         };
         let bits = new.mode.filter(|_| kind.is_some_and(|kind| kind != SpecialKind::Symlink));
         made.set(caller, NewAttributes { mode: bits, ..new }).await?;
+        set_acl(caller, &made, attributes).await?;
         self.tell_change(before);
         self.out.bitmap(attributes.mask & !SIZE);
         self.enter(made).map(|()| self.note_changed())
@@ -61,14 +63,17 @@ impl Compound {
         Ok(())
     }
 
+    /// Fails unless the saved and the current file are in one share.
+    pub(super) fn check_same_share(&self) -> Result<()> {
+        let share = |of: &Option<super::Current>| {
+            of.as_ref().ok_or(Status::NOFILEHANDLE).map(|of| of.export.as_ref().map(|export| export.share.config().share))
+        };
+        Status::XDEV.when(share(&self.saved)? != share(&self.current)?)
+    }
+
     /// The saved file, and the current one as a folder of the same share.
     async fn saved_and_folder(&mut self, caller: &mut Caller<'_>) -> Result<(Inode, Inode)> {
-        let share = |of: &Option<super::Current>| {
-            Ok(of.as_ref().ok_or(Status::NOFILEHANDLE)?.export.as_ref().map(|export| export.share.config().share))
-        };
-        let shares: Result<_> = share(&self.saved).and_then(|saved| Ok((saved, share(&self.current)?)));
-        let (from, to) = shares?;
-        Status::XDEV.when(from != to)?;
+        self.check_same_share()?;
         std::mem::swap(&mut self.current, &mut self.saved);
         let saved = self.inode(caller).await;
         std::mem::swap(&mut self.current, &mut self.saved);

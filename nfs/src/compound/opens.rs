@@ -7,6 +7,7 @@ use smb_service::posix::{FileType, Inode, NewAttributes, OpenRequest};
 use smb_service::{AccessMask, Caller, CreateAction, Error, FileError, Open, PosixOpen, ShareAccess};
 
 use super::Compound;
+use super::data::set_acl;
 use super::names::change_of;
 use super::places::{name_of, regular};
 use crate::attributes::{SIZE, fresh_change};
@@ -64,6 +65,22 @@ impl Compound {
             Status::STALE.when(asked.name.is_none())?;
         }
         Err(Status::DELAY)
+    }
+
+    /// Gives a client the open that the table has kept for it. The node has taken that over with the client's session.
+    pub(super) fn reclaim_open(&mut self, asked: &decode::Open) -> Result<()> {
+        let (client, wanted, key) = (self.client()?, modes(asked.access, asked.deny)?, open_key(self.key()?, &asked.owner));
+        Status::NO_GRACE.when(client.has_completed_reclaim.load(std::sync::atomic::Ordering::Relaxed))?;
+        let id = {
+            let mut states = client.states.lock();
+            let state = states.opens.get_mut(&key).ok_or(Status::NO_GRACE)?;
+            let held = state.modes();
+            Status::RECLAIM_BAD.when(held != (held.0 | wanted.0, held.1 | wanted.1))?;
+            state.open_again()
+        };
+        self.tell_state(id)?;
+        self.tell_opened(asked, None, 0);
+        Ok(())
     }
 
     /// False if the file is gone since it was found. Its name may have another file by now, so NOENT would be wrong, and Linux would cache that.
@@ -128,7 +145,8 @@ impl Compound {
         } else {
             (size.filter(|size| *size == 0), NewAttributes::default())
         };
-        if let Err(status) = prepare(caller, &inode, part.as_ref(), (size, new)).await {
+        let how = asked.create.as_ref().filter(|_| is_new);
+        if let Err(status) = prepare(caller, &inode, part.as_ref(), (size, new, how)).await {
             return close_all(caller, part.into_iter().collect()).await.and(Err(status));
         }
         let id = match part {
@@ -261,7 +279,7 @@ async fn prepare(
     caller: &mut Caller<'_>,
     inode: &Inode,
     part: Option<&Part>,
-    (size, new): (Option<u64>, NewAttributes),
+    (size, new, how): (Option<u64>, NewAttributes, Option<&Creation>),
 ) -> Result<()> {
     if let Some(size) = size {
         match part.filter(|part| part.access & WRITE != 0).and_then(|part| part.open.as_ref()) {
@@ -269,7 +287,11 @@ async fn prepare(
             None => inode.without_open(caller, AccessMask::WRITE_DATA).await?.set_end(caller, size).await?,
         }
     }
-    Ok(inode.set(caller, new).await?)
+    inode.set(caller, new).await?;
+    match how {
+        Some(how) => set_acl(caller, inode, &how.attributes).await,
+        None => Ok(()),
+    }
 }
 
 /// Closes every one of the opens, and returns the first error.

@@ -1,6 +1,7 @@
 //! The current file of a COMPOUND: sets it, looks names up from it, and reads its attributes. Above the shares lies a folder that lists them.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use lease::{FileId, FileKey};
@@ -9,7 +10,7 @@ use smb_service::posix::{FileType, Inode, InodeAttributes, SpecialKind};
 use smb_service::{AccessMask, Attributes, Audited, Caller, Error, FileError, Kind, Name, Share, ShareSpec, Stat};
 
 use super::Compound;
-use crate::attributes::{Fattr, READ_ERROR, SPACE, Source, WRITE_ONLY};
+use crate::attributes::{ACL, Fattr, INODES, READ_ERROR, SPACE, Source, WRITE_ONLY};
 use crate::decode::Place;
 use crate::handle::FileHandle;
 use crate::onc::AUTH_SYS;
@@ -23,6 +24,8 @@ const LOOKUP: u32 = 2;
 const MODIFY_AND_EXTEND: u32 = 4 | 8;
 const DELETE: u32 = 0x10;
 const EXECUTE: u32 = 0x20;
+const READ_AND_LIST_XATTRS: u32 = 0x40 | 0x100;
+const WRITE_XATTRS: u32 = 0x80;
 
 /// A share, and the user as whom the request acts on it.
 #[derive(Debug, Clone)]
@@ -221,8 +224,12 @@ impl Compound {
             (MODIFY_AND_EXTEND, AccessMask::WRITE_DATA),
             (DELETE, AccessMask::DELETE_CHILD),
             (LOOKUP | EXECUTE, AccessMask::EXECUTE),
+            (READ_AND_LIST_XATTRS, AccessMask::READ_EA),
+            (WRITE_XATTRS, AccessMask::WRITE_EA),
         ];
-        let supported = asked & (READ | MODIFY_AND_EXTEND | if is_folder { LOOKUP | DELETE } else { EXECUTE });
+        let has_xattrs = self.client()?.minor_version.load(Ordering::Relaxed) > 1;
+        let of_xattrs = if has_xattrs { READ_AND_LIST_XATTRS | WRITE_XATTRS } else { 0 };
+        let supported = asked & (READ | MODIFY_AND_EXTEND | of_xattrs | if is_folder { LOOKUP | DELETE } else { EXECUTE });
         let allowed: u32 = needs.into_iter().filter(|(_, need)| rights.contains(*need)).map(|(bits, _)| bits).sum();
         self.out.u32(supported).u32(supported & allowed);
         Ok(())
@@ -233,11 +240,22 @@ impl Compound {
         let (handle, lease_time) = (self.current()?.handle, self.life.config.lease_time);
         Status::INVAL.when(wanted & WRITE_ONLY != 0)?;
         if handle == FileHandle::Root {
-            return Ok(Source { handle, file: of_root(), space: None, lease_time });
+            return Ok(Source::new(handle, of_root(), lease_time));
         }
         let inode = self.inode(caller).await?;
-        let space = if wanted & SPACE == 0 { None } else { Some(inode.space(caller).await?) };
-        Ok(Source { handle, file: inode.attributes(caller).await.map_err(stale)?, space, lease_time })
+        let mut source = Source::new(handle, inode.attributes(caller).await.map_err(stale)?, lease_time);
+        if wanted & SPACE != 0 {
+            source.space = Some(inode.space(caller).await?);
+        }
+        if wanted & INODES != 0 {
+            source.inodes = inode.inode_counts(caller).await?;
+        }
+        if wanted & ACL != 0 {
+            source.acl = Box::pin(inode.acl(caller)).await.map_err(stale)?;
+        }
+        // A client has one cache of a folder for all its users, and each of them gets another listing here.
+        source.is_volatile = inode.file_type() == FileType::Folder && inode.share.config().hide_unreadable;
+        Ok(source)
     }
 
     async fn verify(&mut self, caller: &mut Caller<'_>, sent: &Fattr, same: bool) -> Result<()> {

@@ -82,7 +82,14 @@ impl Compound {
             Arc::clone(client)
         } else {
             if let Some(other) = confirmed.filter(|client| client.principal != principal) {
-                Status::CLID_INUSE.when(self.has_state(other))?;
+                if self.has_state(other) {
+                    let (name, holder) = (String::from_utf8_lossy(name), other.principal.address);
+                    tracing::warn!(
+                        client = %principal.address, %holder, ?name,
+                        "an NFS client is refused, because another has its name: give each machine a host name or nfs4_unique_id of its own"
+                    );
+                    return Err(Status::CLID_INUSE);
+                }
                 self.life.end(other).await;
             }
             known.iter().filter(|client| client.session().is_none()).for_each(|unconfirmed| self.life.forget(unconfirmed));

@@ -39,6 +39,11 @@ impl Nfs {
         Nfs { listen: SocketAddr::from(([0, 0, 0, 0], 2049)), lease_time: LEASE_TIME, privileged_port: true }
     }
 
+    /// The settings of a node whose file has no `[nfs]`. It listens on the IP address of its SMB server.
+    pub(crate) fn beside(smb: SocketAddr) -> Nfs {
+        Nfs { listen: SocketAddr::new(smb.ip(), Nfs::example().listen.port()), ..Nfs::example() }
+    }
+
     pub(super) fn read(written: &Written, listen: SocketAddr) -> Nfs {
         let lease_time = written.lease_time.map_or(LEASE_TIME, |Period(time)| time);
         Nfs { listen, lease_time, privileged_port: written.privileged_port.unwrap_or(true) }

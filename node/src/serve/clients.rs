@@ -8,19 +8,19 @@ use rpc::proto::v1 as pb;
 #[derive(Debug)]
 pub(super) struct Clients {
     pub(super) smb: smb::Clients,
-    pub(super) nfs: Option<nfs::Clients>,
+    pub(super) nfs: nfs::Clients,
 }
 
 impl Clients {
     /// The number of SMB sessions and NFS clients.
     pub(super) fn count(&self) -> usize {
-        self.smb.count() + self.nfs.as_ref().map_or(0, nfs::Clients::count)
+        self.smb.count() + self.nfs.count()
     }
 
     /// At most `most` sessions with an id above `after`, by id.
     pub(super) fn sessions(&self, after: u64, most: usize) -> Vec<pb::SessionEntry> {
         let mut sessions = self.smb.sessions(after, most);
-        sessions.extend(self.nfs.iter().flat_map(nfs::Clients::sessions).filter(|session| session.id > after));
+        sessions.extend(self.nfs.sessions().into_iter().filter(|session| session.id > after));
         sessions.sort_unstable_by_key(|session| session.id);
         sessions.truncate(most);
         sessions
@@ -29,24 +29,20 @@ impl Clients {
     /// The number of tree connects and NFS clients of each share, by its id.
     pub(super) fn connections(&self) -> BTreeMap<u64, u64> {
         let mut counts = self.smb.connections();
-        if let Some(nfs) = &self.nfs {
-            nfs.count_by_share(&mut counts);
-        }
+        self.nfs.count_by_share(&mut counts);
         counts
     }
 
     /// Takes from clients what the present users, shares and settings would refuse.
     pub(super) async fn apply_changes(&self) {
         self.smb.apply_changes().await;
-        if let Some(nfs) = &self.nfs {
-            nfs.apply_changes().await;
-        }
+        self.nfs.apply_changes().await;
     }
 
     /// Closes an open. Returns its file, or none if no client of this node has it.
     pub(super) async fn close(&self, open: OpenId) -> Option<String> {
         match self.smb.close(open).await {
-            None => self.nfs.as_ref()?.close(open).await,
+            None => self.nfs.close(open).await,
             closed => closed,
         }
     }

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::catalog::{CatalogNode, Front, file_specs};
 use super::security::Security;
 use crate::catalog_files;
-use crate::config::Config;
+use crate::config::{Config, Nfs};
 use crate::exit::Failure;
 
 /// What the front end is to be, if there is one. What is wrong with it is known before anything runs.
@@ -123,21 +123,19 @@ pub(super) async fn start(
     // With a shorter life, the kernel keeps a pool address for only a second or two after each renewal.
     let renew_every = if ttl == config.silence && ttl < Duration::from_secs(5) { ttl / 12 } else { ttl / 5 };
     let options = ServerOptions { dialer: Some(dialer), ttl, renew_every, ..ServerOptions::new(wanted.server, endpoints) };
+    let on_demand = Nfs::beside(front.listen);
     let (pool, names, users) = (Arc::clone(&served.1), front.names.clone(), front.users.clone());
     let started = SmbServer::start_on_node(front, options, served, cluster).await;
     let started = started.map_err(|error| Failure::Refused(error.to_string()))?;
-    let mut nfs = None;
-    if let Some(own) = config.nfs {
-        let (listen, lease_time, privileged_port, cluster) =
-            (own.listen, own.lease_time, own.privileged_port, config.cluster.clone());
-        let listening = nfs::NfsServer::start(
-            nfs::Config { listen, lease_time, privileged_port, cluster, names, users },
-            started.service(),
-            pool,
-        );
-        nfs = Some(listening.await.map_err(|error| Failure::Refused(format!("cannot listen on {listen} for NFS: {error}")))?);
-    }
-    let clients = super::clients::Clients { smb: started.clients(), nfs: nfs.as_ref().map(nfs::NfsServer::clients) };
+    let Nfs { listen, lease_time, privileged_port } = config.nfs.unwrap_or(on_demand);
+    let of_nfs = nfs::Config { listen, lease_time, privileged_port, cluster: config.cluster.clone(), names, users };
+    let nfs = if config.nfs.is_some() {
+        let listening = nfs::NfsServer::start(of_nfs, started.service(), pool).await;
+        listening.map_err(|error| Failure::Refused(format!("cannot listen on {listen} for NFS: {error}")))?
+    } else {
+        nfs::NfsServer::start_on_demand(of_nfs, started.service(), pool)
+    };
+    let clients = super::clients::Clients { smb: started.clients(), nfs: nfs.clients() };
     catalog.front().inspect(|front| drop(front.clients.set(clients)));
     Ok(Some(Servers { smb: started, nfs }))
 }
@@ -145,7 +143,7 @@ pub(super) async fn start(
 /// The running front ends of a node.
 pub(super) struct Servers {
     smb: SmbServer,
-    nfs: Option<nfs::NfsServer>,
+    nfs: nfs::NfsServer,
 }
 
 impl Servers {

@@ -5,9 +5,10 @@ use std::fs::File;
 use rustix::fs::{FallocateFlags, SeekFrom, fallocate, seek};
 use rustix::io::Errno;
 
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::attributes::Attributes;
+use crate::volume::Space;
 
 /// Zeroes that are written at once, in bytes.
 const ZEROES: usize = 1 << 20;
@@ -26,12 +27,18 @@ impl Handle {
     /// Makes zeroes of what lies between two places, as far as the data reaches: a hole, where the file may have one. Says how far it has come:
     /// where the host can not do it at once, only so much is written that it does not take long.
     pub fn zero(&self, from: u64, to: u64) -> Result<u64> {
+        self.zero_range(from, to, false)
+    }
+
+    /// Makes zeroes as [`zero`](Handle::zero) does. With `frees` it makes a hole even in a file that is not marked sparse.
+    #[doc(hidden)]
+    pub fn zero_range(&self, from: u64, to: u64, frees: bool) -> Result<u64> {
         let stat = self.stat()?;
         let end = to.min(stat.size);
         if from >= end {
             return Ok(to);
         }
-        let sparse = stat.attributes.contains(Attributes::SPARSE);
+        let sparse = frees || stat.attributes.contains(Attributes::SPARSE);
         let how = if sparse { FallocateFlags::PUNCH_HOLE } else { FallocateFlags::ZERO_RANGE };
         self.change_data(|file| match fallocate(file, how | FallocateFlags::KEEP_SIZE, from, end - from) {
             Ok(()) => Ok(to),
@@ -42,6 +49,41 @@ impl Handle {
             }
             Err(errno) => Err(errno.into()),
         })
+    }
+
+    /// Reserves the space of a range, and extends the file to its end. Fails with [`Error::Unsupported`] if the host cannot promise that space.
+    #[doc(hidden)]
+    pub fn reserve(&self, offset: u64, length: u64) -> Result<()> {
+        let (stat, space) = (self.stat()?, Space::of(self.data()?)?);
+        // The host would take all that it has before it fails, and nobody else could write meanwhile.
+        if length.saturating_sub(stat.allocated) > space.available_units.saturating_mul(space.unit_bytes) {
+            return Err(Error::DiskFull);
+        }
+        self.make_room(offset.saturating_add(length))?;
+        self.change_data(|file| match fallocate(file, FallocateFlags::empty(), offset, length) {
+            Err(Errno::OPNOTSUPP | Errno::NOSYS) => Err(Error::Unsupported),
+            reserved => Ok(reserved?),
+        })
+    }
+
+    /// The start of the next hole or data from an offset on, and the file's size. None if there is none before the end.
+    #[doc(hidden)]
+    pub fn seek(&self, offset: u64, for_hole: bool) -> Result<Option<(u64, u64)>> {
+        let size = self.stat()?.size;
+        if offset >= size {
+            return Ok(None);
+        }
+        // A remote mount may know of a hole that another node has filled. A client would skip that data, so all counts as data there.
+        let found = match (self.volume.mount().is_remote(), for_hole) {
+            (true, true) => Ok(size),
+            (true, false) => Ok(offset),
+            (false, true) => seek(self.data()?, SeekFrom::Hole(offset)),
+            (false, false) => seek(self.data()?, SeekFrom::Data(offset)),
+        };
+        match found {
+            Err(Errno::NXIO) => Ok(None),
+            found => Ok(Some((found?.min(size), size))),
+        }
     }
 
     /// The parts between two places that may hold something else than zeroes, as begin and length; not more than so many. All of a file that

@@ -35,7 +35,7 @@ pub(super) async fn text(web: &Web) -> String {
             "Sessions of SMB clients on this node",
             clients.map_or(0, |clients| clients.smb.count()) as u64,
         );
-        let nfs_clients = clients.and_then(|clients| clients.nfs.as_ref()).map_or(0, nfs::Clients::count);
+        let nfs_clients = clients.map_or(0, |clients| clients.nfs.count());
         gauge(&mut registry, "nfs_clients", "NFS clients on this node", nfs_clients as u64);
         registry.register_collector(Box::new(ShareMetrics::of(
             &front.shares,

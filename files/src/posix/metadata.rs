@@ -1,0 +1,66 @@
+//! The ACL and the extended attributes of a file, which NFS clients share with SMB clients.
+
+use smb_files::Handle;
+
+use super::{FileType, Inode};
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::extended;
+use crate::security::Ace;
+use crate::share::Cost;
+use crate::terms::{AccessMask, CompletionFilter, FileError, FullEa, SecurityInformation};
+
+impl Inode {
+    /// The entries of its ACL. None for a special file, which has no ACL.
+    #[doc(hidden)]
+    pub async fn acl(&self, caller: &mut Caller<'_>) -> Result<Option<Vec<Ace>>> {
+        let (Ok(_), Some(ids)) = (self.handle(), &self.share.view.ids) else { return Ok(None) };
+        // The host shows its permissions to each user who can reach the file.
+        let needed = if self.share.volume.is_unix() { AccessMask::READ_ATTRIBUTES } else { AccessMask::READ_CONTROL };
+        Ok(Some(self.without_open(caller, needed).await?.descriptor(caller, false).await?.nfs_acl(ids)))
+    }
+
+    /// Replaces its ACL. Fails with [`Error::InvalidOwner`] if an entry names no account.
+    #[doc(hidden)]
+    pub async fn set_acl(&self, caller: &mut Caller<'_>, acl: &[Ace]) -> Result<()> {
+        caller.audit(&self.share, "permissions", || self.path_in_share(), None);
+        self.check_writable(&caller.token)?;
+        let (Ok(_), Some(ids)) = (self.handle(), &self.share.view.ids) else { return Err(FileError::Unsupported.into()) };
+        let open = self.without_open(caller, AccessMask::WRITE_DAC).await?;
+        let before = open.descriptor(caller, false).await?;
+        // `cp -p` sets the ACL that the mode has just given. A stored list would then bind the file for no reason.
+        if before.nfs_acl(ids) == acl {
+            return Ok(());
+        }
+        let after = caller.wait_for_storage(before.with_nfs_acl(acl, ids)).await?;
+        Box::pin(open.set_descriptor(caller, SecurityInformation::DACL, after)).await
+    }
+
+    /// Its extended attributes. Their names lack the prefix `user.`, as under Samba.
+    #[doc(hidden)]
+    pub async fn xattrs(&self, caller: &mut Caller<'_>) -> Result<Vec<FullEa>> {
+        if matches!(self.file_type(), FileType::Special(_)) {
+            return Ok(Vec::new());
+        }
+        self.require(caller, AccessMask::READ_EA).await?;
+        self.run(caller, Cost::Short, |inode, _| Ok(extended::with_empty(inode.handle()?)?)).await
+    }
+
+    /// Sets the extended attribute with exactly this name, or removes it if there is no value.
+    ///
+    /// With `must_exist` it fails unless the attribute's presence is that: with [`FileError::Exists`], or with [`FileError::NotFound`].
+    #[doc(hidden)]
+    pub async fn set_xattr(
+        &self,
+        caller: &mut Caller<'_>,
+        (name, value): (Vec<u8>, Option<Vec<u8>>),
+        must_exist: Option<bool>,
+    ) -> Result<()> {
+        self.check_writable(&caller.token)?;
+        self.handle().map_err(|_| Error::NotPrivileged)?;
+        let open = self.without_open(caller, AccessMask::WRITE_EA).await?;
+        let set =
+            move |handle: &Handle| extended::set_exactly(handle, (name, value), must_exist).and_then(|()| handle.set_archive());
+        open.modify(caller, CompletionFilter::EA, set).await
+    }
+}

@@ -1,0 +1,112 @@
+//! Translates between a file's DACL and the ACL that an NFS client reads and sets (RFC 8881, 6.2.1). Both have the same rights.
+
+use smb_logon::Sid;
+use smb_logon::sid::{ANONYMOUS, AUTHENTICATED_USERS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, NETWORK};
+use smb_logon::unix::UnixId;
+
+use super::descriptor::{DACL_PRESENT, Descriptor};
+use super::ids::Ids;
+use super::list::{
+    self, ALLOWED, CONTAINER_INHERIT, DENIED, DENIED_CALLBACK, Entry, INHERIT_ONLY, INHERITED, NO_PROPAGATE_INHERIT,
+    OBJECT_INHERIT, entries,
+};
+use crate::error::{Error, Result};
+use crate::terms::{AccessMask, FileError};
+
+const INHERITABLE: u8 = OBJECT_INHERIT | CONTAINER_INHERIT;
+/// The flags that have the same bits in both protocols.
+const COMMON_FLAGS: u8 = INHERITABLE | NO_PROPAGATE_INHERIT | INHERIT_ONLY;
+/// ACE4_IDENTIFIER_GROUP and ACE4_INHERITED_ACE.
+const NFS_GROUP: u32 = 0x40;
+const NFS_INHERITED: u32 = 0x80;
+const OWNER: &str = "OWNER@";
+const GROUP: &str = "GROUP@";
+const SPECIAL: [(&str, &[u8]); 4] =
+    [("EVERYONE@", &EVERYONE), ("AUTHENTICATED@", &AUTHENTICATED_USERS), ("NETWORK@", &NETWORK), ("ANONYMOUS@", &ANONYMOUS)];
+
+/// An entry of an NFS ACL.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Ace {
+    /// False if it denies the rights.
+    pub allows: bool,
+    /// An aceflag4.
+    pub flags: u32,
+    /// An acemask4.
+    pub mask: u32,
+    /// A special name such as `OWNER@`, a uid or gid, or else a SID. A client may also set the name of an account.
+    pub who: String,
+}
+
+impl Descriptor {
+    /// Its DACL for NFS. An entry that allows on a condition is left out, because it grants nothing here.
+    pub(crate) fn nfs_acl(&self, ids: &Ids) -> Vec<Ace> {
+        let all = self.list.is_empty().then(|| Entry::allowed(&EVERYONE, AccessMask::FILE_ALL, 0));
+        let shown = entries(&self.list).chain(all).filter(|entry| [ALLOWED, DENIED, DENIED_CALLBACK].contains(&entry.kind));
+        let ace = |entry: Entry<'_>| {
+            let (who, is_group) = self.principal(&entry, ids);
+            let inherited = if entry.flags & INHERITED == 0 { 0 } else { NFS_INHERITED };
+            let flags = u32::from(entry.flags & COMMON_FLAGS) | inherited | if is_group { NFS_GROUP } else { 0 };
+            Ace { allows: entry.kind == ALLOWED, flags, mask: (entry.mask.mapped() & AccessMask::FILE_ALL).bits(), who }
+        };
+        shown.map(ace).collect()
+    }
+
+    /// The name of an entry's SID, and true if it is a group's. An inheritable `OWNER@` means the owner of each new file.
+    fn principal(&self, entry: &Entry<'_>, ids: &Ids) -> (String, bool) {
+        let is_of = |own: &[u8], creator: &[u8]| match entry.flags & INHERITABLE {
+            0 => entry.sid == own,
+            _ => entry.sid == creator && entry.flags & INHERIT_ONLY != 0,
+        };
+        if is_of(&self.owner, &CREATOR_OWNER) {
+            return (OWNER.to_owned(), false);
+        } else if is_of(&self.group, &CREATOR_GROUP) {
+            return (GROUP.to_owned(), true);
+        } else if let Some((name, _)) = SPECIAL.iter().find(|(_, sid)| *sid == entry.sid) {
+            return ((*name).to_owned(), false);
+        }
+        let sid = Sid::decode(entry.sid);
+        // A number has to lead back to the same SID, or a client that sets what it was shown would name another account.
+        let id = ids.known(sid.clone()).into_values().flatten().next().or_else(|| UnixId::of(entry.sid));
+        match id.filter(|id| [ids.sid(*id), id.sid()].iter().any(|own| own.as_bytes() == entry.sid)) {
+            Some(id) => (id.number().to_string(), !id.is_user()),
+            None => (sid.map(|sid| sid.to_string()).unwrap_or_default(), false),
+        }
+    }
+
+    /// This descriptor with the DACL that an NFS client sets. Fails with [`Error::InvalidOwner`] for a name that nobody has.
+    pub(crate) async fn with_nfs_acl(&self, acl: &[Ace], ids: &Ids) -> Result<Descriptor> {
+        let mut all: Vec<(&Ace, Vec<u8>, u8)> = Vec::new();
+        for ace in acl {
+            let inherited = if ace.flags & NFS_INHERITED == 0 { 0 } else { INHERITED };
+            let flags = ace.flags.to_le_bytes()[0] & COMMON_FLAGS | inherited;
+            let (own, creator) = match &*ace.who {
+                OWNER => (&self.owner, CREATOR_OWNER),
+                GROUP => (&self.group, CREATOR_GROUP),
+                _ => {
+                    all.push((ace, sid_of(ace, ids).await.ok_or(Error::InvalidOwner)?, flags));
+                    continue;
+                }
+            };
+            all.extend((flags & INHERIT_ONLY == 0).then(|| (ace, own.clone(), inherited)));
+            all.extend((flags & INHERITABLE != 0).then(|| (ace, creator.to_vec(), flags | INHERIT_ONLY)));
+        }
+        let list = list::encode(all.iter().map(|(ace, sid, flags)| Entry {
+            kind: if ace.allows { ALLOWED } else { DENIED },
+            ..Entry::allowed(sid, AccessMask::from_bits_retain(ace.mask) & AccessMask::FILE_ALL, *flags)
+        }));
+        Ok(Descriptor { control: self.control | DACL_PRESENT, list: list.ok_or(FileError::DescriptorTooLarge)?, ..self.clone() })
+    }
+}
+
+async fn sid_of(ace: &Ace, ids: &Ids) -> Option<Vec<u8>> {
+    if let Some((_, sid)) = SPECIAL.iter().find(|(name, _)| *name == ace.who) {
+        return Some(sid.to_vec());
+    }
+    let sid = match (ace.who.parse::<u32>(), ace.who.parse::<Sid>()) {
+        (Ok(number), _) => ids.sid(if ace.flags & NFS_GROUP == 0 { UnixId::User(number) } else { UnixId::Group(number) }),
+        (_, Ok(sid)) => sid,
+        (Err(_), Err(_)) => ids.sid_named(&ace.who).await?,
+    };
+    Some(sid.as_bytes().to_vec())
+}

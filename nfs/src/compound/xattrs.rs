@@ -1,0 +1,51 @@
+//! GETXATTR, SETXATTR, LISTXATTRS and REMOVEXATTR (RFC 8276, 8.4).
+
+use smb_service::{Caller, Error, FileError};
+
+use super::Compound;
+use super::names::change_of;
+use super::places::stale;
+use crate::decode::OnXattr;
+use crate::status::{Result, Status};
+use crate::xdr::Writer;
+
+/// The cookie, the count and the flag of a list of names.
+const LIST_BYTES: usize = 16;
+
+impl Compound {
+    pub(super) async fn on_xattr(&mut self, caller: &mut Caller<'_>, operation: OnXattr) -> Result<()> {
+        let inode = self.inode(caller).await?;
+        match operation {
+            OnXattr::Get(name) => {
+                let all = inode.xattrs(caller).await.map_err(stale)?;
+                self.out.bytes(&all.iter().find(|own| own.name == name).ok_or(Status::NOXATTR)?.value);
+            }
+            OnXattr::List { cookie, bytes_max } => {
+                let mut names: Vec<Vec<u8>> = inode.xattrs(caller).await.map_err(stale)?.into_iter().map(|own| own.name).collect();
+                names.sort_unstable();
+                let rest = usize::try_from(cookie).ok().and_then(|given| names.get(given..)).ok_or(Status::BAD_COOKIE)?;
+                let mut bytes = LIST_BYTES;
+                let fits = |name: &&Vec<u8>| {
+                    bytes += 4 + name.len().next_multiple_of(4);
+                    bytes <= bytes_max as usize
+                };
+                let count = rest.iter().take_while(fits).count();
+                Status::TOOSMALL.when(count == 0 && !rest.is_empty())?;
+                self.out.u64(cookie + count as u64).count(count);
+                rest[..count].iter().fold(&mut self.out, |out, name| out.bytes(name)).flag(count == rest.len());
+            }
+            OnXattr::Set { name, value, must_exist } => {
+                let before = change_of(caller, &inode).await?;
+                let set = inode.set_xattr(caller, (name.to_vec(), value.map(|value| value.to_vec())), must_exist).await;
+                set.map_err(|error| match error {
+                    Error::File(FileError::NotFound) => Status::NOXATTR,
+                    Error::File(FileError::AttributesTooLarge) => Status::XATTR2BIG,
+                    Error::File(FileError::InvalidName) => Status::INVAL,
+                    error => error.into(),
+                })?;
+                self.tell_change(before);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,76 @@
+//! The arguments of the operations that NFS 4.2 adds (RFC 7862, 15; RFC 8276, 8.4).
+
+use bytes::Bytes;
+
+use super::{ANY, OnFile};
+use crate::state::StateId;
+use crate::status::{Result, Status};
+use crate::xdr::Reader;
+
+#[derive(Debug)]
+pub(crate) enum OnRange {
+    Seek {
+        state: StateId,
+        offset: u64,
+        for_hole: bool,
+    },
+    /// With `frees` it is DEALLOCATE.
+    Allocate {
+        state: StateId,
+        offset: u64,
+        length: u64,
+        frees: bool,
+    },
+    /// Each pair has the source first.
+    Copy {
+        states: (StateId, StateId),
+        offsets: (u64, u64),
+        length: u64,
+    },
+}
+
+#[derive(Debug)]
+pub(crate) enum OnXattr {
+    Get(Bytes),
+    List {
+        cookie: u64,
+        bytes_max: u32,
+    },
+    /// Without a value it is REMOVEXATTR.
+    Set {
+        name: Bytes,
+        value: Option<Bytes>,
+        must_exist: Option<bool>,
+    },
+}
+
+pub(super) fn decode(code: u32, from: &mut Reader) -> Result<Option<OnFile>> {
+    Ok(Some(match code {
+        59 | 62 => OnFile::Range(OnRange::Allocate {
+            state: StateId::decode(from)?,
+            offset: from.u64()?,
+            length: from.u64()?,
+            frees: code == 62,
+        }),
+        60 => {
+            let (states, offsets) = ((StateId::decode(from)?, StateId::decode(from)?), (from.u64()?, from.u64()?));
+            let (length, _consecutive, _synchronous, servers) = (from.u64()?, from.flag()?, from.flag()?, from.u32()?);
+            // The source is on another server.
+            Status::NOTSUPP.when(servers != 0)?;
+            OnFile::Range(OnRange::Copy { states, offsets, length })
+        }
+        69 => {
+            let (state, offset, content) = (StateId::decode(from)?, from.u64()?, from.u32()?);
+            Status::UNION_NOTSUPP.when(content > 1)?;
+            OnFile::Range(OnRange::Seek { state, offset, for_hole: content == 1 })
+        }
+        72 => OnFile::Xattr(OnXattr::Get(from.bytes(ANY)?)),
+        73 => {
+            let must_exist = *[None, Some(false), Some(true)].get(from.u32()? as usize).ok_or(Status::INVAL)?;
+            OnFile::Xattr(OnXattr::Set { name: from.bytes(ANY)?, value: Some(from.bytes(ANY)?), must_exist })
+        }
+        74 => OnFile::Xattr(OnXattr::List { cookie: from.u64()?, bytes_max: from.u32()? }),
+        75 => OnFile::Xattr(OnXattr::Set { name: from.bytes(ANY)?, value: None, must_exist: Some(true) }),
+        _ => return Ok(None),
+    }))
+}
