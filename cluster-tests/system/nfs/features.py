@@ -22,8 +22,9 @@ def use_4_2(cluster: Exporting, linux: Linux, permissions: str) -> None:
             linux.call(os.setxattr, one / "x", name, value)
         equal(sorted(name for name in linux.call(os.listxattr, other / "x") if name.startswith("user.")), ["user.Colour", "user.colour", "user.empty"])
         equal([linux.call(os.getxattr, other / "x", name) for name in ("user.Colour", "user.empty")], [b"red", b""])
-        refused = [(os.setxattr, "user.empty", b"x", os.XATTR_CREATE), (os.setxattr, "user.no", b"x", os.XATTR_REPLACE), (os.removexattr, "user.no")]
-        equal([linux.error(call, other / "x", *rest) for call, *rest in refused], ["EEXIST", "ENODATA", "ENODATA"])
+        equal(linux.error(os.setxattr, other / "x", "user.empty", b"x", os.XATTR_CREATE), "EEXIST")
+        equal(linux.error(os.setxattr, other / "x", "user.no", b"x", os.XATTR_REPLACE), "ENODATA")
+        equal(linux.error(os.removexattr, other / "x", "user.no"), "ENODATA")
         linux.call(os.removexattr, one / "x", "user.colour")
         with smb.open("x", access=READ_AND_WRITE_EAS) as file:
             assert b"Colour\0red" in file.query(15) and b"empty" not in file.query(15)

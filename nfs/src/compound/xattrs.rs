@@ -11,6 +11,12 @@ use crate::xdr::Writer;
 
 /// The cookie, the count and the flag of a list of names.
 const LIST_BYTES: usize = 16;
+/// The errors that have a result of their own when a client sets an attribute.
+const REFUSALS: [(FileError, Status); 3] = [
+    (FileError::NotFound, Status::NOXATTR),
+    (FileError::AttributesTooLarge, Status::XATTR2BIG),
+    (FileError::InvalidName, Status::INVAL),
+];
 
 impl Compound {
     pub(super) async fn on_xattr(&mut self, caller: &mut Caller<'_>, operation: OnXattr) -> Result<()> {
@@ -37,12 +43,9 @@ impl Compound {
             OnXattr::Set { name, value, must_exist } => {
                 let before = change_of(caller, &inode).await?;
                 let set = inode.set_xattr(caller, (name.to_vec(), value.map(|value| value.to_vec())), must_exist).await;
-                set.map_err(|error| match error {
-                    Error::File(FileError::NotFound) => Status::NOXATTR,
-                    Error::File(FileError::AttributesTooLarge) => Status::XATTR2BIG,
-                    Error::File(FileError::InvalidName) => Status::INVAL,
-                    error => error.into(),
-                })?;
+                let refusal =
+                    |error| REFUSALS.into_iter().find(|(known, _)| Error::File(*known) == error).map(|(_, status)| status);
+                set.map_err(|error| refusal(error).unwrap_or_else(|| error.into()))?;
                 self.tell_change(before);
             }
         }
