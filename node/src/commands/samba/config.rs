@@ -87,7 +87,7 @@ impl Config {
     /// Adds the lines that `testparm` has left out. A parameter that it does not know counts, because the file may be a newer Samba's.
     fn add_unprinted(&mut self, lines: Vec<text::Line>, unknown: &[&str]) {
         let places: BTreeMap<String, usize> =
-            self.shares.iter().enumerate().map(|(place, (name, _))| (case::fold(name), place)).collect();
+            self.shares.iter().enumerate().map(|(place, (name, _))| (case::fold(name.trim()), place)).collect();
         for text::Line { section, name, value } in lines {
             let depends_on_client = ["include", "config file"].contains(&&*name) && value.contains('%');
             let counts = depends_on_client || unknown.iter().any(|other| is_same_name(other, &name));

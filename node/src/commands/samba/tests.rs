@@ -100,6 +100,12 @@ fn a_value_with_another_effect_is_named() {
 }
 
 #[test]
+fn a_section_is_found_however_its_name_is_spaced() {
+    let Some(plan) = plan("[ Old  Plans ]\r\npath = /srv/one\r\nserver addresses = \\\r\n 192.0.2.1\r\n") else { return };
+    assert!(plan.shares.is_empty() && plan.left_out.len() == 1 && plan.left_out[0].text.contains("192.0.2.1"), "{plan:?}");
+}
+
+#[test]
 fn a_usershare_keeps_its_acl_and_the_checks_of_smbd() {
     let folder = tempfile::tempdir().unwrap();
     for (name, path, acl) in

@@ -27,6 +27,11 @@ pub(super) fn is_same_name(one: &str, other: &str) -> bool {
     letters(one).eq(letters(other))
 }
 
+/// Samba reads the names of sections and parameters so.
+fn with_single_spaces(name: &str) -> String {
+    name.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 /// The lines of a file, and of the files that it includes.
 pub(super) fn lines(file: &Path) -> Result<Vec<Line>, String> {
     let mut reader = Reader { section: "global".to_owned(), ..Reader::default() };
@@ -52,9 +57,9 @@ impl Reader {
             }
             if let Some((name, _)) = line.strip_prefix('[').and_then(|line| line.split_once(']')) {
                 let is_global = ["global", "globals"].iter().any(|global| is_same_name(name, global));
-                if is_global { "global" } else { name.trim() }.clone_into(&mut self.section);
+                self.section = if is_global { "global".to_owned() } else { with_single_spaces(name) };
             } else if let Some((name, value)) = line.split_once('=') {
-                let name = name.split_whitespace().collect::<Vec<_>>().join(" ").to_ascii_lowercase();
+                let name = with_single_spaces(name).to_ascii_lowercase();
                 let includes = ["include", "config file"].into_iter().find(|known| is_same_name(known, &name));
                 let (name, value) = (includes.map_or(name, str::to_owned), value.trim());
                 self.lines.push(Line { section: self.section.clone(), name, value: value.to_owned() });
