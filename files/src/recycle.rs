@@ -98,7 +98,7 @@ impl Share {
         self.first_usable(caller, (bins.path(), name), OwnFolder::Bin, Share::claims_bin).await
     }
 
-    /// The folder of this name, or the first with a number behind it, that passes the test. The node makes it if it is missing.
+    /// The folder of this name, or the first with a number behind it, for which `is_usable` holds. The node makes it if it is missing.
     async fn first_usable(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,

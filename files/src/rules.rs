@@ -67,7 +67,7 @@ pub struct ShareSpec {
     pub make_folders: bool,
     /// Set if a deletion moves a file to its user's recycle bin.
     pub recycle: Option<Recycling>,
-    /// The extended attribute in which Samba has stored its access lists. None means `security.NTACL`, or else `user.NTACL`.
+    /// The extended attribute in which Samba has stored its ACLs. None means `security.NTACL`, or else `user.NTACL`.
     pub acl_attribute: Option<String>,
     /// The reads and writes that all its clients may make in a second, on all nodes together.
     pub max_iops: Option<u64>,

@@ -28,7 +28,7 @@ impl Inode {
         let (Ok(_), Some(ids)) = (self.handle(), &self.share.view.ids) else { return Err(FileError::Unsupported.into()) };
         let open = self.without_open(caller, AccessMask::WRITE_DAC).await?;
         let before = open.descriptor(caller, false).await?;
-        // `cp -p` sets the ACL that the mode has just given. A stored list would then bind the file for no reason.
+        // `cp -p` sets the ACL that the mode has just given. A stored ACL would then bind the file for no reason.
         if before.nfs_acl(ids) == acl {
             return Ok(());
         }

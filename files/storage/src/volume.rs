@@ -70,7 +70,7 @@ struct Inner {
     bare: bool,
     setting: Setting,
     host_view: HostView,
-    /// The attribute with Samba's access lists, if an operator has named it.
+    /// The attribute with Samba's ACLs, if an operator has named it.
     acl_attribute: OnceLock<String>,
 }
 
@@ -212,7 +212,7 @@ impl Volume {
         self.0.host_view
     }
 
-    /// Names the attribute in which Samba has stored its access lists. Only the first name counts.
+    /// Names the attribute in which Samba has stored its ACLs. Only the first name counts.
     #[doc(hidden)]
     pub fn set_acl_attribute(&self, name: Option<&str>) {
         if let Some(name) = name {

@@ -245,7 +245,7 @@ pub(super) fn age_of(text: &str) -> Option<Duration> {
     time.filter(|time| time.subsec_nanos() == 0 && (1..=3650 * DAY_SECONDS).contains(&time.as_secs()))
 }
 
-/// The nodes' own attributes cannot hold Samba's lists, and they cannot read those of other namespaces.
+/// The nodes' own attributes cannot hold Samba's ACLs, and they cannot read those of other namespaces.
 fn attribute(text: &str) -> Option<String> {
     let own = text.strip_prefix("user.").or_else(|| text.strip_prefix("security."))?;
     let is_plain = (1..=200).contains(&own.len()) && own.bytes().all(|byte| byte.is_ascii_graphic()) && !own.starts_with("tenure.");

@@ -195,7 +195,7 @@ impl Volume {
             && let Some(stored) = xattr::get(&file, name)?
         {
             (rights.descriptor, rights.is_cancelled) = ntacl::decode(&stored, &rights).unwrap_or_default();
-            // Samba's hash covers the POSIX ACLs. If this mount hides them, the list has to count, or its denials would be lost.
+            // Samba's hash covers the POSIX ACLs. If this mount hides them, the stored ACL has to count, or its denials would be lost.
             rights.is_cancelled = rights.is_cancelled && xattr::is_supported(&file, ACCESS_ACL)?;
         } else if names.has(Extra::SecurityDescriptor.xattr()) {
             rights.is_cancelled = stamp.is_some_and(|stamp| !ntacl::is_hash_of(&stamp, &rights));

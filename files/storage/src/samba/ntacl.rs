@@ -1,4 +1,4 @@
-//! The attribute NTACL: the access list that Samba's module `acl_xattr` stores, with a hash of the Unix permissions that it belongs to.
+//! The attribute NTACL: the ACL that Samba's module `acl_xattr` stores, with a hash of the Unix permissions that it belongs to.
 
 use sha2::{Digest as _, Sha256};
 
@@ -14,7 +14,7 @@ const HASH_AT: usize = 96;
 const DESCRIPTOR_AT: u32 = 160;
 
 impl Volume {
-    /// The attribute that has the access list of a file with these attributes, if it has one.
+    /// The attribute that has the ACL of a file with these attributes, if it has one.
     pub(crate) fn acl_attribute_among(&self, names: &xattr::Names) -> Option<&str> {
         match self.acl_attribute() {
             Some(name) => names.has(name).then_some(name),
