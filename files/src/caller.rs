@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{Limit, OpenId, Rejection, SessionId};
+use lease::{CreateGuid, Delegation, FileKey, Limit, NfsRequest, OpenId, Rejection, SessionId};
 use smb_files::NoRoom;
 use smb_logon::Token;
 use tenure_sdk::PendingRequest;
@@ -85,6 +85,22 @@ pub trait Waiter: Debug + Send + Sync {
     fn purpose(&self) -> Option<Purpose> {
         None
     }
+
+    /// The NFS request for which the table is to remember a change of names.
+    #[doc(hidden)]
+    fn nfs_request(&self) -> Option<NfsRequest> {
+        None
+    }
+
+    /// The delegation that the client wants beside its lasting open, and the name for the delegation's own open.
+    #[doc(hidden)]
+    fn wanted_delegation(&self) -> Option<(CreateGuid, Delegation)> {
+        None
+    }
+
+    /// The table has granted that delegation. The front end has to close its open if the request fails, or opens another file after all.
+    #[doc(hidden)]
+    fn note_delegated(&mut self, _file: FileKey, _open: OpenId) {}
 
     /// Ends a wait for other clients early.
     fn cancellation(&self) -> CancellationToken {

@@ -66,7 +66,7 @@ impl Share {
         caller.enter(self)?;
         self.follow_size(caller).await;
         wanted.path = self.spelled(caller, wanted.path).await?;
-        self.volume.keep_places(caller.service.shares.is_exported(self.volume.id()));
+        self.follow_exports(&caller.service);
         let of_link = link::may_be_meant(self, &wanted).then(|| wanted.clone());
         let opened = if mac::may_count_as_absent(self, caller, &wanted) {
             Box::pin(mac::open_stream(caller, self, wanted)).await
@@ -103,6 +103,9 @@ impl Share {
         for _ in 0..TRIES_MAX {
             let mark = caller.service.names_mark();
             let (Some(target), _descriptors) = find::find(caller, self, &wanted, &maker).await? else { continue };
+            if target.made {
+                caller.note_made(target.handle.id())?;
+            }
             // The node of the first request may be removing the file that it has made.
             let repeats_creation = wanted.replay && target.made;
             match self.open_target(caller, &wanted, target, mark).await {

@@ -81,6 +81,8 @@ pub struct Open {
     pub(crate) is_foreign: bool,
     /// Of such an open: one in the table through which its client has written the file.
     pub(crate) writer: Option<OpenId>,
+    /// Of such an open: that of its client's delegation.
+    pub(crate) delegation: Option<OpenId>,
     has_locked: AtomicBool,
     has_audited_write: AtomicBool,
     kept: AtomicBool,
@@ -120,6 +122,7 @@ impl Open {
             is_posix: false,
             is_foreign: false,
             writer: None,
+            delegation: None,
             has_locked: false.into(),
             has_audited_write: false.into(),
             kept,

@@ -8,10 +8,12 @@
 //! | open and lock, in a way that outlives the node | [`Inode::open`], [`Service::take_over`](crate::Service::take_over), [`Inode::lock`] |
 
 mod attributes;
+mod delegations;
 mod lasting;
 mod metadata;
 mod names;
 mod new;
+mod repeats;
 mod search;
 
 use std::sync::Arc;
@@ -21,6 +23,8 @@ use smb_files::{self as files, Handle, Object};
 use smb_logon::Token;
 
 pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
+#[doc(hidden)]
+pub use self::delegations::{NfsListener, NfsNotice};
 pub use self::lasting::{Holdings, OpenRequest};
 pub(crate) use self::search::Searches;
 use crate::caller::Caller;
@@ -28,6 +32,7 @@ use crate::error::{Error, Result};
 use crate::names::Entry;
 use crate::open::Open;
 pub use crate::security::Ace;
+use crate::service::Service;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateOptions, FileError, Kind, Name, SmbPath};
 pub use smb_files::SpecialKind;
@@ -40,6 +45,8 @@ pub struct Inode {
     entry: Entry,
     /// The client's open, if it has written the file through that.
     writer: Option<OpenId>,
+    /// The open of the client's delegation.
+    delegation: Option<OpenId>,
 }
 
 impl Share {
@@ -63,13 +70,20 @@ impl Share {
         Box::pin(self.search_inode(caller, id)).await
     }
 
+    /// Tells the volume which records it has to keep for NFS file handles.
+    pub(crate) fn follow_exports(&self, service: &Service) {
+        let is_exported = service.shares.is_exported(self.volume.id());
+        self.volume.keep_places(is_exported);
+        self.volume.keep_places_compact(is_exported && service.has_delegations());
+    }
+
     async fn find_inode(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
         find: impl FnOnce(&Share) -> files::Result<Object> + Send + 'static,
     ) -> Result<Inode> {
         caller.enter(self)?;
-        self.volume.keep_places(caller.service.shares.is_exported(self.volume.id()));
+        self.follow_exports(&caller.service);
         let share = Arc::clone(self);
         // A search can take seconds, so it must not run on a thread of the runtime.
         Ok(caller.run_opening(self, Cost::Long, move || Ok(Inode::of(&share, find(&share)?)?)).await?.0)
@@ -81,7 +95,7 @@ impl Open {
     pub fn inode_in(&self, share: &Arc<Share>) -> Option<Inode> {
         let is_same = self.share.config().share == share.config().share && self.share.is_current();
         let writer = self.handle.has_written().then_some(self.id);
-        is_same.then(|| Inode { share: Arc::clone(share), entry: Entry::File(Arc::clone(&self.handle)), writer })
+        is_same.then(|| Inode { share: Arc::clone(share), entry: Entry::File(Arc::clone(&self.handle)), writer, delegation: None })
     }
 }
 
@@ -91,7 +105,7 @@ impl Inode {
             Object::File(handle) => Entry::File(handle.into()),
             Object::Special(link) => Entry::Special(link.into()),
         };
-        let inode = Inode { share: Arc::clone(share), entry, writer: None };
+        let inode = Inode { share: Arc::clone(share), entry, writer: None, delegation: None };
         if share.reaches(&inode.path()) { Ok(inode) } else { Err(FileError::NotFound) }
     }
 
@@ -258,13 +272,20 @@ impl Inode {
                 if hides_unreadable && !entry.allowed(token)?.contains(AccessMask::READ_DATA) {
                     return Err(FileError::NotFound);
                 }
-                if by_id { entry.recorded()? } else { entry }.attributes_now()
+                match &entry.entry {
+                    Entry::File(handle) if by_id => handle.note_place()?,
+                    Entry::Special(link) if by_id => folder.share.volume.record_special(link)?,
+                    Entry::File(_) | Entry::Special(_) => {}
+                }
+                entry.attributes_now()
             };
             let shown = |name: &Name| match look(name) {
                 Err(FileError::NotFound | FileError::AccessDenied) => Ok(None),
                 found => Ok(Some(found?)),
             };
-            folder.share.volume.side_by_side(&names, shown).into_iter().collect()
+            let listed = folder.share.volume.side_by_side(&names, shown);
+            folder.share.volume.save_places()?;
+            listed.into_iter().collect()
         });
         turn.run(listed).await
     }
@@ -284,7 +305,7 @@ impl Inode {
     fn foreign(&self, caller: &Caller<'_>, access: AccessMask) -> Result<Open> {
         let mut open =
             Open::new(caller.service.next_look(), &self.share, Arc::clone(self.handle()?), access, CreateOptions::empty());
-        (open.is_posix, open.is_foreign, open.writer) = (true, true, self.writer);
+        (open.is_posix, open.is_foreign, open.writer, open.delegation) = (true, true, self.writer, self.delegation);
         Ok(open)
     }
 }

@@ -56,6 +56,8 @@ pub struct ShareSpec {
     pub nfs: Vec<IpNet>,
     /// Root of an NFS client acts as `nobody`.
     pub nfs_root_squash: bool,
+    /// NFS clients get delegations.
+    pub nfs_delegations: bool,
     /// The folder with the snapshots of its volume. None means those of CephFS.
     pub snapshots: Option<SnapshotFolder>,
     /// Why the last snapshot of its schedule has failed, or has left older ones behind.
@@ -142,6 +144,7 @@ impl From<ShareConfig> for ShareSpec {
             hosts,
             nfs: Vec::new(),
             nfs_root_squash: true,
+            nfs_delegations: true,
             snapshots: None,
             schedule_problem: None,
             size: None,

@@ -15,8 +15,8 @@ mod promises;
 mod sessions;
 
 use std::num::NonZeroU64;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use lease::{AddressOffer, Command, Custodian, Incarnation, IntentCounts, MACS_SINCE, ServerId};
@@ -33,6 +33,7 @@ pub(crate) use self::locks::Lock;
 pub use self::notices::{Notice, Notices};
 pub use self::own_node::OwnNode;
 use crate::error::Result;
+use crate::posix::NfsListener;
 use crate::shares::Shares;
 
 /// Deletions that the table is being told of at most. For one more, the client waits.
@@ -48,6 +49,7 @@ pub struct Service {
     pub(crate) near: Option<NearTable>,
     /// Changes of files that are under way, each until the table has heard that it is made.
     pub(crate) changes: TaskTracker,
+    pub(crate) nfs_listener: OnceLock<Box<dyn NfsListener>>,
     /// When the table had registered it.
     pub(crate) begun: Instant,
     seed: Option<NonZeroU64>,
@@ -94,6 +96,7 @@ impl Service {
             table,
             near,
             changes,
+            nfs_listener: OnceLock::new(),
             begun: Instant::now(),
             seed,
             intent_counts,

@@ -29,6 +29,7 @@ mod kept;
 mod lapse;
 mod limits;
 mod lock;
+mod nfs;
 mod nfs_lock;
 mod open;
 mod operate;
@@ -106,7 +107,8 @@ impl State {
         match (request, action) {
             (_, Action::Command(command)) => step.command(request.as_ref(), command),
             (Some(request), Action::Intent(command)) => step.request(request, Decoded::Intent(command)),
-            (None, Action::Intent(_)) => (),
+            (Some(request), Action::Nfs(command)) => step.request(request, Decoded::Nfs(command)),
+            (None, Action::Intent(_) | Action::Nfs(_)) => (),
         }
         let effects = step.effects;
         self.contain_violations(effects)
@@ -149,6 +151,7 @@ impl Step<'_> {
             Decoded::RequestPromise(subject, folder) => Some(self.promise(id, subject, folder)),
             Decoded::RecallFolders(volume) => self.recall_folders(id, volume),
             Decoded::Intent(command) => self.carry_out_intent(id, command),
+            Decoded::Nfs(command) => Some(self.carry_out_nfs(id, command)),
             Decoded::Plain(command) => self.carry_out_plain(id, command),
         }
     }

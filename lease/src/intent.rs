@@ -13,18 +13,20 @@ pub(crate) use record::IntentRecord;
 use crate::command::{Command, Entry, ForeignAccess, Operation, Request};
 use crate::custody::Folder;
 use crate::id::{FileId, FileKey, OpenId, Sequence, SessionId};
-use crate::levels::INTENTS_SINCE;
+use crate::levels::{DELEGATIONS_SINCE, INTENTS_SINCE};
+use crate::nfs::{NfsCommand, NfsRequest};
 use crate::time::LogTime;
 
 /// Anything that the log can ask of the table: a [`Command`], which takes no new variants, or a newer kind of request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
-#[expect(clippy::large_enum_variant, reason = "nearly every action is a command, and a box would cost each an allocation")]
 pub enum Action {
     /// A command of rule levels 1 to 11.
     Command(Command),
     /// A request about a change of names.
     Intent(IntentCommand),
+    /// A request of an NFS server, from rule level 18.
+    Nfs(NfsCommand),
 }
 
 /// One entry of the log, for [`State::apply_action`](crate::State::apply_action). It is an [`Entry`] that can carry any [`Action`].
@@ -74,11 +76,11 @@ pub enum IntentCommand {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Intent {
-    /// The file or folder. For [`NameChange::Create`] it is the folder itself, since a new file has no id yet.
+    /// The file or folder. For [`NameChange::Create`] and [`NameChange::Make`] it is the folder, since a new file has no id yet.
     pub file: FileKey,
     /// True for a folder. Its rename changes the paths of all files below it.
     pub is_folder: bool,
-    /// The path that it has now.
+    /// The path that it has now. For [`NameChange::Make`] it is the path of the new entry.
     pub path: Arc<str>,
     /// The folder of the same volume in which that path ends. For [`NameChange::Create`] it is the folder itself.
     pub folder: FileId,
@@ -86,6 +88,8 @@ pub struct Intent {
     pub through: Option<(SessionId, OpenId)>,
     /// The change.
     pub change: NameChange,
+    /// The NFS request that asks, from rule level 18. The table remembers the change for it, and spares its client's delegation.
+    pub asked_by: Option<NfsRequest>,
 }
 
 /// The kinds of changes of names.
@@ -101,6 +105,8 @@ pub enum NameChange {
     Link(NewName),
     /// The file loses this name. Its opens keep the file.
     Remove,
+    /// The server makes one entry for an [NFS request](Intent::asked_by) that fails if the name is taken (rule level 18). The intent holds nothing.
+    Make,
 }
 
 /// The name that a rename or a link gives to a file.
@@ -132,7 +138,9 @@ impl Action {
     pub fn rule_level(&self) -> u32 {
         match self {
             Action::Command(command) => command.rule_level(),
+            Action::Intent(IntentCommand::Intend(intent)) => intent.rule_level(),
             Action::Intent(_) => INTENTS_SINCE,
+            Action::Nfs(_) => DELEGATIONS_SINCE,
         }
     }
 }
@@ -149,6 +157,12 @@ impl From<IntentCommand> for Action {
     }
 }
 
+impl From<NfsCommand> for Action {
+    fn from(command: NfsCommand) -> Action {
+        Action::Nfs(command)
+    }
+}
+
 impl ActionEntry {
     /// An entry with these fields.
     pub fn new(at: LogTime, request: Option<Request>, action: Action) -> ActionEntry {
@@ -162,7 +176,7 @@ impl ActionEntry {
     pub fn into_entry(self) -> Result<Entry, Box<ActionEntry>> {
         match self.action {
             Action::Command(command) => Ok(Entry { at: self.at, request: self.request, command }),
-            Action::Intent(_) => Err(Box::new(self)),
+            Action::Intent(_) | Action::Nfs(_) => Err(Box::new(self)),
         }
     }
 }
@@ -183,7 +197,7 @@ impl NewName {
 impl Intent {
     /// A change of a file by a client without an open.
     pub fn new(file: FileKey, path: Arc<str>, folder: FileId, change: NameChange) -> Intent {
-        Intent { file, is_folder: false, path, folder, through: None, change }
+        Intent { file, is_folder: false, path, folder, through: None, change, asked_by: None }
     }
 
     /// The intent to make files in a folder.
@@ -201,6 +215,21 @@ impl Intent {
     #[must_use]
     pub fn through(self, session: SessionId, open: OpenId) -> Intent {
         Intent { through: Some((session, open)), ..self }
+    }
+
+    /// Names the NFS request that asks for it, if one does.
+    #[must_use]
+    pub fn asked_by(self, asked_by: Option<NfsRequest>) -> Intent {
+        Intent { asked_by, ..self }
+    }
+
+    pub(crate) fn rule_level(&self) -> u32 {
+        if self.asked_by.is_some() || self.change == NameChange::Make { DELEGATIONS_SINCE } else { INTENTS_SINCE }
+    }
+
+    /// True if it announces new entries, and so holds nothing.
+    pub(crate) fn only_announces(&self) -> bool {
+        matches!(self.change, NameChange::Create | NameChange::Make)
     }
 
     /// The name that a rename or a link makes.
@@ -228,7 +257,7 @@ impl Intent {
             NameChange::Link(name) => Operation::Link { parent: Some(name.folder) },
             NameChange::Remove if self.through.is_none() => Operation::Dispose { delete: true },
             // An open has broken the handle caching of other clients when it marked the file.
-            NameChange::Remove | NameChange::Create => Operation::SetAttributes,
+            NameChange::Remove | NameChange::Create | NameChange::Make => Operation::SetAttributes,
         }
     }
 
@@ -254,6 +283,7 @@ impl fmt::Display for Intent {
             NameChange::Rename(name) => write!(f, "rename {:?} to {:?}", self.path, name.path),
             NameChange::Link(name) => write!(f, "link {:?} as {:?}", self.path, name.path),
             NameChange::Remove => write!(f, "remove {:?}", self.path),
+            NameChange::Make => write!(f, "make {:?}", self.path),
         }
     }
 }
@@ -262,6 +292,7 @@ impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Action::Command(command) => command.fmt(f),
+            Action::Nfs(command) => command.fmt(f),
             Action::Intent(IntentCommand::Accept) => f.write_str("accept intents"),
             Action::Intent(IntentCommand::Intend(intent)) => write!(f, "intend to {intent}"),
             Action::Intent(IntentCommand::Settle { intent, settlement }) => write!(f, "settle {intent} as {settlement:?}"),

@@ -23,7 +23,8 @@
 /// | 15 | a lent folder stops only the promises in that folder, not those of its whole volume |
 /// | 16 | the catalog has a computer account, administrators and an id map |
 /// | 17 | every node knows recycle bins, shares for guests only and preferred encryption, and enforces a share's size |
-pub const RULE_LEVEL: u32 = 17;
+/// | 18 | lasting opens get [delegations](crate::NfsCommand::Delegate); the table remembers which [NFS request](crate::NfsRequest) has changed a name |
+pub const RULE_LEVEL: u32 = 18;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -74,3 +75,5 @@ pub const MEMBERSHIP_SINCE: u32 = 16;
 /// From this rule level on every node knows recycle bins, shares for guests only and preferred encryption, enforces a share's size, and speaks NFS 4.2.
 #[doc(hidden)]
 pub const QUOTAS_SINCE: u32 = 17;
+/// From this rule level on the table knows [`NfsCommand`](crate::NfsCommand), and every node reads the compact index of NFS file handles.
+pub const DELEGATIONS_SINCE: u32 = 18;

@@ -15,6 +15,7 @@ mod intent;
 mod levels;
 pub mod limits;
 pub mod mutation;
+mod nfs;
 mod oplock;
 mod order;
 mod outcome;
@@ -44,11 +45,12 @@ pub use id::{
 };
 pub use intent::{Action, ActionEntry, Intent, IntentCommand, NameChange, NewName, Settlement};
 pub use levels::{
-    CATALOG_SINCE, CUSTODY_SINCE, FAILOVER_SINCE, FENCING_SINCE, FREE_USE_SINCE, INTENTS_SINCE, LASTING_SINCE, MACS_SINCE,
-    NFS_EVICTION_SINCE, PROMISES_SINCE, RULE_LEVEL, SEED_SINCE,
+    CATALOG_SINCE, CUSTODY_SINCE, DELEGATIONS_SINCE, FAILOVER_SINCE, FENCING_SINCE, FREE_USE_SINCE, INTENTS_SINCE, LASTING_SINCE,
+    MACS_SINCE, NFS_EVICTION_SINCE, PROMISES_SINCE, RULE_LEVEL, SEED_SINCE,
 };
 #[doc(hidden)]
 pub use levels::{MEMBERSHIP_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE};
+pub use nfs::{NfsCommand, NfsRequest};
 pub use oplock::{OPLOCK_LEVEL_LEASE, OplockLevel};
 pub use order::Order;
 pub use outcome::{CreateAction, Durable, Grant, GrantV2, Limit, OpenedAs, Outcome, Rejection};
@@ -70,6 +72,6 @@ mod tests;
 pub use invariants::Violation;
 pub use snapshot::{Group, Piece, Record, Records, RestoreError, StateHash, VALUE_BYTES_MAX, View};
 pub use state::{
-    BreakInfo, CachedWrites, ClientInfo, Counts, DelegationInfo, FileInfo, IntentCounts, LastingOpen, LeaseInfo, LockInfo,
-    NoSuchBreak, OpenInfo, OplockInfo, ParkedInfo, Period, ServerInfo, State,
+    AskedChange, BreakInfo, CachedWrites, ClientInfo, Counts, DelegationInfo, FileInfo, IntentCounts, LastingOpen, LeaseInfo,
+    LockInfo, NoSuchBreak, OpenInfo, OplockInfo, ParkedInfo, Period, ServerInfo, State,
 };

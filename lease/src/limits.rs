@@ -18,7 +18,7 @@ pub const OPENS_PER_FILE_MAX: usize = 16_384;
 const MANY_OPENS_PER_FILE_MAX: usize = 262_144;
 /// Requests that wait on one stream of one file.
 pub const PARKED_OPENS_PER_FILE_MAX: usize = 1024;
-/// Opens below a directory that its rename waits for. With more it is refused as if one of them would not go.
+/// Opens below a directory that its rename waits for, without those of delegations. With more it is refused as if one of them would not go.
 pub const OPENS_BELOW_MAX: usize = 1024;
 /// Opens of one client, those included that are waiting for it to come back.
 pub const OPENS_PER_CLIENT_MAX: usize = 262_144;
@@ -75,6 +75,8 @@ pub const PROMISES_PER_SERVER_MAX: usize = 16_384;
 
 /// Intents of one server, those in doubt included. The table refuses a further one with `FileNotAvailable`.
 pub const INTENTS_PER_SERVER_MAX: usize = 65_536;
+/// How long the table remembers the change of an NFS request whose client has not confirmed the reply. No client's lease is longer.
+pub const CHANGE_KEPT: Duration = DURABLE_TIMEOUT_MAX;
 /// How long an open waits for an intent in order to get a lease on its folder. After that it gets none.
 pub const INTENT_AWAITED: Duration = Duration::from_millis(500);
 

@@ -1,6 +1,7 @@
 //! The replicated state.
 
 mod addresses;
+mod asked;
 mod below;
 mod catalog;
 mod client;
@@ -51,6 +52,7 @@ use crate::settings::{Settings, ShareSettings};
 use crate::snapshot::{Digest, Group, RecordOf, StateHash, View};
 use crate::time::LogTime;
 
+pub use asked::AskedChange;
 pub(crate) use client::{Client, Connection, Lapses, Session};
 pub use clients::ClientInfo;
 pub(crate) use custody::{Custody, Needs};

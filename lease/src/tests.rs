@@ -8,6 +8,7 @@ mod catalog;
 mod chosen_id;
 mod containment;
 mod custody;
+mod delegations;
 mod fencing;
 mod foreign;
 mod golden;

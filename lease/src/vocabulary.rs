@@ -24,6 +24,7 @@ use crate::free::FreeUse;
 use crate::id::{ConnectionId, CreateGuid, FileId, FileKey, Incarnation, OpenId, ServerId, SessionId, ShareId, VolumeId};
 use crate::intent::IntentCommand;
 use crate::levels::{LASTING_SINCE, MACS_SINCE, PROMISES_SINCE};
+use crate::nfs::NfsCommand;
 use crate::promise::Subject;
 use crate::snapshot::Group;
 
@@ -44,6 +45,7 @@ pub(crate) enum Decoded<'a> {
     /// The server waits until no folder of a volume is lent.
     RecallFolders(VolumeId),
     Intent(&'a IntentCommand),
+    Nfs(&'a NfsCommand),
     /// A command that means what its variant says.
     Plain(&'a Command),
 }
@@ -131,7 +133,7 @@ impl Open {
 
     /// Makes this the request for a lasting open of an NFSv4 client, from rule level [`LASTING_SINCE`](crate::LASTING_SINCE).
     ///
-    /// Such an open caches nothing, and blocks no rename by a [`ForeignAccess`](crate::ForeignAccess). It outlives its session for the
+    /// Such an open caches nothing itself, and blocks no rename by a [`ForeignAccess`](crate::ForeignAccess). It outlives its session for the
     /// `lease_time`, and a [`Reconnect`](crate::Reconnect) with its `name` takes it back. The client's NFS locks on a file end with its
     /// last lasting open of that file.
     #[must_use]

@@ -39,7 +39,9 @@ const SUPPORTED: u128 = SETTABLE
 /// More entries than a DACL has room for.
 const ACES_MAX: usize = 4096;
 /// Linux stamps files with a clock that advances only every 10 ms at worst.
-const CLOCK_TICK_NANOS: u128 = 12_000_000;
+const CLOCK_TICK_NANOS: u64 = 12_000_000;
+/// A ctime up to this far ahead may come from the clock of another machine.
+const CLOCK_SKEW_NANOS: u64 = 60_000_000_000;
 
 /// Attributes as a client has sent them.
 #[derive(Debug, Clone, Default)]
@@ -57,8 +59,8 @@ impl Fattr {
         Status::ATTRNOTSUPP.when(self.mask & !SUPPORTED != 0)
     }
 
-    /// The size and the other attributes to set.
-    pub(crate) fn to_set(&self) -> Result<(Option<u64>, NewAttributes)> {
+    /// The size and the other attributes to set. `id_of` gets the name of an owner, and true for a user.
+    pub(crate) fn to_set(&self, mut id_of: impl FnMut(&str, bool) -> Option<u32>) -> Result<(Option<u64>, NewAttributes)> {
         self.check_supported()?;
         Status::INVAL.when(self.mask & !SETTABLE != 0)?;
         let (from, has) = (&mut Reader::new(self.values.clone()), |number: u32| self.mask & 1 << number != 0);
@@ -66,8 +68,8 @@ impl Fattr {
         has(12).then(|| from.list(ACES_MAX, ace)).transpose()?;
         let new = NewAttributes {
             mode: has(33).then(|| from.u32()).transpose()?,
-            uid: has(36).then(|| numeric_id(from)).transpose()?,
-            gid: has(37).then(|| numeric_id(from)).transpose()?,
+            uid: has(36).then(|| owner_id(from, |name| id_of(name, true))).transpose()?,
+            gid: has(37).then(|| owner_id(from, |name| id_of(name, false))).transpose()?,
             accessed: has(48).then(|| new_time(from)).transpose()?,
             written: has(54).then(|| new_time(from)).transpose()?,
         };
@@ -92,11 +94,15 @@ fn ace(from: &mut Reader) -> Result<Ace> {
     Ok(Ace { allows: kind == 0, flags, mask, who: String::from_utf8(who.to_vec()).map_err(|_| Status::BADOWNER)? })
 }
 
-/// With AUTH_SYS, clients write owners as numbers (RFC 8881, 5.9).
-fn numeric_id(from: &mut Reader) -> Result<u32> {
+/// With AUTH_SYS, most clients write owners as numbers (RFC 8881, 5.9). Macs send names.
+fn owner_id(from: &mut Reader, id_of: impl FnOnce(&str) -> Option<u32>) -> Result<u32> {
     let text = from.bytes(1024)?;
     Status::INVAL.when(text.is_empty())?;
-    std::str::from_utf8(&text).ok().and_then(|text| text.parse().ok()).filter(|id| *id != u32::MAX).ok_or(Status::BADOWNER)
+    std::str::from_utf8(&text)
+        .ok()
+        .and_then(|text| text.parse().ok().or_else(|| id_of(text)))
+        .filter(|id| *id != u32::MAX)
+        .ok_or(Status::BADOWNER)
 }
 
 fn new_time(from: &mut Reader) -> Result<NewTime> {
@@ -110,18 +116,22 @@ fn new_time(from: &mut Reader) -> Result<NewTime> {
     time.map(NewTime::At).ok_or(Status::INVAL)
 }
 
-/// The change attribute of a file with this ctime.
+/// The change attribute of a file with this ctime. It never goes backwards, because a client would ignore the newer attributes then.
 pub(crate) fn change(changed: SystemTime) -> u64 {
-    let (changed, now) = (nanoseconds(changed), nanoseconds(SystemTime::now()));
+    let changed = u64::try_from(nanoseconds(changed)).unwrap_or_default();
     // A further change within this tick would get the same ctime, so the client must not take its cache for current later.
-    if changed.abs_diff(now) < CLOCK_TICK_NANOS { fresh_change() } else { u64::try_from(changed).unwrap_or_default() }
+    if (settled()..settled() + CLOCK_SKEW_NANOS).contains(&changed) { fresh_change() } else { changed }
 }
 
-/// A change attribute that this node has never given.
+/// The newest ctime that no further change can get.
+fn settled() -> u64 {
+    u64::try_from(nanoseconds(SystemTime::now())).unwrap_or_default().saturating_sub(CLOCK_TICK_NANOS)
+}
+
+/// A change attribute that this node has never given. It is below the ctime of a change that happens now.
 pub(crate) fn fresh_change() -> u64 {
     static LAST: AtomicU64 = AtomicU64::new(0);
-    let now = u64::try_from(nanoseconds(SystemTime::now())).unwrap_or_default();
-    LAST.fetch_max(now, Ordering::Relaxed);
+    LAST.fetch_max(settled(), Ordering::Relaxed);
     LAST.fetch_add(1, Ordering::Relaxed)
 }
 
@@ -220,6 +230,8 @@ mod tests {
     #[test]
     fn a_file_that_has_just_changed_never_repeats_its_change_attribute() {
         assert_ne!(fresh_change(), fresh_change());
+        let now = SystemTime::now();
+        assert!(change(now) <= change(now) && i128::from(change(now + Duration::from_secs(30))) < nanoseconds(SystemTime::now()));
         assert_eq!(change(UNIX_EPOCH + Duration::from_secs(5)), 5_000_000_000);
     }
 
@@ -228,6 +240,6 @@ mod tests {
         let (time, mut values) = (UNIX_EPOCH - Duration::from_millis(1250), Vec::new());
         values.flag(true).time(time);
         assert_eq!(values[4..], [[255; 7].as_slice(), &[254], &750_000_000_u32.to_be_bytes()].concat());
-        assert_eq!(Fattr { mask: 1 << 54, values: values.into() }.to_set().unwrap().1.written, Some(NewTime::At(time)));
+        assert_eq!(Fattr { mask: 1 << 54, values: values.into() }.to_set(|_, _| None).unwrap().1.written, Some(NewTime::At(time)));
     }
 }

@@ -7,11 +7,14 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt, TryStreamExt, stream};
-use lease::{ConnectionId, CreateGuid, NfsClient, NfsOwner, NfsOwnerId, Rejection, SessionId};
+use lease::{ByteRange, ConnectionId, CreateGuid, NfsClient, NfsOwner, NfsOwnerId, Rejection, SessionId};
 use parking_lot::Mutex;
 use smb_service::{Error, Service};
+use tokio_util::sync::CancellationToken;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::lock_wait::{Waits, is_stand_in};
+use crate::repeats::Repeats;
 use crate::state::{Other, States};
 use crate::status::Result;
 
@@ -80,6 +83,10 @@ pub(crate) struct Client {
     /// The sequence number of its last CREATE_SESSION, and the reply.
     pub(crate) created: tokio::sync::Mutex<Option<(u32, Vec<u8>)>>,
     pub(crate) states: Mutex<States>,
+    pub(crate) waits: Mutex<Waits>,
+    pub(crate) repeats: Mutex<Repeats>,
+    /// This node has let it go.
+    pub(crate) has_left: CancellationToken,
     /// The ids of the shares that it has used.
     pub(crate) shares: Mutex<BTreeSet<u64>>,
     pub(crate) has_completed_reclaim: AtomicBool,
@@ -90,7 +97,7 @@ pub(crate) struct Client {
 
 impl Client {
     pub(crate) fn new(id: ClientId, verifier: Option<u64>, principal: Principal, server: IpAddr) -> Client {
-        let (in_table, created, states, shares, has_completed_reclaim) = Default::default();
+        let (in_table, created, states, waits, repeats, has_left, shares, has_completed_reclaim) = Default::default();
         let since = Instant::now();
         Client {
             id,
@@ -101,6 +108,9 @@ impl Client {
             in_table,
             created,
             states,
+            waits,
+            repeats,
+            has_left,
             shares,
             has_completed_reclaim,
             minor_version: 1.into(),
@@ -162,6 +172,7 @@ impl Client {
             let opens =
                 if previous.is_some() { service.holdings(guid, self.id.names_of_opens(), None).await?.opens } else { opens };
             stream::iter(opens).map(Ok).try_for_each_concurrent(TAKEN_AT_ONCE, take).await?;
+            self.release_stand_ins(service).await?;
             if refused.lock().is_empty() {
                 return Ok(());
             }
@@ -178,7 +189,19 @@ impl Client {
             return Err(error.into());
         }
         self.has_completed_reclaim.store(self.verifier.is_none(), Ordering::Relaxed);
+        self.repeats.lock().since = Some(Instant::now());
         self.in_table.get_or_init(|| (session, connection));
         Ok(true)
+    }
+
+    /// Frees the locks that its former node has reserved for it.
+    async fn release_stand_ins(&self, service: &Service) -> smb_service::Result<()> {
+        if self.states.lock().opens.is_empty() || !service.has_delegations() {
+            return Ok(());
+        }
+        for (file, owner) in service.lock_owners(self.id.in_table()).await?.into_iter().filter(|(_, owner)| is_stand_in(*owner)) {
+            service.unlock_range(file, owner, ByteRange::new(0, u64::MAX)).await?;
+        }
+        Ok(())
     }
 }

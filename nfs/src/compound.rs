@@ -2,6 +2,7 @@
 
 mod audit;
 mod data;
+mod delegations;
 mod listing;
 mod locks;
 mod names;
@@ -11,61 +12,34 @@ mod ranges;
 mod setup;
 mod xattrs;
 
-use std::collections::BTreeSet;
-use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use lease::{CreateGuid, Delegation, FileKey, NfsRequest, OpenId};
 use smb_logon::Token;
-use smb_service::budget::{Memory, MemoryAccount};
-use smb_service::{Audited, Caller, NoRoom, Origin, Protocol, Waiter};
+use smb_service::budget::Memory;
+use smb_service::{Audited, Caller, NoRoom, Origin, Waiter};
 use tokio_util::sync::CancellationToken;
 
+use self::delegations::Wish;
 pub(crate) use self::listing::Listings;
 use self::places::Current;
 use crate::client::Client;
-use crate::decode::{Head, OP_ILLEGAL, OP_SETATTR, OnFile, Operation, Place, Sequence};
+use crate::connection::Peer;
+use crate::decode::{Claim, Head, OP_ILLEGAL, OP_SETATTR, OnFile, Operation, Place, Sequence};
+use crate::delegation::{Delegated, Stage};
 use crate::life::Life;
 use crate::onc::{self, Call, Credential, HEAD_BYTES};
+use crate::repeats;
 use crate::session::{Session, SessionId, Turn};
+use crate::state::Part;
 use crate::status::{Result, Status};
 use crate::xdr::{Reader, Writer};
 
-/// How long a request waits for SMB clients to answer a break. Then its client gets DELAY and repeats it, so that the slot is free meanwhile.
-const WAIT_MAX: Duration = Duration::from_secs(10);
-
-/// The two ends of a connection.
-#[derive(Debug)]
-pub(crate) struct Peer {
-    pub(crate) client: SocketAddr,
-    server: IpAddr,
-    origin: Origin,
-    pub(crate) memory: MemoryAccount,
-    /// The address moves, so no request should wait for other clients any more.
-    pub(crate) hurry: CancellationToken,
-    /// The sessions that the client has used on this connection.
-    sessions: Mutex<BTreeSet<SessionId>>,
-}
-
-impl Peer {
-    pub(crate) fn new(client: SocketAddr, server: IpAddr) -> Peer {
-        let origin = Origin::new(Protocol::Nfs, client.ip());
-        let memory = MemoryAccount::new(Arc::clone(&origin.client));
-        Peer { client, server, origin, memory, hurry: CancellationToken::new(), sessions: Mutex::default() }
-    }
-
-    /// Says why the server must not talk to this client at all.
-    pub(crate) fn refusal(&self, life: &Life) -> Option<&'static str> {
-        if !life.service.shares.iter().any(|slot| slot.config().exports_to(self.client.ip())) {
-            return Some("no share has its network in the key nfs");
-        }
-        (life.config.privileged_port && self.client.port() >= 1024)
-            .then_some("its port is not below 1024, as nfs.privileged_port demands")
-    }
-}
+/// How long a request waits for other clients to answer a break or a recall. Then its client gets DELAY and repeats it, so that the slot is free meanwhile.
+const WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The server's side of one operation while the file service carries it out.
 #[derive(Debug)]
@@ -74,6 +48,10 @@ struct Patience {
     cancel: CancellationToken,
     audited: Vec<Audited>,
     no_room: Option<NoRoom>,
+    client: Arc<Client>,
+    request: Option<NfsRequest>,
+    /// None once the table has granted it.
+    wish: Option<Wish>,
 }
 
 impl Waiter for Patience {
@@ -83,6 +61,20 @@ impl Waiter for Patience {
 
     fn cancellation(&self) -> CancellationToken {
         self.cancel.clone()
+    }
+
+    fn nfs_request(&self) -> Option<NfsRequest> {
+        self.request
+    }
+
+    fn wanted_delegation(&self) -> Option<(CreateGuid, Delegation)> {
+        self.wish.map(|wish| (self.client.id.name_of_open(&wish.other, 0), wish.kind))
+    }
+
+    fn note_delegated(&mut self, file: FileKey, open: OpenId) {
+        let Some(Wish { other, kind, access, share }) = self.wish.take() else { return };
+        let part = Part { other, access, share, ..Part::unused(open) };
+        self.client.states.lock().delegations.add(Delegated { file, kind, stage: Stage::Granted, part, told_by: None });
     }
 
     fn note_no_room(&mut self, cause: NoRoom) {
@@ -101,6 +93,11 @@ struct Compound {
     credential: Credential,
     /// The session and the request's place in it.
     session: Option<(Arc<Session>, Sequence)>,
+    minor_version: u32,
+    /// The delegation that the running OPEN asks for.
+    wish: Option<Wish>,
+    /// The running operation, if the table has a change that another node has made for it.
+    repeated: Option<NfsRequest>,
     current: Option<Current>,
     saved: Option<Current>,
     cancel: CancellationToken,
@@ -120,8 +117,21 @@ pub(crate) async fn run(
     let Ok(head) = Head::decode(&mut from) else { return (onc::garbage(call.xid), None) };
     let (begun, cancel) = (Instant::now(), peer.hurry.child_token());
     let (credential, out) = (call.credential, onc::success(call.xid));
-    let mut compound =
-        Compound { life, peer, credential, session: None, current: None, saved: None, cancel: cancel.clone(), out, memory: None };
+    let (minor_version, (session, wish, repeated, current, saved, memory)) = (head.minor_version, Default::default());
+    let mut compound = Compound {
+        life,
+        peer,
+        credential,
+        session,
+        minor_version,
+        wish,
+        repeated,
+        current,
+        saved,
+        cancel: cancel.clone(),
+        out,
+        memory,
+    };
     let hurry = async {
         tokio::time::sleep(WAIT_MAX).await;
         cancel.cancel();
@@ -202,7 +212,12 @@ impl Compound {
         session.client.renew();
         session.client.minor_version.store(head.minor_version, Ordering::Relaxed);
         self.bind(session.id);
-        self.out.fixed(&session.id).u32(request.number).u32(request.slot).u32(highest).u32(highest).u32(0);
+        self.out.fixed(&session.id).u32(request.number).u32(request.slot).u32(highest).u32(highest);
+        self.out.u32(session.back.flags() | session.client.states.lock().flags());
+        if turn == Turn::New {
+            let confirmed = session.client.repeats.lock().confirmed_by(request);
+            confirmed.into_iter().for_each(|request| self.life.service.forget_change(request));
+        }
         self.session = (turn == Turn::New).then_some((session, request));
         Ok(turn)
     }
@@ -233,9 +248,12 @@ impl Compound {
         let (client, export) = (self.client()?, self.current.as_ref().and_then(|current| current.export.clone()));
         self.await_memory(&operation, is_last).await?;
         let asked = audit::Asked::of(&operation);
-        let mut waiter = Patience { peer: Arc::clone(&self.peer), cancel: self.cancel.clone(), audited: Vec::new(), no_room: None };
         let token = export.as_ref().map_or_else(|| Arc::new(Token::anonymous()), |export| Arc::clone(&export.token));
         let session = client.session().ok_or(Status::BADSESSION)?;
+        let request = self.identify(&client, &operation).await?;
+        self.wish = export.as_ref().and_then(|export| self.begin_wish(&operation, &export.share));
+        let (peer, cancel, wish) = (Arc::clone(&self.peer), self.cancel.clone(), self.wish);
+        let mut waiter = Patience { peer, cancel, audited: Vec::new(), no_room: None, client: Arc::clone(&client), request, wish };
         let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
         let is_close = matches!(operation, Operation::File(OnFile::Close(_)));
         let mut done = match operation {
@@ -248,9 +266,14 @@ impl Compound {
             Operation::ReclaimComplete { .. } => {
                 Status::COMPLETE_ALREADY.when(client.has_completed_reclaim.swap(true, Ordering::Relaxed))
             }
-            Operation::BackChannelControl => Ok(()),
+            Operation::BackChannelControl(program) => {
+                self.session.as_ref().map(|(session, _)| session.back.set_program(program)).ok_or(Status::OP_NOT_IN_SESSION)
+            }
             Operation::Setup(_) | Operation::Unsupported => Err(Status::NOTSUPP),
         };
+        if self.wish.is_some() {
+            Box::pin(self.end_wish()).await?;
+        }
         // A fence has caused the error, so the client can repeat the request. A failed COMMIT has changed the write verifier.
         if done == Err(Status::IO)
             && !is_close
@@ -260,6 +283,9 @@ impl Compound {
         }
         done = done.map_err(|status| status.with_cause(waiter.no_room));
         let status = done.err().unwrap_or(Status::OK);
+        if let (Some(request), Some((_, sent_as))) = (request.filter(|_| status != Status::BADSESSION), &self.session) {
+            client.repeats.lock().note_answered(request, *sent_as, status);
+        }
         export.inspect(|export| self.audit(&export.share, (&asked, waiter.audited), status));
         if status == Status::BADSESSION {
             // The table has ended the client's session. Only SEQUENCE may say that, so the client has to repeat the request first.
@@ -267,6 +293,18 @@ impl Compound {
             return Err(Status::DELAY);
         }
         done
+    }
+
+    /// The name under which the table is to remember an operation. Notes whether another node has begun or made its change.
+    async fn identify(&mut self, client: &Client, operation: &Operation) -> Result<Option<NfsRequest>> {
+        self.repeated = None;
+        let handles = self.current.as_ref().map(|current| (self.saved.as_ref().map(|saved| saved.handle), current.handle));
+        let request = handles.and_then(|handles| repeats::request_of(client.id, operation, handles));
+        let Some(request) = request.filter(|_| self.life.service.has_delegations()) else { return Ok(None) };
+        if client.repeats.lock().may_be_repeated(request) {
+            self.repeated = Box::pin(self.life.service.change_for(request)).await?.map(|_| request);
+        }
+        Ok(Some(request))
     }
 
     /// Waits until the node has memory for the reply, if this operation can make it long.
@@ -294,15 +332,19 @@ impl Compound {
             OnFile::Remove(name) => Box::pin(self.remove(caller, &name)).await,
             OnFile::Rename(old, new) => Box::pin(self.rename(caller, &old, &new)).await,
             OnFile::SetAttributes(state, attributes) => Box::pin(self.set_attributes(caller, state, &attributes)).await,
-            OnFile::Open(open) if open.reclaims => self.reclaim_open(&open),
-            OnFile::Open(open) => Box::pin(self.open(caller, open)).await,
+            OnFile::Open(open) => match open.claim {
+                Claim::Plain => Box::pin(self.open(caller, open)).await,
+                Claim::Previous { .. } => self.reclaim_open(&open),
+                Claim::Delegated(state) => Box::pin(self.hand_in(caller, &open, state)).await,
+            },
+            OnFile::ReturnDelegation(state) => Box::pin(self.return_delegation(caller, state)).await,
             OnFile::Downgrade { state, access, deny } => Box::pin(self.downgrade(caller, state, (access, deny))).await,
             OnFile::Close(state) => Box::pin(self.close(caller, state)).await,
             OnFile::Read { state, offset, count } => Box::pin(self.read(caller, state, offset, count)).await,
             OnFile::Write { state, offset, stable, data } => Box::pin(self.write(caller, state, (offset, data), stable)).await,
             OnFile::Commit { offset, count } => Box::pin(self.commit(caller, offset, count)).await,
-            OnFile::Lock { range, reclaim, state, new_owner } => {
-                Box::pin(self.lock(caller, (range, reclaim), state, new_owner)).await
+            OnFile::Lock { range, reclaim, waits, state, new_owner } => {
+                Box::pin(self.lock(caller, (range, reclaim, waits), state, new_owner)).await
             }
             OnFile::TestLock { range, owner } => Box::pin(self.test_lock(caller, range, &owner)).await,
             OnFile::Unlock { range, state } => self.unlock(range, state).await,

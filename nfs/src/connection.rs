@@ -1,22 +1,25 @@
-//! One TCP connection: reads records (RFC 5531, 11), and answers each in a task of its own.
+//! One TCP connection: reads records (RFC 5531, 11), answers each request in a task of its own, and carries callbacks.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::SocketAddr;
-use std::sync::Arc;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use smb_service::budget::MemoryAccount;
+use smb_service::{Origin, Protocol};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::sync::{Mutex, Semaphore};
+use tokio::sync::{Mutex, Semaphore, oneshot};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::compound::{self, Peer};
+use crate::compound;
 use crate::life::Life;
 use crate::onc::{self, Call};
-use crate::session::{RECORD_BYTES_MAX, SLOTS_MAX};
+use crate::session::{RECORD_BYTES_MAX, SLOTS_MAX, SessionId};
 use crate::xdr::{Reader, Writer, word};
 
 const LAST_FRAGMENT: u32 = 1 << 31;
@@ -25,18 +28,71 @@ const STRANGER_BYTES_MAX: usize = 4096;
 /// How long a client may take to read a reply, and a machine that no share admits to send a request.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Serves a connection until it ends, its address is `leaving`, or the life has `ended`. Returns the step that closes the socket.
-pub(crate) async fn serve(
-    stream: TcpStream,
-    life: &Arc<Life>,
-    (leaving, ended): (CancellationToken, CancellationToken),
-) -> impl FnOnce() + use<> {
+/// The two ends of a connection.
+#[derive(Debug)]
+pub(crate) struct Peer {
+    pub(crate) client: SocketAddr,
+    pub(crate) server: IpAddr,
+    pub(crate) origin: Origin,
+    pub(crate) memory: MemoryAccount,
+    /// The address moves, so no request should wait for other clients any more.
+    pub(crate) hurry: CancellationToken,
+    /// The sessions that the client has used on this connection.
+    pub(crate) sessions: parking_lot::Mutex<BTreeSet<SessionId>>,
+    write: Weak<Mutex<OwnedWriteHalf>>,
+    /// The callbacks that wait for their replies, by xid. None once the server reads no more.
+    calls: parking_lot::Mutex<Option<BTreeMap<u32, oneshot::Sender<Reader>>>>,
+}
+
+impl Peer {
+    fn new(client: SocketAddr, server: IpAddr, write: Weak<Mutex<OwnedWriteHalf>>) -> Peer {
+        let (origin, calls) = (Origin::new(Protocol::Nfs, client.ip()), Some(BTreeMap::new()).into());
+        let (memory, (hurry, sessions)) = (MemoryAccount::new(Arc::clone(&origin.client)), Default::default());
+        Peer { client, server, origin, memory, hurry, sessions, write, calls }
+    }
+
+    /// Says why the server must not talk to this client at all.
+    fn refusal(&self, life: &Life) -> Option<&'static str> {
+        if !life.service.shares.iter().any(|slot| slot.config().exports_to(self.client.ip())) {
+            return Some("no share has its network in the key nfs");
+        }
+        (life.config.privileged_port && self.client.port() >= 1024)
+            .then_some("its port is not below 1024, as nfs.privileged_port demands")
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.calls.lock().is_some()
+    }
+
+    /// Sends a callback, and returns its reply behind the xid and the type. None if the client has not answered in time.
+    pub(crate) async fn call(&self, xid: u32, record: Vec<u8>, limit: Duration) -> Option<Reader> {
+        let (answer, answered) = oneshot::channel();
+        self.calls.lock().as_mut()?.insert(xid, answer);
+        let sent = send(&*self.write.upgrade()?, record).await;
+        let reply = if sent.is_ok() { timeout(limit, answered).await.ok() } else { None };
+        self.calls.lock().as_mut()?.remove(&xid);
+        reply?.ok()
+    }
+
+    /// True if the record is a reply. It goes to its callback then, unless that has given up.
+    fn takes_reply(&self, mut record: Reader) -> bool {
+        let (Ok(xid), Ok(1)) = (record.u32(), record.u32()) else { return false };
+        if let Some(answer) = self.calls.lock().as_mut().and_then(|calls| calls.remove(&xid)) {
+            answer.send(record).unwrap_or_default();
+        }
+        true
+    }
+}
+
+/// Serves a connection until it ends, its address is `leaving`, or the life has ended. Returns the step that closes the socket.
+pub(crate) async fn serve(stream: TcpStream, life: &Arc<Life>, leaving: CancellationToken) -> impl FnOnce() + use<> {
     let canonical = |end: SocketAddr| SocketAddr::new(end.ip().to_canonical(), end.port());
     let ends = stream.set_nodelay(true).and_then(|()| Ok((canonical(stream.peer_addr()?), canonical(stream.local_addr()?))));
     let (read, write) = stream.into_split();
-    let (write, stop) = (Arc::new(Mutex::new(write)), ended.child_token());
+    let (write, stop) = (Arc::new(Mutex::new(write)), life.ended.child_token());
     if let Ok((client, server)) = ends {
-        let (peer, under_way) = (Arc::new(Peer::new(client, server.ip())), Arc::new(Semaphore::new(SLOTS_MAX as usize)));
+        let (peer, under_way) =
+            (Arc::new(Peer::new(client, server.ip(), Arc::downgrade(&write))), Arc::new(Semaphore::new(SLOTS_MAX as usize)));
         tokio::select! {
             Err(error) = answer_all(BufReader::new(read), &write, (life, &peer), (&under_way, &stop)) => {
                 tracing::debug!(%client, %error, "an NFS connection has ended");
@@ -44,6 +100,7 @@ pub(crate) async fn serve(
             () = leaving.cancelled() => {}
             () = stop.cancelled() => {}
         }
+        peer.calls.lock().take();
         if leaving.is_cancelled() {
             // The replies that are under way spare the client from repeating requests at a node that has no reply cache.
             peer.hurry.cancel();
@@ -76,6 +133,9 @@ async fn answer_all(
         let memory = peer.memory.for_request(expected).await;
         let record = timeout(silence_max, read_record(&mut read, mark, most)).await??;
         let (length, mut reader) = (record.len(), Reader::new(record));
+        if refusal.is_none() && peer.takes_reply(reader.clone()) {
+            continue;
+        }
         let call = Call::decode(&mut reader).ok_or(io::ErrorKind::InvalidData)?;
         if let (Ok(call), Some(why)) = (&call, refusal) {
             send(write, onc::refusal(call.xid)).await?;

@@ -7,7 +7,7 @@ use smb_service::posix::SpecialKind;
 
 pub(crate) use self::minor_2::{OnRange, OnXattr};
 use crate::attributes::Fattr;
-use crate::onc::{AUTH_SYS, Credential};
+use crate::callback::Program;
 use crate::session::{Channel, SessionId};
 use crate::state::StateId;
 use crate::status::{Result, Status};
@@ -46,7 +46,7 @@ pub(crate) enum Operation {
     ReclaimComplete {
         one_file_system: bool,
     },
-    BackChannelControl,
+    BackChannelControl(Program),
     Unsupported,
 }
 
@@ -61,7 +61,7 @@ pub(crate) struct Sequence {
 #[derive(Debug)]
 pub(crate) enum Setup {
     ExchangeId { verifier: u64, owner: Bytes, flags: u32 },
-    CreateSession { client: u64, number: u32, flags: u32, fore: Channel, back: Channel },
+    CreateSession { client: u64, number: u32, flags: u32, fore: Channel, back: Channel, program: Program },
     BindConnection { session: SessionId, direction: u32 },
     DestroySession(SessionId),
     DestroyClient(u64),
@@ -107,6 +107,7 @@ pub(crate) enum OnFile {
         deny: u32,
     },
     Close(StateId),
+    ReturnDelegation(StateId),
     Read {
         state: StateId,
         offset: u64,
@@ -125,6 +126,8 @@ pub(crate) enum OnFile {
     Lock {
         range: Range,
         reclaim: bool,
+        /// The program waits if the lock is taken.
+        waits: bool,
         state: StateId,
         new_owner: Option<Bytes>,
     },
@@ -148,8 +151,18 @@ pub(crate) struct Open {
     pub(crate) create: Option<Creation>,
     /// None opens the current file.
     pub(crate) name: Option<Bytes>,
+    pub(crate) claim: Claim,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Claim {
+    Plain,
     /// The client has had this open at another node.
-    pub(crate) reclaims: bool,
+    Previous {
+        with_delegation: bool,
+    },
+    /// The client has made the open by itself, under this delegation.
+    Delegated(StateId),
 }
 
 #[derive(Debug)]
@@ -184,7 +197,7 @@ impl Operation {
             return Ok(Operation::File(on_file));
         }
         Ok(match code {
-            40 => from.u32().and_then(|_| callback_security(from)).map(|()| Operation::BackChannelControl)?,
+            40 => Operation::BackChannelControl(Program::decode(from)?),
             45 => Operation::FreeStateId(StateId::decode(from)?),
             53 => {
                 let (session, number, slot, _highest, cache) = (from.fixed()?, from.u32()?, from.u32()?, from.u32()?, from.flag()?);
@@ -196,18 +209,6 @@ impl Operation {
             _ => return Err(Status::OP_ILLEGAL),
         })
     }
-}
-
-/// Skips the credentials for callbacks, since the server makes none.
-fn callback_security(from: &mut Reader) -> Result<()> {
-    let one = |from: &mut Reader| match from.u32()? {
-        0 => Ok(()),
-        AUTH_SYS => Credential::decode(from).map(drop),
-        // RPCSEC_GSS.
-        6 => from.u32().and_then(|_| from.bytes(OPAQUE_MAX)).and_then(|_| from.bytes(OPAQUE_MAX)).map(drop),
-        _ => Err(Status::BADXDR),
-    };
-    from.list(16, one).map(drop)
 }
 
 impl Setup {
@@ -230,9 +231,8 @@ impl Setup {
             }
             43 => {
                 let (client, number, flags) = (from.u64()?, from.u32()?, from.u32()?);
-                let (fore, back, _program) = (Channel::decode(from)?, Channel::decode(from)?, from.u32()?);
-                callback_security(from)?;
-                Setup::CreateSession { client, number, flags, fore, back }
+                let (fore, back, program) = (Channel::decode(from)?, Channel::decode(from)?, Program::decode(from)?);
+                Setup::CreateSession { client, number, flags, fore, back, program }
             }
             44 => Setup::DestroySession(from.fixed()?),
             57 => Setup::DestroyClient(from.u64()?),
@@ -275,8 +275,9 @@ fn numbered_state(from: &mut Reader) -> Result<StateId> {
     from.u32().and_then(|_| StateId::decode(from))
 }
 
-fn is_exclusive(from: &mut Reader) -> Result<bool> {
-    Some(from.u32()?).filter(|kind| (1..=4).contains(kind)).map(|kind| kind % 2 == 0).ok_or(Status::INVAL)
+/// Reads an nfs_lock_type4: whether the lock is exclusive, and whether the program waits for it.
+fn lock_type(from: &mut Reader) -> Result<(bool, bool)> {
+    Some(from.u32()?).filter(|kind| (1..=4).contains(kind)).map(|kind| (kind % 2 == 0, kind > 2)).ok_or(Status::INVAL)
 }
 
 impl Range {
@@ -303,16 +304,17 @@ impl OnFile {
                 let target = if kind == Some(SpecialKind::Symlink) { from.bytes(ANY)? } else { Bytes::new() };
                 OnFile::Create { kind, target, name: from.bytes(ANY)?, attributes: Fattr::decode(from)? }
             }
+            8 => OnFile::ReturnDelegation(StateId::decode(from)?),
             11 => OnFile::Link(from.bytes(ANY)?),
             12 => {
-                let (exclusive, reclaim) = (is_exclusive(from)?, from.flag()?);
+                let ((exclusive, waits), reclaim) = (lock_type(from)?, from.flag()?);
                 let (range, is_new) = (Range::decode(exclusive, from)?, from.flag()?);
                 let (state, _number) = (if is_new { numbered_state(from) } else { StateId::decode(from) }?, from.u32()?);
-                OnFile::Lock { range, reclaim, state, new_owner: is_new.then(|| owner(from)).transpose()? }
+                OnFile::Lock { range, reclaim, waits, state, new_owner: is_new.then(|| owner(from)).transpose()? }
             }
-            13 => OnFile::TestLock { range: Range::decode(is_exclusive(from)?, from)?, owner: owner(from)? },
+            13 => OnFile::TestLock { range: Range::decode(lock_type(from)?.0, from)?, owner: owner(from)? },
             14 => {
-                let (exclusive, state) = (is_exclusive(from)?, numbered_state(from)?);
+                let (exclusive, state) = (lock_type(from)?.0, numbered_state(from)?);
                 OnFile::Unlock { range: Range::decode(exclusive, from)?, state }
             }
             18 => OnFile::Open(Open::decode(from)?),
@@ -341,17 +343,15 @@ impl Open {
             Some(3) => Some(Creation { guarded: true, verifier: Some(from.u64()?), attributes: Fattr::decode(from)? }),
             Some(_) => return Err(Status::BADXDR),
         };
-        let claim = from.u32()?;
-        let name = match claim {
-            0 => Some(from.bytes(ANY)?),
-            4 => None,
-            // CLAIM_PREVIOUS has the kind of the former delegation.
-            1 => from.u32().map(|_| None)?,
-            // The server grants no delegations.
-            2 | 5 => return Err(Status::BAD_STATEID),
+        let (claim, name) = match from.u32()? {
+            0 => (Claim::Plain, Some(from.bytes(ANY)?)),
+            1 => (Claim::Previous { with_delegation: matches!(from.u32()?, 1 | 2) }, None),
+            2 => (Claim::Delegated(StateId::decode(from)?), Some(from.bytes(ANY)?)),
+            4 => (Claim::Plain, None),
+            5 => (Claim::Delegated(StateId::decode(from)?), None),
             3 | 6 => return Err(Status::NOTSUPP),
             _ => return Err(Status::BADXDR),
         };
-        Ok(Open { access, deny, owner, create, name, reclaims: claim == 1 })
+        Ok(Open { access, deny, owner, create, name, claim })
     }
 }

@@ -3,20 +3,26 @@
 //! | state | where it is | after a failover |
 //! | --- | --- | --- |
 //! | sessions and their reply caches | the node's memory | the client gets BADSESSION, and makes a new session |
-//! | opens and locks | the lease table | the next node takes them over when the client makes that session |
+//! | opens, locks and delegations | the lease table | the next node takes them over when the client makes that session |
+//! | changes of names whose reply may be lost | the lease table | the next node answers the repeated request with success |
 //! | the file behind a handle | the share | any node finds it by its id |
 //!
 //! Operators use it through the program `tenure`. This is no stable API.
 
 mod attributes;
+mod callback;
 mod client;
 mod compound;
 mod connection;
 mod decode;
+mod delegation;
 mod demo;
 mod handle;
 mod life;
+mod lock_wait;
 mod onc;
+mod recall;
+mod repeats;
 mod server;
 mod session;
 mod state;

@@ -3,24 +3,30 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::{StreamExt, stream};
 use lease::{OpenId, Rejection, VolumeId};
 use parking_lot::Mutex;
 use smb_logon::Token;
-use smb_service::{Caller, Error, Service, Share, SilentWaiter};
+use smb_service::{Caller, Error, Service, Share, ShareSpec, SilentWaiter, Waiter};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 
+use crate::callback::Callback;
 use crate::client::{Client, ClientId};
 use crate::compound::Listings;
+use crate::decode::Sequence;
+use crate::recall::Listener;
 use crate::server::Config;
 use crate::session::{Session, SessionId};
-use crate::state::{OpenKey, Part};
+use crate::state::{OpenKey, Other, Part};
 use crate::status::{Result, Status};
 
 const CLIENTS_MAX: usize = 16_384;
 const CLIENTS_PER_ADDRESS_MAX: usize = 8192;
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
+const WAITS_END_WITHIN: Duration = Duration::from_millis(200);
 /// The opens that the node closes at a time.
 const CLOSED_AT_ONCE: usize = 128;
 
@@ -33,12 +39,19 @@ pub(crate) struct Life {
     /// The write verifier of each volume. A client sends its uncommitted writes again when it sees another.
     verifiers: Mutex<BTreeMap<VolumeId, u64>>,
     pub(crate) listings: Listings,
+    /// The keys of each share at the last change of the catalog.
+    shares: Mutex<BTreeMap<u64, Arc<ShareSpec>>>,
+    /// The incarnation is over, and its connections and tasks with it.
+    pub(crate) ended: CancellationToken,
 }
 
 impl Life {
-    pub(crate) fn new(service: Arc<Service>, config: Arc<Config>) -> Life {
+    pub(crate) fn new(service: Arc<Service>, config: Arc<Config>, ended: CancellationToken) -> Arc<Life> {
         let (clients, sessions, verifiers, listings) = Default::default();
-        Life { service, config, clients, sessions, verifiers, listings }
+        let shares = shares_of(&service).into();
+        let life = Arc::new(Life { service, config, clients, sessions, verifiers, listings, shares, ended });
+        life.service.listen_for_nfs(Box::new(Listener(Arc::downgrade(&life))));
+        life
     }
 
     pub(crate) fn verifier(&self, share: &Share) -> u64 {
@@ -65,8 +78,25 @@ impl Life {
         self.sessions.lock().values().filter(|session| Arc::ptr_eq(&session.client, client)).cloned().collect()
     }
 
+    /// Calls a client through any of its sessions. None if it cannot be reached now.
+    pub(crate) async fn call_back(&self, client: &Arc<Client>, callback: Callback<'_>) -> Option<Status> {
+        let session = self.sessions_of(client).into_iter().find(|session| session.back.is_up())?;
+        session.back.call(session.id, callback).await
+    }
+
+    /// True if the client has the reply to a request, or will never get it.
+    pub(crate) fn has_reached_client(&self, request: Sequence) -> bool {
+        self.sessions.lock().get(&request.session).is_none_or(|session| session.slots.has_passed(request))
+    }
+
+    /// The caller for what the node does in a client's session without a request.
+    pub(crate) fn caller_for<'a>(&self, client: &Client, waiter: &'a mut dyn Waiter) -> Option<Caller<'a>> {
+        Some(Caller { service: Arc::clone(&self.service), session: client.session()?, token: Arc::new(Token::anonymous()), waiter })
+    }
+
     /// Removes a client and its sessions from memory.
     pub(crate) fn forget(&self, client: &Arc<Client>) {
+        client.has_left.cancel();
         let mut clients = self.clients.lock();
         if clients.get(&client.id).is_some_and(|known| Arc::ptr_eq(known, client)) {
             clients.remove(&client.id);
@@ -77,6 +107,9 @@ impl Life {
     /// Lets a client go. Its opens and locks wait in the table for its lease time.
     pub(crate) async fn detach(&self, client: &Arc<Client>) {
         self.forget(client);
+        let endings = client.waits.lock().endings();
+        // The next node frees a reserved lock otherwise, but only once the client comes.
+        timeout(WAITS_END_WITHIN, futures::future::join_all(endings.iter().map(CancellationToken::cancelled))).await.ok();
         if let Some((_, connection)) = client.in_table.get() {
             self.service.disconnect(*connection).await;
         }
@@ -95,30 +128,38 @@ impl Life {
         self.detach(client).await;
     }
 
-    /// Closes these opens of a client without its request. Returns their files.
+    /// Closes these opens and delegations of a client without its request. Returns their files.
     pub(crate) async fn revoke(&self, client: &Client, goes: impl Fn(&Part) -> bool) -> Vec<lease::FileKey> {
-        let mut parts = Vec::new();
-        let keys: Vec<OpenKey> = {
+        let (mut files, mut parts) = (Vec::new(), Vec::new());
+        {
             let mut states = client.states.lock();
             let keys: Vec<OpenKey> =
                 states.opens.iter().filter(|(_, state)| state.parts.iter().any(&goes)).map(|(key, _)| key.clone()).collect();
-            for key in &keys {
-                parts.extend(states.take_parts(key, |_| true));
+            for key in keys {
+                parts.extend(states.take_parts(&key, |_| true));
+                files.push(key.0);
             }
-            keys
-        };
-        let close = |part: Part| async move {
-            let (id, token) = (part.id, Arc::new(Token::anonymous()));
-            let Some(session) = client.session() else { return };
-            let mut caller = Caller { service: Arc::clone(&self.service), session, token, waiter: &mut SilentWaiter };
-            match close(&mut caller, part).await {
-                // Another node has taken the client over, or an operator has evicted it.
-                Ok(()) | Err(Error::Rejected(Rejection::NoSuchSession | Rejection::NoSuchOpen)) => {}
-                Err(error) => tracing::warn!(open = %id, %error, "cannot close an open of an NFS client"),
+            let delegated: Vec<Other> =
+                states.delegations.iter().filter(|held| goes(&held.part)).map(|held| held.part.other).collect();
+            for held in delegated.iter().filter_map(|other| states.delegations.remove(other)) {
+                parts.push(held.part);
+                files.push(held.file);
             }
-        };
-        stream::iter(parts).for_each_concurrent(CLOSED_AT_ONCE, close).await;
-        keys.into_iter().map(|(file, _)| file).collect()
+            states.lost.extend(parts.iter().map(|part| (part.other, Instant::now())));
+        }
+        stream::iter(parts).for_each_concurrent(CLOSED_AT_ONCE, |part| self.close_quietly(client, part)).await;
+        files
+    }
+
+    /// Closes an open for which no client waits, and logs a failure.
+    pub(crate) async fn close_quietly(&self, client: &Client, part: Part) {
+        let (id, waiter) = (part.id, &mut SilentWaiter);
+        let Some(mut caller) = self.caller_for(client, waiter) else { return };
+        match close(&mut caller, part).await {
+            // Another node has taken the client over, or an operator has evicted it.
+            Ok(()) | Err(Error::Rejected(Rejection::NoSuchSession | Rejection::NoSuchOpen)) => {}
+            Err(error) => tracing::warn!(open = %id, %error, "cannot close an open of an NFS client"),
+        }
     }
 
     /// Closes an open for an operator. Returns its file, if a client of this node has it.
@@ -133,21 +174,32 @@ impl Life {
         None
     }
 
-    /// Closes the opens on shares that are no longer exported to their clients.
-    pub(crate) async fn apply_changes(&self) {
+    /// Closes the opens on shares that are no longer exported to their clients. Recalls the delegations on shares whose keys have changed,
+    /// because a client decides by itself who may open such a file.
+    pub(crate) async fn apply_changes(self: &Arc<Self>) {
+        let now = shares_of(&self.service);
+        let before = std::mem::replace(&mut *self.shares.lock(), now.clone());
         for client in self.all_clients() {
             let is_closed = |share: u64| {
                 !self.service.shares.with_id(share).is_some_and(|slot| slot.config().exports_to(client.principal.address))
             };
             client.shares.lock().retain(|share| !is_closed(*share));
             self.revoke(&client, |part| is_closed(part.share)).await;
+            let is_outdated = |part: &&Part| before.get(&part.share) != now.get(&part.share);
+            let outdated: Vec<Other> =
+                client.states.lock().delegations.iter().map(|held| &held.part).filter(is_outdated).map(|part| part.other).collect();
+            outdated.into_iter().for_each(|other| self.recall(&client, other, true));
         }
     }
 
     /// Ends the clients whose lease has run out. It runs until it is dropped.
-    pub(crate) async fn expire_clients(&self) {
+    pub(crate) async fn expire_clients(self: &Arc<Self>) {
         loop {
             tokio::time::sleep(SWEEP_EVERY).await;
+            for client in self.all_clients() {
+                self.sweep_delegations(&client);
+                client.waits.lock().cancel_forgotten();
+            }
             for client in self.all_clients().iter().filter(|client| client.silent_for() > self.config.lease_time) {
                 if self.sessions_of(client).iter().any(|session| session.slots.are_busy()) {
                     continue;
@@ -159,6 +211,10 @@ impl Life {
             }
         }
     }
+}
+
+fn shares_of(service: &Service) -> BTreeMap<u64, Arc<ShareSpec>> {
+    service.shares.iter().map(|slot| (slot.config().share.get(), slot.config())).collect()
 }
 
 /// Closes one open in the table.

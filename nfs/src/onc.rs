@@ -7,7 +7,7 @@ use crate::xdr::{Reader, Writer};
 
 const PROGRAM: u32 = 100_003;
 const VERSION: u32 = 4;
-const AUTH_NONE: u32 = 0;
+pub(crate) const AUTH_NONE: u32 = 0;
 pub(crate) const AUTH_SYS: u32 = 1;
 const AUTH_BYTES_MAX: usize = 400;
 /// The bytes before the results in a reply, with the record mark.
@@ -30,7 +30,7 @@ pub(crate) struct Call {
 
 impl Credential {
     /// Reads an authsys_parms.
-    pub(crate) fn decode(reader: &mut Reader) -> Result<Credential> {
+    fn decode(reader: &mut Reader) -> Result<Credential> {
         let (_stamp, _machine, uid, gid) = (reader.u32()?, reader.bytes(255)?, reader.u32()?, reader.u32()?);
         // chown(2) takes the highest id for "no change", so a file of that user would stay root's.
         let valid = |id| if id == u32::MAX { NOBODY } else { id };

@@ -60,7 +60,7 @@ pub struct Clients(Arc<Port>);
 struct Port {
     address: SocketAddr,
     is_open: Mutex<bool>,
-    lives: watch::Receiver<Option<(Arc<Life>, CancellationToken)>>,
+    lives: watch::Receiver<Option<Arc<Life>>>,
     pool: Arc<Pool>,
     stop: CancellationToken,
 }
@@ -79,7 +79,7 @@ impl Port {
 
     /// Listens once a share is exported. If that fails, each exported share gets a warning.
     fn follow_exports(self: &Arc<Self>) {
-        let Some((life, _)) = self.lives.borrow().clone() else { return };
+        let Some(life) = self.lives.borrow().clone() else { return };
         let is_wanted = life.service.shares.iter().any(|slot| !slot.config().nfs.is_empty());
         let failure = is_wanted.then(|| self.open().err()).flatten();
         let warning = failure.map(|error| format!("the node cannot listen on {} for its NFS clients: {error}", self.address));
@@ -124,15 +124,11 @@ impl NfsServer {
     }
 }
 
-async fn live(
-    config: Arc<Config>,
-    mut services: watch::Receiver<Option<Arc<Service>>>,
-    present: watch::Sender<Option<(Arc<Life>, CancellationToken)>>,
-) {
+async fn live(config: Arc<Config>, mut services: watch::Receiver<Option<Arc<Service>>>, present: watch::Sender<Option<Arc<Life>>>) {
     loop {
-        let life = services.borrow_and_update().clone().map(|service| Arc::new(Life::new(service, Arc::clone(&config))));
         let ended = CancellationToken::new();
-        present.send_replace(life.clone().map(|life| (life, ended.clone())));
+        let life = services.borrow_and_update().clone().map(|service| Life::new(service, Arc::clone(&config), ended.clone()));
+        present.send_replace(life.clone());
         let _ends_connections = ended.drop_guard();
         tokio::select! {
             changed = services.changed() => if changed.is_err() {
@@ -157,7 +153,7 @@ async fn accept(listener: TcpListener, port: Arc<Port>) {
             }
         };
         // Without a life the connection is dropped, and the client tries again.
-        let Some((life, ended)) = port.lives.borrow().clone() else { continue };
+        let Some(life) = port.lives.borrow().clone() else { continue };
         let Some(descriptors) = Descriptors::for_connection(pool.descriptors_of(&stream), &peer) else { continue };
         let mut counted = counts.lock();
         if counted.values().sum::<usize>() >= CONNECTIONS_MAX || counted.get(&peer.ip()) >= Some(&CONNECTIONS_PER_ADDRESS_MAX) {
@@ -167,7 +163,7 @@ async fn accept(listener: TcpListener, port: Arc<Port>) {
         *counted.entry(peer.ip()).or_default() += 1;
         let (pool, counts) = (Arc::clone(pool), Arc::clone(&counts));
         tokio::spawn(async move {
-            let serve = |stream, leaving| connection::serve(stream, &life, (leaving, ended));
+            let serve = |stream, leaving| connection::serve(stream, &life, leaving);
             if let Err(error) = pool.serve(stream, &life.service, CancellationToken::new(), serve).await {
                 tracing::debug!(%peer, %error, "an NFS connection could not be served");
             }
@@ -182,7 +178,7 @@ async fn accept(listener: TcpListener, port: Arc<Port>) {
 
 impl Clients {
     fn life(&self) -> Option<Arc<Life>> {
-        self.0.lives.borrow().as_ref().map(|(life, _)| Arc::clone(life))
+        self.0.lives.borrow().clone()
     }
 
     /// An entry of `tenure session list` for each client, with the id of its session in the table.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use crate::callback::BackChannel;
 use crate::client::Client;
 use crate::decode::Sequence;
 use crate::status::{Result, Status};
@@ -68,6 +69,7 @@ pub(crate) struct Session {
     pub(crate) client: Arc<Client>,
     pub(crate) limits: Channel,
     pub(crate) slots: Slots,
+    pub(crate) back: BackChannel,
 }
 
 #[derive(Debug)]
@@ -111,6 +113,11 @@ impl Slots {
         if let Some(slot) = self.0.lock().get_mut(slot as usize) {
             (slot.is_busy, slot.reply) = (false, reply);
         }
+    }
+
+    /// True if the client has sent a further request in the slot of this one.
+    pub(crate) fn has_passed(&self, request: Sequence) -> bool {
+        self.0.lock().get(request.slot as usize).is_none_or(|slot| slot.number != Some(request.number))
     }
 
     pub(crate) fn are_busy(&self) -> bool {

@@ -4,17 +4,20 @@
 //! | --- | --- |
 //! | of an open | 0, the client's boot (2), the hash of the owner (4), a random number (4), 0. The table keeps them in the open's name |
 //! | of locks | 1, the hash of the owner (7), the hash of the file (4). The table keeps the first hash as the lock's owner |
+//! | of a delegation | 2, the client's boot (2), a random number (8), 0. The table keeps all but the first in the name of its open |
 //!
 //! The table does not keep sequence numbers. After a failover the node takes the one that the client sends.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Instant;
 
-use lease::{FileKey, LastingOpen, OpenId};
+use lease::{Delegation, FileKey, LastingOpen, OpenId};
 use smb_service::{AccessMask, Open, index_number};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::client::ClientId;
+use crate::delegation::{Delegated, Delegations, Stage};
 use crate::status::{Result, Status};
 use crate::xdr::{Reader, Writer};
 
@@ -24,6 +27,7 @@ pub(crate) type Other = [u8; 12];
 pub(crate) const READ: u32 = 1;
 pub(crate) const WRITE: u32 = 2;
 const OF_LOCKS: u8 = 1;
+const OF_DELEGATION: u8 = 2;
 /// The stateids for locks that a client can have.
 const LOCK_STATES_MAX: usize = 1 << 16;
 
@@ -53,6 +57,18 @@ impl StateId {
 
     pub(crate) fn is_of_locks(self) -> bool {
         self.other[0] == OF_LOCKS
+    }
+
+    pub(crate) fn is_of_delegation(self) -> bool {
+        self.other[0] == OF_DELEGATION
+    }
+
+    /// The bytes of a new stateid for a delegation.
+    pub(crate) fn of_delegation(client: ClientId) -> Other {
+        let mut other: Other = rand::random();
+        (other[0], other[11]) = (OF_DELEGATION, 0);
+        other[1..3].copy_from_slice(&client.boot());
+        other
     }
 
     /// The hash of the owner in a stateid of locks.
@@ -100,6 +116,15 @@ pub(crate) struct Part {
 }
 
 impl Part {
+    pub(crate) fn of(open: Arc<Open>, other: Other, (access, deny): (u32, u32)) -> Part {
+        Part { id: open.id, other, access, deny, share: open.share.config().share.get(), open: Some(open) }
+    }
+
+    /// An open of which the node knows only the id.
+    pub(crate) fn unused(id: OpenId) -> Part {
+        Part { id, other: [0; 12], access: 0, deny: 0, share: 0, open: None }
+    }
+
     pub(crate) fn rights(access: u32) -> AccessMask {
         let mut rights = AccessMask::empty();
         rights.set(AccessMask::READ_DATA, access & READ != 0);
@@ -155,7 +180,12 @@ pub(crate) struct States {
     by_other: BTreeMap<Other, OpenKey>,
     /// The sequence number and the open owner for each stateid of locks.
     locks: BTreeMap<(FileKey, Other), (Option<u32>, [u8; 4])>,
+    /// The names of the owners of these locks, for callbacks. Another node's are unknown.
+    lock_owners: BTreeMap<(FileKey, Other), Vec<u8>>,
     part_last: u8,
+    pub(crate) delegations: Delegations,
+    /// The stateids that the node has closed without the client's request, and when. The client has yet to free them.
+    pub(crate) lost: BTreeMap<Other, Instant>,
 }
 
 impl States {
@@ -174,8 +204,33 @@ impl States {
             share: open.share_id.get(),
             open: None,
         };
+        if open.is_delegation {
+            other[0] = OF_DELEGATION;
+            let (kind, stage) =
+                open.delegation.map_or((Delegation::Read, Stage::Revoked(Instant::now())), |kind| (kind, Stage::Held));
+            let part = Part { other, ..part };
+            return self.delegations.add(Delegated { file: open.file.clone(), kind, stage, part, told_by: None });
+        }
         self.part_last = self.part_last.max(name[15]);
         self.add(open.file.clone(), part).is_adopted = true;
+    }
+
+    /// True if the client has neither opens nor delegations.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.opens.is_empty() && self.delegations.is_empty()
+    }
+
+    /// The flags of SEQUENCE that tell the client to find out what it has lost.
+    pub(crate) fn flags(&self) -> u32 {
+        let has_lost =
+            |kind: u8| self.lost.range([kind, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]..).next().is_some_and(|(other, _)| other[0] == kind);
+        // ADMIN_STATE_REVOKED and RECALLABLE_STATE_REVOKED.
+        u32::from(has_lost(0)) << 5 | u32::from(has_lost(OF_DELEGATION) || self.delegations.revoked().next().is_some()) << 6
+    }
+
+    /// Fails for a stateid that the node has closed without the client's request.
+    pub(crate) fn check_lost(&self, id: StateId) -> Result<()> {
+        if id.is_of_delegation() { Status::DELEG_REVOKED } else { Status::ADMIN_REVOKED }.when(self.lost.contains_key(&id.other))
     }
 
     /// True if an OPEN with these modes can use the opens that its owner has.
@@ -232,7 +287,7 @@ impl States {
         if state.parts.is_empty() {
             self.opens.remove(key);
             for id in self.locks_under(key) {
-                self.locks.remove(&(key.0.clone(), id.other));
+                self.free_locks(id, &key.0, true);
             }
         }
         gone
@@ -251,6 +306,7 @@ impl States {
 
     /// Checks a stateid of either kind that a client has sent for a file. Returns the open that it rests on.
     pub(crate) fn check(&mut self, id: StateId, file: &FileKey) -> Result<OpenKey> {
+        self.check_lost(id)?;
         if !id.is_of_locks() {
             let key = self.by_other.get(&id.other).filter(|(of, _)| of == file).ok_or(Status::BAD_STATEID)?;
             let state = self.opens.get_mut(key).ok_or(Status::BAD_STATEID)?;
@@ -285,6 +341,13 @@ impl States {
         Ok(())
     }
 
+    /// Notes the name of a lock's owner if the client has sent it. Returns the name.
+    pub(crate) fn lock_owner(&mut self, id: StateId, file: &FileKey, sent: Option<&[u8]>) -> Option<Vec<u8>> {
+        let key = (file.clone(), id.other);
+        self.lock_owners.extend(sent.map(|name| (key.clone(), name.to_vec())));
+        self.lock_owners.get(&key).cloned()
+    }
+
     /// A stateid of locks after a change.
     pub(crate) fn advance_locks(&mut self, id: StateId, file: &FileKey) -> Result<StateId> {
         let (number, _) = self.locks.get_mut(&(file.clone(), id.other)).ok_or(Status::BAD_STATEID)?;
@@ -296,6 +359,7 @@ impl States {
         let key = (file.clone(), id.other);
         if even_known || self.locks.get(&key).is_some_and(|(number, _)| number.is_none()) {
             self.locks.remove(&key);
+            self.lock_owners.remove(&key);
         }
     }
 }

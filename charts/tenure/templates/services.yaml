@@ -66,6 +66,10 @@ spec:
   # The nodes admit NFS clients by their addresses, which the default policy would replace with that of a host.
   externalTrafficPolicy: Local
   {{- end }}
+  {{- if (.Values.nfs).enabled }}
+  # An NFS session lives on one node, so all connections of a client have to reach that node.
+  sessionAffinity: ClientIP
+  {{- end }}
   selector:
     {{- include "tenure.nodeLabels" . | nindent 4 }}
   ports:

@@ -173,4 +173,4 @@ NFS = [
 ]
 
 # For each front end: its ways, and the modules that give a client nothing of a file.
-FRONT_ENDS = {"smb/src/handler": (SMB, "acknowledge close negotiate pipe transfer"), "nfs/src/compound": (NFS, "audit setup")}
+FRONT_ENDS = {"smb/src/handler": (SMB, "acknowledge close negotiate pipe transfer"), "nfs/src/compound": (NFS, "audit delegations setup")}

@@ -9,7 +9,7 @@ from pathlib import Path
 from harness import guest_calls, mounts
 from harness.host import folder, logged, start, until
 from harness.machines import V4, holders
-from harness.nfs_cluster import UNCACHED, Linux, Mounted, booted
+from harness.nfs_cluster import UNCACHED, Linux, Mounted, applied, booted
 from harness.options import OPTIONS
 
 # Ganesha reaches CephFS through its own library, with the settings of Ceph's manual, and through a mount like that of a node.
@@ -29,10 +29,13 @@ WORK = {
     "unpack an archive": "tar xf /run/tree.tar",
     "`ls -lR`": "ls -lR >/dev/null",
     "read all its files": "find . -type f -exec cat {} + >/dev/null",
+    "read them again": "find . -type f -exec cat {} + >/dev/null",
     "`rm -r`": "rm -r ./*",
     "write 256 MiB": "dd if=/dev/zero of=large bs=1M count=256 conv=fsync status=none",
     "read 256 MiB": "dd if=large of=/dev/null bs=1M status=none",
 }
+# This command runs once on its mount before it is timed.
+REPEATED = "read them again"
 FILES = 300
 
 
@@ -45,9 +48,12 @@ def start_ganesha(mount: Path) -> None:
     logged((own / "log").read_text, "NFS SERVER INITIALIZED")
 
 
-def seconds_of(linux: Linux, source: str, command: str) -> float:
-    point = linux.mount(source)
-    seconds = linux.call(guest_calls.timed, f"cd {point}; {command}", seconds=600)
+def seconds_of(linux: Linux, source: str, command: str, times: int = 1) -> float:
+    """The time of the last run. Also prints how many entries the log has got during that."""
+    point = linux.mount(source, "vers=4.2")
+    for _ in range(times):
+        before, seconds = applied(), linux.call(guest_calls.timed, f"cd {point}; {command}", seconds=600)
+    print(f"        {source}, {command}: {seconds:.2f} s, {applied() - before} entries of the log", flush=True)
     linux.run(f"umount {point}")
     return seconds
 
@@ -61,8 +67,7 @@ def check_files_on_cephfs() -> None:
         for _ in range(min(OPTIONS.rounds, 5)):
             for server, source in SERVERS.items():
                 for work, command in WORK.items():
-                    times[work][server].append(seconds_of(linux, source, command))
-                    print(f"        {server}, {work}: {times[work][server][-1]:.2f} s", flush=True)
+                    times[work][server].append(seconds_of(linux, source, command, 1 + (work == REPEATED)))
                 seconds_of(linux, source, "rm large")
     for work, of in times.items():
         nodes, library, mount = (statistics.median(of[server]) for server in SERVERS)

@@ -52,6 +52,18 @@ def unlock(descriptor: int) -> None:
     fcntl.lockf(descriptor, fcntl.LOCK_UN)
 
 
+def take_turns(path: Path, count: int) -> list[float]:
+    """Waits for a file's lock, and asks for it again right after each unlock. Returns the times at which it has got the lock."""
+    times = []
+    with path.open("r+") as file:
+        for _ in range(count):
+            fcntl.lockf(file, fcntl.LOCK_EX)
+            times.append(time.monotonic())
+            time.sleep(0.05)
+            fcntl.lockf(file, fcntl.LOCK_UN)
+    return times
+
+
 def lock_in_the_way(descriptor: int) -> tuple[int, int] | None:
     """The start and the length of a lock that somebody else has on the file."""
     layout = struct.Struct("hhqqi4x")

@@ -3,6 +3,7 @@
 import contextlib
 import errno
 import itertools
+import re
 import sys
 import uuid
 from collections.abc import Callable, Iterator
@@ -14,7 +15,7 @@ from harness import guest_calls
 from harness.catalog_cluster import Administered
 from harness.guest import guest
 from harness.host import PATIENCE, equal, until
-from harness.machines import V4
+from harness.machines import V4, page
 
 GUEST, NETWORK = 120, "nfs=10.0.0.0/24"
 LEASE_SECONDS = 10
@@ -51,6 +52,11 @@ class Mounted(Exporting):
 
     def start(self, node: int, *through: str) -> None:
         super().start(node, *through, "unshare", "--mount", "sh", "-c", f'mount --bind {self.points[node - 1]} {self.root} && exec "$@"', "sh")
+
+
+def applied() -> int:
+    """The number of entries in the log."""
+    return int(re.findall(r"^tenure_applied_index (\d+)", page(1, "/metrics"), re.MULTILINE)[0])
 
 
 class Linux:

@@ -6,6 +6,8 @@ import itertools
 import os
 from dataclasses import dataclass, field
 
+from harness.options import OPTIONS
+
 from history import nfs_wire as wire
 from history.client import Client, File, Refused, Unknown, allowing
 from history.nfs_wire import Connection, Reader, hyper, opaque, operation, words
@@ -15,8 +17,12 @@ SLOTS, PATIENCE = 16, 15
 READS, BOTH, DIRECTORY, EXCLUSIVE4_1, FILE_SYNC, WRITE_LOCK = 1, 3, 2, 3, 2, 2
 # A bitmap4 with the size, and a fattr4 without attributes.
 SIZE, NO_ATTRIBUTES = words(1, 1 << 4), words(0, 0)
-# The next node lacks the replies of a lost one, so a repeated change can fail because it has worked (docs/nfs.md).
-FAILS_IF_DONE = {"make folder": "EXIST", "link": "EXIST", "rename": "NOENT", "remove": "NOENT", "close": "BAD_STATEID", "unlock": "BAD_STATEID"}
+# The next node lacks the replies of a lost one, so a repeated request can fail because it has worked. Clients ignore these errors.
+FAILS_IF_DONE = {"close": "BAD_STATEID", "unlock": "BAD_STATEID", "return": "BAD_STATEID"}
+# Below rule level 18 that holds for changes of names too.
+FAILED_IF_DONE = {"make folder": "EXIST", "link": "EXIST", "rename": "NOENT", "remove": "NOENT", "open": "EXIST"}
+# The flags of SEQUENCE that say that the back channel is down, and that the server has revoked something.
+PATH_DOWN, REVOKED = 0x201, 0x78
 
 
 @dataclass
@@ -39,13 +45,22 @@ class Nfs(Client):
         self.session: Session | None = None
         self.connecting, self.owners = asyncio.Lock(), itertools.count()
         self.folders: dict[str, bytes] = {}
-        self.slots: asyncio.Queue[int] = asyncio.Queue()
+        self.minor_version, self.takes_callbacks = 1, False
+        # Its delegations. Each is true once the server has recalled it.
+        self.delegations: dict[bytes, bool] = {}
+        # Linux takes the lowest free slot.
+        self.slots: asyncio.Queue[int] = asyncio.PriorityQueue()
         for slot in range(SLOTS):
             self.slots.put_nowait(slot)
 
     def reset(self) -> None:
         if self.connection:
             self.connection.end()
+
+    def recalled(self, stateid: bytes) -> bool:
+        if stateid in self.delegations:
+            self.delegations[stateid] = True
+        return stateid in self.delegations
 
     async def make_session(self, connection: Connection) -> Session:
         """The client first tries the id that it has, under which the next node finds its opens and locks."""
@@ -56,7 +71,7 @@ class Nfs(Client):
                 raise Unknown(status)
             self.id, self.creations = reply.result(wire.EXCHANGE_ID).take(8), reply.word()
         channel = words(0, 1 << 20, 1 << 20, 8192, 16, SLOTS, 0)
-        create = operation(wire.CREATE_SESSION, self.id, words(self.creations, 0), channel * 2, words(0x40000000, 1, 0))
+        create = operation(wire.CREATE_SESSION, self.id, words(self.creations, 2 * self.takes_callbacks), channel * 2, words(0x40000000, 1, 0))
         status, reply = await connection.compound([create], PATIENCE)
         if status in ("STALE_CLIENTID", "SEQ_MISORDERED"):
             self.id = b""
@@ -73,7 +88,7 @@ class Nfs(Client):
             while not (self.connection and self.connection.alive and self.session):
                 try:
                     if not (self.connection and self.connection.alive):
-                        await (connection := Connection()).connect(self.host, 2049)
+                        await (connection := Connection(self.minor_version, self.recalled)).connect(self.host, 2049)
                         self.connection = connection
                     self.session = self.session or await self.make_session(self.connection)
                 except Unknown:
@@ -91,7 +106,11 @@ class Nfs(Client):
             raise Unknown(own)
         if own == "OK":
             session.numbers[slot] += 1
-            reply.take(36)
+            flags = int.from_bytes(reply.take(36)[32:])
+            assert not flags & REVOKED, f"{self} has lost a delegation or an open"
+            if flags & PATH_DOWN:
+                with contextlib.suppress(Unknown):
+                    await connection.compound([operation(wire.BIND_CONN_TO_SESSION, session.id, words(3, 0))], PATIENCE)
         return status, reply
 
     async def ask(self, request: str, path: str, *operations: bytes) -> Reader:
@@ -106,7 +125,7 @@ class Nfs(Client):
                 await asyncio.sleep(0.1)
         finally:
             self.slots.put_nowait(slot)
-        if is_repeated and (status == FAILS_IF_DONE.get(request) or (request, status) == ("open", "EXIST")):
+        if is_repeated and status == (FAILS_IF_DONE | (FAILED_IF_DONE if OPTIONS.old else {})).get(request):
             raise Unknown(status)
         if is_repeated and (request, status) == ("open", "ACCESS"):
             # The ACL may have changed after the first try had succeeded. That open stays (docs/nfs.md).
@@ -138,8 +157,13 @@ class Nfs(Client):
         # The folder's change, the flags, the attributes that were set, and the kind of delegation.
         reply.take(24)
         reply.skip_bitmap()
-        assert reply.word() == 0, "the server has granted a delegation"
+        delegation = reply.take(16) if (kind := reply.word()) else b""
+        if delegation:
+            self.delegations[delegation] = False
+            # The flag for a recall, the limit of a writer's cache, and an ACE.
+            reply.take(20 + 12 * (kind == 2))
         self.files.add(file := State(self, path, reply.result(wire.GETFH).opaque(), stateid, owner))
+        file.delegation = delegation
         return file
 
     async def exists(self, path: str) -> bool:
@@ -184,14 +208,15 @@ class State(File):
     """An open. Its owner is also the owner of its lock."""
 
     def __init__(self, client: Nfs, path: str, handle: bytes, stateid: bytes, owner: bytes) -> None:
-        self.client, self.path, self.handle, self.stateid, self.owner, self.of_lock = client, path, handle, stateid, owner, b""
+        self.client, self.path, self.put, self.stateid, self.owner = client, path, operation(wire.PUTFH, opaque(handle)), stateid, owner
+        self.of_lock = self.delegation = b""
 
     @property
     def is_usable(self) -> bool:
         return self in self.client.files
 
     async def ask(self, request: str, number: int, *arguments: bytes) -> Reader:
-        return (await self.client.ask(request, self.path, operation(wire.PUTFH, opaque(self.handle)), operation(number, *arguments))).result(number)
+        return (await self.client.ask(request, self.path, self.put, operation(number, *arguments))).result(number)
 
     async def read(self, offset: int, length: int) -> bytes:
         reply = await self.ask("read", wire.READ, self.stateid, hyper(offset), words(length))
@@ -213,6 +238,11 @@ class State(File):
 
     async def unlock(self) -> None:
         await self.ask("unlock", wire.LOCKU, words(WRITE_LOCK, 0), self.of_lock, hyper(0), hyper(8))
+
+    async def return_delegation(self) -> None:
+        with contextlib.suppress(Unknown):
+            await self.ask("return", wire.DELEGRETURN, self.delegation)
+        del self.client.delegations[self.delegation]
 
     async def close(self) -> None:
         if self.is_usable:

@@ -2,11 +2,14 @@
 
 import asyncio
 import itertools
+import re
+from collections.abc import Awaitable
 
 from harness.host import equal
 from harness.machines import NODES
 from harness.runner import Checks
 
+from history.client import Refused
 from history.events import History, Wrong
 from history.lab import HOSTS, POOL, STORAGES, Lab
 from history.nfs import Nfs
@@ -17,18 +20,22 @@ SHARE = "plain"
 
 
 class Repeating(Nfs):
-    """Ignores the first answer to each OPEN and LOCK, and asks again after its address has moved."""
+    """Ignores the first answer to each request in `repeated`, and asks again after its address has moved."""
 
     def __init__(self, lab: Lab) -> None:
         super().__init__("repeater", SHARE, POOL[0])
         self.lab, self.nodes = lab, itertools.cycle(NODES)
+        self.repeated, self.renews_verifiers = ["open", "lock"], False
         lab.move(self.host, next(self.nodes))
 
     async def ask(self, request: str, path: str, *operations: bytes) -> Reader:
-        if request in ("open", "lock"):
+        if request in self.repeated:
             await super().ask(request, path, *operations)
             await asyncio.to_thread(self.lab.move, self.host, next(self.nodes))
             self.reset()
+            if request == "open" and self.renews_verifiers:
+                # Linux chooses another verifier for the second try of an exclusive creation.
+                operations = tuple(re.sub(rb"(?s)(?<=\0\0\0\x01\0\0\0\x03).{8}(?=\0{12})", b"verifier", one) for one in operations)
         return await super().ask(request, path, *operations)
 
 
@@ -48,10 +55,39 @@ async def repeat_all(client: Repeating) -> None:
     equal(history.of(Wrong), [])
 
 
+async def refusal(change: Awaitable[object]) -> str:
+    try:
+        await change
+    except Refused as refused:
+        return refused.status
+    return "OK"
+
+
+async def repeat_changes_of_names(client: Repeating) -> None:
+    client.repeated, client.renews_verifiers = ["open", "make folder", "link", "rename", "remove"], True
+    await client.make_folder("folder")
+    await client.put("folder/first", b"text")
+    await client.link("folder/first", "folder/second")
+    await client.rename("folder/second", "folder/third")
+    await client.remove("folder/first")
+    client.repeated = []
+    equal((await client.listing("folder"), await client.get("folder/third")), (["third"], b"text"))
+    # The client has shown that it has the replies, so the same requests are new ones now, even at the next node.
+    await asyncio.to_thread(client.lab.move, client.host, next(client.nodes))
+    client.reset()
+    changes = (client.make_folder("folder"), client.rename("folder/second", "folder/third"), client.remove("folder/first"))
+    equal([await refusal(change) for change in changes], ["EXIST", "NOENT", "NOENT"])
+
+
+async def repeat_both(client: Repeating) -> None:
+    await repeat_all(client)
+    await repeat_changes_of_names(client)
+
+
 def check() -> None:
     with Lab(STORAGES["local"]) as lab:
         lab.serve([SHARE])
-        asyncio.run(repeat_all(Repeating(lab)))
+        asyncio.run(repeat_both(Repeating(lab)))
 
 
 def checks() -> Checks:

@@ -17,7 +17,7 @@ from harness.catalog_cluster import connect, logon
 from harness.client import OK, READ, SHARING_VIOLATION, status
 from harness.domain_controller import has
 from harness.host import PATIENCE, equal, logged, until
-from harness.machines import NODES, V4, holders, page
+from harness.machines import NODES, V4, holders
 from harness.nfs_cluster import (
     GUEST,
     LEASE_SECONDS,
@@ -25,6 +25,7 @@ from harness.nfs_cluster import (
     UNCACHED,
     Exporting,
     Linux,
+    applied,
     booted,
     each,
 )
@@ -105,10 +106,16 @@ def use_files(cluster: Exporting, linux: Linux, permissions: str) -> None:
         equal((host / "names/12:30").read_text(), "colon\n")
         equal(linux.run(f"cat {there}/names/12:30"), "colon")
         equal(linux.error(os.stat, there / "names/README"), "ENOENT")
-        equal(linux.error((here / "names/README").write_text, "upper"), "EEXIST")
-        equal(linux.error(os.mkdir, here / "names/Readme"), "EEXIST")
-        equal(sorted(linux.call(os.listdir, there / "names")), ["12:30", "readme"])
-        equal((host / "names/readme").read_text(), "lower\n")
+        linux.run(f"cd {here}/names; echo upper >README; mkdir Readme; echo draft >draft; mv draft readMe; ln readme READme; ln -s readme rEADME")
+        equal(sorted(linux.call(os.listdir, there / "names")), ["12:30", "README", "READme", "Readme", "rEADME", "readMe", "readme"])
+        equal(linux.run(f"cd {there}/names; cat readme README readMe").split(), ["lower", "upper", "draft"])
+        linux.run(f"cd {here}/names; rm -r 12:30 READme Readme rEADME")
+        if permissions == "windows":
+            # An SMB client gets the exact name first, and lists short names for the other spellings.
+            smb = connect(logon(3), permissions)
+            equal([smb.get(rf"names\{name}") for name in ("readme", "README")], [b"lower\n", b"upper\n"])
+            listed = [name for name in smb.listing("names") if name not in (".", "..")]
+            equal((len({name.upper() for name in listed}), sorted(smb.get(rf"names\{name}") for name in listed)), (3, [b"draft\n", b"lower\n", b"upper\n"]))
 
     def the_nodes_own_folder() -> None:
         assert (host / ".tenure").is_dir()
@@ -292,9 +299,6 @@ def check_smb_clients_use_the_same_files() -> None:
 
     def takes_entries(most: int, work: Callable[..., None], *arguments: object) -> None:
         """It tries several times, because the nodes' own renewals go into the log too."""
-
-        def applied() -> int:
-            return int(re.findall(r"^tenure_applied_index (\d+)", page(1, "/metrics"), re.MULTILINE)[0])
 
         def is_spared() -> bool:
             before = applied()

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use lease::{Access, Disposition, FileId, FileKey, Folder, LeaseRequest, Open, Rejection, Share as ShareMode, Subject};
+use lease::{
+    Access, CreateGuid, Delegation, Disposition, FileId, FileKey, Folder, LeaseRequest, NfsCommand, Open, Rejection,
+    Share as ShareMode, Subject,
+};
 use smb_files::Kind;
 use tenure_sdk::{CallError, Opened};
 
@@ -58,7 +61,10 @@ pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted,
     let is_early = early.is_some();
     let opened = match early {
         Some(opened) => opened,
-        None => caller.answer_to(service.table.begin_open(open)).await?,
+        None => match wanted.posix.and_then(|posix| posix.lasting).zip(caller.waiter.wanted_delegation()) {
+            Some(((beside, _), delegation)) => Box::pin(ask_with_delegation(caller, open, beside, delegation)).await?,
+            None => caller.answer_to(service.table.begin_open(open)).await?,
+        },
     };
     caller.waiter.note_granted(Some((opened.open, opened.index)));
     let mut has_moved = false;
@@ -75,6 +81,22 @@ pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted,
         }
     }
     Ok((opened, has_moved))
+}
+
+/// Asks for a lasting open, and for a delegation beside it. The client gets none if the open has to wait.
+async fn ask_with_delegation(
+    caller: &mut Caller<'_>,
+    open: Open,
+    beside: CreateGuid,
+    (name, delegation): (CreateGuid, Delegation),
+) -> Result<Opened> {
+    let (file, command) = (open.file.clone(), NfsCommand::Delegate { session: caller.session, beside, name, delegation });
+    let (opening, delegating) = caller.service.table.begin_delegated_open(open, &command)?;
+    // The open succeeds without it. If the table's answer comes too late, the SDK returns the delegation.
+    if let Ok(granted) = delegating.finish().await {
+        caller.waiter.note_delegated(file, granted.open);
+    }
+    caller.answer_to(opening).await
 }
 
 /// Asks the table whether a request was carried out already, before the file is looked at. None if it was not, or is no replay.

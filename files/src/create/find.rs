@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{FileKey, Rejection};
-use smb_files::{self as files, Attributes, Error, Extra, Handle, Kind, SmbPath};
+use smb_files::{self as files, Attributes, Case, Error, Extra, Handle, Kind, Object, SmbPath};
 use smb_logon::Token;
 
 use super::target::Target;
@@ -64,8 +64,10 @@ enum Found {
 }
 
 fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<Found> {
-    let volume = &share.volume;
-    let existing = match volume.open_existing(&wanted.path) {
+    let exactly = |found| if let Object::File(handle) = found { Ok(*handle) } else { Err(Error::Exists) };
+    let (volume, path) = (&share.volume, &wanted.path);
+    let existing = match if wanted.posix.is_some() { volume.open_exact(path).and_then(exactly) } else { volume.open_existing(path) }
+    {
         Ok(handle) => Some(handle).filter(|handle| share.reaches(&handle.path()) && share.reaches(&wanted.path)),
         Err(Error::NotFound) => None,
         Err(error) => return Err(error.into()),
@@ -89,10 +91,6 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
             Err(Error::NotFound) => return Ok(Found::Target(None)),
             stat => stat?,
         };
-        // SMB would open the file that has the name in another case, or the target of a link.
-        if wanted.posix.is_some() && (handle.is_through_symlink() || handle.path().file_name() != wanted.path.file_name()) {
-            return Err(Error::Exists.into());
-        }
         wanted.allowed_on(&stat)?;
         // The creator of a file gets its rights whatever the mode, also when it repeats its request after a failover.
         let is_repeated = stat.size == 0 && !share.is_read_only_for(token) && has_verifier(&handle, wanted)?;
@@ -149,14 +147,19 @@ fn make(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<
         return Err(Error::PathNotFound.into());
     }
     let announce = |folder| maker.announce(folder, path);
-    let (mut base, mut of_stream) = (None, None);
+    let (mut base, mut of_stream, case) = (None, None, if wanted.posix.is_some() { Case::Exact } else { Case::Ignored });
     let descriptor = |kind| move |folders: &[Vec<u8>]| rights::permissions_of_new(share, token, wanted, (folders, kind));
     let (kind, attributes) = match (directory, path.stream_name()) {
         (true, _) => (Kind::Directory, wanted.attributes),
         (false, None) => (Kind::File, wanted.attributes),
         (false, Some(_)) => {
             // A stream makes its file with it (MS-FSA 2.1.5.1.1).
-            match share.volume.create_announced(&path.base(), (Kind::File, wanted.attributes), &announce, descriptor(Kind::File)) {
+            match share.volume.create_announced(
+                &path.base(),
+                (Kind::File, wanted.attributes, case),
+                &announce,
+                descriptor(Kind::File),
+            ) {
                 Ok(file) => {
                     share.changes.tell(&[Event::added(&file)]);
                     base = Some(Arc::new(file));
@@ -170,7 +173,7 @@ fn make(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<
             (Kind::File, wanted.attributes)
         }
     };
-    match share.volume.create_announced(path, (kind, attributes), &announce, descriptor(kind)) {
+    match share.volume.create_announced(path, (kind, attributes, case), &announce, descriptor(kind)) {
         Ok(handle) => {
             let maker = wanted.persistent().map(lease::CreateGuid::to_bytes).or(wanted.posix.and_then(|posix| posix.verifier));
             if let Some(maker) = maker.filter(|_| path.stream_name().is_none())

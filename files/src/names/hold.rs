@@ -68,6 +68,7 @@ impl Share {
         change: Change,
     ) -> Result<()> {
         let intent = if let By::Open(open) = by { intent.through(caller.session, open) } else { intent };
+        let intent = intent.asked_by(caller.waiter.nfs_request());
         let path = Arc::clone(&intent.path);
         let syncs = matches!(by, By::Nfs) || self.config().continuously_available;
         // A replaced file loses its blocks in the rename, since nobody has it open.

@@ -39,7 +39,10 @@ impl Open {
                 Err(files::Error::NotFound | files::Error::AccessDenied) => FinderEntry::default(),
                 finder => finder?,
             };
-            entry.name = name.for_macs();
+            // A further spelling of a name keeps the short name that the listing has given it.
+            if entry.name == name.as_str() {
+                entry.name = name.for_macs();
+            }
             Ok(push(page, entry, &finder))
         })
         .await

@@ -42,6 +42,9 @@ impl Open {
 
     async fn ask_in_log(&self, caller: &mut Caller<'_>, operation: &Operation) -> Result<Instant> {
         let asked = Instant::now();
+        if let Some(answer) = self.ask_under_delegation(caller, operation).await {
+            return answer.map(|()| asked);
+        }
         if self.is_foreign {
             let access = ForeignAccess { file: self.key.clone(), parent: Some(self.handle.parent()), operation: operation.clone() };
             return caller.answer_to(caller.service.table.begin_foreign_access(&access)).await.map(|()| asked);
@@ -49,6 +52,16 @@ impl Open {
         let id = caller.service.known(caller.session, self).await?;
         caller.answer_to(caller.service.table.begin_operation(caller.session, id, operation)).await?;
         Ok(asked)
+    }
+
+    /// Asks about a change of attributes through the open of the client's delegation, which an access without an open would recall.
+    /// None if the client has no delegation.
+    async fn ask_under_delegation(&self, caller: &Caller<'_>, operation: &Operation) -> Option<Result<()>> {
+        let open = self.delegation.filter(|_| matches!(operation, Operation::SetSecurity | Operation::SetAttributes))?;
+        match Box::pin(caller.service.table.operate(caller.session, open, operation)).await.map_err(Error::from) {
+            Err(Error::Rejected(Rejection::NoSuchOpen | Rejection::NoSuchSession | Rejection::Cancelled)) => None,
+            answer => Some(answer),
+        }
     }
 
     /// A client that writes a file under free use also sets its attributes without a question, as `tar` and `cp -p` do.
@@ -229,6 +242,9 @@ impl Open {
 
     /// Reports what was done through an open that the table does not know, or not any more.
     pub(crate) async fn report_foreign(&self, caller: &Caller<'_>, operation: &Operation) -> Result<()> {
+        if let Some(answer) = self.ask_under_delegation(caller, operation).await {
+            return answer;
+        }
         let parent = self.handle.parent();
         if self.share.config().early_answers && *operation == Operation::SetAttributes {
             caller.service.prepare_attributes(self).await;

@@ -97,7 +97,11 @@ impl Inode {
             }
         };
         let links = if self.file_type() == FileType::Folder { self.handle()?.host_links()? } else { stat.links };
-        let stat = Stat { links, ..stat };
+        // An SMB client can set the change time, and must not hide a write from the caches of NFS clients by that.
+        let on_host = self.handle().ok().map(|handle| handle.changed_on_host()).transpose()?;
+        let changed =
+            on_host.map_or(stat.changed, |host| if stat.changed <= SystemTime::now() { host.max(stat.changed) } else { host });
+        let stat = Stat { links, changed, ..stat };
         Ok(InodeAttributes { id: self.id(), file_type: self.file_type(), uid, gid, mode, stat })
     }
 

@@ -59,8 +59,9 @@ impl Inode {
     pub async fn create(&self, caller: &mut Caller<'_>, name: &Name, guarded: bool, request: OpenRequest) -> Result<Created> {
         self.check_writable(&caller.token)?;
         let disposition = if guarded { CreateDisposition::Create } else { CreateDisposition::OpenIf };
+        let _intent = self.intend_making(caller, name).await?;
         let created = self.share.open(caller, request.wanted(self.path_in_share().join(name), disposition)).await?;
-        let made = Inode { share: Arc::clone(&self.share), entry: Entry::File(Arc::clone(&created.open.handle)), writer: None };
+        let made = Inode { entry: Entry::File(Arc::clone(&created.open.handle)), writer: None, delegation: None, ..self.clone() };
         match made.record(caller).await {
             Ok(_) => Ok(created),
             Err(error) => created.open.release(caller).await.and(Err(error)),
@@ -77,9 +78,15 @@ impl Inode {
 
     /// Locks a range, or fails at once if another owner has locked it. It waits for the breaks of SMB leases.
     pub async fn lock(&self, caller: &mut Caller<'_>, owner: NfsOwner, lock: RangeLock) -> Result<()> {
+        self.ask_for_lock(caller, (owner, lock), false).await
+    }
+
+    /// Locks a range. With `wait`, it waits behind the locks and the earlier waiters of both protocols, until the caller cancels.
+    #[doc(hidden)]
+    pub async fn ask_for_lock(&self, caller: &mut Caller<'_>, (owner, lock): (NfsOwner, RangeLock), wait: bool) -> Result<()> {
         let stat = self.run(caller, Cost::Short, |inode, _| Ok(inode.handle()?.stat()?)).await?;
         let (name, allocation) = (self.handle()?.table_path(), stat.allocated.max(stat.size));
-        let lock = NfsLock { file: self.key(), name, owner, lock, wait: false, reclaim: false, allocation };
+        let lock = NfsLock { file: self.key(), name, owner, lock, wait, reclaim: false, allocation };
         caller.answer_to(caller.service.table.begin_nfs_lock(&lock)).await
     }
 
@@ -108,7 +115,7 @@ impl Service {
         self.near.as_ref().is_some_and(|near| (LASTING_SINCE..lease::QUOTAS_SINCE).contains(&near.rule_level()))
     }
 
-    async fn read_table<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Result<T> {
+    pub(super) async fn read_table<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Result<T> {
         self.near.as_ref().ok_or(Error::Unavailable)?.read_newest(read).await.ok_or(Error::Unavailable)
     }
 

@@ -143,7 +143,7 @@ impl Inode {
         }
         caller.audit(&self.share, "rename", || self.path_in_share(), Some(&folder.path_in_share().join(&name)));
         let is_folder = self.file_type() == FileType::Folder;
-        if is_folder && folder.path().seen_from(self.path().names()).is_some() {
+        if is_folder && folder.path().names().starts_with(self.path().names()) {
             return Err(FileError::InvalidParameter.into());
         }
         let (planned, into) = (self.relocation(folder, &name, replaced.as_ref()), folder.clone());

@@ -10,7 +10,6 @@ use super::Inode;
 use crate::caller::Caller;
 use crate::create::{PosixOpen, Wanted};
 use crate::error::{Error, Result};
-use crate::names::Entry;
 use crate::notify::Event;
 use crate::service::Maker;
 use crate::share::Cost;
@@ -22,18 +21,10 @@ impl Inode {
         self.check_writable(&caller.token)?;
         let mut wanted = Wanted::new(self.path_in_share().join(&name), AccessMask::READ_ATTRIBUTES, CreateDisposition::Create);
         (wanted.options, wanted.posix) = (CreateOptions::DIRECTORY_FILE, Some(PosixOpen { mode, ..PosixOpen::default() }));
-        self.check_no_special(caller, &name).await?;
+        let _intent = self.intend_making(caller, &name).await?;
         self.share.open(caller, wanted).await?.open.release(caller).await?;
         self.run(caller, Cost::Short, move |folder, _| Ok(Inode::of(&folder.share, folder.handle()?.entry(&name)?)?.recorded()?))
             .await
-    }
-
-    /// Fails if a special file has this name. An open would be refused for it, or would follow it.
-    async fn check_no_special(&self, caller: &mut Caller<'_>, name: &Name) -> Result<()> {
-        match self.look_for(caller, name).await? {
-            Some(Inode { entry: Entry::Special(_), .. }) => Err(FileError::Exists.into()),
-            Some(_) | None => Ok(()),
-        }
     }
 
     /// Makes a special file in this folder. Only a symbolic link has a `target`.
@@ -52,6 +43,7 @@ impl Inode {
             return Err(Error::NotPrivileged);
         }
         let (path, maker) = (self.path().join(&name), Maker::new(&caller.service, &self.share));
+        let _intent = self.intend_making(caller, &name).await?;
         let (made, folders) = loop {
             let (folder, token, of_request) = (self.clone(), Arc::clone(&caller.token), Arc::clone(&maker));
             let (name, path, target) = (name.clone(), path.clone(), target.clone());
@@ -65,6 +57,7 @@ impl Inode {
                 made => break made?,
             }
         };
+        caller.note_made(made.id())?;
         self.share.changes.tell(&[Event::linked(path)]);
         let share = Arc::clone(&self.share);
         Ok(caller.run(&self.share, Cost::Long, move || folders.sync().and_then(|()| Inode::of(&share, made)?.recorded())).await?)

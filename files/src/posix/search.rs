@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{FileId, Rejection, VolumeId};
+use lease::{FileId, FileKey, Rejection, VolumeId};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -59,7 +59,20 @@ impl Share {
             Some(ended) => tokio::time::sleep_until(ended + AGAIN_AFTER).await,
             None => {}
         }
-        let found = self.find_inode(caller, search).await;
+        // The record of an open file may have expired, or have been lost with a machine.
+        let key = FileKey { volume: file.0, file: id, stream: None };
+        let found = match caller.service.open_known(self, &key, Vec::new()).await {
+            Ok(handle) => {
+                let record = move |share: &Share| match share.volume.record_path(&handle.path()) {
+                    // Another client has just renamed it.
+                    Ok(()) | Err(FileError::NotFound | FileError::PathNotFound) => search(share),
+                    Err(error) => Err(error),
+                };
+                self.find_inode(caller, record).await
+            }
+            Err(FileError::NotFound) => self.find_inode(caller, search).await,
+            Err(error) => return Err(error.into()),
+        };
         client.searches.note(file, matches!(found, Err(Error::File(FileError::NotFound))));
         found
     }

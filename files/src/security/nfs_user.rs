@@ -101,6 +101,25 @@ impl Ids {
 }
 
 impl Share {
+    /// The uid or gid for an owner that an NFS client has sent as a name, such as `alice@example.com`. Macs do that.
+    #[doc(hidden)]
+    pub async fn id_named(&self, name: &str, is_user: bool) -> Result<Option<u32>> {
+        let accounts = self.view.ids.as_ref().ok_or(Error::Unavailable)?;
+        // The domain of NFSv4 is a setting of the client, and need not be one of Active Directory.
+        let short = name.rsplit_once('@').map_or(name, |(short, _)| short).to_owned();
+        for name in [name, &short] {
+            let ids = accounts.sid_named(name).await.map(|sid| accounts.known([sid]).into_values().flatten().collect::<Vec<_>>());
+            if let Some(id) = ids.iter().flat_map(|ids| own_ids(ids)).find(|id| id.is_user() == is_user) {
+                return Ok(Some(id.number()));
+            }
+        }
+        let on_host = move || match is_user {
+            true => Ok(unix::ids_on_host(&short)?.and_then(|ids| ids.first().map(|id| id.number()))),
+            false => unix::gid_on_host(&short),
+        };
+        ask_host(on_host).await.map_err(|_| Error::Unavailable)
+    }
+
     /// The user of an NFS request, on a share from [`for_posix`](Share::for_posix).
     pub async fn nfs_user(&self, uid: u32, gids: &[u32]) -> Result<Token> {
         let (config, accounts) = (self.config(), self.view.ids.as_ref().ok_or(Error::Unavailable)?);

@@ -143,7 +143,7 @@ impl Service {
         let mut told = Vec::new();
         for (number, intent) in doubts {
             let (of_share, asked) = (Arc::clone(&share), Arc::clone(&intent));
-            match share.run(Cost::Long, move || is_renamed(&of_share, &asked)).await {
+            match share.run(Cost::Long, move || is_done(&of_share, &asked)).await {
                 Ok(done) => told.extend(self.table.begin_intent_command(&IntentCommand::Resolve { number, done })),
                 Err(error) => {
                     tracing::warn!(%intent, %error, "cannot find out whether a lost node has changed a name; trying again");
@@ -163,7 +163,26 @@ fn open_at(volume: &Volume, path: &str, file: &FileKey) -> files::Result<Option<
     }
 }
 
-/// True if the storage has the file under its new name. The table keeps nothing of the other changes.
+/// True if the storage has the change. The table keeps nothing of a removal or a link, unless an NFS client may repeat it.
+fn is_done(share: &Share, intent: &Intent) -> files::Result<bool> {
+    let leads_to_it = |path: &str| match SmbPath::parse(path).and_then(|path| share.volume.open_exact(&path)) {
+        Ok(found) => Ok(found.id() == intent.file.file),
+        // The path has a short name for one that SMB cannot say.
+        Err(NotFound) if path.contains('~') => Ok(open_at(&share.volume, path, &intent.file)?.is_some()),
+        Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied) => Ok(false),
+        Err(error) => Err(error),
+    };
+    match &intent.change {
+        _ if intent.asked_by.is_none() => is_renamed(share, intent),
+        NameChange::Remove => Ok(!leads_to_it(&intent.path)?),
+        NameChange::Link(name) => leads_to_it(&name.path),
+        // The second test finds a special file.
+        NameChange::Rename(name) => Ok(is_renamed(share, intent)? || leads_to_it(&name.path)? && !leads_to_it(&intent.path)?),
+        NameChange::Create | NameChange::Make | _ => Ok(false),
+    }
+}
+
+/// True if the storage has the file under its new name.
 fn is_renamed(share: &Share, intent: &Intent) -> files::Result<bool> {
     let NameChange::Rename(name) = &intent.change else { return Ok(false) };
     // After a change of case both paths lead to the file.

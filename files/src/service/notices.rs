@@ -7,6 +7,7 @@ use tenure_sdk::Notice as OfTable;
 use tokio::sync::watch;
 
 use super::Service;
+use crate::posix::NfsNotice;
 
 /// Something that a front end has to pass on to a client, or do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -57,6 +58,7 @@ impl Notices {
                 OfTable::Evicted { evicted, .. } => {
                     tracing::info!(connection = %evicted.connection, client = %evicted.client, "evicted");
                     self.service.note_eviction(evicted.client);
+                    self.service.tell_nfs(NfsNotice::Evicted(evicted.connection));
                     Notice::Evicted(evicted.connection)
                 }
                 OfTable::Delete { deletion, .. } => {
@@ -64,13 +66,15 @@ impl Notices {
                     continue;
                 }
                 OfTable::Fenced => return None,
-                // The service asks for no delegations.
-                OfTable::Recall { .. }
-                | OfTable::DelegationRevoked { .. }
-                | OfTable::Answer(_)
-                | OfTable::Attached(_)
-                | OfTable::Detached { .. }
-                | _ => continue,
+                OfTable::Recall { recall, .. } => {
+                    self.service.tell_nfs(NfsNotice::Recall(recall.session, recall.open));
+                    continue;
+                }
+                OfTable::DelegationRevoked { revoked, .. } => {
+                    self.service.tell_nfs(NfsNotice::Revoked(revoked.session, revoked.open));
+                    continue;
+                }
+                OfTable::Answer(_) | OfTable::Attached(_) | OfTable::Detached { .. } | _ => continue,
             });
         }
     }

@@ -67,6 +67,8 @@ pub use mount::storage::{CephMount, Storage};
 pub use mount::{Cache, Caches, Mount};
 pub use names::create::NewFile;
 pub use names::listing::{Entry, LISTING_NAMES_MAX, Listing};
+#[doc(hidden)]
+pub use names::name::Case;
 pub use names::name::{NAME_BYTES_MAX, Name, fold};
 #[doc(hidden)]
 pub use names::named::{Announce, ChangedFolders, Link, Named, Permit};

@@ -19,7 +19,7 @@ impl Delegation {
 }
 
 /// Whether a client can have a delegation beside all that others, and it itself, have of the file. It has one of a file at most.
-fn can_delegate(file: &File, client: ClientGuid, asked: Delegation) -> bool {
+pub(super) fn can_delegate(file: &File, client: ClientGuid, asked: Delegation) -> bool {
     let locked = file.locks().is_some_and(Locks::cover_data);
     if file.directory() || locked || file.own(Some(client), None).delegation.is_some() {
         return false;

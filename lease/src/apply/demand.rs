@@ -109,8 +109,9 @@ impl Demands {
 
     /// What a lock takes: what a write does. MS-FSA 2.1.5.8 has it so where the lock begins below the allocation size; smb2.lease.lock1 sees it
     /// in an empty file too, and a delegation goes in any case, for its client may have locked something by itself (RFC 8881 10.4.2).
-    pub(super) fn ask_for_lock(&mut self, file: &File, own: Own) {
-        self.ask_others(file, own, Reason::Overwrite);
+    pub(super) fn ask_for_lock(&mut self, file: &File, own: Own, is_in_the_way: impl Fn(&Hold) -> bool) {
+        let others = file.holds().iter().filter(|hold| !own.has(hold.id) || Reason::Overwrite.takes_own(hold));
+        others.filter(|hold| is_in_the_way(hold)).for_each(|hold| self.ask(file, hold, Reason::Overwrite));
     }
 
     fn wait_behind(&mut self, file: &FileKey) {
@@ -181,7 +182,8 @@ impl Step<'_> {
                 self.state.room_in_line(line, taker.client)?;
             }
             for (file, hold, reason) in &breaks {
-                if taker.is_foreign_to(*hold) {
+                // A file that clients share would otherwise be delegated and recalled by turns.
+                if taker.is_foreign_to(*hold) || self.state.file(file).is_some_and(|record| record.is_lasting_delegation(*hold)) {
                     self.state.dispute(file);
                 }
                 self.break_hold(file, *hold, *reason);
@@ -199,8 +201,17 @@ impl State {
     /// What an operation demands, or that it can not be done whatever the others do.
     pub(super) fn demands_of(&self, file: &FileKey, actor: &Actor, operation: &Operation) -> Result<Demands, Rejection> {
         let mut demands = Demands::default();
-        let Some(reason) = operation.reason() else { return Ok(demands) };
         let record = self.file(file);
+        let Some(reason) = operation.reason() else {
+            // The holder of a delegation never asks for the file's attributes.
+            if let Some(record) = record.filter(|record| *operation == Operation::SetAttributes && record.tally().delegations() > 0)
+            {
+                let delegations = record.others(actor.own).filter(|hold| record.is_lasting_delegation(hold.id));
+                delegations.for_each(|hold| demands.ask(record, hold, Reason::Handle));
+                demands.behind = (demands.waits && actor.open.is_none()).then(|| file.behind());
+            }
+            return Ok(demands);
+        };
         if let Some(record) = record {
             demands.ask_others(record, actor.own, reason);
             // Who has no open may be parked on another file than this one.
@@ -277,7 +288,10 @@ impl State {
         let streams: Vec<FileKey> = self.index().streams_of(directory(file, target)).collect();
         let streams = streams.iter().filter_map(|stream| self.file(stream));
         let opens = streams.flat_map(|target| target.opens().iter().map(move |open| (target, open)));
-        demands.all_have_to_go(opens.filter(|(target, open)| self.blocks_rename(target, open, actor)))
+        // The holder of a delegation does not look the name up again.
+        demands.all_have_to_go(
+            opens.filter(|(target, open)| self.blocks_rename(target, open, actor) || target.delegated_by(open).is_some()),
+        )
     }
 
     /// The client whose own opens below a directory do not block its rename.
@@ -288,6 +302,7 @@ impl State {
 
     /// True if an open of the replaced file, or one below the renamed directory, blocks a rename. Among NFS clients none does, as in POSIX.
     fn blocks_rename(&self, file: &File, open: &OpenRecord, actor: &Actor) -> bool {
-        !actor.nfs || !self.lasts(file, open)
+        let is_revoked = open.hold().is_some_and(|hold| file.is_lasting_delegation(hold)) && file.delegated_by(open).is_none();
+        !is_revoked && (!actor.nfs || !self.lasts(file, open))
     }
 }

@@ -42,6 +42,11 @@ impl Step<'_> {
         }
         let client = self.state.file(&file).and_then(|record| record.client_under(id));
         self.state.put_hold(&file, hold);
+        if let HoldId::Delegation(open) = id
+            && self.state.file(&file).is_some_and(|record| record.is_lasting_delegation(id))
+        {
+            self.empty_revoked(&file, open);
+        }
         self.wake.insert(file);
         if let Some(client) = client {
             self.lapse(client);

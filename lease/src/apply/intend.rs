@@ -33,7 +33,7 @@ impl Step<'_> {
         if let Err(rejection) = self.check_intent(id, intent) {
             return Some(Err(rejection));
         }
-        if intent.change == NameChange::Create {
+        if intent.only_announces() {
             if let Err(rejection) = self.state.room_for_intent(id.server) {
                 return Some(Err(rejection));
             }
@@ -60,7 +60,10 @@ impl Step<'_> {
         self.state.check_names(&intent.path, &intent.file)?;
         intent.new_name().map_or(Ok(()), |name| self.state.check_names(&name.path, &intent.file))?;
         let is_its_open = |(session, open)| Ok(self.file_of(id, session, open)? == intent.file);
-        if intent.file.stream.is_some() || !intent.through.map_or(Ok(true), is_its_open)? {
+        if intent.file.stream.is_some()
+            || self.state.rule_level() < intent.rule_level()
+            || !intent.through.map_or(Ok(true), is_its_open)?
+        {
             return Err(Rejection::InvalidParameter);
         }
         Ok(())
@@ -102,6 +105,7 @@ impl Step<'_> {
     }
 
     pub(super) fn keep_intent(&mut self, request: Option<RequestId>, intent: Arc<Intent>, phase: Phase) {
+        self.resolve_removals_by(&intent);
         let number = self.state.meta().breaks + 1;
         self.state.meta_mut().breaks = number;
         self.state.set_intent(number, Some(Granted { intent, request, phase }));
@@ -112,7 +116,8 @@ impl State {
     /// The client that changes the name. Its server knows the folder better than the table, since it has just looked.
     pub(super) fn actor_of(&self, intent: &Intent) -> Result<Actor, Rejection> {
         let actor = intent.through.map_or(Ok(Actor::without_open(None)), |(_, open)| self.actor(&intent.file, open))?;
-        Ok(Actor { parent: Some(intent.folder), ..actor })
+        let of_client = intent.asked_by.zip(self.file(&intent.file)).map(|(asked, file)| file.own(Some(asked.client.guid()), None));
+        Ok(Actor { parent: Some(intent.folder), own: of_client.unwrap_or(actor.own), ..actor })
     }
 
     fn subjects_of_intent(&self, intent: &Intent) -> Subjects {

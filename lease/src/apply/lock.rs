@@ -61,7 +61,7 @@ impl Step<'_> {
             let through = record.open(asked.open).ok_or(Rejection::NoSuchOpen)?;
             let mut demands = Demands::default();
             if sensible {
-                demands.ask_for_lock(record, record.own_of(through));
+                demands.ask_for_lock(record, record.own_of(through), |_| true);
             }
             Ok(demands)
         });

@@ -10,7 +10,7 @@ use crate::id::{FileKey, NfsClient, RequestId};
 use crate::limits::{LOCKS_PER_CLIENT_MAX, LOCKS_PER_FILE_MAX, PARKED_OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX};
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::range::{ByteRange, LockOwner};
-use crate::state::{Answer, File, Keyed, LockRecord, Locks, Needs, Own, Replaced, State, Waiting};
+use crate::state::{Answer, File, Hold, Keyed, LockRecord, Locks, Needs, Own, Replaced, State, Waiting};
 
 /// Whether a range is one that NFS can lock: "to the end of the file" is spelt out by then, and nothing at all is not locked.
 fn check_range(range: ByteRange) -> Result<(), Rejection> {
@@ -58,6 +58,13 @@ impl Step<'_> {
     /// SMB clients what a lock of another one of them does (LS-058, LS-060).
     pub(super) fn attempt_nfs_lock(&mut self, id: RequestId, asked: &NfsLock, parked: bool) -> Option<Answer> {
         let NfsLock { file, name, owner, lock, wait, reclaim, allocation } = asked;
+        // A server that the client has left could not release the lock again.
+        if parked
+            && self.state.rule_level() >= crate::levels::DELEGATIONS_SINCE
+            && let Err(rejection) = self.state.check_nfs_server(id.server, file, *owner)
+        {
+            return Some(Err(rejection));
+        }
         if self.state.check_grace(file.volume, *reclaim, parked).is_ok() && self.recall_for(id, Needs::of_file(file, None)) {
             return self.make_line((file, name, false), None, parked).err().map(Err);
         }
@@ -69,7 +76,9 @@ impl Step<'_> {
             let mut demands = Demands::default();
             if let Some(record) = state.file(file) {
                 let own = record.own(Some(owner.client.guid()), None);
-                demands.ask_for_lock(record, own);
+                // Under a read delegation a client has only shared locks. Two clients that hand theirs in would otherwise wait for each other.
+                let is_spared = |hold: &Hold| !lock.exclusive && !hold.current().writes() && record.is_lasting_delegation(hold.id);
+                demands.ask_for_lock(record, own, |hold| !is_spared(hold));
             }
             Ok(demands)
         });
@@ -117,7 +126,7 @@ impl Step<'_> {
     }
 
     /// Makes a range of an owner locked so, or not at all. To cut a lock in two makes one more, for which there may be no room.
-    fn replace_locks(
+    pub(super) fn replace_locks(
         &mut self,
         file: &FileKey,
         client: NfsClient,
@@ -164,7 +173,10 @@ impl Step<'_> {
     /// Frees a client's NFS locks on a file before its last lasting open of that file ends. So the locks of a dead client expire with its opens.
     pub(super) fn unlock_with_last_open(&mut self, file: &FileKey, closing: &crate::state::OpenRecord) {
         let Some(record) = self.state.file(file).filter(|record| self.state.lasts(record, closing)) else { return };
-        if record.opens().iter().any(|open| open.id != closing.id && open.client == closing.client && record.is_lasting(open)) {
+        // A delegation keeps no lock: it can outlast the client's last CLOSE.
+        let keeps =
+            |open: &&crate::state::OpenRecord| open.client == closing.client && record.is_lasting(open) && open.hold().is_none();
+        if record.opens().iter().filter(keeps).any(|open| open.id != closing.id) {
             return;
         }
         let client = NfsClient::from_bytes(closing.client.to_bytes());

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::Step;
+use super::breaks::hold_of;
 use super::grant::granted;
 use crate::caching::Caching;
 use crate::command::{LeaseRequest, Reconnect};
@@ -10,7 +11,7 @@ use crate::id::{ClientGuid, FileKey, OpenId, RequestId, SessionId};
 use crate::oplock::OplockLevel;
 use crate::outcome::{Grant, Outcome, Rejection};
 use crate::range::LockOwner;
-use crate::state::{Answer, Deleting, File, Handle, HoldId, Keyed, Locks, OpenRecord, Standing, State, Survival};
+use crate::state::{Answer, Deleting, File, Handle, HoldId, Keyed, Locks, News, OpenRecord, Standing, State, Survival};
 
 /// Whether two users are the same: nobody in particular is nobody else.
 pub(super) fn same_user(one: Option<&Arc<str>>, other: Option<&Arc<str>>) -> bool {
@@ -149,8 +150,24 @@ impl Step<'_> {
     /// Tells the client of an open that it has back of the break that waited for it.
     pub(super) fn tell_waiting(&mut self, file: &FileKey, open: OpenId) {
         let hold = self.state.file(file).and_then(|record| record.open(open)).and_then(OpenRecord::hold);
-        if let Some(hold) = hold {
-            self.resume_break(file, hold);
+        match hold {
+            Some(hold) if self.state.file(file).is_some_and(|record| record.is_lasting_delegation(hold)) => {
+                self.tell_recalled(file, hold)
+            }
+            Some(hold) => self.resume_break(file, hold),
+            None => {}
+        }
+    }
+
+    /// Tells the new server of a delegation that the table has recalled or revoked it. The recall keeps its deadline.
+    fn tell_recalled(&mut self, file: &FileKey, id: HoldId) {
+        let Some(to) = self.state.file(file).and_then(|record| self.state.route_of(record, id)) else { return };
+        let mut hold = hold_of(self, file, id);
+        self.tell_breaking(file, &hold, to);
+        if hold.current() == Caching::None {
+            self.number_notice(&mut hold, to, News::Revoked);
+            self.tell_notice(file, &hold);
+            self.state.put_hold(file, hold);
         }
     }
 

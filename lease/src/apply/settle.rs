@@ -5,12 +5,15 @@ use std::sync::Arc;
 use super::Step;
 use crate::id::{FileId, FileKey, OpenId, RequestId, Sequence, ServerId};
 use crate::intent::{Intent, NameChange, NewName, Settlement};
-use crate::limits::{INTENT_AWAITED, LONG_TIMEOUT_MAX, path_bytes_max};
+use crate::limits::{CHANGE_KEPT, INTENT_AWAITED, LONG_TIMEOUT_MAX, path_bytes_max};
 use crate::state::{File, Granted, Keyed, Phase};
 
 impl Step<'_> {
     pub(super) fn settle(&mut self, request: RequestId, settlement: Settlement) {
         let Some(&number) = self.state.index().intents_asked.get(&request) else { return };
+        if self.state.intent(number).is_some_and(Granted::is_only_kept) {
+            return;
+        }
         match settlement {
             Settlement::Unknown => self.put_in_doubt(number),
             Settlement::Done | Settlement::NotDone => self.end_intent(number, settlement == Settlement::Done),
@@ -19,7 +22,7 @@ impl Step<'_> {
 
     /// Several servers may look at the storage. The first answer counts.
     pub(super) fn resolve(&mut self, number: u64, done: bool) {
-        if self.state.intent(number).is_some_and(|granted| !granted.stands()) {
+        if self.state.intent(number).is_some_and(Granted::is_doubted) {
             self.end_intent(number, done);
         }
     }
@@ -36,10 +39,24 @@ impl Step<'_> {
         }
     }
 
+    /// A file that still has its name was not removed by a lost server. Otherwise that server's client could take another's removal for its own.
+    pub(super) fn resolve_removals_by(&mut self, newer: &Intent) {
+        let is_meant =
+            |intent: &Intent| intent.asked_by.is_some() && intent.change == NameChange::Remove && intent.path == newer.path;
+        let doubts = self.state.intents_about(&newer.file).filter(|(_, granted)| granted.is_doubted() && is_meant(&granted.intent));
+        for number in doubts.map(|(number, _)| number).collect::<Vec<_>>() {
+            self.end_intent(number, false);
+        }
+    }
+
     fn end_intent(&mut self, number: u64, done: bool) {
-        let Some(Granted { intent, .. }) = self.state.set_intent(number, None) else { return };
+        let Some(Granted { intent, request, .. }) = self.state.set_intent(number, None) else { return };
+        if done && intent.asked_by.is_some() {
+            let phase = Phase::Done(self.state.now().after(CHANGE_KEPT));
+            self.state.set_intent(number, Some(Granted { intent: Arc::clone(&intent), request, phase }));
+        }
         self.wake_behind_intent(number);
-        if done && intent.change != NameChange::Create {
+        if done && !intent.only_announces() {
             self.state.meta_mut().name_changes += 1;
         }
         if let (NameChange::Rename(name), true) = (&intent.change, done) {

@@ -8,8 +8,10 @@ impl State {
     /// How long the client of a hold has: as long as any open under it allows (LS-108 to LS-110).
     pub(super) fn break_timeout(&self, file: &File, hold: HoldId) -> Duration {
         let settings = self.settings();
-        if hold.is_delegation() {
-            return settings.recall_timeout;
+        if let HoldId::Delegation(open) = hold {
+            // The client may have cached locks, and those have to last through a silence as long as its lease.
+            let lease_time = file.handle(open).filter(|_| file.is_lasting_delegation(hold)).map(|handle| handle.timeout);
+            return settings.recall_timeout.max(lease_time.unwrap_or_default());
         }
         let timeouts = file.opens_under(hold).map(|open| self.timeout_of(file, open, hold));
         timeouts.max().unwrap_or(settings.break_timeout)

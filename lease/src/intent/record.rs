@@ -5,11 +5,12 @@ use std::sync::Arc;
 use prost::Message;
 
 use super::{Intent, IntentCommand, NameChange, NewName, Settlement};
-use crate::id::{FileId, FileKey, OpenId, Sequence, SessionId, VolumeId};
+use crate::id::{FileId, FileKey, NfsClient, OpenId, Sequence, SessionId, VolumeId};
+use crate::nfs::NfsRequest;
 
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct IntentRecord {
-    /// 1 create, 2 rename, 3 link, 4 remove.
+    /// 1 create, 2 rename, 3 link, 4 remove, 5 make.
     #[prost(uint32, tag = "1")]
     change: u32,
     #[prost(uint64, tag = "2")]
@@ -28,6 +29,16 @@ pub(crate) struct IntentRecord {
     new_name: Option<NewNameRecord>,
     #[prost(bool, tag = "9")]
     is_folder: bool,
+    #[prost(message, optional, tag = "10")]
+    asked_by: Option<RequestRecord>,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+struct RequestRecord {
+    #[prost(bytes = "vec", tag = "1")]
+    client: Vec<u8>,
+    #[prost(fixed64, tag = "2")]
+    hash: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
@@ -81,7 +92,7 @@ impl OpenRecord {
 
 impl IntentRecord {
     pub(crate) fn new(intent: &Intent) -> IntentRecord {
-        let Intent { file: FileKey { volume, file, stream }, is_folder, path, folder, through, change } = intent;
+        let Intent { file: FileKey { volume, file, stream }, is_folder, path, folder, through, change, asked_by } = intent;
         let bytes = |id: &FileId| id.to_bytes().to_vec();
         IntentRecord {
             change: match change {
@@ -89,6 +100,7 @@ impl IntentRecord {
                 NameChange::Rename(_) => 2,
                 NameChange::Link(_) => 3,
                 NameChange::Remove => 4,
+                NameChange::Make => 5,
             },
             volume: volume.get(),
             file: bytes(file),
@@ -97,6 +109,7 @@ impl IntentRecord {
             path: path.to_string(),
             folder: bytes(folder),
             through: through.map(OpenRecord::new),
+            asked_by: asked_by.map(|NfsRequest { client, hash }| RequestRecord { client: client.to_bytes().to_vec(), hash }),
             new_name: intent.new_name().map(|NewName { path, folder, replaces }| NewNameRecord {
                 path: path.to_string(),
                 folder: bytes(folder),
@@ -107,7 +120,7 @@ impl IntentRecord {
 
     /// None if no version has written this record.
     pub(crate) fn into_intent(self) -> Option<Intent> {
-        let IntentRecord { change, volume, file, stream, path, folder, through, new_name, is_folder } = self;
+        let IntentRecord { change, volume, file, stream, path, folder, through, new_name, is_folder, asked_by } = self;
         let name = |NewNameRecord { path, folder, replaces }| {
             let replaces = replaces.map_or(Some(None), |id| id_from(id).map(Some))?;
             Some(NewName { path: path.into(), folder: id_from(folder)?, replaces })
@@ -117,10 +130,16 @@ impl IntentRecord {
             (2, Some(new)) => NameChange::Rename(name(new)?),
             (3, Some(new)) => NameChange::Link(name(new)?),
             (4, None) => NameChange::Remove,
+            (5, None) => NameChange::Make,
             _ => return None,
         };
         let file = FileKey { volume: VolumeId::new(volume), file: id_from(file)?, stream: stream.map(Arc::from) };
-        Some(Intent { file, is_folder, path: path.into(), folder: id_from(folder)?, through: through.map(OpenRecord::ids), change })
+        let asked_by = match asked_by {
+            Some(RequestRecord { client, hash }) => Some(NfsRequest::new(NfsClient::from_bytes(client.try_into().ok()?), hash)),
+            None => None,
+        };
+        let through = through.map(OpenRecord::ids);
+        Some(Intent { file, is_folder, path: path.into(), folder: id_from(folder)?, through, change, asked_by })
     }
 }
 

@@ -15,7 +15,7 @@ impl State {
     /// The opens of what lies below a directory, at any depth, by directories and oldest first; nothing if there are more than
     /// this many. Where a file lies is known from its opens, so that one at depth is found if every directory between is open too.
     pub(crate) fn opens_below(&self, top: &FileKey, most: usize) -> Option<Vec<(&File, &OpenRecord)>> {
-        let mut opens = Vec::new();
+        let (mut opens, mut most) = (Vec::new(), most);
         let mut seen = BTreeSet::from([top.clone()]);
         let mut directories = VecDeque::from([top.clone()]);
         while let Some(above) = directories.pop_front() {
@@ -25,6 +25,8 @@ impl State {
                 else {
                     continue;
                 };
+                // A client keeps thousands of delegations, and returns them when it is asked.
+                most = most.saturating_add(open.hold().is_some_and(|hold| file.is_lasting_delegation(hold)).into());
                 if opens.len() == most {
                     return None;
                 }

@@ -304,11 +304,12 @@ impl File {
         self.crowd.add(&open, self.opens.as_slice());
     }
 
-    /// Replaces an open by one with the same id, hold, access and share.
+    /// Replaces an open by one with the same id and hold.
     pub(super) fn set_open(&mut self, open: OpenRecord) {
         if let Ok(at) = self.find_open(open.id) {
             let known = &mut self.opens.as_mut_slice()[at];
-            self.tally.change_free(known.free, open.free);
+            self.tally.remove_open(known);
+            self.tally.add_open(&open);
             *known = open;
         }
     }

@@ -80,7 +80,7 @@ pub(crate) enum Untold {
     /// Nothing yet: a persistent open waits for its client, and the break waits with it (LS-090).
     Waits,
     /// A persistent open has a session still, but none of its client's connections takes notifications. The clock runs, or who waits would have
-    /// nothing that ends it.
+    /// nothing that ends it. The same holds for an NFS client that is between two servers: it goes on using its delegation.
     RunsOut,
     /// It is gone: nobody has a right to be asked.
     Lost,
@@ -127,7 +127,7 @@ impl File {
         let persistent = |id: OpenId| self.handle(id).is_some_and(Handle::is_persistent);
         if self.awaits_holder(hold) {
             Untold::Waits
-        } else if self.opens_under(hold).any(|open| persistent(open.id)) {
+        } else if self.is_lasting_delegation(hold) || self.opens_under(hold).any(|open| persistent(open.id)) {
             Untold::RunsOut
         } else {
             Untold::Lost

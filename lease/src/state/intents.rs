@@ -34,12 +34,14 @@ pub(crate) enum Phase {
     Standing,
     /// It holds nothing, and no server knows whether the storage has the change. The table forgets it at this time.
     InDoubt(LogTime),
+    /// The storage has the change, and an NFS client may yet repeat its request. The table forgets it at this time.
+    Done(LogTime),
 }
 
 /// The part that a file or folder has in an intent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Role {
-    /// The intent is about this file, in any phase.
+    /// The intent is about this file. It stands, or is in doubt.
     About,
     /// Opens of this file, and of the entries of this folder, wait.
     Held,
@@ -51,6 +53,8 @@ pub(crate) enum Role {
     Unpromised,
     /// A rename on the volume with this key changes the paths of all files below it.
     MovingPaths,
+    /// The NFS request with this key has asked for the intent.
+    Asked,
 }
 
 /// The figures by which a node's SMB server follows the intents without reading the table.
@@ -87,16 +91,30 @@ pub(crate) fn lies_below(path: &str, folder: &str) -> bool {
 
 impl Granted {
     pub(crate) fn stands(&self) -> bool {
-        !matches!(self.phase, Phase::InDoubt(_))
+        matches!(self.phase, Phase::Young(_) | Phase::Standing)
+    }
+
+    /// True if the table keeps it only for a client that repeats its request. That client's server finds out whether an entry was made.
+    pub(crate) fn is_only_kept(&self) -> bool {
+        matches!(self.phase, Phase::Done(_)) || !self.stands() && self.intent.change == NameChange::Make
+    }
+
+    /// True if a server has to look at the storage for it.
+    pub(crate) fn is_doubted(&self) -> bool {
+        !self.stands() && !self.is_only_kept()
     }
 
     fn deadline(&self) -> Option<LogTime> {
-        if let Phase::Young(until) | Phase::InDoubt(until) = self.phase { Some(until) } else { None }
+        if let Phase::Young(until) | Phase::InDoubt(until) | Phase::Done(until) = self.phase { Some(until) } else { None }
     }
 
     fn roles(&self) -> SmallVec<[(u64, Role); 12]> {
         let Intent { file, change, .. } = &*self.intent;
-        let mut roles = SmallVec::from_slice(&[(file.behind(), Role::About)]);
+        let mut roles: SmallVec<_> = self.intent.asked_by.map(|request| (request.key(), Role::Asked)).into_iter().collect();
+        if *change == NameChange::Make || self.is_only_kept() {
+            return roles;
+        }
+        roles.push((file.behind(), Role::About));
         if !self.stands() {
             return roles;
         }
@@ -134,7 +152,7 @@ impl Index {
             self.intents_asked.insert(request, number);
             *self.intents_per_server.entry(request.server).or_default() += 1;
         }
-        self.doubts.extend((!granted.stands()).then_some(number));
+        self.doubts.extend(granted.is_doubted().then_some(number));
     }
 
     fn remove_intent(&mut self, number: u64, granted: &Granted) {
@@ -216,7 +234,7 @@ impl State {
         self.intents.iter().map(|(number, granted)| (*number, granted))
     }
 
-    fn intents_with(&self, hash: u64, role: Role) -> impl Iterator<Item = (u64, &Granted)> {
+    pub(super) fn intents_with(&self, hash: u64, role: Role) -> impl Iterator<Item = (u64, &Granted)> {
         let numbers = self.index.intents.range((hash, role, 0)..=(hash, role, u64::MAX));
         numbers.filter_map(|(.., number)| Some((*number, self.intents.get(number)?)))
     }
@@ -263,7 +281,7 @@ impl State {
     /// True while the intent stands that a request is parked for.
     pub(crate) fn awaits_intent(&self, number: u64, parked: &Parked) -> bool {
         self.intent(number).is_some_and(|granted| match (granted.phase, &parked.waiting) {
-            (Phase::InDoubt(_), _) => false,
+            (Phase::InDoubt(_) | Phase::Done(_), _) => false,
             (Phase::Standing, Waiting::Open(open)) => granted.moves(open),
             (Phase::Young(_) | Phase::Standing, _) => true,
         })

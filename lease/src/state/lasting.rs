@@ -1,10 +1,13 @@
 //! The [lasting opens](crate::Open::lasting) of NFS clients, and the questions that an NFS server asks about them and about locks.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{File, Keyed, Locks, OpenRecord, State};
-use crate::command::{Access, NfsOwner, Share};
-use crate::id::{ClientGuid, CreateGuid, FileKey, OpenId, ServerId, SessionId, ShareId};
+use super::delegation::delegated;
+use super::{File, HoldId, Keyed, Locks, OpenRecord, Own, Parked, State, Waiting};
+use crate::caching::Caching;
+use crate::command::{Access, Delegation, NfsOwner, Operation, Share};
+use crate::id::{ClientGuid, CreateGuid, FileKey, NfsClient, OpenId, ServerId, SessionId, ShareId};
 use crate::levels::{LASTING_SINCE, MACS_SINCE};
 use crate::outcome::Rejection;
 use crate::range::{ByteRange, LockOwner, RangeLock};
@@ -29,11 +32,44 @@ pub struct LastingOpen {
     pub access: Access,
     /// Its share mode.
     pub share: Share,
+    /// True if it is the open of a [delegation](crate::NfsCommand::Delegate).
+    pub is_delegation: bool,
+    /// The kind of that delegation. None once it is revoked.
+    pub delegation: Option<Delegation>,
 }
 
 impl File {
     pub(crate) fn is_lasting(&self, open: &OpenRecord) -> bool {
         open.nfs && self.handle(open.id).is_some_and(|handle| handle.features().lasting && handle.create_guid.is_some())
+    }
+
+    /// True for a delegation from [`NfsCommand::Delegate`](crate::NfsCommand::Delegate), even after its revocation.
+    pub(crate) fn is_lasting_delegation(&self, hold: HoldId) -> bool {
+        matches!(hold, HoldId::Delegation(open) if self.open(open).is_some_and(|open| self.is_lasting(open)))
+    }
+
+    /// The kind of the delegation that a lasting open stands for now.
+    pub(crate) fn delegated_by(&self, open: &OpenRecord) -> Option<Delegation> {
+        delegated(self.hold(open.hold().filter(|hold| self.is_lasting_delegation(*hold))?)?.current())
+    }
+
+    /// True for a request by which the holder of a delegation hands in an open or a lock that it has cached, or reads. Such a request waits for
+    /// no break, because the holders of two read delegations would wait for each other.
+    pub(super) fn is_covered_by_delegation(&self, parked: &Parked, own: Own) -> bool {
+        let only_reads = match &parked.waiting {
+            Waiting::Open(open) => {
+                let shares_all = open.share.0 == Share::READ | Share::WRITE | Share::DELETE;
+                open.is_nfs() && shares_all && !open.access.widened(open.disposition).writes_data()
+            }
+            Waiting::NfsLock(asked) => !asked.lock.exclusive,
+            Waiting::Operation { operation, .. } => matches!(operation, Operation::Read { .. }),
+            Waiting::Lock(_) | Waiting::Access(_) | Waiting::Intent(_) => false,
+        };
+        let is_held =
+            |hold: HoldId| self.is_lasting_delegation(hold) && self.hold(hold).is_some_and(|hold| hold.current() != Caching::None);
+        // A lock does wait for the delegation of an open that does not last.
+        let all_last = || self.holds().iter().all(|hold| !hold.id.is_delegation() || self.is_lasting_delegation(hold.id));
+        only_reads && own.hold.into_iter().chain(own.delegation).any(is_held) && all_last()
     }
 }
 
@@ -59,6 +95,8 @@ impl State {
                 share_id,
                 access,
                 share,
+                is_delegation: open.hold().is_some(),
+                delegation: file.delegated_by(open),
             })
         };
         named.filter_map(describe).collect()
@@ -87,8 +125,30 @@ impl State {
 
     /// True if this owner has locked any byte of the file.
     pub fn has_nfs_locks(&self, file: &FileKey, owner: NfsOwner) -> bool {
-        let all = ByteRange::new(0, u64::MAX);
+        self.has_nfs_locks_in(file, owner, ByteRange::new(0, u64::MAX))
+    }
+
+    /// The files and owners of a client's locks.
+    #[doc(hidden)]
+    pub fn nfs_lock_owners(&self, client: NfsClient) -> BTreeSet<(FileKey, NfsOwner)> {
+        let hashes: BTreeSet<u64> = self.index().nfs_locks.get(&client).into_iter().flatten().map(|(hash, _)| *hash).collect();
+        let mut owners = BTreeSet::new();
+        for file in hashes.into_iter().flat_map(|hash| self.files().with_hash(hash)) {
+            for lock in file.locks().into_iter().flat_map(Locks::iter) {
+                if let LockOwner::Nfs(owner) = lock.owner
+                    && owner.client == client
+                {
+                    owners.insert((file.key().clone(), owner));
+                }
+            }
+        }
+        owners
+    }
+
+    /// True if this owner has locked any byte of the range.
+    #[doc(hidden)]
+    pub fn has_nfs_locks_in(&self, file: &FileKey, owner: NfsOwner, range: ByteRange) -> bool {
         let locks = self.file(file).and_then(File::locks);
-        locks.is_some_and(|locks: &Locks| locks.overlapping(all).any(|lock| lock.owner == LockOwner::Nfs(owner)))
+        locks.is_some_and(|locks: &Locks| locks.overlapping(range).any(|lock| lock.owner == LockOwner::Nfs(owner)))
     }
 }

@@ -57,7 +57,8 @@ impl File {
             Waiting::NfsLock(asked) => asked.wait && self.refuses(LockOwner::Nfs(asked.owner), &[asked.lock]),
             Waiting::Open(_) | Waiting::Operation { .. } | Waiting::Access(_) | Waiting::Intent(_) => false,
         };
-        locked || self.tally().oldest_break(own).is_some_and(|ordinal| ordinal <= parked.after)
+        let meets_break = self.tally().oldest_break(own).is_some_and(|ordinal| ordinal <= parked.after);
+        locked || meets_break && !self.is_covered_by_delegation(parked, own)
     }
 
     /// Whether a lock is in the way of one of these.

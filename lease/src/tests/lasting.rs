@@ -10,30 +10,30 @@ use crate::{
 };
 
 const LEASE_TIME: Duration = Duration::from_secs(2);
-const LOCK: RangeLock = RangeLock { range: ByteRange::new(0, 4), exclusive: true };
+pub(super) const LOCK: RangeLock = RangeLock { range: ByteRange::new(0, 4), exclusive: true };
 
-fn owner(number: u128) -> NfsOwner {
+pub(super) fn owner(number: u128) -> NfsOwner {
     NfsOwner { client: NfsClient::from_u128(1), owner: NfsOwnerId::from_u128(number) }
 }
 
-fn lock() -> NfsLock {
+pub(super) fn lock() -> NfsLock {
     NfsLock { file: file(7), name: "a".into(), owner: owner(1), lock: LOCK, wait: false, reclaim: false, allocation: 0 }
 }
 
-fn reconnect(session: SessionId, open: &LastingOpen) -> Command {
+pub(super) fn reconnect(session: SessionId, open: &LastingOpen) -> Command {
     let (open, create_guid) = (Some(open.id), Some(open.name));
     Command::Reconnect(Reconnect { session, open, file: None, create_guid, persistent: false, lease: None })
 }
 
 impl World {
-    fn nfs_session(&mut self, server: u64, previous: Option<SessionId>) -> SessionId {
+    pub(super) fn nfs_session(&mut self, server: u64, previous: Option<SessionId>) -> SessionId {
         let (connection, user) = (crate::ConnectionId::new(1), Some(Arc::from("nfs:10.0.0.9")));
         let started = self.outcome(server, Command::StartSession { client: client(1), connection, user, previous, id: None });
         let Ok(Outcome::SessionStarted { session }) = started else { panic!("{started:?}") };
         session
     }
 
-    fn lasting(&self) -> Vec<LastingOpen> {
+    pub(super) fn lasting(&self) -> Vec<LastingOpen> {
         self.state.lasting_opens(client(1), CreateGuid::default(), CreateGuid::from_u128(u128::MAX))
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::{
     Access, ActionEntry, Caching, ClientGuid, Command, ConnectionId, Effect, Entry, Epoch, FileId, FileKey, Incarnation,
-    IntentCommand, LeaseKey, LeaseRequest, LeaseRequestV2, LogTime, NoticeNumber, Open, Outcome, Rejection, Request, RequestId,
+    LeaseKey, LeaseRequest, LeaseRequestV2, LogTime, NoticeNumber, Open, Outcome, Rejection, Request, RequestId,
     Sequence, ServerId, SessionId, Settings, Share, ShareId, ShareSettings, State, VolumeId,
 };
 
@@ -83,8 +83,8 @@ impl World {
         self.apply(Some(Request { id, floor: Sequence::new(0), notices_seen: NoticeNumber::new(0) }), command)
     }
 
-    /// The next request of a server, about an intent. Also returns its sequence.
-    pub(super) fn act(&mut self, server: u64, command: IntentCommand) -> (Sequence, Vec<Effect>) {
+    /// The next request of a server, which is no plain command. Also returns its sequence.
+    pub(super) fn act(&mut self, server: u64, command: impl Into<crate::Action>) -> (Sequence, Vec<Effect>) {
         let sequence = self.sequences.entry(server).or_default();
         *sequence += 1;
         let request = Request { id: World::id(server, *sequence), floor: Sequence::new(0), notices_seen: NoticeNumber::new(0) };

@@ -31,7 +31,7 @@ impl Asked {
                 OnFile::SetAttributes(..) | OnFile::Xattr(OnXattr::Set { .. }) => ("set", None, None),
                 OnFile::Xattr(_) => ("query", None, None),
                 OnFile::Lock { .. } | OnFile::TestLock { .. } | OnFile::Unlock { .. } => ("lock", None, None),
-                OnFile::Downgrade { .. } | OnFile::Close(_) => ("other", None, None),
+                OnFile::Downgrade { .. } | OnFile::Close(_) | OnFile::ReturnDelegation(_) => ("other", None, None),
             }
         } else if let Operation::Place(Place::Lookup(name) | Place::SecurityInfo(name)) = operation {
             ("lookup", Some(name), None)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use smb_service::posix::{FileType, Inode};
+use smb_service::posix::{FileType, Inode, NewAttributes};
 use smb_service::{AccessMask, Caller, Error, FILE_BYTES_MAX, Open, Share, WriteAt};
 
 use super::Compound;
@@ -19,7 +19,7 @@ pub(super) const FILE_SYNC: u32 = 2;
 
 impl Compound {
     /// The open through which an owner has this access. The node opens the file of one that it has taken over.
-    fn open_of(&self, inode: &Inode, key: &OpenKey, access: u32) -> Result<Option<Arc<Open>>> {
+    pub(super) fn open_of(&self, inode: &Inode, key: &OpenKey, access: u32) -> Result<Option<Arc<Open>>> {
         let (client, share) = (self.client()?, inode.share.config().share.get());
         let mut states = client.states.lock();
         let parts = &mut states.opens.get_mut(key).ok_or(Status::BAD_STATEID)?.parts;
@@ -35,6 +35,10 @@ impl Compound {
         let (inode, id) = (self.regular(caller).await?, self.meant(id, false)?);
         if access == WRITE {
             inode.check_writable(&caller.token)?;
+        }
+        if id.is_of_delegation() {
+            self.client()?.states.lock().check_lost(id)?;
+            return self.open_under(caller, &inode, id, access).await;
         }
         if !id.is_anonymous() {
             let key = self.client()?.states.lock().check(id, &inode.key())?;
@@ -97,17 +101,23 @@ impl Compound {
         Status::INVAL.when(offset.checked_add(count.into()).is_none())?;
         let keys: Vec<OpenKey> = self.client()?.states.lock().of_file(&inode.key()).map(|(key, _)| key.clone()).collect();
         let open = keys.iter().find_map(|key| self.open_of(&inode, key, WRITE).ok().flatten());
-        let synced = match open {
-            Some(open) => open.sync(caller).await,
-            None => inode.without_open(caller, AccessMask::FILE_ALL).await.map_err(stale)?.sync(caller).await,
-        };
+        let delegated = self.client()?.states.lock().delegations.of_file(&inode.key()).and_then(|held| held.part.open.clone());
+        let mut opens: Vec<Arc<Open>> = open.into_iter().chain(delegated.filter(|open| open.share.is_current())).collect();
+        if opens.is_empty() {
+            opens.push(Arc::new(inode.without_open(caller, AccessMask::FILE_ALL).await.map_err(stale)?));
+        }
+        let mut synced = Ok(());
+        for open in opens {
+            synced = synced.and(open.sync(caller).await);
+        }
         self.note_sync(&inode.share, synced).map_err(stale)?;
         self.out.u64(self.life.verifier(&inode.share));
         Ok(())
     }
 
     pub(super) async fn set_attributes(&mut self, caller: &mut Caller<'_>, id: StateId, attributes: &Fattr) -> Result<()> {
-        let (inode, (size, mut new)) = (self.inode(caller).await?, attributes.to_set()?);
+        let inode = self.inode(caller).await?;
+        let (size, mut new) = to_set(&inode.share, attributes).await?;
         if let Some(size) = size {
             Status::INVAL.when(matches!(inode.file_type(), FileType::Special(_)))?;
             self.open_for(caller, id, WRITE).await?.set_end(caller, size).await.map_err(|error| refused(error, id))?;
@@ -120,6 +130,20 @@ impl Compound {
         self.out.bitmap(attributes.mask);
         Ok(())
     }
+}
+
+/// The size and the other attributes to set, with the ids for the names of owners.
+pub(super) async fn to_set(share: &Share, attributes: &Fattr) -> Result<(Option<u64>, NewAttributes)> {
+    let mut names = Vec::new();
+    let (size, mut new) = attributes.to_set(|name, is_user| {
+        names.push((name.to_owned(), is_user));
+        Some(0)
+    })?;
+    for (name, is_user) in names {
+        let id = Box::pin(share.id_named(&name, is_user)).await?.ok_or(Status::BADOWNER)?;
+        *if is_user { &mut new.uid } else { &mut new.gid } = Some(id);
+    }
+    Ok((size, new))
 }
 
 /// Sets the ACL if these attributes have one.

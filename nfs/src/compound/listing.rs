@@ -32,9 +32,12 @@ type Names = Arc<[(u64, Name)]>;
 pub(crate) struct Listings(Mutex<VecDeque<(FileHandle, Instant, Names)>>);
 
 impl Listings {
-    fn get(&self, folder: FileHandle) -> Option<Names> {
+    /// Names from before a client has come to this node may lack files that were there when it began its listing at another.
+    fn get(&self, folder: FileHandle, after: Instant) -> Option<Names> {
         let kept = self.0.lock();
-        kept.iter().find(|(of, since, _)| *of == folder && since.elapsed() < KEPT_FOR).map(|(.., names)| Arc::clone(names))
+        kept.iter()
+            .find(|(of, since, _)| *of == folder && *since > after && since.elapsed() < KEPT_FOR)
+            .map(|(.., names)| Arc::clone(names))
     }
 
     fn put(&self, folder: FileHandle, names: &Names) {
@@ -62,7 +65,7 @@ impl Compound {
         Status::BAD_COOKIE.when(cookie == 1 || cookie == 2)?;
         Status::INVAL.when(wanted & WRITE_ONLY != 0)?;
         let folder = if handle == FileHandle::Root { None } else { Some(self.folder(caller).await.map_err(not_folder)?) };
-        let names = match (&folder, self.life.listings.get(handle).filter(|_| cookie != 0)) {
+        let names = match (&folder, self.life.listings.get(handle, self.client()?.since).filter(|_| cookie != 0)) {
             (Some(_), Some(names)) => names,
             (Some(folder), None) => {
                 let names = sorted(folder.names(caller).await.map_err(stale)?);

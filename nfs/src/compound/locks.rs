@@ -1,16 +1,20 @@
-//! LOCK, LOCKT and LOCKU (RFC 8881, 18.10 to 18.12). The table holds the locks beside those of SMB. A client polls for a lock that is taken.
+//! LOCK, LOCKT and LOCKU (RFC 8881, 18.10 to 18.12). The table holds the locks beside those of SMB.
 
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use lease::{ByteRange, FileKey, LockOwner, NfsOwner, RangeLock};
 use smb_service::Caller;
+use smb_service::posix::Inode;
 
 use super::Compound;
 use crate::decode::Range;
+use crate::lock_wait::{Refused, is_stand_in, wait_key};
 use crate::state::{READ, StateId, WRITE};
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
+
+const LOCK_TRIES_MAX: usize = 3;
 
 fn lock_of(Range { exclusive, offset, length }: Range) -> Result<RangeLock> {
     let length = if length == u64::MAX { u64::MAX - offset } else { length };
@@ -22,7 +26,7 @@ impl Compound {
     pub(super) async fn lock(
         &mut self,
         caller: &mut Caller<'_>,
-        (range, reclaims): (Range, bool),
+        (range, reclaims, waits): (Range, bool, bool),
         id: StateId,
         new_owner: Option<Bytes>,
     ) -> Result<()> {
@@ -34,25 +38,55 @@ impl Compound {
             Status::NO_GRACE.when(client.has_completed_reclaim.load(Ordering::Relaxed))?;
             Status::NO_GRACE.when(!self.life.service.has_locks(file.clone(), client.owner(own.lock_owner())).await?)?;
         }
-        {
+        let (open, name) = {
             let mut states = client.states.lock();
             let key = states.check(id, &file)?;
             let access = states.opens.get(&key).map_or(0, |state| state.modes().0);
             Status::OPENMODE.when(access & if range.exclusive { WRITE } else { READ } == 0)?;
             states.add_locks(own, &key)?;
-        }
-        let owner = client.owner(own.lock_owner());
-        if let Err(status) = inode.lock(caller, owner, lock).await.map_err(Status::from) {
+            (key, states.lock_owner(own, &file, new_owner.as_deref()))
+        };
+        if let Err(status) = self.take_lock(caller, &inode, own.lock_owner(), (lock, waits)).await {
             client.states.lock().free_locks(own, &file, false);
-            if status == Status::DENIED {
-                // If the holder has unlocked meanwhile, the client may try again at once.
-                self.refuse_if_taken(file, owner, lock).await?;
-                return Err(Status::DELAY);
+            if let Some(name) = name.filter(|_| status == Status::DENIED && waits && self.calls_back_for_locks()) {
+                self.life.wait_for_lock(&client, Refused { inode, lock, owner: (own.lock_owner(), name), open });
             }
             return Err(status);
         }
         let id = client.states.lock().advance_locks(own, &file)?;
         self.tell_state(id)
+    }
+
+    /// True if the server tells this client when a lock is free.
+    pub(super) fn calls_back_for_locks(&self) -> bool {
+        self.life.service.has_delegations() && self.session.as_ref().is_some_and(|(session, _)| session.back.was_bound())
+    }
+
+    /// Gives an owner the lock that the node has reserved for it, or else one that is free.
+    async fn take_lock(
+        &mut self,
+        caller: &mut Caller<'_>,
+        inode: &Inode,
+        owner: u64,
+        (lock, waits): (RangeLock, bool),
+    ) -> Result<()> {
+        let (client, file) = (self.client()?, inode.key());
+        let (key, owner) = (wait_key(file.clone(), owner, lock), client.owner(owner));
+        // The holder may unlock between the refusal and the search for it.
+        for _ in 0..LOCK_TRIES_MAX {
+            let reserved = client.waits.lock().claim(&key);
+            if let Some(stand_in) = reserved {
+                if self.life.service.pass_locks(file.clone(), stand_in, owner.owner).await.is_ok() {
+                    return Ok(());
+                }
+                self.life.release_stand_in(file.clone(), stand_in).await;
+            }
+            match inode.lock(caller, owner, lock).await.map_err(Status::from) {
+                Err(Status::DENIED) => self.refuse_if_taken(file.clone(), owner, (lock, waits)).await?,
+                locked => return locked.inspect(|()| client.waits.lock().cancel(&key)),
+            }
+        }
+        Err(Status::DELAY)
     }
 
     pub(super) async fn test_lock(&mut self, caller: &mut Caller<'_>, range: Range, owner: &[u8]) -> Result<()> {
@@ -61,14 +95,16 @@ impl Compound {
         if client.states.lock().of_file(&inode.key()).next().is_none() {
             inode.recall_cached_locks(caller).await?;
         }
-        self.refuse_if_taken(inode.key(), client.owner(StateId::of_locks(owner, &inode.key()).lock_owner()), lock).await
+        self.refuse_if_taken(inode.key(), client.owner(StateId::of_locks(owner, &inode.key()).lock_owner()), (lock, false)).await
     }
 
     /// Fails with DENIED, and appends the lock that is in the way, if there is one.
-    async fn refuse_if_taken(&mut self, file: FileKey, owner: NfsOwner, lock: RangeLock) -> Result<()> {
+    async fn refuse_if_taken(&mut self, file: FileKey, owner: NfsOwner, (lock, waits): (RangeLock, bool)) -> Result<()> {
         let Some((holder, RangeLock { range, exclusive })) = self.life.service.lock_in_the_way(file, owner, lock).await? else {
             return Ok(());
         };
+        // No program has a reserved lock yet, and perhaps none will claim it.
+        Status::DELAY.when(!waits && matches!(holder, LockOwner::Nfs(holder) if is_stand_in(holder)))?;
         let length = if range.offset.saturating_add(range.length) == u64::MAX { u64::MAX } else { range.length };
         // The table has only hashes of the names of owners.
         let holder = match holder {

@@ -1,10 +1,10 @@
 //! The operations that change a folder: CREATE, LINK, REMOVE and RENAME. READLINK is here too.
 
-use smb_service::Caller;
-use smb_service::posix::{Inode, NewAttributes, SpecialKind};
+use smb_service::posix::{FileType, Inode, NewAttributes, SpecialKind};
+use smb_service::{Caller, Name};
 
 use super::Compound;
-use super::data::set_acl;
+use super::data::{set_acl, to_set};
 use super::listing::not_folder;
 use super::places::{name_of, stale};
 use crate::attributes::{Fattr, SIZE, change, fresh_change};
@@ -25,6 +25,28 @@ impl Compound {
         self.out.flag(false).u64(before).u64(fresh_change());
     }
 
+    /// The entry that a lost node has made for this request.
+    pub(super) async fn made_before(
+        &self,
+        caller: &mut Caller<'_>,
+        folder: &Inode,
+        name: &Name,
+        wanted: (FileType, &[u8]),
+    ) -> Result<Option<Inode>> {
+        if self.repeated.is_none() {
+            return Ok(None);
+        }
+        let Some(found) = folder.look_for(caller, name).await? else { return Ok(None) };
+        Ok(Box::pin(found.is_of_earlier_try(caller, wanted)).await?.then_some(found))
+    }
+
+    /// Turns an error into success, if the cause is the change that a lost node has made for this request.
+    async fn unless_repeated(&self, status: Status, of_repeat: Status) -> Result<()> {
+        let Some(request) = self.repeated.filter(|_| status == of_repeat) else { return Err(status) };
+        // The table may have found out meanwhile that the lost node has changed nothing.
+        self.life.service.change_for(request).await?.map(drop).ok_or(status)
+    }
+
     pub(super) async fn create(
         &mut self,
         caller: &mut Caller<'_>,
@@ -33,12 +55,14 @@ impl Compound {
         attributes: &Fattr,
     ) -> Result<()> {
         let (folder, name) = (self.folder(caller).await.map_err(not_folder)?, name_of(name)?);
-        let ((_, new), before) = (attributes.to_set()?, change_of(caller, &folder).await?);
+        let ((_, new), before) = (to_set(&folder.share, attributes).await?, change_of(caller, &folder).await?);
         Status::NAMETOOLONG.when(target.len() > TARGET_BYTES_MAX)?;
         Status::INVAL.when(kind == Some(SpecialKind::Symlink) && target.is_empty() || target.contains(&0))?;
-        let made = match kind {
-            None => folder.make_folder(caller, name, new.mode).await?,
-            Some(kind) => folder.make_special(caller, name, kind, target.to_vec()).await?,
+        let wanted = (kind.map_or(FileType::Folder, FileType::Special), target);
+        let made = match (self.made_before(caller, &folder, &name, wanted).await?, kind) {
+            (Some(made), _) => made.record(caller).await?,
+            (None, None) => folder.make_folder(caller, name, new.mode).await?,
+            (None, Some(kind)) => folder.make_special(caller, name, kind, target.to_vec()).await?,
         };
         let bits = new.mode.filter(|_| kind.is_some_and(|kind| kind != SpecialKind::Symlink));
         made.set(caller, NewAttributes { mode: bits, ..new }).await?;
@@ -58,7 +82,9 @@ impl Compound {
     pub(super) async fn remove(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         let folder = self.folder(caller).await.map_err(not_folder)?;
         let before = change_of(caller, &folder).await?;
-        folder.remove_name(caller, &name_of(name)?).await?;
+        if let Err(error) = folder.remove_name(caller, &name_of(name)?).await {
+            self.unless_repeated(error.into(), Status::NOENT).await?;
+        }
         self.tell_change(before);
         Ok(())
     }
@@ -83,7 +109,10 @@ impl Compound {
     pub(super) async fn link(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         let (file, folder) = self.saved_and_folder(caller).await?;
         let before = change_of(caller, &folder).await?;
-        file.link(caller, &folder, name_of(name)?).await?;
+        if let Err(error) = file.link(caller, &folder, name_of(name)?).await {
+            self.unless_repeated(error.into(), Status::EXIST).await?;
+            Status::EXIST.when(folder.lookup(caller, name_of(name)?).await?.id() != file.id())?;
+        }
         self.note_changed();
         self.tell_change(before);
         Ok(())
@@ -93,7 +122,10 @@ impl Compound {
         let (from, to) = self.saved_and_folder(caller).await?;
         Status::NOTDIR.when(from.file_type() != to.file_type())?;
         let (old, new, before) = (name_of(old)?, name_of(new)?, [change_of(caller, &from).await?, change_of(caller, &to).await?]);
-        let has_changed = from.rename_name(caller, &old, (&to, &new)).await?;
+        let has_changed = match from.rename_name(caller, &old, (&to, &new)).await {
+            Ok(has_changed) => has_changed,
+            Err(error) => self.unless_repeated(error.into(), Status::NOENT).await.map(|()| true)?,
+        };
         for before in before {
             self.out.flag(false).u64(before).u64(if has_changed { fresh_change() } else { before });
         }

@@ -1,13 +1,11 @@
 //! OPEN, OPEN_DOWNGRADE and CLOSE, and the operations on stateids alone (RFC 8881, 18.2, 18.16, 18.18, 18.38, 18.48).
 
-use std::sync::Arc;
-
 use lease::{ByteRange, Rejection};
 use smb_service::posix::{FileType, Inode, NewAttributes, OpenRequest};
-use smb_service::{AccessMask, Caller, CreateAction, Error, FileError, Open, PosixOpen, ShareAccess};
+use smb_service::{AccessMask, Caller, CreateAction, Error, FileError, Name, PosixOpen, ShareAccess};
 
 use super::Compound;
-use super::data::set_acl;
+use super::data::{set_acl, to_set};
 use super::names::change_of;
 use super::places::{name_of, regular};
 use crate::attributes::{SIZE, fresh_change};
@@ -22,17 +20,16 @@ use crate::xdr::Writer;
 const WANTS: u32 = 0x3_ff00;
 /// How often an OPEN looks its name up while other clients keep replacing the file.
 const OPEN_TRIES_MAX: usize = 8;
-/// OPEN4_RESULT_LOCKTYPE_POSIX.
+/// The flags in the result of OPEN.
 const POSIX_LOCKS: u32 = 4;
+const MAY_NOTIFY_LOCK: u32 = 0x20;
+/// The longest result of OPEN.
+pub(super) const REPLY_BYTES: usize = 112;
 
 /// The access and the deny mode of a request.
-fn modes(access: u32, deny: u32) -> Result<(u32, u32)> {
+pub(super) fn modes(access: u32, deny: u32) -> Result<(u32, u32)> {
     let access = access & !WANTS;
     Status::INVAL.when(access == 0 || (access | deny) > (READ | WRITE)).map(|()| (access, deny))
-}
-
-fn part(open: Arc<Open>, other: Other, (access, deny): (u32, u32)) -> Part {
-    Part { id: open.id, other, access, deny, share: open.share.config().share.get(), open: Some(open) }
 }
 
 impl Compound {
@@ -51,7 +48,7 @@ impl Compound {
         self.current().map(|current| current.state = Some(id))
     }
 
-    fn request(&self, client: &Client, (other, number): (Other, u8), (access, deny): (u32, u32)) -> OpenRequest {
+    pub(super) fn request(&self, client: &Client, (other, number): (Other, u8), (access, deny): (u32, u32)) -> OpenRequest {
         let lasting = Some((client.id.name_of_open(&other, number), self.life.config.lease_time));
         let share_access = ShareAccess::from_bits_retain(!deny & (READ | WRITE)) | ShareAccess::DELETE;
         OpenRequest { access: Part::rights(access), share_access, posix: PosixOpen { lasting, ..PosixOpen::default() } }
@@ -79,18 +76,20 @@ impl Compound {
             state.open_again()
         };
         self.tell_state(id)?;
-        self.tell_opened(asked, None, 0);
-        Ok(())
+        self.tell_opened(asked, (None, 0))
     }
 
     /// False if the file is gone since it was found. Its name may have another file by now, so NOENT would be wrong, and Linux would cache that.
     async fn try_open(&mut self, caller: &mut Caller<'_>, asked: &decode::Open) -> Result<bool> {
         let (client, wanted) = (self.client()?, modes(asked.access, asked.deny)?);
-        let (size, new) = asked.create.as_ref().map(|how| how.attributes.to_set()).transpose()?.unwrap_or_default();
+        let (size, new) = match (&asked.create, self.current()?.export.clone()) {
+            (Some(how), Some(export)) => to_set(&export.share, &how.attributes).await?,
+            _ => Default::default(),
+        };
         // RFC 8881, 18.51.3. It delays only this client, and only until that has said that it reclaims nothing.
         Status::GRACE.when(!client.has_completed_reclaim.load(std::sync::atomic::Ordering::Relaxed))?;
         // The client must learn of an open that the table has granted.
-        self.check_length(64)?;
+        self.check_length(REPLY_BYTES)?;
         let (mut before, mut created) = (None, None);
         let inode = if let Some(name) = &asked.name {
             let (folder, name) = (self.folder(caller).await?, name_of(name)?);
@@ -100,31 +99,11 @@ impl Compound {
                     recorded => recorded?,
                 },
                 (None, None) => return Err(Status::NOENT),
-                (Some(found), Some(how)) if how.verifier.is_none() || found.file_type() != FileType::File => {
-                    return Err(Status::EXIST);
-                }
                 (found, Some(how)) => {
                     before = Some(change_of(caller, &folder).await?);
-                    let name_of_open = client.states.lock().next_name(client.id, &asked.owner, None);
-                    let mut request = self.request(&client, name_of_open, wanted);
-                    // Another client may choose the same verifier.
-                    let verifier =
-                        how.verifier.map(|verifier| (u128::from(client.id.0 >> 8) << 64 | u128::from(verifier)).to_be_bytes());
-                    (request.posix.mode, request.posix.verifier) = (new.mode, verifier);
-                    let is_held = |found: &Inode| client.states.lock().serves(&open_key(found.key(), &asked.owner), wanted);
-                    match (folder.create(caller, &name, how.guarded, request).await, found) {
-                        // The verifier fits, and the open of the client's first try is in the way.
-                        (Err(Error::Rejected(Rejection::SharingViolation)), Some(found)) if is_held(&found) => {
-                            created = Some((None, true));
-                            found
-                        }
-                        (made, _) => {
-                            let made = made?;
-                            let (inode, is_new) = (made.open.inode_in(&folder.share), made.action == CreateAction::Created);
-                            created = Some((Some(part(made.open, name_of_open.0, wanted)), is_new || how.guarded));
-                            inode.ok_or(Status::DELAY)?
-                        }
-                    }
+                    let made = Box::pin(self.make(caller, (&folder, &name, found), (asked, how), new.mode)).await?;
+                    created = Some((made.1, made.2));
+                    made.0
                 }
             }
         } else {
@@ -146,31 +125,73 @@ impl Compound {
             (size.filter(|size| *size == 0), NewAttributes::default())
         };
         let how = asked.create.as_ref().filter(|_| is_new);
-        if let Err(status) = prepare(caller, &inode, part.as_ref(), (size, new, how)).await {
+        let prepared = async { prepare(caller, &self.delegated(inode.clone())?, part.as_ref(), (size, new, how)).await };
+        if let Err(status) = prepared.await {
             return close_all(caller, part.into_iter().collect()).await.and(Err(status));
         }
+        let set = if is_new { u128::MAX } else { size.map_or(0, |_| SIZE) };
+        self.finish_open(asked, (inode, part), (before, set)).map(|()| true)
+    }
+
+    /// Makes a file and opens it. Returns the file, its open unless the owner has one, and true if this request has made the file.
+    async fn make(
+        &self,
+        caller: &mut Caller<'_>,
+        (folder, name, mut found): (&Inode, &Name, Option<Inode>),
+        (asked, how): (&decode::Open, &Creation),
+        mode: Option<u32>,
+    ) -> Result<(Inode, Option<Part>, bool)> {
+        let (client, wanted) = (self.client()?, modes(asked.access, asked.deny)?);
+        // Another client may choose the same verifier.
+        let own = |verifier: u64| (u128::from(client.id.0 >> 8) << 64 | u128::from(verifier)).to_be_bytes();
+        let mut verifier = how.verifier.map(own);
+        if self.repeated.is_some() {
+            match self.made_before(caller, folder, name, (FileType::File, &[])).await? {
+                Some(made) => made.set_verifier(caller, *verifier.get_or_insert_with(|| own(rand::random()))).await?,
+                None => found = folder.look_for(caller, name).await?,
+            }
+        }
+        Status::EXIST.when(found.as_ref().is_some_and(|found| verifier.is_none() || found.file_type() != FileType::File))?;
+        let name_of_open = client.states.lock().next_name(client.id, &asked.owner, None);
+        let mut request = self.request(&client, name_of_open, wanted);
+        (request.posix.mode, request.posix.verifier) = (mode, verifier);
+        let is_held = |found: &Inode| client.states.lock().serves(&open_key(found.key(), &asked.owner), wanted);
+        let made = match (folder.create(caller, name, how.guarded, request).await, found) {
+            // The verifier fits, and the open of the client's first try is in the way.
+            (Err(Error::Rejected(Rejection::SharingViolation)), Some(found)) if is_held(&found) => return Ok((found, None, true)),
+            (made, _) => made?,
+        };
+        let (inode, is_new) = (made.open.inode_in(&folder.share), made.action == CreateAction::Created || how.guarded);
+        let part = Part::of(made.open, name_of_open.0, wanted);
+        match inode {
+            Some(inode) => Ok((inode, Some(part), is_new)),
+            None => close_all(caller, vec![part]).await.and(Err(Status::DELAY)),
+        }
+    }
+
+    /// Records an open, makes its file the current one, and appends the results.
+    pub(super) fn finish_open(
+        &mut self,
+        asked: &decode::Open,
+        (inode, part): (Inode, Option<Part>),
+        changes: (Option<u64>, u128),
+    ) -> Result<()> {
+        let client = self.client()?;
         let id = match part {
             Some(part) => client.states.lock().add(inode.key(), part).advance(),
             None => client.states.lock().opens.get_mut(&open_key(inode.key(), &asked.owner)).ok_or(Status::DELAY)?.open_again(),
         };
         self.enter(inode)?;
         self.tell_state(id)?;
-        let set = if is_new { u128::MAX } else { size.map_or(0, |_| SIZE) };
-        self.tell_opened(asked, before, set);
-        Ok(true)
+        self.tell_opened(asked, changes)
     }
 
-    /// Appends the results behind the stateid. `set` limits the attributes that count as set.
-    fn tell_opened(&mut self, asked: &decode::Open, before: Option<u64>, set: u128) {
+    /// Appends the results behind the stateid. `before` is the folder's former change attribute. `set` limits the attributes that count as set.
+    fn tell_opened(&mut self, asked: &decode::Open, (before, set): (Option<u64>, u128)) -> Result<()> {
+        let flags = POSIX_LOCKS | if self.calls_back_for_locks() { MAY_NOTIFY_LOCK } else { 0 };
         self.out.flag(false).u64(before.unwrap_or(0)).u64(before.map_or(0, |_| fresh_change()));
-        self.out.u32(POSIX_LOCKS).bitmap(asked.create.as_ref().map_or(0, |how| how.attributes.mask & set));
-        // No delegation. A client that has said what it wants is told why: it wants none, has cancelled its wish, or the server has none.
-        match asked.access & 0xff00 {
-            0 => self.out.u32(0),
-            0x400 => self.out.u32(3).u32(0),
-            0x500 => self.out.u32(3).u32(7),
-            _ => self.out.u32(3).u32(3),
-        };
+        self.out.u32(flags).bitmap(asked.create.as_ref().map_or(0, |how| how.attributes.mask & set));
+        self.tell_delegation(asked)
     }
 
     /// Opens a file in the table, unless its owner has it open with these modes already.
@@ -200,7 +221,7 @@ impl Compound {
             }
             opened => opened,
         };
-        Ok(Some(part(open?, name.0, (access, deny))))
+        Ok(Some(Part::of(open?, name.0, (access, deny))))
     }
 
     /// The open state that a stateid of an open names.
@@ -224,7 +245,7 @@ impl Compound {
             let name = (state.other, client.states.lock().next_part());
             match self.inode(caller).await?.open(caller, self.request(&client, name, wanted)).await.map_err(Status::from) {
                 Ok(open) => {
-                    client.states.lock().add(key.0.clone(), part(open, name.0, wanted));
+                    client.states.lock().add(key.0.clone(), Part::of(open, name.0, wanted));
                     is_covered = true;
                 }
                 // The file is deleted, its permissions have changed, or the owner's own deny mode is in the way. The wider open stays until CLOSE.
@@ -245,6 +266,7 @@ impl Compound {
         for id in locks {
             self.life.service.unlock_range(key.0.clone(), client.owner(id.lock_owner()), ByteRange::new(0, u64::MAX)).await?;
         }
+        client.waits.lock().cancel_under(&key);
         let parts = client.states.lock().take_parts(&key, |_| true);
         // The descriptor has to be closed before the reply, because a network file system reports failed writes then.
         self.current()?.inode = None;
@@ -258,13 +280,29 @@ impl Compound {
         let mut states = client.states.lock();
         self.out.count(ids.len());
         for id in ids {
-            self.out.u32(states.file_of(*id).and_then(|file| states.check(*id, &file)).err().unwrap_or(Status::OK).0);
+            let checked = states.check_lost(*id).and_then(|()| match id.is_of_delegation() {
+                true => states.delegations.check(*id, None).map(drop),
+                false => states.file_of(*id).and_then(|file| states.check(*id, &file)).map(drop),
+            });
+            self.out.u32(checked.err().unwrap_or(Status::OK).0);
         }
         Ok(())
     }
 
     pub(super) async fn free_state(&mut self, id: StateId) -> Result<()> {
         let (client, id) = (self.client()?, self.meant(id, false)?);
+        if client.states.lock().lost.remove(&id.other).is_some() {
+            return Ok(());
+        }
+        if id.is_of_delegation() {
+            let revoked = {
+                let delegations = &mut client.states.lock().delegations;
+                Status::LOCKS_HELD.when(delegations.get(&id.other).is_some_and(|held| !held.is_revoked()))?;
+                delegations.remove(&id.other).ok_or(Status::BAD_STATEID)?
+            };
+            self.life.close_quietly(&client, revoked.part).await;
+            return Ok(());
+        }
         let file = client.states.lock().file_of(id)?;
         client.states.lock().check(id, &file)?;
         Status::LOCKS_HELD

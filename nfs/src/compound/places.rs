@@ -135,22 +135,23 @@ impl Compound {
     pub(super) async fn inode(&mut self, caller: &mut Caller<'_>) -> Result<Inode> {
         let Current { export, inode, .. } = self.current()?.clone();
         if let Some(inode) = inode {
-            return Ok(inode);
+            return self.delegated(inode);
         }
         let (share, key) = (export.ok_or(Status::ROFS)?.share, self.key()?);
         // An open spares the search, and keeps a file that has been deleted.
-        let of_open = self
-            .client()?
-            .states
-            .lock()
-            .of_file(&key)
-            .flat_map(|(_, state)| &state.parts)
-            .find_map(|part| part.open.as_ref()?.inode_in(&share));
+        let of_open = {
+            let client = self.client()?;
+            let states = client.states.lock();
+            let delegated = states.delegations.of_file(&key).map(|held| &held.part);
+            let mut parts = states.of_file(&key).flat_map(|(_, state)| &state.parts).chain(delegated);
+            parts.find_map(|part| part.open.as_ref()?.inode_in(&share))
+        };
         let inode = match of_open {
             Some(inode) => inode,
             None => share.inode(caller, key.file).await.map_err(stale)?,
         };
-        Ok(self.current()?.inode.insert(inode).clone())
+        self.current()?.inode = Some(inode.clone());
+        self.delegated(inode)
     }
 
     /// The current file, which has to be a folder.

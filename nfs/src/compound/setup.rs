@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::Compound;
+use crate::callback::{BackChannel, Program};
 use crate::client::{Client, ClientId, Principal};
 use crate::decode::Setup;
 use crate::session::{Channel, Session, Slots};
@@ -14,23 +15,26 @@ const ASKED_FLAGS: u32 = 0x4007_0103;
 const UPDATE_CONFIRMED: u32 = 0x4000_0000;
 const USE_NON_PNFS: u32 = 0x0001_0000;
 const CONFIRMED: u32 = 0x8000_0000;
+/// The flag of CREATE_SESSION that binds the connection to the back channel.
+const BACK_CHANNEL: u32 = 2;
 const SESSIONS_PER_CLIENT_MAX: usize = 16;
 
 impl Compound {
     pub(super) async fn set_up(&mut self, setup: Setup, is_last: bool) -> Result<()> {
         match setup {
             Setup::ExchangeId { verifier, owner, flags } => self.exchange_id(verifier, &owner, flags).await,
-            Setup::CreateSession { client, number, flags, fore, back } => {
+            Setup::CreateSession { client, number, flags, fore, back, program } => {
                 Status::INVAL.when(flags > 7)?;
-                self.create_session(ClientId(client), number, (fore, back)).await
+                self.create_session(ClientId(client), (number, flags & BACK_CHANNEL), (fore, back), program).await
             }
             Setup::BindConnection { session, direction } => {
                 Status::NOT_ONLY_OP.when(self.session.is_some())?;
-                self.session_named(&session)?;
-                // The server has no back channel, so it refuses a connection for that alone.
-                Status::INVAL.when(![1, 3, 7].contains(&direction))?;
+                let named = self.session_named(&session)?;
+                // The fore channel, the back channel, or one of them and preferably both.
+                Status::INVAL.when(![1, 2, 3, 7].contains(&direction))?;
+                named.back.bind(&self.peer, direction != 1);
                 self.bind(session);
-                self.out.fixed(&session).u32(if direction == 1 { 1 } else { 3 }).flag(false);
+                self.out.fixed(&session).u32(direction & 3).flag(false);
                 Ok(())
             }
             Setup::DestroySession(id) => {
@@ -56,7 +60,7 @@ impl Compound {
     }
 
     fn has_state(&self, client: &Arc<Client>) -> bool {
-        !self.life.sessions_of(client).is_empty() || !client.states.lock().opens.is_empty()
+        !self.life.sessions_of(client).is_empty() || !client.states.lock().is_empty()
     }
 
     fn namesakes(&self, id: ClientId) -> Vec<Arc<Client>> {
@@ -118,9 +122,18 @@ impl Compound {
         self.life.register(Client::new(id, None, self.principal(), self.peer.server))
     }
 
-    async fn create_session(&mut self, id: ClientId, number: u32, (fore, back): (Channel, Channel)) -> Result<()> {
+    async fn create_session(
+        &mut self,
+        id: ClientId,
+        (number, flags): (u32, u32),
+        (fore, back): (Channel, Channel),
+        program: Program,
+    ) -> Result<()> {
+        let (limits, back) = (fore.granted()?, back.granted()?);
         let client = self.client_with(id).await?;
         let (mut created, is_confirmed) = (client.created.lock().await, client.session().is_some());
+        // A client whose address has changed waits until its lease is over, and registers anew. Linux gives up for good at CLID_INUSE.
+        Status::DELAY.when(is_confirmed && client.principal.address != self.peer.client.ip())?;
         let is_own = client.principal.address == self.peer.client.ip() && (is_confirmed || client.principal == self.principal());
         Status::CLID_INUSE.when(!is_own)?;
         match &*created {
@@ -132,14 +145,15 @@ impl Compound {
             // Only the former node knows the number of a client that it has registered.
             None => Status::SEQ_MISORDERED.when(number != 1 && client.verifier.is_some())?,
         }
-        let (limits, back) = (fore.granted()?, back.granted()?);
         Status::NOSPC.when(self.life.sessions_of(&client).len() >= SESSIONS_PER_CLIENT_MAX)?;
         if !is_confirmed {
             self.confirm(&client).await?;
         }
-        let session = Session { id: rand::random(), client: Arc::clone(&client), limits, slots: Slots::new(limits.slots) };
+        let (slots, back_channel) = (Slots::new(limits.slots), BackChannel::new(self.minor_version, program));
+        let session = Session { id: rand::random(), client: Arc::clone(&client), limits, slots, back: back_channel };
+        session.back.bind(&self.peer, flags != 0);
         let (id, mut reply) = (session.id, Vec::new());
-        reply.fixed(&id).u32(number).u32(0);
+        reply.fixed(&id).u32(number).u32(flags);
         limits.encode(&mut reply);
         back.encode(&mut reply);
         self.out.extend(&created.insert((number, reply)).1);

@@ -120,6 +120,7 @@ const OF_SHARE: &[(&str, Type)] = &[
     ("hosts", Type::Networks),
     ("nfs", Type::Networks),
     ("nfs_root_squash", Type::Flag(true)),
+    ("nfs_delegations", Type::Flag(true)),
     ("permissions", Type::Choice(&["unix", "windows"])),
     ("admins", Type::Names),
     ("force_user", Type::Text),

@@ -197,6 +197,7 @@ pub fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
     let foreign = |pair: &String| pair.rsplit_once('=').and_then(|(name, sid)| Some((name.to_owned(), sid.parse().ok()?)));
     spec.foreign_names = share.list("resolved").iter().filter_map(foreign).collect();
     spec.nfs_root_squash = share.flag("nfs_root_squash");
+    spec.nfs_delegations = share.flag("nfs_delegations");
     (spec.encrypt, spec.audit, spec.browseable) = (share.flag("encrypt"), share.flag("audit"), share.flag("browseable"));
     share.text("comment").unwrap_or_default().clone_into(&mut spec.comment);
     let flags = ["force_level2_oplock", "restrict_exclusive_opens", "force_shared_delete", "stages_share_epoch"];

@@ -34,6 +34,10 @@ impl Reply {
             Outgoing::Intent(IntentWire::Intend(_)) => {
                 Some(IntentWire::Settle(pb::Settle { intent: sequence, done: Some(false) }).into())
             }
+            Outgoing::Intent(IntentWire::Delegate(pb::Delegate { session, .. })) => {
+                let Outcome::Opened { open, .. } = outcome else { return None };
+                Some(Wire::Close(pb::Close { session: *session, open: open.get() }).into())
+            }
             Outgoing::Intent(_) => None,
         });
         Reply { grant: back.map(|back| Grant { back: Some(back), returns: returns.clone() }), answer }

@@ -271,13 +271,21 @@ impl Server {
     }
 
     fn begin<T>(&self, command: impl Into<Outgoing>, expected: fn(u64, &Outcome) -> Result<T, CallError>) -> PendingRequest<T> {
+        self.begin_as(|sequence, asker| Order::Ask { sequence, command: command.into(), asker }, expected)
+    }
+
+    fn begin_as<T>(
+        &self,
+        order: impl FnOnce(u64, Asker) -> Order,
+        expected: fn(u64, &Outcome) -> Result<T, CallError>,
+    ) -> PendingRequest<T> {
         let timer = Timer::start();
         let (answer, answered) = oneshot::channel();
         let (parked, parked_seen) = oneshot::channel();
         let asker = Asker::Caller { answer, parked: Some(parked) };
         let (sequence, refused) = match self.inner.orders.try_reserve() {
             Ok(permit) => self.inner.sequences.with_next(|sequence| {
-                permit.send(Order::Ask { sequence, command: command.into(), asker });
+                permit.send(order(sequence, asker));
                 (sequence, None)
             }),
             Err(mpsc::error::TrySendError::Full(())) => (0, Some(CallError::Unavailable("too many requests wait".to_owned()))),

@@ -174,8 +174,7 @@ impl Stream {
         let mut failures = Vec::new();
         let commands =
             requests.iter().map(|asked| (asked.sequence, convert::command_from(asked.command.as_ref()).map(Action::from)));
-        let of_names =
-            intents.iter().map(|asked| (asked.sequence, convert::intent_command_from(asked.command.as_ref()).map(Action::from)));
+        let of_names = intents.iter().map(|asked| (asked.sequence, convert::action_from(asked.command.as_ref())));
         for (sequence, action) in commands.chain(of_names) {
             match self.checked(sequence, action, (floor, notices_seen)) {
                 Ok(pair) => accepted.push(pair),

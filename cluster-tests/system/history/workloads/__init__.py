@@ -4,6 +4,7 @@ from collections.abc import Awaitable, Callable
 
 from history.workloads import (
     data,
+    delegations,
     handles,
     leases,
     locks,
@@ -17,6 +18,8 @@ from history.world import World
 WORKLOADS: dict[str, Callable[[World], Awaitable[None]]] = {
     "registers": data.registers,
     "cached-writes": data.cached_writes,
+    "delegations": delegations.delegations,
+    "nfs-4.2": delegations.minor_version_2,
     "appends": locks.appends,
     "saves": saves.saves,
     "names": names.names,

@@ -23,7 +23,7 @@ def rivals(world: World) -> list[list[Client]]:
 
 
 async def claims(world: World) -> None:
-    """Three clients make one name, each in its own spelling."""
+    """Three clients make one name. In every third round they are SMB clients, and each has its own spelling."""
     clients, count, won = rivals(world), itertools.count(), collections.defaultdict[str, set[str]](set)
 
     async def claim(client: Client, folder: str, name: str) -> None:
@@ -35,7 +35,8 @@ async def claims(world: World) -> None:
     async def race() -> None:
         number = next(count)
         await world.admin.make_folder(folder := f"claims{number // ROUNDS_PER_FOLDER}")
-        steps = [partial(claim, random.choice(own), folder, f"{word}{number}") for own, word in zip(clients, ("name", "Name", "NAME"), strict=True)]
+        makers = [(random.choice(own), "name") if number % 3 else (own[-1], word) for own, word in zip(clients, ("name", "Name", "NAME"), strict=True)]
+        steps = [partial(claim, client, folder, f"{word}{number}") for client, word in makers]
         await asyncio.gather(*map(world.loops.attempt, steps))
 
     async def count_names() -> None:

@@ -1,19 +1,21 @@
 //! Finds a file by its id, for the file handles of NFS. The host finds files only by their paths.
 //!
-//! `.tenure/places/XX/ID` is a symbolic link with the text `FOLDER/INODE/NAME`, for each id that a client has been given. A link is made in one step,
-//! and takes no block if it is short. A record is only a hint: the node checks the id of what it finds. If a program on the host has renamed the
-//! file, the node searches the volume for the inode number.
+//! `.tenure/places/XX/ID` is a symbolic link with the text `FOLDER/INODE/NAME`, for each folder whose id a client has been given. Other files have
+//! [compact records](super::file_places), or such a link if a node has seen them below rule level 18. A record is only a hint: the node checks the
+//! id of what it finds. If a program on the host has renamed the file, the node searches the volume for the inode number.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use lease::FileId;
 use parking_lot::Mutex;
-use rustix::fs::{AtFlags, FileType, readlinkat, renameat, symlinkat, unlinkat};
+use rustix::fs::{AtFlags, readlinkat, renameat, symlinkat, unlinkat};
 use rustix::io::Errno;
 
+use super::file_places::{FilePlaces, KEPT_FOR, Place, name_hash, now};
 use super::identity;
+use super::stat::{Kind, time_of};
 use crate::error::{Error, Result};
 use crate::handle::{Handle, Location};
 use crate::names::directory::open_directory;
@@ -23,13 +25,15 @@ use crate::names::object::{Object, Special};
 use crate::names::path::SmbPath;
 use crate::volume::Volume;
 
-const PLACES: &str = "places";
+pub(super) const PLACES: &str = "places";
 /// Records in memory, for each of two generations. Each takes about 100 bytes.
 const REMEMBERED_MAX: usize = 100_000;
 /// More folders than a path can have. Records that were written at different times can form a loop.
 const DEPTH_MAX: usize = 2048;
-/// How long the node searches for a file whose record is wrong.
-const SEARCH_FOR: Duration = Duration::from_secs(5);
+/// A node writes the record of a file that is in use again after this time, so that the record does not expire.
+const RENEWED_AFTER: Duration = Duration::from_hours(24);
+/// The links that the node checks in one sweep.
+const SWEPT_MAX: usize = 4096;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct IndexEntry {
@@ -43,21 +47,37 @@ struct IndexEntry {
 pub(crate) struct HandleIndex {
     /// Renames and deletions update the records. Otherwise they spare the calls.
     are_kept: AtomicBool,
-    /// The newer and the older generation.
-    remembered: Mutex<[HashMap<FileId, IndexEntry>; 2]>,
+    /// Every node reads the compact records, so files need no links.
+    are_compact: AtomicBool,
+    /// The newer and the older generation. Each record has the time of its writing.
+    remembered: Mutex<[HashMap<FileId, (IndexEntry, Duration)>; 2]>,
+    /// The names of the folder that the node has last read for a compact record, by their hashes. After a failover clients ask for many of them.
+    last_folder: Mutex<(FileId, HashMap<u64, Name>)>,
+    pub(super) files: FilePlaces,
 }
 
 impl HandleIndex {
     fn get(&self, id: FileId) -> Option<IndexEntry> {
+        self.with_time(id).map(|(indexed, _)| indexed)
+    }
+
+    fn with_time(&self, id: FileId) -> Option<(IndexEntry, Duration)> {
         self.remembered.lock().iter().find_map(|entries| entries.get(&id).cloned())
     }
 
-    fn put(&self, id: FileId, indexed: IndexEntry) {
+    pub(super) fn forget(&self, ids: impl IntoIterator<Item = FileId>) {
+        let mut generations = self.remembered.lock();
+        for id in ids {
+            generations.iter_mut().for_each(|entries| drop(entries.remove(&id)));
+        }
+    }
+
+    fn put(&self, id: FileId, indexed: IndexEntry, written: Duration) {
         let [newer, older] = &mut *self.remembered.lock();
         if newer.len() >= REMEMBERED_MAX {
             *older = std::mem::take(newer);
         }
-        newer.insert(id, indexed);
+        newer.insert(id, (indexed, written));
     }
 }
 
@@ -83,7 +103,7 @@ fn record_of(id: FileId) -> String {
 }
 
 /// Treats a name that is gone as an answer.
-fn if_there<T>(found: Result<T>) -> Result<Option<T>> {
+pub(super) fn if_there<T>(found: Result<T>) -> Result<Option<T>> {
     match found {
         Err(Error::NotFound | Error::PathNotFound) => Ok(None),
         found => found.map(Some),
@@ -96,6 +116,16 @@ impl Volume {
         self.handle_index().are_kept.store(keep, Ordering::Relaxed);
     }
 
+    /// Says whether every node reads the compact records.
+    #[doc(hidden)]
+    pub fn keep_places_compact(&self, compact: bool) {
+        self.handle_index().are_compact.store(compact, Ordering::Relaxed);
+    }
+
+    fn has_compact_places(&self) -> bool {
+        self.handle_index().are_compact.load(Ordering::Relaxed) && !self.is_read_only()
+    }
+
     /// Opens a file, folder or special file whose place has been recorded. [`Error::NotFound`] if it is gone.
     pub fn open_by_id(&self, id: FileId) -> Result<Object> {
         if let Some(found) = if_there(self.open_recorded(id))? {
@@ -104,9 +134,12 @@ impl Volume {
         let root = self.root()?.id;
         // A read-only mount has no records. Most ids begin with the inode number.
         let guess = id.to_bytes().first_chunk().map(|bytes| u64::from_le_bytes(*bytes)).filter(|_| self.is_read_only());
-        let indexed = self.read_place(id)?;
-        let inode = indexed.as_ref().map(|indexed| indexed.inode).or(guess).ok_or(Error::NotFound)?;
-        let near = indexed.map(|indexed| self.recorded_path(indexed.folder, root, true)).transpose()?.flatten();
+        let last = match self.places_of(id)?.first() {
+            Some(place) => Some((place.folder, place.inode)),
+            None => self.read_place(id)?.map(|indexed| (indexed.folder, indexed.inode)),
+        };
+        let inode = last.map(|(_, inode)| inode).or(guess).ok_or(Error::NotFound)?;
+        let near = last.map(|(folder, _)| self.recorded_path(folder, root, true)).transpose()?.flatten();
         let (path, found) = self.search(id, inode, near.unwrap_or_default())?.ok_or(Error::NotFound)?;
         self.record_path(&path)?;
         Ok(found)
@@ -116,14 +149,53 @@ impl Volume {
     #[doc(hidden)]
     pub fn open_recorded(&self, id: FileId) -> Result<Object> {
         let root = self.root()?.id;
+        let found = match self.open_linked(id, root)? {
+            Some(found) => found,
+            None => self.open_compact(id, root)?.ok_or(Error::NotFound)?,
+        };
+        if self.handle_index().with_time(id).is_some_and(|(_, written)| written + RENEWED_AFTER < now()) {
+            self.record_entry(&found)?;
+        }
+        Ok(found)
+    }
+
+    /// Opens a file by the records in memory, or by links.
+    fn open_linked(&self, id: FileId, root: FileId) -> Result<Option<Object>> {
         for from_disk in [false, true] {
             if let Some(path) = self.recorded_path(id, root, from_disk)?
                 && let Some(found) = if_there(self.open_exact(&path))?.filter(|found| found.id() == id)
             {
-                return Ok(found);
+                return Ok(Some(found));
             }
         }
-        Err(Error::NotFound)
+        Ok(None)
+    }
+
+    fn open_compact(&self, id: FileId, root: FileId) -> Result<Option<Object>> {
+        for place in self.places_of(id)? {
+            let Some(Object::File(folder)) = self.open_linked(place.folder, root)? else { continue };
+            let known = Some(self.handle_index().last_folder.lock()).filter(|last| last.0 == place.folder);
+            let mut name = known.and_then(|last| last.1.get(&place.name).cloned());
+            if name.is_none() {
+                let names: HashMap<u64, Name> = folder.entry_names()?.into_iter().map(|name| (name_hash(&name), name)).collect();
+                name = names.get(&place.name).cloned();
+                *self.handle_index().last_folder.lock() = (place.folder, names);
+            }
+            if let Some(name) = name
+                && let Some(found) = if_there(folder.entry(&name))?.filter(|found| found.id() == id)
+            {
+                self.handle_index().put(id, IndexEntry { folder: place.folder, inode: place.inode, name }, place.written);
+                return Ok(Some(found));
+            }
+        }
+        Ok(None)
+    }
+
+    fn record_entry(&self, object: &Object) -> Result<()> {
+        match object {
+            Object::File(handle) => handle.record_place(),
+            Object::Special(link) => self.record_special(link),
+        }
     }
 
     /// Records the places of a file and of all folders above it.
@@ -131,10 +203,7 @@ impl Volume {
         let mut at = SmbPath::default();
         for name in path.names() {
             at = at.join(name);
-            match self.open_exact(&at)? {
-                Object::File(handle) => handle.record_place()?,
-                Object::Special(link) => self.record_special(&link)?,
-            }
+            self.record_entry(&self.open_exact(&at)?)?;
         }
         Ok(())
     }
@@ -142,22 +211,24 @@ impl Volume {
     /// Records the place of a special file whose folder has a record.
     pub fn record_special(&self, link: &Special) -> Result<()> {
         let name = link.path.file_name().ok_or(Error::NotFound)?.clone();
-        self.record_place(link.id, IndexEntry { folder: link.parent, inode: link.inode, name })
+        self.note_place((link.id, Kind::File), IndexEntry { folder: link.parent, inode: link.inode, name })?;
+        self.save_places()
     }
 
-    /// Updates the record of a file that this node has renamed, if it has one.
-    pub(crate) fn note_move(&self, id: FileId, inode: u64, Location { parent, names }: &Location) {
+    /// Updates the record of a file that this node has renamed. Writing a compact record costs less than looking for one.
+    pub(crate) fn note_move(&self, (id, kind): (FileId, Kind), inode: u64, Location { parent, names }: &Location) {
         let Some((name, above)) = names.split_last().filter(|_| self.handle_index().are_kept.load(Ordering::Relaxed)) else {
             return;
         };
         let update = || {
-            if self.read_place(id)?.is_none() {
+            if !(kind == Kind::File && self.has_compact_places()) && self.read_place(id)?.is_none() {
                 return Ok(());
             }
             if self.handle_index().get(*parent).is_none() {
                 self.record_path(&SmbPath::of_names(above.to_vec(), None))?;
             }
-            self.write_place(id, IndexEntry { folder: *parent, inode, name: name.clone() })
+            self.write_place((id, kind), IndexEntry { folder: *parent, inode, name: name.clone() })?;
+            self.save_places()
         };
         if let Err(error) = update() {
             tracing::warn!(target: "smb_files::places", %error, file = %id, "cannot record the new name of a file; NFS requests for it will need a search");
@@ -166,14 +237,19 @@ impl Volume {
 
     /// Removes the record of a file that has lost its last name.
     pub(crate) fn forget_place(&self, id: FileId) {
-        if self.handle_index().are_kept.load(Ordering::Relaxed) {
-            self.handle_index().remembered.lock().iter_mut().for_each(|entries| drop(entries.remove(&id)));
-            match unlinkat(self.hidden(), record_of(id), AtFlags::empty()) {
-                Ok(()) | Err(Errno::NOENT) => {}
-                Err(errno) => {
-                    tracing::warn!(target: "smb_files::places", %errno, file = %id, "cannot remove the record of a deleted file; it still uses an inode");
-                }
-            }
+        if !self.handle_index().are_kept.load(Ordering::Relaxed) {
+            return;
+        }
+        self.handle_index().forget([id]);
+        if self.has_compact_places() {
+            self.add_place(Place::deleted(id));
+        }
+        let unlinked = match unlinkat(self.hidden(), record_of(id), AtFlags::empty()) {
+            Err(Errno::NOENT) => Ok(()),
+            unlinked => unlinked.map_err(Error::from),
+        };
+        if let Err(error) = self.save_places().and(unlinked) {
+            tracing::warn!(target: "smb_files::places", %error, file = %id, "cannot remove the record of a deleted file; it still takes room");
         }
     }
 
@@ -202,22 +278,33 @@ impl Volume {
             Ok(readlinkat(&folder, name.on_host(), Vec::new())?)
         };
         let indexed = if_there(read())?.and_then(|text| IndexEntry::decode(text.as_bytes()));
-        Ok(indexed.inspect(|indexed| self.handle_index().put(id, indexed.clone())))
+        Ok(indexed.inspect(|indexed| self.handle_index().put(id, indexed.clone(), now())))
     }
 
-    fn record_place(&self, id: FileId, indexed: IndexEntry) -> Result<()> {
-        if self.handle_index().get(id).as_ref() == Some(&indexed) {
+    fn note_place(&self, (id, kind): (FileId, Kind), indexed: IndexEntry) -> Result<()> {
+        if self.handle_index().with_time(id).is_some_and(|(known, written)| known == indexed && now() <= written + RENEWED_AFTER) {
             return Ok(());
         }
-        match self.write_place(id, indexed.clone()) {
+        match self.write_place((id, kind), indexed.clone()) {
             // Clients have to be able to delete files from a full disk. Only this node can find the file by its id then.
-            Err(Error::DiskFull) => self.handle_index().put(id, indexed),
+            Err(Error::DiskFull) => self.handle_index().put(id, indexed, now()),
             written => written?,
         }
         Ok(())
     }
 
-    fn write_place(&self, id: FileId, indexed: IndexEntry) -> Result<()> {
+    fn write_place(&self, (id, kind): (FileId, Kind), indexed: IndexEntry) -> Result<()> {
+        if kind == Kind::File && self.has_compact_places() {
+            self.add_place(Place {
+                id,
+                written: now(),
+                folder: indexed.folder,
+                inode: indexed.inode,
+                name: name_hash(&indexed.name),
+            });
+            self.handle_index().put(id, indexed, now());
+            return Ok(());
+        }
         let (text, record) = (indexed.encode(), record_of(id));
         let mut made = if self.is_read_only() { Ok(()) } else { symlinkat(&text, self.hidden(), &record) };
         if made == Err(Errno::NOENT) {
@@ -234,59 +321,38 @@ impl Volume {
             }
             made => made?,
         }
-        self.handle_index().put(id, indexed);
+        self.handle_index().put(id, indexed, now());
         Ok(())
     }
 
-    /// Looks at the entries with this inode number: first below the folder `near`, and then below each folder above it.
-    ///
-    /// A file that has lost one of its hard links mostly has another close by.
-    fn search(&self, id: FileId, inode: u64, near: SmbPath) -> Result<Option<(SmbPath, Object)>> {
-        let (until, mut searched) = (Instant::now() + SEARCH_FOR, None);
-        for top in std::iter::successors(Some(near), SmbPath::parent) {
-            if let Some(found) = self.search_below((id, inode), &top, searched.as_ref(), until)? {
-                return Ok(Some(found));
-            }
-            searched = Some(top);
-        }
-        Ok(None)
-    }
-
-    fn search_below(
-        &self,
-        (id, inode): (FileId, u64),
-        top: &SmbPath,
-        searched: Option<&SmbPath>,
-        until: Instant,
-    ) -> Result<Option<(SmbPath, Object)>> {
-        let mut folders = VecDeque::from([top.clone()]);
-        while let Some(path) = folders.pop_front().filter(|_| Instant::now() < until) {
-            let folder = match self.walk(path.names(), false, |_| Ok(())) {
-                Err(Error::PathNotFound | Error::AccessDenied) => continue,
-                walked => walked?.0,
-            };
-            for entry in rustix::fs::Dir::read_from(&folder)? {
-                let entry = entry?;
-                let Some(name) = Name::of_host(entry.file_name(), Name::file) else { continue };
-                if entry.ino() == inode
-                    && let Some(found) = if_there(self.open_exact(&path.join(&name)))?.filter(|found| found.id() == id)
-                {
-                    return Ok(Some((path.join(&name), found)));
-                }
-                if matches!(entry.file_type(), FileType::Directory | FileType::Unknown) && searched != Some(&path.join(&name)) {
-                    folders.push_back(path.join(&name));
-                }
+    /// Removes the links of one of the 256 folders that lead nowhere. It spares new ones, which may still guide a search.
+    pub(super) fn sweep_links(&self) -> Result<()> {
+        let (folder, root) = (open_directory(self.hidden(), format!("{PLACES}/{:02x}", rand::random::<u8>()))?, self.root()?.id);
+        for entry in rustix::fs::Dir::read_from(&folder)?.take(SWEPT_MAX) {
+            let Some(name) = Name::of_host(entry?.file_name(), Name::file) else { continue };
+            let Ok(id) = u128::from_str_radix(name.as_str(), 16).map(FileId::from_u128) else { continue };
+            let is_old = time_of(identity::facts_at(&folder, &name)?.stx_mtime).elapsed().is_ok_and(|age| age > KEPT_FOR);
+            if is_old && self.open_linked(id, root)?.is_none() {
+                unlinkat(&folder, name.on_host(), AtFlags::empty())?;
+                self.handle_index().forget([id]);
             }
         }
-        Ok(None)
+        Ok(())
     }
 }
 
 impl Handle {
     /// Records the place of this file, so that every node can find it by its id. Its folder has to have a record.
     pub fn record_place(&self) -> Result<()> {
+        self.note_place().and_then(|()| self.volume.save_places())
+    }
+
+    /// The same for one of many files. The caller then calls [`Volume::save_places`].
+    #[doc(hidden)]
+    pub fn note_place(&self) -> Result<()> {
         let Location { parent, mut names } = self.location();
         let Some(name) = names.pop() else { return Ok(()) };
-        self.volume.record_place(self.id, IndexEntry { folder: parent, inode: identity::facts(&self.file)?.stx_ino, name })
+        let indexed = IndexEntry { folder: parent, inode: identity::facts(&self.file)?.stx_ino, name };
+        self.volume.note_place((self.id, self.kind), indexed)
     }
 }

@@ -4,7 +4,7 @@ use rustix::fs::{AtFlags, Mode, OFlags, mkdirat, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
 use super::directory::{self, Directory, OpenEntry};
-use super::name::Name;
+use super::name::{Case, Name};
 use super::named::Announce;
 use super::path::{SmbPath, StreamPart};
 use crate::cache::name_cache::Changing;
@@ -70,7 +70,7 @@ impl Volume {
         attributes: Attributes,
         permissions: impl FnOnce(&[Vec<u8>]) -> Result<NewFile>,
     ) -> Result<Handle> {
-        self.create_announced(path, (kind, attributes), &|_| true, permissions)
+        self.create_announced(path, (kind, attributes, Case::Ignored), &|_| true, permissions)
     }
 
     /// Creates it only if the lease table knows the folder. If the node is lost before it has reported the file, the table then breaks the folder's leases.
@@ -81,7 +81,7 @@ impl Volume {
     pub fn create_announced(
         &self,
         path: &SmbPath,
-        (kind, attributes): (Kind, Attributes),
+        (kind, attributes, case): (Kind, Attributes, Case),
         announce: Announce<'_>,
         permissions: impl FnOnce(&[Vec<u8>]) -> Result<NewFile>,
     ) -> Result<Handle> {
@@ -100,7 +100,7 @@ impl Volume {
         // Short names and symbolic links make a path longer than the client has said it.
         self.check_length(&SmbPath::of_names(names.clone(), None))?;
         let lock = self.lock_announced(&parent, announce)?;
-        if parent.find(name)?.is_some() {
+        if parent.taken_by(name, case)?.is_some() {
             return Err(Error::Exists);
         }
         let NewFile { mode, rights } = permissions(&above)?;

@@ -9,8 +9,8 @@ use rustix::fs::{FileType, Mode, OFlags, RawDir, Statx, openat};
 use rustix::io::Errno;
 
 use super::folder_lock::Guarded;
-use super::name::Name;
-use super::{hidden_folder, short_name};
+use super::hidden_folder;
+use super::name::{Case, Name};
 use crate::cache::Item;
 use crate::cache::cached_names::{CachedName, OpenFolder};
 use crate::cache::name_cache::{Changing, ENTRIES_MIN, Presence};
@@ -74,6 +74,14 @@ impl Directory {
                 None => Ok(None),
             },
             found => Ok(found),
+        }
+    }
+
+    /// The entry that keeps a client from giving this name to another.
+    pub(crate) fn taken_by(&self, name: &Name, case: Case) -> Result<Option<(Name, Statx)>> {
+        match case {
+            Case::Ignored => self.find(name),
+            Case::Exact => find_with(name, |name| self.entry(name), |_| Ok(None)),
         }
     }
 
@@ -180,25 +188,6 @@ impl Directory {
     /// Forgets the cached names, after a change whose outcome is unknown or unexpected.
     pub(crate) fn forget_names(&self) {
         self.volume.note_change(self.id, |facts| std::mem::take(&mut facts.names));
-    }
-
-    /// The name of the one entry whose short name this is; none if there are several, for nobody could say which is meant.
-    fn by_short_name(&self, short: &Name) -> Result<Option<Name>> {
-        if !short_name::is_made(short) {
-            return Ok(None);
-        }
-        let (mut current, mut former) = (Vec::new(), Vec::new());
-        for name in self.names()? {
-            let name = name?;
-            let text = name.as_str();
-            if short.same(short_name::short_name(text).as_deref().unwrap_or(text)) {
-                current.push(name);
-            } else if !text.is_ascii() && short_name::former_short_name(text).is_some_and(|former| short.same(&former)) {
-                former.push(name);
-            }
-        }
-        let mut found = if current.is_empty() { former } else { current };
-        Ok(found.pop().filter(|_| found.is_empty()))
     }
 
     /// The directory of this name, and the name as the host has it. [`Error::PathNotFound`] if there is none, or if it is no directory.

@@ -7,6 +7,7 @@ use lease::FileId;
 use super::listing_attributes::{self, Listed};
 use super::name::Name;
 use super::pattern::Pattern;
+use super::short_name;
 use crate::cluster::Term;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
@@ -101,7 +102,7 @@ impl Listing {
                 Position::Name(index) => match self.batch.get(index) {
                     Some(_) => {
                         self.next = Position::Name(index + 1);
-                        self.look_at(directory, index)?
+                        self.look_at(directory, index)?.map(|entry| self.told_apart(entry, index))
                     }
                     None if self.complete => {
                         // The open may stay for long.
@@ -119,6 +120,16 @@ impl Listing {
                 return Ok(entry);
             }
         }
+    }
+
+    /// Gives an entry a short name if the one before it differs only by case. Windows' programs would take the two for one file.
+    fn told_apart(&self, entry: Entry, index: usize) -> Entry {
+        let before = index.checked_sub(1).map_or(self.after.as_ref().map(|(_, name)| name), |at| Some(&self.batch[at].name));
+        let own = &self.batch[index].name;
+        if before.is_some_and(|before| before.same(own.as_str())) {
+            return Entry { name: short_name::of_illegal(own.host_bytes()), ..entry };
+        }
+        entry
     }
 
     /// Says whether the client takes many entries now. If so, several threads look them up on a remote mount. It discards what they have found before.

@@ -24,6 +24,16 @@ pub struct Name {
     host: Option<Arc<OsStr>>,
 }
 
+/// How a client compares a new name with those of its folder.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Case {
+    /// A name is taken in any case, as on Windows.
+    Ignored,
+    /// Names may differ only by case, as in POSIX.
+    Exact,
+}
+
 impl Name {
     /// The name of a file or directory (MS-FSCC 2.1.5.2).
     ///

@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::create::no_parent;
 use super::directory::{self, Directory};
 use super::location::unless_replaced;
-use super::name::Name;
+use super::name::{Case, Name};
 use super::named::{Announce, ChangedFolders, Link, Named};
 use super::path::SmbPath;
 use super::rename::Relocation;
@@ -161,7 +161,7 @@ impl Volume {
             return Err(Error::AccessDenied);
         }
         let lock = self.lock_announced(&parent, announce)?;
-        if parent.find(name)?.is_some() {
+        if parent.taken_by(name, Case::Exact)?.is_some() {
             return Err(Error::Exists);
         }
         parent.clear(name)?;
@@ -288,6 +288,12 @@ impl Handle {
     /// The number of links as the host has it. That of a folder counts its subfolders.
     pub fn host_links(&self) -> Result<u32> {
         Ok(identity::facts(&self.file)?.stx_nlink)
+    }
+
+    /// The host's time of the last change. No client can set it.
+    #[doc(hidden)]
+    pub fn changed_on_host(&self) -> Result<std::time::SystemTime> {
+        Ok(crate::metadata::stat::time_of(identity::facts(&self.file)?.stx_ctime))
     }
 
     /// Has the node ask in the background for the promise of this folder's names, if it caches on this mount.

@@ -12,7 +12,7 @@ use super::create::no_parent;
 use super::directory::{self, Directory, OpenEntry};
 use super::hidden_folder;
 use super::location::until_not_moved;
-use super::name::Name;
+use super::name::{Case, Name};
 use super::named::{ChangedFolders, Link, Named, Permit, permitted};
 use super::object::Special;
 use super::path::SmbPath;
@@ -34,7 +34,7 @@ pub struct Relocation {
     pub to: Link,
     /// The entry that has that name, and may lose it.
     pub replaces: Option<FileId>,
-    /// A folder may replace an empty one, and a file a special file, as in POSIX.
+    /// A folder may replace an empty one, and a file a special file, and names may differ only by case, as in POSIX.
     pub posix: bool,
 }
 
@@ -142,7 +142,7 @@ impl Volume {
             handle.new_name.store(true, Ordering::Relaxed);
             handle.moved_to(target.location());
         }
-        self.note_move(entry.id(), inode, &target.location());
+        self.note_move((entry.id(), entry.kind()), inode, &target.location());
         // Any other rename may have changed a third name.
         if is_free {
             lock.finish();
@@ -229,7 +229,8 @@ impl Volume {
             // A program on the host may have put another file there, which the rename would destroy.
             target.parent.forget_names();
         }
-        let Some((name, facts)) = target.parent.find(target.name)? else {
+        let case = if planned.posix { Case::Exact } else { Case::Ignored };
+        let Some((name, facts)) = target.parent.taken_by(target.name, case)? else {
             return target.parent.clear(target.name).map(|()| Occupant::None);
         };
         let special = if planned.posix { self.special_at(&target.parent, &name, &facts)? } else { None };

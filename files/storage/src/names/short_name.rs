@@ -2,7 +2,9 @@
 //!
 //! They are computed from the long ones, and stored nowhere: one character of the name, five of a hash, `~1`, and the extension.
 
+use super::directory::Directory;
 use super::name::{Name, fold};
+use crate::error::Result;
 
 /// Characters before the dot and behind it.
 const BASE_MAX: usize = 8;
@@ -23,7 +25,7 @@ pub fn short_name(name: &str) -> Option<String> {
 }
 
 /// The short name that earlier versions showed for a file. They used Unicode's capitals, and programs may have stored that name.
-pub(crate) fn former_short_name(name: &str) -> Option<String> {
+fn former_short_name(name: &str) -> Option<String> {
     let capital = |letter: char| {
         let mut mapped = letter.to_uppercase();
         match (mapped.next(), mapped.next()) {
@@ -35,7 +37,7 @@ pub(crate) fn former_short_name(name: &str) -> Option<String> {
     (!is_short(name)).then(|| made_of(&upper, upper.as_bytes()))
 }
 
-/// The only name under which clients see an entry whose real name they cannot say.
+/// The name under which clients see an entry whose real name they cannot say, or which differs only by case from an earlier one of its folder.
 pub(crate) fn of_illegal(name: &[u8]) -> String {
     made_of(&fold(&String::from_utf8_lossy(name)), name)
 }
@@ -46,6 +48,33 @@ fn made_of(upper: &str, hashed: &[u8]) -> String {
     let extension: String = extension.chars().filter(|c| is_plain(*c)).take(EXTENSION_MAX).collect();
     let dot = if extension.is_empty() { "" } else { "." };
     format!("{first}{}{MARK}{dot}{extension}", hash(hashed))
+}
+
+impl Directory {
+    /// The name of the one entry whose short name this is. None if several names have it, unless those differ only by case.
+    pub(super) fn by_short_name(&self, short: &Name) -> Result<Option<Name>> {
+        if !is_made(short) {
+            return Ok(None);
+        }
+        let (mut current, mut former, mut exact) = (Vec::new(), Vec::new(), Vec::new());
+        for name in self.names()? {
+            let name = name?;
+            let text = name.as_str();
+            if short.same(short_name(text).as_deref().unwrap_or(text)) {
+                current.push(name);
+            } else if !text.is_ascii() && former_short_name(text).is_some_and(|former| short.same(&former)) {
+                former.push(name);
+            } else if short.same(&of_illegal(name.host_bytes())) {
+                exact.push(name);
+            }
+        }
+        let found = [current, former, exact].into_iter().find(|found| !found.is_empty()).unwrap_or_default();
+        Ok(found
+            .iter()
+            .min()
+            .filter(|first| found.iter().all(|other| lease::case::same(&other.host_text(), &first.host_text())))
+            .cloned())
+    }
 }
 
 /// Whether a name could be one that is made here.

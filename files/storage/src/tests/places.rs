@@ -25,11 +25,20 @@ fn found_at(top: &Path, id: FileId) -> Result<SmbPath, Error> {
 
 #[test]
 fn an_id_leads_to_its_file_through_renames_by_a_node_and_by_the_host() {
+    for compact in [(false, false), (false, true), (true, true)] {
+        follow_renames(compact);
+    }
+}
+
+/// The first record may be a link of an older version, and the later ones compact.
+fn follow_renames((first_is_compact, later_are_compact): (bool, bool)) {
     let folder = tempfile::tempdir().unwrap();
     let (top, volume) = (folder.path(), node(folder.path()));
     std::fs::create_dir_all(top.join("new/inner")).unwrap();
     let file = volume.create_new(&path("12:30"), Kind::File, Attributes::ARCHIVE).unwrap();
+    volume.keep_places_compact(first_is_compact);
     file.record_place().unwrap();
+    volume.keep_places_compact(later_are_compact);
     assert!(top.join("12:30").exists() && found_at(top, file.id()) == Ok(path("12:30")));
     file.rename(&path("new/inner/f"), None).unwrap();
     assert_eq!(found_at(top, file.id()), Ok(path("new/inner/f")));
@@ -53,5 +62,53 @@ fn a_link_is_an_object_that_leads_nowhere_and_names_are_exact() {
     for (name, error) in [("link", Error::NotFound), (".tenure", Error::NotFound), ("Link/places", Error::PathNotFound)] {
         assert_eq!(volume.open_exact(&path(name)).err(), Some(error), "{name}");
     }
-    assert_eq!(volume.create_special(&path("LINK"), SpecialKind::Symlink, b"x", None).err(), Some(Error::Exists));
+    assert_eq!(volume.create_special(&path("Link"), SpecialKind::Symlink, b"x", None).err(), Some(Error::Exists));
+    assert!(volume.create_special(&path("LINK"), SpecialKind::Symlink, b"x", None).is_ok());
+}
+
+#[test]
+fn many_files_take_a_few_inodes_and_another_node_finds_them_after_merges() {
+    let folder = tempfile::tempdir().unwrap();
+    let (top, volume) = (folder.path(), node(folder.path()));
+    volume.keep_places_compact(true);
+    let record = |number| {
+        std::fs::write(top.join(format!("{number}")), "").unwrap();
+        let Ok(Object::File(file)) = volume.open_exact(&path(&format!("{number}"))) else { panic!() };
+        file.record_place().map(|()| file.id()).unwrap()
+    };
+    let ids: Vec<FileId> = (0..9000).map(record).collect();
+    let files = || std::fs::read_dir(top.join(".tenure/places/files")).unwrap().map(|entry| entry.unwrap().file_name());
+    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
+    while !files().any(|name| name.to_string_lossy().starts_with("run")) {
+        assert!(std::time::Instant::now() < deadline, "the node merges no journal");
+        std::thread::yield_now();
+    }
+    assert!(std::fs::read_dir(top.join(".tenure/places")).unwrap().count() == 1 && files().count() <= 5);
+    let other = node(top);
+    for (number, id) in ids.iter().enumerate().step_by(89) {
+        assert!(
+            matches!(other.open_recorded(*id), Ok(Object::File(file)) if file.path() == path(&format!("{number}"))),
+            "{number}"
+        );
+    }
+}
+
+#[test]
+fn smb_clients_see_a_short_name_for_each_further_spelling_of_a_name() {
+    let folder = tempfile::tempdir().unwrap();
+    let (top, volume) = (folder.path(), node(folder.path()));
+    let spellings = ["XT_CONNMARK.H", "xt_CONNMARK.h", "xt_connmark.h"];
+    let ids = spellings.map(|name| {
+        let new = |_: &[Vec<u8>]| Ok(crate::NewFile::with_descriptor(Kind::File, Vec::new()));
+        volume.create_announced(&path(name), (Kind::File, Attributes::ARCHIVE, crate::Case::Exact), &|_| true, new).unwrap().id()
+    });
+    let (root, mut listing) =
+        (volume.open_existing(&SmbPath::default()).unwrap(), crate::Listing::new(crate::Pattern::parse("x*").unwrap()));
+    let shown: Vec<String> = std::iter::from_fn(|| listing.next_entry(&root).unwrap()).map(|entry| entry.name).collect();
+    assert!(shown[0] == spellings[0] && shown[1..].iter().all(|name| name.ends_with("~1.H")), "{shown:?}");
+    for names in [shown.iter().map(String::as_str).collect(), spellings.to_vec()] {
+        assert_eq!(names.iter().map(|name| volume.open_existing(&path(name)).unwrap().id()).collect::<Vec<_>>(), ids);
+    }
+    assert_eq!(volume.open_existing(&path(&crate::short_name(spellings[0]).unwrap())).unwrap().id(), ids[0]);
+    assert!(top.join(spellings[2]).exists());
 }

@@ -23,20 +23,23 @@ pub(super) struct GrantedRecord {
     young_until: Option<u64>,
     #[prost(uint64, optional, tag = "5")]
     in_doubt_until: Option<u64>,
+    #[prost(uint64, optional, tag = "6")]
+    done_until: Option<u64>,
 }
 
 pub(super) fn encode(Granted { intent, request, phase }: &Granted) -> GrantedRecord {
-    let (young_until, in_doubt_until) = match phase {
-        Phase::Young(until) => (Some(until.as_millis()), None),
-        Phase::Standing => (None, None),
-        Phase::InDoubt(until) => (None, Some(until.as_millis())),
+    let (young_until, in_doubt_until, done_until) = match phase {
+        Phase::Young(until) => (Some(until.as_millis()), None, None),
+        Phase::Standing => (None, None, None),
+        Phase::InDoubt(until) => (None, Some(until.as_millis()), None),
+        Phase::Done(until) => (None, None, Some(until.as_millis())),
     };
     let request = request.iter().flat_map(|id| [id.server.get(), id.incarnation.get(), id.sequence.get()]).collect();
-    GrantedRecord { version: VERSION, intent: Some(IntentRecord::new(intent)), request, young_until, in_doubt_until }
+    GrantedRecord { version: VERSION, intent: Some(IntentRecord::new(intent)), request, young_until, in_doubt_until, done_until }
 }
 
 pub(in crate::snapshot) fn decode(value: &[u8]) -> Option<Granted> {
-    let GrantedRecord { version, intent, request, young_until, in_doubt_until } = GrantedRecord::decode(value).ok()?;
+    let GrantedRecord { version, intent, request, young_until, in_doubt_until, done_until } = GrantedRecord::decode(value).ok()?;
     let request = match request[..] {
         [] => None,
         [server, incarnation, sequence] => Some(RequestId {
@@ -46,11 +49,12 @@ pub(in crate::snapshot) fn decode(value: &[u8]) -> Option<Granted> {
         }),
         _ => return None,
     };
-    let phase = match (young_until, in_doubt_until) {
-        (Some(until), None) => Phase::Young(LogTime::from_millis(until)),
-        (None, None) => Phase::Standing,
-        (None, Some(until)) => Phase::InDoubt(LogTime::from_millis(until)),
-        (Some(_), Some(_)) => return None,
+    let phase = match (young_until, in_doubt_until, done_until) {
+        (Some(until), None, None) => Phase::Young(LogTime::from_millis(until)),
+        (None, None, None) => Phase::Standing,
+        (None, Some(until), None) => Phase::InDoubt(LogTime::from_millis(until)),
+        (None, None, Some(until)) => Phase::Done(LogTime::from_millis(until)),
+        _ => return None,
     };
     (version == VERSION).then_some(Granted { intent: Arc::new(intent?.into_intent()?), request, phase })
 }

@@ -1,6 +1,6 @@
 //! An entry with any action. One with a [`lease::Command`] has the bytes of an [`EntryRecord`].
 
-use lease::{Action, ActionEntry, Entry, IntentCommand, LogTime, Request};
+use lease::{Action, ActionEntry, Entry, IntentCommand, LogTime, NfsCommand, Request};
 
 use super::command::CommandRecord;
 use super::record::{EntryRecord, RequestRecord};
@@ -21,27 +21,41 @@ pub(super) struct ActionRecord {
     /// See [`IntentCommand::to_bytes`] (rule level 12).
     #[prost(bytes = "vec", optional, tag = "56")]
     intent: Option<Vec<u8>>,
+    /// See [`NfsCommand::to_bytes`] (rule level 18).
+    #[prost(bytes = "vec", optional, tag = "57")]
+    nfs: Option<Vec<u8>>,
 }
 
 impl TryFrom<&ActionEntry> for ActionRecord {
     type Error = CodecError;
 
     fn try_from(entry: &ActionEntry) -> Result<ActionRecord, CodecError> {
-        let (command, intent) = match &entry.action {
-            Action::Command(command) => (Some(command.into()), None),
-            Action::Intent(command) => (None, Some(command.to_bytes())),
+        let (command, intent, nfs) = match &entry.action {
+            Action::Command(command) => (Some(command.into()), None, None),
+            Action::Intent(command) => (None, Some(command.to_bytes()), None),
+            Action::Nfs(command) => (None, None, Some(command.to_bytes())),
             _ => return Err(CodecError::Missing("command")),
         };
-        Ok(ActionRecord { at: entry.at.as_millis(), request: entry.request.as_ref().map(RequestRecord::from), command, intent })
+        Ok(ActionRecord {
+            at: entry.at.as_millis(),
+            request: entry.request.as_ref().map(RequestRecord::from),
+            command,
+            intent,
+            nfs,
+        })
     }
 }
 
 impl TryFrom<ActionRecord> for ActionEntry {
     type Error = CodecError;
 
-    fn try_from(ActionRecord { at, request, command, intent }: ActionRecord) -> Result<ActionEntry, CodecError> {
-        let Some(bytes) = intent else { return Entry::try_from(EntryRecord { at, request, command }).map(ActionEntry::from) };
-        let intent = IntentCommand::from_bytes(&bytes).filter(|_| command.is_none()).ok_or(CodecError::Missing("command"))?;
-        Ok(ActionEntry::new(LogTime::from_millis(at), request.map(Request::from), intent.into()))
+    fn try_from(ActionRecord { at, request, command, intent, nfs }: ActionRecord) -> Result<ActionEntry, CodecError> {
+        let action = match (command, intent, nfs) {
+            (command, None, None) => return Entry::try_from(EntryRecord { at, request, command }).map(ActionEntry::from),
+            (None, Some(bytes), None) => IntentCommand::from_bytes(&bytes).map(Action::from),
+            (None, None, Some(bytes)) => NfsCommand::from_bytes(&bytes).map(Action::from),
+            _ => None,
+        };
+        Ok(ActionEntry::new(LogTime::from_millis(at), request.map(Request::from), action.ok_or(CodecError::Missing("command"))?))
     }
 }

@@ -1,14 +1,19 @@
-//! Locks of NFS and NLM, and grace periods.
+//! Locks of NFS and NLM, delegations, and grace periods.
 
 use std::time::Duration;
 
 use lease::limits::GRACE_MAX;
-use lease::{Command, NfsClient, NfsLock, NfsOwner, NfsOwnerId, NfsUnlock, RangeLock, VolumeId};
+use lease::{
+    Command, CreateGuid, NfsClient, NfsCommand, NfsLock, NfsOwner, NfsOwnerId, NfsRequest, NfsUnlock, RangeLock, VolumeId,
+};
 
+use super::answer::{delegation_from, delegation_to};
+use super::command::session_id;
 use super::field::BadField;
-use super::ids::{bytes16, file_key, file_key_to, name};
+use super::ids::{bytes16, file_id, file_key, file_key_to, name};
 use super::lock::{lock_entry_to, range_from, range_to};
 use crate::proto::v1 as pb;
+use crate::proto::v1::intent_request::Command as Wire;
 
 /// LOCK.
 pub(crate) fn nfs_lock_from(lock: &pb::NfsLock) -> Result<NfsLock, BadField> {
@@ -77,4 +82,54 @@ pub(crate) fn grace_from(grace: pb::DeclareGrace) -> Result<Command, BadField> {
         return Err(BadField::new("duration_ms", format!("must be from 1 to {most}, got {duration_ms}")));
     }
     Ok(Command::DeclareGrace { volume: VolumeId::new(volume), duration })
+}
+
+pub(super) fn nfs_request_from(pb::NfsRequest { client, hash }: &pb::NfsRequest) -> Result<NfsRequest, BadField> {
+    Ok(NfsRequest::new(nfs_client("client", client)?, *hash))
+}
+
+pub(super) fn nfs_request_to(request: NfsRequest) -> pb::NfsRequest {
+    pb::NfsRequest { client: request.client.to_bytes().to_vec(), hash: request.hash }
+}
+
+pub(super) fn delegate_from(pb::Delegate { session, beside, name, delegation }: &pb::Delegate) -> Result<NfsCommand, BadField> {
+    let kind = pb::Delegation::try_from(*delegation).ok().and_then(delegation_from);
+    Ok(NfsCommand::Delegate {
+        session: session_id(*session)?,
+        beside: bytes16("beside", beside).map(CreateGuid::from_bytes)?,
+        name: bytes16("name", name).map(CreateGuid::from_bytes)?,
+        delegation: kind.ok_or_else(|| BadField::new("delegation", format!("must be 1 or 2, got {delegation}")))?,
+    })
+}
+
+pub(super) fn pass_locks_from(pb::PassLocks { file, from, to }: &pb::PassLocks) -> Result<NfsCommand, BadField> {
+    let to = bytes16("to", to).map(NfsOwnerId::from_bytes)?;
+    Ok(NfsCommand::PassLocks { file: file_key(file.as_ref())?, from: owner_from(from.as_ref())?, to })
+}
+
+pub(super) fn made_from(pb::Made { request, file }: &pb::Made) -> Result<NfsCommand, BadField> {
+    let request = nfs_request_from(request.as_ref().ok_or_else(|| BadField::missing("request"))?)?;
+    Ok(NfsCommand::Made { request, file: file_id("file", file)? })
+}
+
+/// The command for the wire. None if this version of the SDK does not know it.
+pub(crate) fn nfs_command_to(command: &NfsCommand) -> Option<Wire> {
+    Some(match command {
+        NfsCommand::Delegate { session, beside, name, delegation } => Wire::Delegate(pb::Delegate {
+            session: session.get(),
+            beside: beside.to_bytes().to_vec(),
+            name: name.to_bytes().to_vec(),
+            delegation: delegation_to(Some(*delegation)).into(),
+        }),
+        NfsCommand::PassLocks { file, from, to } => Wire::PassLocks(pb::PassLocks {
+            file: Some(file_key_to(file)),
+            from: Some(owner_to(*from)),
+            to: to.to_bytes().to_vec(),
+        }),
+        NfsCommand::Made { request, file } => {
+            Wire::Made(pb::Made { request: Some(nfs_request_to(*request)), file: file.to_bytes().to_vec() })
+        }
+        NfsCommand::Forget(request) => Wire::Forget(nfs_request_to(*request)),
+        _ => return None,
+    })
 }

@@ -2,15 +2,48 @@
 
 use std::time::Duration;
 
-use lease::{Command, ForeignAccess, LogTime, NfsClient, NfsLock, NfsUnlock, OpenId, Outcome, SessionId, VolumeId};
+use lease::{
+    Command, ForeignAccess, LogTime, NfsClient, NfsCommand, NfsLock, NfsUnlock, Open, OpenId, Outcome, SessionId, VolumeId,
+};
 
 use super::Server;
 use crate::CallError;
-use crate::convert::{foreign_access_to, nfs_lock_to};
-use crate::parkable::{self, PendingAccess, PendingNfsLock, unexpected};
+use crate::convert::{foreign_access_to, nfs_command_to, nfs_lock_to, open_to};
+use crate::parkable::{self, PendingAccess, PendingCall, PendingNfsLock, PendingOpen, unexpected};
 use crate::proto::v1::request::Command as Wire;
+use crate::session::Order;
+
+fn wire(command: &NfsCommand) -> Result<crate::proto::v1::intent_request::Command, CallError> {
+    nfs_command_to(command).ok_or_else(|| CallError::Invalid("command: this version of the SDK does not know it".to_owned()))
+}
 
 impl Server {
+    /// Begins a request of rule level 18.
+    ///
+    /// # Errors
+    /// [`CallError::Invalid`]: this version of the SDK does not know the command.
+    pub fn begin_nfs_command(&self, command: &NfsCommand) -> Result<PendingCall, CallError> {
+        Ok(self.begin(wire(command)?, |index, outcome| Ok((index, outcome.clone()))))
+    }
+
+    /// Begins such a request, and lets it share a log entry with the server's next one. It leaves within 5 ms, even if the result is dropped.
+    #[doc(hidden)]
+    pub fn defer_nfs_command(&self, command: &NfsCommand) -> Result<PendingCall, CallError> {
+        let command = wire(command)?.into();
+        Ok(self.begin_as(
+            |sequence, asker| Order::AskLater { sequence, command, asker },
+            |index, outcome| Ok((index, outcome.clone())),
+        ))
+    }
+
+    /// Begins a lasting open and the [request for a delegation](NfsCommand::Delegate) beside it, in one log entry.
+    #[doc(hidden)]
+    pub fn begin_delegated_open(&self, open: Open, delegate: &NfsCommand) -> Result<(PendingOpen, PendingOpen), CallError> {
+        let (command, delegate) = (Wire::Open(open_to(open)).into(), wire(delegate)?);
+        let opening = self.begin_as(|sequence, asker| Order::AskLater { sequence, command, asker }, parkable::opened);
+        Ok((opening, self.begin(delegate, parkable::opened)))
+    }
+
     /// Gives the delegation of an open back, asked or not (DELEGRETURN); the open stays.
     pub async fn return_delegation(&self, session: SessionId, open: OpenId) -> Result<(), CallError> {
         self.call(&Command::ReturnDelegation { session, open }).await.map(drop)

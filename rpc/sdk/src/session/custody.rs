@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use lease::{CustodyAction, Outcome, Rejection, Sequence};
+use lease::{Action, CustodyAction, Outcome, Rejection, Sequence};
 
 use super::{Asker, Ended, Session};
-use crate::convert::{command_from, command_to, intent_command_from};
+use crate::convert::{action_from, command_from, command_to};
 use crate::outgoing::Outgoing;
 use crate::{Evicted, Notice};
 
@@ -17,7 +17,7 @@ impl Session {
                 command_from(Some(wire)).is_ok_and(|command| !custodian.admit(Sequence::new(sequence), &command))
             }
             Outgoing::Intent(wire) => {
-                intent_command_from(Some(wire)).is_ok_and(|command| !custodian.admit_intent(Sequence::new(sequence), &command))
+                matches!(action_from(Some(wire)), Ok(Action::Intent(command)) if !custodian.admit_intent(Sequence::new(sequence), &command))
             }
         });
         self.table.add(sequence, command, asker);

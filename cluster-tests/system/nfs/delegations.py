@@ -1,0 +1,117 @@
+"""Linux' NFS client with delegations and with locks that it waits for: beside SMB clients on other nodes, and while its node dies."""
+
+import os
+import re
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from harness import guest_calls
+from harness.catalog_cluster import connect, logon
+from harness.client import OK, status
+from harness.host import PATIENCE, equal, until
+from harness.machines import NODES, V4, holders
+from harness.nfs_cluster import LEASE_SECONDS, Exporting, Linux, booted, each
+
+LOCK_NOT_GRANTED = 0xC0000055
+# Without a delegation, Linux would keep what it has cached for an hour.
+CACHED = "vers=4.2,actimeo=3600"
+
+
+def requests(linux: Linux, point: Path, *names: str) -> int:
+    """The number of such requests that a mount has sent."""
+    statistics = linux.call(Path("/proc/self/mountstats").read_text).partition(f" mounted on {point} ")[2].partition("\ndevice ")[0]
+    return sum(int(count) for name, count in re.findall(r"(?m)^\s+(\w+): (\d+)", statistics) if name in names)
+
+
+def check_delegations_and_lock_callbacks() -> None:
+    def is_delegated(path: Path, flags: int = os.O_RDONLY) -> bool:
+        linux.call(os.close, linux.call(os.open, path, flags))
+        before = requests(linux, path.parent, "OPEN", "OPEN_NOATTR")
+        linux.call(os.close, linux.call(os.open, path, flags))
+        return requests(linux, path.parent, "OPEN", "OPEN_NOATTR") == before
+
+    def cached(name: str, flags: int = os.O_RDONLY) -> int:
+        (host / name).write_bytes(b"old")
+        assert is_delegated(point / name, flags), name
+        descriptor = linux.call(os.open, point / name, flags)
+        equal(linux.call(os.pread, descriptor, 3, 0), b"old")
+        return descriptor
+
+    def write_over_smb(name: str, node: int) -> None:
+        with connect(logon(node), "data").open(name) as file:
+            file.write(b"smb")
+
+    def writers_of_both_protocols_recall() -> None:
+        of_smb, of_nfs = cached("smb"), cached("nfs")
+        write_over_smb("smb", away)
+        linux.call(guest_calls.write, linux.call(os.open, other / "nfs", os.O_WRONLY), b"nfs")
+        equal([linux.call((point / name).read_bytes) for name in ("smb", "nfs")], [b"smb", b"nfs"])
+        equal([linux.call(os.pread, descriptor, 3, 0) for descriptor in (of_smb, of_nfs)], [b"smb", b"nfs"])
+        assert not is_delegated(point / "smb"), "a file in dispute is delegated again"
+
+    def a_holder_writes_at_each_close_and_hands_in_its_locks() -> None:
+        descriptor, before = cached("written", os.O_RDWR), requests(linux, point, "OPEN", "OPEN_NOATTR", "LOCK")
+        linux.run(f"printf ' and new' >>{point}/written")
+        linux.call(guest_calls.lock, descriptor)
+        equal(((host / "written").read_bytes(), requests(linux, point, "OPEN", "OPEN_NOATTR", "LOCK")), (b"old and new", before))
+        with connect(logon(away), "data").open("written") as file:
+            equal(status(file.lock, True), LOCK_NOT_GRANTED)
+            linux.call(guest_calls.unlock, descriptor)
+            equal(status(file.lock, True), OK)
+
+    def changes_of_names_and_modes_recall() -> None:
+        for name in ("renamed", "replaced", "deleted", "private"):
+            linux.call(os.close, cached(name))
+        linux.run(f"cd {other}; echo -n draft >draft; mv draft replaced; mv renamed elsewhere; rm deleted; chmod 600 private")
+        equal((is_delegated(point / "renamed"), linux.error((point / "deleted").read_bytes)), (False, "ENOENT"))
+        equal(linux.call((point / "replaced").read_bytes), b"draft")
+        linux.fails(f"cat {point}/private", 61002)
+
+    def a_share_can_do_without() -> None:
+        (cluster.export("without") / "file").touch()
+        there = linux.mount(f"{V4}:/without", CACHED)
+        assert is_delegated(there / "file")
+        cluster.do("share", "set", "without", "nfs_delegations=false")
+        until("the client has returned its delegation", lambda: not is_delegated(there / "file"))
+
+    def waiters_get_a_lock_in_turn() -> None:
+        (host / "turns").touch()
+        with ThreadPoolExecutor() as threads:
+            turns = list(threads.map(lambda at: linux.call(guest_calls.take_turns, at / "turns", 20), (point, other)))
+        holders_in_order = "".join(name for _, name in sorted((at, name) for name, times in zip("ab", turns, strict=True) for at in times))
+        # Without a queue, the holder has its next turn before the other client asks again.
+        assert len(re.findall("ab|ba", holders_in_order)) >= 10, holders_in_order
+
+    def a_waiter_is_called_when_an_smb_client_unlocks() -> None:
+        (host / "awaited").touch()
+        with connect(logon(away), "data").open("awaited") as file, ThreadPoolExecutor() as threads:
+            file.lock(True)
+            before, waiting = requests(linux, point, "LOCK"), threads.submit(linux.call, guest_calls.take_turns, point / "awaited", 1)
+            until("the node has refused the lock", lambda: requests(linux, point, "LOCK") > before)
+            file.lock(False)
+            # Linux would ask again after 30 s.
+            waiting.result(10)
+
+    def delegations_outlive_their_node() -> None:
+        descriptor, (node,) = cached("lasting"), holders(V4)
+        with cluster.fault("kill", node):
+            until("the address has moved", lambda: set(holders(V4)) - {node})
+            linux.call(os.statvfs, point)
+            assert is_delegated(point / "lasting")
+            write_over_smb("lasting", min(set(NODES) - {node}))
+            equal((linux.call((point / "lasting").read_bytes), linux.call(os.pread, descriptor, 3, 0)), (b"smb", b"smb"))
+
+    with Exporting(f'addresses = ["{V4}/24 on eth0"]') as cluster:
+        host = cluster.export("data")
+        away = holders(V4)[0] % 3 + 1
+        with booted() as linux:
+            point, other = linux.mount(f"{V4}:/data", CACHED), linux.mount(f"10.0.0.{away}:/data", CACHED)
+            each(writers_of_both_protocols_recall, a_holder_writes_at_each_close_and_hands_in_its_locks, changes_of_names_and_modes_recall, a_share_can_do_without)
+            each(waiters_get_a_lock_in_turn, a_waiter_is_called_when_an_smb_client_unlocks, delegations_outlive_their_node)
+            cached("abandoned")
+            linux.call(os.statvfs, point)
+            last_heard = time.monotonic()
+        # The client may use its cache until its lease ends.
+        write_over_smb("abandoned", away)
+        assert LEASE_SECONDS - 1 < time.monotonic() - last_heard < PATIENCE

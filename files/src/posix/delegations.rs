@@ -1,0 +1,126 @@
+//! The delegations of NFS clients, and the locks that they wait for (rule level 18).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use lease::{
+    Access, ByteRange, Command, ConnectionId, DELEGATIONS_SINCE, FileKey, NfsClient, NfsCommand, NfsOwner, NfsOwnerId, OpenId,
+    Operation, Outcome, SessionId,
+};
+
+use super::{Inode, OpenRequest};
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::open::Open;
+use crate::service::Service;
+use crate::terms::FileError;
+
+/// Something that the NFS server has to pass on to a client.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NfsNotice {
+    /// The client has to return the delegation with this open.
+    Recall(SessionId, OpenId),
+    /// It has not done so in time. The open stays without any right, until the server closes it.
+    Revoked(SessionId, OpenId),
+    /// An operator has ended the session of this connection.
+    Evicted(ConnectionId),
+}
+
+/// The NFS server's end of the notices. It must not block.
+#[doc(hidden)]
+pub trait NfsListener: std::fmt::Debug + Send + Sync {
+    /// The table has a notice for the server.
+    fn tell(&self, notice: NfsNotice);
+}
+
+impl Service {
+    /// True once the table grants delegations, passes locks on, and remembers which request has changed a name.
+    #[doc(hidden)]
+    pub fn has_delegations(&self) -> bool {
+        self.near.as_ref().is_some_and(|near| near.rule_level() >= DELEGATIONS_SINCE)
+    }
+
+    /// Sets the receiver of this incarnation's notices for NFS clients. Only the first call counts.
+    #[doc(hidden)]
+    pub fn listen_for_nfs(&self, listener: Box<dyn NfsListener>) {
+        self.nfs_listener.get_or_init(|| listener);
+    }
+
+    pub(crate) fn tell_nfs(&self, notice: NfsNotice) {
+        self.nfs_listener.get().inspect(|listener| listener.tell(notice));
+    }
+
+    /// Closes an open that this node has not used, together with its next request. False if too many requests wait.
+    #[doc(hidden)]
+    pub fn close_unused_later(self: &Arc<Self>, session: SessionId, open: OpenId) -> bool {
+        let Some(closing) = self.table.defer(&Command::Close { session, open }, &[]) else { return false };
+        let service = Arc::clone(self);
+        tokio::spawn(async move {
+            // After a failure the table recalls the delegation when it is in the way.
+            if let Ok((_, Outcome::Closed { delete: true })) = closing.finish().await {
+                service.table.fetch_owed();
+            }
+        });
+        true
+    }
+
+    /// Gives the locks of one owner to another owner of the same client.
+    #[doc(hidden)]
+    pub async fn pass_locks(&self, file: FileKey, from: NfsOwner, to: NfsOwnerId) -> Result<()> {
+        Ok(self.table.begin_nfs_command(&NfsCommand::PassLocks { file, from, to })?.finish().await.map(drop)?)
+    }
+
+    /// True if this owner has locked any byte of the range.
+    #[doc(hidden)]
+    pub async fn has_locks_in(&self, file: FileKey, owner: NfsOwner, range: ByteRange) -> Result<bool> {
+        self.read_table(move |state| state.has_nfs_locks_in(&file, owner, range)).await
+    }
+
+    /// The files and owners of a client's locks.
+    #[doc(hidden)]
+    pub async fn lock_owners(&self, client: NfsClient) -> Result<BTreeSet<(FileKey, NfsOwner)>> {
+        self.read_table(move |state| state.nfs_lock_owners(client)).await
+    }
+}
+
+impl Inode {
+    /// Notes the open of the client's delegation, so that the client's own change of attributes does not recall that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn under_delegation(self, delegation: Option<OpenId>) -> Inode {
+        Inode { delegation, ..self }
+    }
+
+    /// Records an open that the client has made by itself under a delegation. The caller has checked the rights: the file's mode may refuse them by now.
+    #[doc(hidden)]
+    pub async fn open_delegated(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
+        caller.enter(&self.share)?;
+        let ((name, lease_time), handle) = (request.posix.lasting.ok_or(FileError::InvalidParameter)?, self.handle()?);
+        let open = lease::Open {
+            session: caller.session,
+            file: self.key(),
+            name: handle.table_path(),
+            access: Access(request.access.bits()),
+            share: lease::Share(request.share_access.bits().to_le_bytes()[0]),
+            parent: Some(handle.parent()),
+            share_id: self.share.config().share,
+            ..lease::Open::default()
+        };
+        let opened = caller.answer_to(caller.service.table.begin_open(open.lasting(name, lease_time))).await?;
+        self.resume(opened.open, request.access)
+    }
+}
+
+impl Open {
+    /// Ends a period of use of a delegation's open, which stays in the table. It does for the writes what a close would: it reports their
+    /// errors, and breaks the leases on the folder.
+    #[doc(hidden)]
+    pub async fn rest(&self, caller: &mut Caller<'_>) -> Result<()> {
+        if self.handle.has_written() {
+            self.sync(caller).await?;
+            caller.service.table.operate(caller.session, self.id, &Operation::SetAttributes).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,82 @@
+//! Finds the changes of names that a lost node has made for a request which its client now repeats.
+
+use std::sync::Arc;
+
+use lease::{AskedChange, FileId, Folder, Intent, NameChange, NfsCommand, NfsRequest};
+use smb_files::Extra;
+use tenure_sdk::StandingIntent;
+
+use super::{FileType, Inode};
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::service::Service;
+use crate::share::Cost;
+use crate::terms::{FileError, Name};
+
+impl Service {
+    /// The change that an earlier try of this request has made, or may have.
+    #[doc(hidden)]
+    pub async fn change_for(&self, request: NfsRequest) -> Result<Option<AskedChange>> {
+        self.read_table(move |state| state.change_for(request)).await
+    }
+
+    /// Tells the table, together with the next request, that the client will not repeat this one.
+    #[doc(hidden)]
+    pub fn forget_change(&self, request: NfsRequest) {
+        // The table forgets the change after a while anyway.
+        drop(self.table.defer_nfs_command(&NfsCommand::Forget(request)));
+    }
+}
+
+impl Caller<'_> {
+    /// Tells the table which entry the client's request has made. It arrives before any other report of that entry.
+    pub(crate) fn note_made(&self, file: FileId) -> Result<()> {
+        let Some(request) = self.waiter.nfs_request() else { return Ok(()) };
+        Ok(self.service.table.defer_nfs_command(&NfsCommand::Made { request, file }).map(drop)?)
+    }
+}
+
+impl Inode {
+    /// Tells the table that the client's request is about to make this entry of the folder. The result has to live until the entry is reported.
+    pub(super) async fn intend_making(&self, caller: &mut Caller<'_>, name: &Name) -> Result<Option<StandingIntent>> {
+        let Some(request) = caller.waiter.nfs_request() else { return Ok(None) };
+        let (folder, path) = (Folder::from(self.key()), self.path().join(name).to_string().into());
+        let intent = Intent::new(folder.key(), path, folder.id, NameChange::Make).of_folder(true).asked_by(Some(request));
+        let pending = caller.service.table.begin_intent(Arc::new(intent))?;
+        let sequence = pending.request().sequence;
+        caller.answer_to(pending).await?;
+        Ok(Some(caller.service.table.standing_intent(sequence)))
+    }
+
+    /// True if an earlier try of the client's request has made this entry, which has to be of this type and have this target.
+    ///
+    /// An entry that a lost node has made and not reported may lack its owner and mode. No client was told that it has made it, so the service
+    /// removes it, and the request makes it again.
+    #[doc(hidden)]
+    pub async fn is_of_earlier_try(&self, caller: &mut Caller<'_>, (kind, target): (FileType, &[u8])) -> Result<bool> {
+        let is_alike = self.file_type() == kind && self.target().unwrap_or_default() == target;
+        let Some(request) = caller.waiter.nfs_request().filter(|_| is_alike) else { return Ok(false) };
+        match caller.service.change_for(request).await? {
+            Some(AskedChange::Done(file)) => return Ok(file == self.id()),
+            Some(AskedChange::InDoubt) => {}
+            Some(_) | None => return Ok(false),
+        }
+        let (file, folder) = (self.key(), self.entry.named().link().folder);
+        caller.service.await_maker(&file, folder).await;
+        let is_unused = !caller.service.read_table(move |state| state.has_heard_of(&file)).await?;
+        if is_unused && (kind != FileType::File || self.attributes(caller).await?.stat.size == 0) {
+            match self.remove(caller).await {
+                // The request then finds the name as it is.
+                Err(Error::File(FileError::NotFound | FileError::NotEmpty | FileError::AccessDenied)) => {}
+                removed => removed?,
+            }
+        }
+        Ok(false)
+    }
+
+    /// Gives a file that [an earlier try has made](Inode::is_of_earlier_try) the verifier of this try, so that its exclusive creation succeeds.
+    #[doc(hidden)]
+    pub async fn set_verifier(&self, caller: &mut Caller<'_>, verifier: [u8; 16]) -> Result<()> {
+        self.run(caller, Cost::Long, move |inode, _| Ok(inode.handle()?.set_extra(Extra::Maker, &verifier)?)).await
+    }
+}

@@ -1,0 +1,62 @@
+//! Searches a volume for a file that a program on the host has moved.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use lease::FileId;
+use rustix::fs::FileType;
+
+use super::handle_index::if_there;
+use crate::error::{Error, Result};
+use crate::names::name::Name;
+use crate::names::object::Object;
+use crate::names::path::SmbPath;
+use crate::volume::Volume;
+
+/// How long the node searches for a file whose record is wrong.
+const SEARCH_FOR: Duration = Duration::from_secs(5);
+
+impl Volume {
+    /// Looks at the entries with this inode number: first below the folder `near`, and then below each folder above it.
+    ///
+    /// A file that has lost one of its hard links mostly has another close by.
+    pub(super) fn search(&self, id: FileId, inode: u64, near: SmbPath) -> Result<Option<(SmbPath, Object)>> {
+        let (until, mut searched) = (Instant::now() + SEARCH_FOR, None);
+        for top in std::iter::successors(Some(near), SmbPath::parent) {
+            if let Some(found) = self.search_below((id, inode), &top, searched.as_ref(), until)? {
+                return Ok(Some(found));
+            }
+            searched = Some(top);
+        }
+        Ok(None)
+    }
+
+    fn search_below(
+        &self,
+        (id, inode): (FileId, u64),
+        top: &SmbPath,
+        searched: Option<&SmbPath>,
+        until: Instant,
+    ) -> Result<Option<(SmbPath, Object)>> {
+        let mut folders = VecDeque::from([top.clone()]);
+        while let Some(path) = folders.pop_front().filter(|_| Instant::now() < until) {
+            let folder = match self.walk(path.names(), false, |_| Ok(())) {
+                Err(Error::PathNotFound | Error::AccessDenied) => continue,
+                walked => walked?.0,
+            };
+            for entry in rustix::fs::Dir::read_from(&folder)? {
+                let entry = entry?;
+                let Some(name) = Name::of_host(entry.file_name(), Name::file) else { continue };
+                if entry.ino() == inode
+                    && let Some(found) = if_there(self.open_exact(&path.join(&name)))?.filter(|found| found.id() == id)
+                {
+                    return Ok(Some((path.join(&name), found)));
+                }
+                if matches!(entry.file_type(), FileType::Directory | FileType::Unknown) && searched != Some(&path.join(&name)) {
+                    folders.push_back(path.join(&name));
+                }
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,116 @@
+//! The delegations of one client (RFC 8881, 10.4). Each has an open of its own in the table, whose name has the delegation's stateid.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
+
+use lease::{Delegation, FileKey, OpenId};
+
+use crate::decode::Sequence;
+use crate::state::{Other, Part, StateId};
+use crate::status::{Result, Status};
+
+/// Linux returns the delegations of closed files once it has 5,000.
+const DELEGATIONS_MAX: usize = 8192;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stage {
+    /// The table has granted it, and the OPEN has not told the client yet.
+    Granted,
+    Held,
+    Recalled,
+    /// The table has taken it away at this time. Its open stays until the client has learned that.
+    Revoked(Instant),
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Delegated {
+    pub(crate) file: FileKey,
+    pub(crate) kind: Delegation,
+    pub(crate) stage: Stage,
+    /// Its open in the table. The node has the file open only while the client reads or writes without another open.
+    pub(crate) part: Part,
+    /// The request whose reply has told the client. None if another node has done that.
+    pub(crate) told_by: Option<Sequence>,
+}
+
+impl Delegated {
+    pub(crate) fn id(&self) -> StateId {
+        StateId { number: 1, other: self.part.other }
+    }
+
+    pub(crate) fn is_revoked(&self) -> bool {
+        matches!(self.stage, Stage::Revoked(_))
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Delegations {
+    all: BTreeMap<Other, Delegated>,
+    by_file: BTreeMap<FileKey, Other>,
+    by_open: BTreeMap<OpenId, Other>,
+    revoked: BTreeSet<Other>,
+    /// The stateids that running OPENs have asked the table for.
+    pub(crate) wanted: BTreeSet<Other>,
+    /// The delegations whose file the node has open, and the last use of each.
+    pub(crate) in_use: BTreeMap<Other, Instant>,
+}
+
+impl Delegations {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    pub(crate) fn has_room(&self) -> bool {
+        self.all.len() + self.wanted.len() < DELEGATIONS_MAX
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Delegated> {
+        self.all.values()
+    }
+
+    pub(crate) fn revoked(&self) -> impl Iterator<Item = &Delegated> {
+        self.revoked.iter().filter_map(|other| self.all.get(other))
+    }
+
+    pub(crate) fn add(&mut self, new: Delegated) {
+        let other = new.part.other;
+        if new.is_revoked() {
+            self.revoked.insert(other);
+        } else {
+            self.by_file.insert(new.file.clone(), other);
+        }
+        self.by_open.insert(new.part.id, other);
+        self.all.insert(other, new);
+    }
+
+    pub(crate) fn remove(&mut self, other: &Other) -> Option<Delegated> {
+        let gone = self.all.remove(other)?;
+        if self.by_file.get(&gone.file) == Some(other) {
+            self.by_file.remove(&gone.file);
+        }
+        self.by_open.remove(&gone.part.id);
+        self.revoked.remove(other);
+        self.in_use.remove(other);
+        Some(gone)
+    }
+
+    pub(crate) fn get(&mut self, other: &Other) -> Option<&mut Delegated> {
+        self.all.get_mut(other)
+    }
+
+    /// The delegation of a file, unless it is revoked.
+    pub(crate) fn of_file(&self, file: &FileKey) -> Option<&Delegated> {
+        self.all.get(self.by_file.get(file)?)
+    }
+
+    pub(crate) fn with_open(&self, open: OpenId) -> Option<Other> {
+        self.by_open.get(&open).copied()
+    }
+
+    /// Checks a stateid that a client has sent, for a file if the request names one.
+    pub(crate) fn check(&mut self, id: StateId, file: Option<&FileKey>) -> Result<&mut Delegated> {
+        let found = self.all.get_mut(&id.other).filter(|found| id.number <= 1 && file.is_none_or(|file| found.file == *file));
+        let found = found.ok_or(Status::BAD_STATEID)?;
+        Status::DELEG_REVOKED.when(found.is_revoked()).map(|()| found)
+    }
+}
