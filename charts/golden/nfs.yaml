@@ -360,6 +360,8 @@ spec:
   type: LoadBalancer
   # The nodes admit NFS clients by their addresses, which the default policy would replace with that of a host.
   externalTrafficPolicy: Local
+  # An NFS session lives on one node, so all connections of a client have to reach that node.
+  sessionAffinity: ClientIP
   selector:
     app.kubernetes.io/name: tenure
     app.kubernetes.io/instance: tenure

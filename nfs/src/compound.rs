@@ -322,7 +322,10 @@ impl Compound {
     }
 
     async fn on_file(&mut self, caller: &mut Caller<'_>, operation: OnFile) -> Result<()> {
-        let is_open = matches!(operation, OnFile::Open(_));
+        let (is_open, changing) = (matches!(operation, OnFile::Open(_)), Some(self.client()?).filter(|_| operation.may_change()));
+        if let Some(client) = &changing {
+            client.states.lock().delegations.begin_change();
+        }
         let done = match operation {
             OnFile::Create { kind, target, name, attributes } => {
                 Box::pin(self.create(caller, (kind, &target), &name, &attributes)).await
@@ -351,6 +354,9 @@ impl Compound {
             OnFile::Range(operation) => Box::pin(self.on_range(caller, operation)).await,
             OnFile::Xattr(operation) => Box::pin(self.on_xattr(caller, operation)).await,
         };
+        if let Some(client) = changing {
+            client.states.lock().delegations.end_change();
+        }
         // Only OPEN may return SHARE_DENIED. Linux would repeat a request that gets FILE_OPEN, and the program would hang.
         done.map_err(|status| if status == Status::SHARE_DENIED && !is_open { Status::ACCESS } else { status })
     }

@@ -287,6 +287,21 @@ impl Range {
 }
 
 impl OnFile {
+    /// False if it surely changes no attribute of any file.
+    pub(crate) fn may_change(&self) -> bool {
+        if let OnFile::Open(open) = self {
+            return open.create.is_some();
+        }
+        !matches!(
+            self,
+            OnFile::Read { .. }
+                | OnFile::ReadLink
+                | OnFile::Close(_)
+                | OnFile::ReturnDelegation(_)
+                | OnFile::Xattr(OnXattr::Get(_))
+        )
+    }
+
     fn decode(code: u32, from: &mut Reader) -> Result<Option<OnFile>> {
         Ok(Some(match code {
             4 => OnFile::Close(numbered_state(from)?),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use lease::{Delegation, FileKey, OpenId};
+use smb_service::posix::InodeAttributes;
 
 use crate::decode::Sequence;
 use crate::state::{Other, Part, StateId};
@@ -53,6 +54,10 @@ pub(crate) struct Delegations {
     pub(crate) wanted: BTreeSet<Other>,
     /// The delegations whose file the node has open, and the last use of each.
     pub(crate) in_use: BTreeMap<Other, Instant>,
+    /// The attributes of files under read delegations. No other client can change them, and each change by this one drops them all.
+    attributes: BTreeMap<Other, InodeAttributes>,
+    /// The numbers of the client's changes that have begun, and that have ended.
+    changes: (u64, u64),
 }
 
 impl Delegations {
@@ -91,6 +96,7 @@ impl Delegations {
         self.by_open.remove(&gone.part.id);
         self.revoked.remove(other);
         self.in_use.remove(other);
+        self.attributes.remove(other);
         Some(gone)
     }
 
@@ -105,6 +111,31 @@ impl Delegations {
 
     pub(crate) fn with_open(&self, open: OpenId) -> Option<Other> {
         self.by_open.get(&open).copied()
+    }
+
+    pub(crate) fn begin_change(&mut self) {
+        self.changes.0 += 1;
+        self.attributes.clear();
+    }
+
+    pub(crate) fn end_change(&mut self) {
+        self.changes.1 += 1;
+    }
+
+    /// A mark that stays the same for as long as the attributes of this file cannot change. None if they can now.
+    pub(crate) fn steady(&self, file: &FileKey, share: u64) -> Option<(Other, u64)> {
+        let held = self
+            .of_file(file)
+            .filter(|held| held.kind == Delegation::Read && held.stage == Stage::Held && held.part.share == share)?;
+        (self.changes.0 == self.changes.1).then_some((held.part.other, self.changes.0))
+    }
+
+    pub(crate) fn attributes(&self, (other, _): (Other, u64)) -> Option<InodeAttributes> {
+        self.attributes.get(&other).copied()
+    }
+
+    pub(crate) fn keep_attributes(&mut self, (other, _): (Other, u64), attributes: InodeAttributes) {
+        self.attributes.insert(other, attributes);
     }
 
     /// Checks a stateid that a client has sent, for a file if the request names one.

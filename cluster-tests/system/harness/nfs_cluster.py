@@ -31,8 +31,8 @@ Result = TypeVar("Result")
 
 
 class Exporting(Administered):
-    def __init__(self, smb: str = "", more: str = "") -> None:
-        super().__init__(smb, f'[nfs]\nlisten = "[::]:2049"\nlease_time = "{LEASE_SECONDS}s"\n{more}')
+    def __init__(self, smb: str = "", more: str = "", lease: int = LEASE_SECONDS) -> None:
+        super().__init__(smb, f'[nfs]\nlisten = "[::]:2049"\nlease_time = "{lease}s"\n{more}')
 
     def export(self, name: str, *keys: str) -> Path:
         """Adds a share on which the guest's root is root."""
@@ -46,7 +46,8 @@ class Mounted(Exporting):
         own = uuid.uuid4().hex
         self.points = [point / own for point in points]
         (self.points[0] / "nodes").mkdir(parents=True)
-        super().__init__(f'addresses = ["{V4}/24 on eth0"]')
+        # Linux returns the delegations that it has not used within a lease, so this is the default.
+        super().__init__(f'addresses = ["{V4}/24 on eth0"]', lease=90)
         self.do("share", "add", "nodes", "--path", self.root / "nodes", NETWORK, "nfs_root_squash=false", "permissions=unix")
         until("the nodes have probed their mounts", lambda: "still probing" not in self.ask("doctor").stdout, seconds=180)
 

@@ -90,18 +90,13 @@ impl Inode {
         let is_unix = self.share.volume.is_unix();
         let (stat, (uid, gid, mode)) = match &self.entry {
             Entry::File(handle) => {
-                (handle.stat()?, self.share.owners_and_mode(handle, &if is_unix { Vec::new() } else { self.above()? })?)
+                let (stat, on_host) = handle.stat_as_on_host()?;
+                (stat, if is_unix { on_host } else { self.share.owners_and_mode(handle, &self.above()?)? })
             }
             Entry::Special(link) => {
                 (link.stat, if is_unix { (link.owners.0, link.owners.1, link.mode) } else { (NOBODY, NOBODY, 0o777) })
             }
         };
-        let links = if self.file_type() == FileType::Folder { self.handle()?.host_links()? } else { stat.links };
-        // An SMB client can set the change time, and must not hide a write from the caches of NFS clients by that.
-        let on_host = self.handle().ok().map(|handle| handle.changed_on_host()).transpose()?;
-        let changed =
-            on_host.map_or(stat.changed, |host| if stat.changed <= SystemTime::now() { host.max(stat.changed) } else { host });
-        let stat = Stat { links, changed, ..stat };
         Ok(InodeAttributes { id: self.id(), file_type: self.file_type(), uid, gid, mode, stat })
     }
 

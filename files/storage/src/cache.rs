@@ -235,11 +235,22 @@ impl Volume {
         cache: Cache,
         late_errors: &LateErrors,
     ) -> Result<Stat> {
+        self.stat_and_facts(file, (id, kind), cache, late_errors).map(|(stat, _)| stat)
+    }
+
+    /// The same, with the host's attributes that they come from.
+    pub(super) fn stat_and_facts(
+        &self,
+        file: impl AsFd,
+        (id, kind): (FileId, Kind),
+        cache: Cache,
+        late_errors: &LateErrors,
+    ) -> Result<(Stat, Statx)> {
         let item = self.cached(id, kind);
         let facts = self.refresh(&file, item.as_deref(), cache, late_errors)?;
         self.note_inode(id, item.as_deref(), &facts);
         let record = self.record(&file, id, item.as_deref())?.unwrap_or_else(|| self.default_record(kind, &facts));
-        Ok(self.mount().stat(file, kind, &facts, Some(&record)))
+        Ok((self.mount().stat(file, kind, &facts, Some(&record)), facts))
     }
 
     /// The record of an open file.

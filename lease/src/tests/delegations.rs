@@ -9,8 +9,9 @@ use super::snapshot::records;
 use super::world::{World, client, file, open};
 use crate::limits::CHANGE_KEPT;
 use crate::{
-    Access, AskedChange, Command, ConnectionId, CreateGuid, DELEGATIONS_SINCE, Delegation, Effect, IntentCommand, NfsClient, NfsCommand,
-    NfsLock, NfsOwner, NfsRequest, NfsUnlock, Open, OpenId, Outcome, RangeLock, Rejection, SessionId, Settlement, State,
+    Access, AskedChange, Command, ConnectionId, CreateGuid, DELEGATIONS_SINCE, Delegation, Effect, IntentCommand, NfsClient,
+    NfsCommand, NfsLock, NfsOwner, NfsRequest, NfsUnlock, Open, OpenId, Outcome, RangeLock, Rejection, SessionId, Settlement,
+    State,
 };
 
 /// Longer than the table's own time for a recall.
@@ -106,7 +107,9 @@ fn a_delegation_is_revoked_after_the_lease_time_and_its_open_stays_as_the_proof(
 fn a_file_is_not_delegated_again_right_after_a_recall() {
     let (mut world, holder, open, rival) = delegated(Delegation::Read);
     world.ask(2, writer(rival));
-    let opened = answers(&world.ask(1, Command::Close { session: holder, open })).pop();
+    let opened = answers(&world.ask(1, Command::Close { session: holder, open }))
+        .into_iter()
+        .find(|answer| matches!(answer, Ok(Outcome::Opened { .. })));
     let Some(Ok(Outcome::Opened { open, .. })) = opened else { panic!("{opened:?}") };
     world.ask(2, Command::Close { session: rival, open });
     assert_eq!(world.delegate(holder, 20, Delegation::Read), Err(Rejection::NoSuchDelegation));
@@ -122,7 +125,8 @@ fn two_holders_hand_in_their_opens_and_shared_locks_without_waiting_for_each_oth
     world.ask(2, writer(rival));
     for (number, session) in [(1, first), (3, second)] {
         assert!(opens(&world.ask(1, Command::Open(lasting(session, 30 + number, 1)))));
-        let (owner, shared) = (NfsOwner { client: NfsClient::from_u128(number), ..owner(1) }, RangeLock { exclusive: false, ..LOCK });
+        let (owner, shared) =
+            (NfsOwner { client: NfsClient::from_u128(number), ..owner(1) }, RangeLock { exclusive: false, ..LOCK });
         assert_eq!(answers(&world.ask(1, Command::NfsLock(NfsLock { owner, lock: shared, ..lock() }))), [Ok(Outcome::Locked)]);
     }
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::{
-    Access, ActionEntry, Caching, ClientGuid, Command, ConnectionId, Effect, Entry, Epoch, FileId, FileKey, Incarnation,
-    LeaseKey, LeaseRequest, LeaseRequestV2, LogTime, NoticeNumber, Open, Outcome, Rejection, Request, RequestId,
-    Sequence, ServerId, SessionId, Settings, Share, ShareId, ShareSettings, State, VolumeId,
+    Access, ActionEntry, Caching, ClientGuid, Command, ConnectionId, Effect, Entry, Epoch, FileId, FileKey, Incarnation, LeaseKey,
+    LeaseRequest, LeaseRequestV2, LogTime, NoticeNumber, Open, Outcome, Rejection, Request, RequestId, Sequence, ServerId,
+    SessionId, Settings, Share, ShareId, ShareSettings, State, VolumeId,
 };
 
 /// A state, log time, and the next sequence of each server.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use lease::{Delegation, FileKey};
-use smb_service::posix::Inode;
+use smb_service::posix::{Inode, InodeAttributes};
 use smb_service::{AccessMask, Caller, Open, Share};
 
 use super::Compound;
@@ -115,6 +115,25 @@ impl Compound {
             }
             held => Ok(inode.under_delegation(held.map(|(open, ..)| open))),
         }
+    }
+
+    /// The attributes of the current file. Linux asks for them after each read, even under a delegation.
+    pub(super) async fn attributes(&mut self, caller: &mut Caller<'_>, share: u64) -> Result<InodeAttributes> {
+        let (client, file) = (self.client()?, self.key()?);
+        let steady = {
+            let delegations = &client.states.lock().delegations;
+            let steady = delegations.steady(&file, share);
+            if let Some(kept) = steady.and_then(|steady| delegations.attributes(steady)) {
+                return Ok(kept);
+            }
+            steady
+        };
+        let attributes = self.inode(caller).await?.attributes(caller).await.map_err(stale)?;
+        let delegations = &mut client.states.lock().delegations;
+        if let Some(steady) = steady.filter(|steady| delegations.steady(&file, share) == Some(*steady)) {
+            delegations.keep_attributes(steady, attributes);
+        }
+        Ok(attributes)
     }
 
     /// The open through which a request with the stateid of a delegation reads or writes.

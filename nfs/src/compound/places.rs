@@ -240,11 +240,12 @@ impl Compound {
     pub(super) async fn source(&mut self, caller: &mut Caller<'_>, wanted: u128) -> Result<Source> {
         let (handle, lease_time) = (self.current()?.handle, self.life.config.lease_time);
         Status::INVAL.when(wanted & WRITE_ONLY != 0)?;
-        if handle == FileHandle::Root {
-            return Ok(Source::new(handle, of_root(), lease_time));
+        let FileHandle::File { share, .. } = handle else { return Ok(Source::new(handle, of_root(), lease_time)) };
+        let mut source = Source::new(handle, self.attributes(caller, share).await?, lease_time);
+        if wanted & (SPACE | INODES | ACL) == 0 && source.file.file_type == FileType::File {
+            return Ok(source);
         }
         let inode = self.inode(caller).await?;
-        let mut source = Source::new(handle, inode.attributes(caller).await.map_err(stale)?, lease_time);
         if wanted & SPACE != 0 {
             source.space = Some(inode.space(caller).await?);
         }

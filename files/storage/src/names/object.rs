@@ -290,10 +290,16 @@ impl Handle {
         Ok(identity::facts(&self.file)?.stx_nlink)
     }
 
-    /// The host's time of the last change. No client can set it.
+    /// The attributes for an NFS client, with the host's uid, gid and mode. It takes one call to the storage.
     #[doc(hidden)]
-    pub fn changed_on_host(&self) -> Result<std::time::SystemTime> {
-        Ok(crate::metadata::stat::time_of(identity::facts(&self.file)?.stx_ctime))
+    pub fn stat_as_on_host(&self) -> Result<(Stat, (u32, u32, u32))> {
+        let (stat, facts) = self.volume.stat_and_facts(&self.file, (self.id, self.kind), self.mount_cache(), &self.late_errors)?;
+        let stat = self.volume.stat_by_name(stat, self.location.lock().names.last());
+        // An SMB client can set the change time, and must not hide a write from the caches of NFS clients by that.
+        let on_host = crate::metadata::stat::time_of(facts.stx_ctime);
+        let changed = if stat.changed <= std::time::SystemTime::now() { on_host.max(stat.changed) } else { on_host };
+        let links = if self.kind == Kind::Directory { facts.stx_nlink } else { stat.links };
+        Ok((Stat { links, changed, ..stat }, (facts.stx_uid, facts.stx_gid, u32::from(facts.stx_mode) & 0o7777)))
     }
 
     /// Has the node ask in the background for the promise of this folder's names, if it caches on this mount.
