@@ -216,7 +216,9 @@ impl Compound {
         self.out.u32(session.back.flags() | session.client.states.lock().flags());
         if turn == Turn::New {
             let confirmed = session.client.repeats.lock().confirmed_by(request);
-            confirmed.into_iter().for_each(|request| self.life.service.forget_change(request));
+            for request in confirmed {
+                self.life.service.forget_change(request);
+            }
         }
         self.session = (turn == Turn::New).then_some((session, request));
         Ok(turn)

@@ -188,7 +188,9 @@ impl Life {
             let is_outdated = |part: &&Part| before.get(&part.share) != now.get(&part.share);
             let outdated: Vec<Other> =
                 client.states.lock().delegations.iter().map(|held| &held.part).filter(is_outdated).map(|part| part.other).collect();
-            outdated.into_iter().for_each(|other| self.recall(&client, other, true));
+            for other in outdated {
+                self.recall(&client, other, true);
+            }
         }
     }
 

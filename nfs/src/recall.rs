@@ -156,9 +156,13 @@ impl Life {
             let (life, client) = (Arc::clone(self), Arc::clone(client));
             tokio::spawn(async move { life.close_quietly(&client, old.part).await });
         }
-        for (other, _) in states.delegations.in_use.extract_if(.., |_, used| used.elapsed() > IDLE_AFTER) {
-            tokio::spawn(Arc::clone(self).rest(Arc::clone(client), other));
-        }
+        states.delegations.in_use.retain(|other, used| {
+            let is_idle = used.elapsed() > IDLE_AFTER;
+            if is_idle {
+                tokio::spawn(Arc::clone(self).rest(Arc::clone(client), *other));
+            }
+            !is_idle
+        });
     }
 
     async fn rest(self: Arc<Self>, client: Arc<Client>, other: Other) {

@@ -30,6 +30,7 @@ pub(crate) fn request_of(
 ) -> Option<NfsRequest> {
     let Operation::File(operation) = operation else { return None };
     let none = &Bytes::new();
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no other operation changes a name")]
     let (code, saved, names) = match operation {
         OnFile::Create { name, target, .. } => (6, None, [name, target]),
         OnFile::Link(name) => (11, saved, [name, none]),

@@ -135,7 +135,7 @@ async fn live(config: Arc<Config>, mut services: watch::Receiver<Option<Arc<Serv
                 present.send_replace(None);
                 return;
             },
-            Some(()) = futures::future::OptionFuture::from(life.as_ref().map(|life| life.expire_clients())) => {}
+            Some(()) = futures::future::OptionFuture::from(life.as_ref().map(Life::expire_clients)) => {}
         }
     }
 }

@@ -113,9 +113,12 @@ impl Share {
                 return Ok(Some(id.number()));
             }
         }
-        let on_host = move || match is_user {
-            true => Ok(unix::ids_on_host(&short)?.and_then(|ids| ids.first().map(|id| id.number()))),
-            false => unix::gid_on_host(&short),
+        let on_host = move || {
+            if is_user {
+                Ok(unix::ids_on_host(&short)?.and_then(|ids| ids.first().map(|id| id.number())))
+            } else {
+                unix::gid_on_host(&short)
+            }
         };
         ask_host(on_host).await.map_err(|_| Error::Unavailable)
     }

@@ -152,7 +152,7 @@ impl Step<'_> {
         let hold = self.state.file(file).and_then(|record| record.open(open)).and_then(OpenRecord::hold);
         match hold {
             Some(hold) if self.state.file(file).is_some_and(|record| record.is_lasting_delegation(hold)) => {
-                self.tell_recalled(file, hold)
+                self.tell_recalled(file, hold);
             }
             Some(hold) => self.resume_break(file, hold),
             None => {}

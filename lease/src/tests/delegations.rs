@@ -95,7 +95,7 @@ fn a_recall_waits_for_a_client_that_has_lost_its_server_and_reaches_it_at_the_ne
 fn a_delegation_is_revoked_after_the_lease_time_and_its_open_stays_as_the_proof() {
     let (mut world, holder, open, rival) = delegated(Delegation::Write);
     assert!(recalls(&world.ask(2, writer(rival))));
-    assert!(!opens(&world.wait(LEASE_TIME - Duration::from_secs(2))));
+    assert!(!opens(&world.wait(LEASE_TIME.saturating_sub(Duration::from_secs(2)))));
     assert!(opens(&world.wait(Duration::from_secs(4))));
     world.restart();
     let held = world.lasting().remove(0);

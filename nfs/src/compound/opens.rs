@@ -139,7 +139,7 @@ impl Compound {
         caller: &mut Caller<'_>,
         (folder, name, mut found): (&Inode, &Name, Option<Inode>),
         (asked, how): (&decode::Open, &Creation),
-        mode: Option<u32>,
+        permissions: Option<u32>,
     ) -> Result<(Inode, Option<Part>, bool)> {
         let (client, wanted) = (self.client()?, modes(asked.access, asked.deny)?);
         // Another client may choose the same verifier.
@@ -154,7 +154,7 @@ impl Compound {
         Status::EXIST.when(found.as_ref().is_some_and(|found| verifier.is_none() || found.file_type() != FileType::File))?;
         let name_of_open = client.states.lock().next_name(client.id, &asked.owner, None);
         let mut request = self.request(&client, name_of_open, wanted);
-        (request.posix.mode, request.posix.verifier) = (mode, verifier);
+        (request.posix.mode, request.posix.verifier) = (permissions, verifier);
         let is_held = |found: &Inode| client.states.lock().serves(&open_key(found.key(), &asked.owner), wanted);
         let made = match (folder.create(caller, name, how.guarded, request).await, found) {
             // The verifier fits, and the open of the client's first try is in the way.
@@ -280,9 +280,12 @@ impl Compound {
         let mut states = client.states.lock();
         self.out.count(ids.len());
         for id in ids {
-            let checked = states.check_lost(*id).and_then(|()| match id.is_of_delegation() {
-                true => states.delegations.check(*id, None).map(drop),
-                false => states.file_of(*id).and_then(|file| states.check(*id, &file)).map(drop),
+            let checked = states.check_lost(*id).and_then(|()| {
+                if id.is_of_delegation() {
+                    states.delegations.check(*id, None).map(drop)
+                } else {
+                    states.file_of(*id).and_then(|file| states.check(*id, &file)).map(drop)
+                }
             });
             self.out.u32(checked.err().unwrap_or(Status::OK).0);
         }

@@ -39,7 +39,7 @@ const JOURNAL_AGE_MAX: Duration = Duration::from_secs(60);
 /// A journal of this age has lost its node. The margin covers clocks that differ.
 const ABANDONED_AFTER: Duration = Duration::from_secs(600);
 /// A record that no node has renewed for so long goes. A program on the host may have deleted its file.
-pub(super) const KEPT_FOR: Duration = Duration::from_hours(30 * 24);
+pub(super) const KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 3600);
 /// How often a lookup starts again because another node has merged a file away.
 const ATTEMPTS_MAX: usize = 4;
 
@@ -253,7 +253,7 @@ impl Volume {
             // Another node was quicker, or there is nothing yet.
             Ok(()) | Err(Error::NotFound) => {}
             Err(error) => {
-                tracing::warn!(target: "smb_files::places", %error, "cannot tidy the records of NFS file handles; they take more room")
+                tracing::warn!(target: "smb_files::places", %error, "cannot tidy the records of NFS file handles; they take more room");
             }
         }
         self.file_places().is_merging.store(false, Ordering::Release);
