@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{ByteRange, FileKey, NfsOwner, RangeLock};
-use smb_service::Waiter;
+use smb_logon::Token;
 use smb_service::posix::Inode;
+use smb_service::{Origin, Protocol, Waiter};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -92,11 +93,18 @@ impl Waits {
 }
 
 #[derive(Debug)]
-struct Until(CancellationToken);
+struct Waiting {
+    origin: Origin,
+    cancel: CancellationToken,
+}
 
-impl Waiter for Until {
+impl Waiter for Waiting {
+    fn origin(&self) -> Option<&Origin> {
+        Some(&self.origin)
+    }
+
     fn cancellation(&self) -> CancellationToken {
-        self.0.clone()
+        self.cancel.clone()
     }
 }
 
@@ -104,6 +112,7 @@ impl Waiter for Until {
 #[derive(Debug)]
 pub(crate) struct Refused {
     pub(crate) inode: Inode,
+    pub(crate) user: Arc<Token>,
     pub(crate) lock: RangeLock,
     /// The hash and the name of the lock's owner.
     pub(crate) owner: (u64, Vec<u8>),
@@ -195,7 +204,7 @@ impl Life {
         refused: &Refused,
         (stand_in, cancel): (NfsOwner, &CancellationToken),
     ) -> smb_service::Result<bool> {
-        let (file, owner, waiter) = (refused.inode.key(), client.owner(refused.owner.0), &mut Until(cancel.clone()));
+        let (file, owner) = (refused.inode.key(), client.owner(refused.owner.0));
         // The owner's own lock would keep its stand-in waiting for ever.
         if self.service.has_locks_in(file.clone(), owner, refused.lock.range).await? {
             while cancel.run_until_cancelled(sleep(POLL_EVERY)).await.is_some()
@@ -203,7 +212,9 @@ impl Life {
             {}
             return Ok(false);
         }
+        let waiter = &mut Waiting { origin: Origin::new(Protocol::Nfs, client.principal.address), cancel: cancel.clone() };
         let mut caller = self.caller_for(client, waiter).ok_or(smb_service::Error::Unavailable)?;
+        caller.token = Arc::clone(&refused.user);
         refused.inode.ask_for_lock(&mut caller, (stand_in, refused.lock), true).await.map(|()| true)
     }
 }

@@ -1,5 +1,6 @@
 //! LOCK, LOCKT and LOCKU (RFC 8881, 18.10 to 18.12). The table holds the locks beside those of SMB.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
@@ -49,7 +50,10 @@ impl Compound {
         if let Err(status) = self.take_lock(caller, &inode, own.lock_owner(), (lock, waits)).await {
             client.states.lock().free_locks(own, &file, false);
             if let Some(name) = name.filter(|_| status == Status::DENIED && waits && self.calls_back_for_locks()) {
-                self.life.wait_for_lock(&client, Refused { inode, lock, owner: (own.lock_owner(), name), open });
+                self.life.wait_for_lock(
+                    &client,
+                    Refused { inode, user: Arc::clone(&caller.token), lock, owner: (own.lock_owner(), name), open },
+                );
             }
             return Err(status);
         }
