@@ -20,9 +20,12 @@ struct Race {
     before: Option<String>,
 }
 
+/// The protocol and the node of each rival.
+const CAST: [(Protocol, usize); 5] =
+    [(Protocol::Nfs, 0), (Protocol::Nfs, 1), (Protocol::Nfs, 2), (Protocol::Smb, 0), (Protocol::Smb, 1)];
+
 pub(super) fn begin(work: &mut Work, world: &Arc<World>) {
-    let cast = [(Protocol::Nfs, 0), (Protocol::Nfs, 1), (Protocol::Nfs, 2), (Protocol::Smb, 0), (Protocol::Smb, 1)];
-    let rivals = cast.map(|(protocol, node)| Client::new(world, protocol, "rival", node, LOST));
+    let rivals = CAST.map(|(protocol, node)| Client::new(world, protocol, "rival", node, LOST));
     work.spawn("a race for a name", Box::pin(referee(Client::new(world, Protocol::Smb, "referee", 2, LOST), rivals)));
 }
 
@@ -33,14 +36,17 @@ async fn referee(mut referee: Client, mut rivals: [Client; 5]) {
         let prefix = format!("{FOLDER}/{}.", referee.actor().unique());
         let name = |end: &str| Some(format!("{prefix}{end}"));
         let dice = &mut referee.actor().dice;
+        let (first, step) = (dice.random_range(0..rivals.len()), dice.random_range(1..rivals.len()));
+        let chosen = [first, (first + step) % rivals.len()];
+        // For an NFS client, another spelling is another name.
+        let ignore_case = chosen.iter().all(|rival| CAST[*rival].0 == Protocol::Smb);
         let (before, leaves) = match dice.random_range(0..6) {
             0 | 1 => (name("old"), [name("a"), name("b")]),
             2 | 3 => (name("old"), [name("a"), None]),
             4 => (name("old"), [None, None]),
-            _ => (None, [name("new"), name("NEW")]),
+            _ => (None, [name("new"), name(if ignore_case { "NEW" } else { "new" })]),
         };
-        let (first, step) = (dice.random_range(0..rivals.len()), dice.random_range(1..rivals.len()));
-        let [one, other] = rivals.get_disjoint_mut([first, (first + step) % 5]).expect("the rivals differ");
+        let [one, other] = rivals.get_disjoint_mut(chosen).expect("the rivals differ");
         if let Some(old) = &before
             && referee.create(old).await.is_err()
         {
