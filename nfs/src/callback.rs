@@ -31,7 +31,7 @@ pub(crate) struct Program {
 }
 
 impl Program {
-    /// Reads the program's number, and a list of callback_sec_parms4.
+    /// Reads the program's number, and the credentials that the client accepts (callback_sec_parms4).
     pub(crate) fn decode(from: &mut Reader) -> Result<Program> {
         let one = |from: &mut Reader| {
             let (flavor, mut body, mut credential) = (from.u32()?, Vec::new(), Vec::new());

@@ -84,7 +84,7 @@ impl Peer {
     }
 }
 
-/// Serves a connection until it ends, its address is `leaving`, or the life has ended. Returns the step that closes the socket.
+/// Serves a connection until it ends, its address is `leaving`, or the incarnation has ended. Returns the step that closes the socket.
 pub(crate) async fn serve(stream: TcpStream, life: &Arc<Life>, leaving: CancellationToken) -> impl FnOnce() + use<> {
     let canonical = |end: SocketAddr| SocketAddr::new(end.ip().to_canonical(), end.port());
     let ends = stream.set_nodelay(true).and_then(|()| Ok((canonical(stream.peer_addr()?), canonical(stream.local_addr()?))));

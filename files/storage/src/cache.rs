@@ -238,7 +238,7 @@ impl Volume {
         self.stat_and_facts(file, (id, kind), cache, late_errors).map(|(stat, _)| stat)
     }
 
-    /// The same, with the host's attributes that they come from.
+    /// The sizes, times and attributes of an open file or folder, and the host's `statx` that they come from.
     pub(super) fn stat_and_facts(
         &self,
         file: impl AsFd,

@@ -4,7 +4,7 @@ use super::{Granted, Phase, Role, State};
 use crate::id::FileId;
 use crate::nfs::NfsRequest;
 
-/// What the table knows of a request whose server has gone before the client confirmed the reply.
+/// The table's record of an NFS request whose reply the client has not confirmed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum AskedChange {

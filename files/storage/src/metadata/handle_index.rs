@@ -347,7 +347,7 @@ impl Handle {
         self.note_place().and_then(|()| self.volume.save_places())
     }
 
-    /// The same for one of many files. The caller then calls [`Volume::save_places`].
+    /// Notes the place of one of many files in memory. The caller then writes them all with [`Volume::save_places`].
     #[doc(hidden)]
     pub fn note_place(&self) -> Result<()> {
         let Location { parent, mut names } = self.location();
