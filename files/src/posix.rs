@@ -47,6 +47,8 @@ pub struct Inode {
     writer: Option<OpenId>,
     /// The open of the client's delegation.
     delegation: Option<OpenId>,
+    /// It has the handle of an earlier open, whose path may be a former one.
+    is_of_open: bool,
 }
 
 impl Share {
@@ -95,7 +97,8 @@ impl Open {
     pub fn inode_in(&self, share: &Arc<Share>) -> Option<Inode> {
         let is_same = self.share.config().share == share.config().share && self.share.is_current();
         let writer = self.handle.has_written().then_some(self.id);
-        is_same.then(|| Inode { share: Arc::clone(share), entry: Entry::File(Arc::clone(&self.handle)), writer, delegation: None })
+        let entry = Entry::File(Arc::clone(&self.handle));
+        is_same.then(|| Inode { share: Arc::clone(share), entry, writer, delegation: None, is_of_open: true })
     }
 }
 
@@ -105,7 +108,7 @@ impl Inode {
             Object::File(handle) => Entry::File(handle.into()),
             Object::Special(link) => Entry::Special(link.into()),
         };
-        let inode = Inode { share: Arc::clone(share), entry, writer: None, delegation: None };
+        let inode = Inode { share: Arc::clone(share), entry, writer: None, delegation: None, is_of_open: false };
         if share.reaches(&inode.path()) { Ok(inode) } else { Err(FileError::NotFound) }
     }
 

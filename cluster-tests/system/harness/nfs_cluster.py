@@ -47,7 +47,8 @@ class Mounted(Exporting):
         self.points = [point / own for point in points]
         (self.points[0] / "nodes").mkdir(parents=True)
         # Linux returns the delegations that it has not used within a lease, so this is the default.
-        super().__init__(f'addresses = ["{V4}/24 on eth0"]', lease=90)
+        # The nodes have no key for a fence, and would start Ceph's program every 15 s to try one.
+        super().__init__(f'addresses = ["{V4}/24 on eth0"]', "[fence]\nceph = []", lease=90)
         self.do("share", "add", "nodes", "--path", self.root / "nodes", NETWORK, "nfs_root_squash=false", "permissions=unix")
         until("the nodes have probed their mounts", lambda: "still probing" not in self.ask("doctor").stdout, seconds=180)
 

@@ -279,6 +279,8 @@ def check_smb_clients_use_the_same_files() -> None:
 
     def operators_see_the_client() -> None:
         linux.call(guest_calls.lock, opened("watched"), 4321, 10)
+        # Under a write delegation the client locks by itself. It hands the lock in when another client reads the file.
+        smb.get("watched")
         (session,) = (one for one in cluster.json("session", "list")["sessions"] if one["dialect"] == "NFSv4.1")
         equal(session["node"], "n1")
         has(cluster.do("session", "list"), f"10.0.0.{GUEST}:", "NFSv4.1")

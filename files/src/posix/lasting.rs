@@ -46,8 +46,7 @@ impl OpenRequest {
 impl Inode {
     /// Opens this file. Fails with [`Error::Unavailable`] if it has just been renamed, so that the client tries again.
     pub async fn open(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
-        // The handle of an earlier open may have a former path.
-        let path = self.share.inode(caller, self.id()).await?.path_in_share();
+        let path = if self.is_of_open { self.share.inode(caller, self.id()).await?.path_in_share() } else { self.path_in_share() };
         let open = match self.share.open(caller, request.wanted(path, CreateDisposition::Open)).await {
             Err(Error::File(FileError::NotFound | FileError::PathNotFound | FileError::Exists)) => return Err(Error::Unavailable),
             opened => opened?.open,
