@@ -100,6 +100,9 @@ def use_files(cluster: Exporting, linux: Linux, permissions: str) -> None:
         if permissions == "unix":
             found = (host / "owned").stat()
             equal((found.st_uid, found.st_gid, stat.S_IMODE(found.st_mode)), (OWNER, TEAM, 0o644))
+            linux.run(f"chmod 6755 {here}/owned; chown {OWNER} {here}/owned")
+            equal(linux.run(f"stat -c %a {there}/owned"), "755")
+            linux.run(f"chmod 644 {here}/owned")
 
     def names() -> None:
         linux.run(f"mkdir {here}/names; cd {here}/names; echo colon >12:30; echo lower >readme")

@@ -260,7 +260,10 @@ impl Handle {
                 (set, _) => set?,
             }
         }
-        let (uid, gid) = (change.uid.filter(|uid| *uid != before.stx_uid), change.gid.filter(|gid| *gid != before.stx_gid));
+        // A chown clears the setuid and setgid bits, even if the owners stay.
+        let clears = change.is_exact && u32::from(before.stx_mode) & (SETUID | SETGID) != 0;
+        let uid = change.uid.filter(|uid| clears || *uid != before.stx_uid);
+        let gid = change.gid.filter(|gid| clears || *gid != before.stx_gid);
         if uid.is_some() || gid.is_some() {
             fchown(&self.file, uid.map(Uid::from_raw), gid.map(Gid::from_raw))?;
             self.volume.confirm_rights(&self.file, (uid, gid), None)?;
