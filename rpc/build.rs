@@ -7,7 +7,7 @@ use prost::Message as _;
 
 /// Between nodes: the crate `tenure-sdk` has the others.
 const PEER: &str = "proto/tenure/peer/v1/peer.proto";
-const FILES: [&str; 13] = [
+const FILES: [&str; 15] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
@@ -20,6 +20,8 @@ const FILES: [&str; 13] = [
     "proto/tenure/v1/change.proto",
     "proto/tenure/v1/domain.proto",
     "proto/tenure/v1/console.proto",
+    "proto/tenure/v1/membership.proto",
+    "proto/tenure/v1/traffic.proto",
     PEER,
 ];
 

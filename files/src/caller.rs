@@ -19,6 +19,7 @@ use crate::open::Open;
 use crate::rules::Origin;
 use crate::service::Service;
 use crate::share::{Cost, Share};
+use crate::traffic::SessionTraffic;
 
 /// How long a parked request waits before the front end learns that it will take long. Most clients answer a break sooner.
 const LONG_WAIT_AFTER: Duration = Duration::from_millis(20);
@@ -72,6 +73,12 @@ pub trait Waiter: Debug + Send + Sync {
 
     /// The name of the user, as `alice` or `EXAMPLE\alice`, if the protocol has names.
     fn user(&self) -> Option<&str> {
+        None
+    }
+
+    /// The counters of the client's session.
+    #[doc(hidden)]
+    fn traffic(&self) -> Option<&SessionTraffic> {
         None
     }
 
@@ -166,6 +173,18 @@ impl Caller<'_> {
     /// Counts the descriptors of an open that the client is about to get as that client's.
     pub(crate) fn hold(&self, open: &Open) {
         self.client().inspect(|client| open.descriptors().assign(client));
+    }
+
+    /// Counts data that the client has read from a share.
+    pub(crate) fn count_read(&self, share: &Share, bytes: usize) {
+        share.traffic().count_read(bytes);
+        self.waiter.traffic().inspect(|traffic| traffic.count_data(bytes as u64, 0));
+    }
+
+    /// Counts data that the client has written to a share.
+    pub(crate) fn count_written(&self, share: &Share, bytes: u64) {
+        share.traffic().count_written(bytes);
+        self.waiter.traffic().inspect(|traffic| traffic.count_data(0, bytes));
     }
 
     /// [`Share::run`] for this client.

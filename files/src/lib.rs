@@ -54,5 +54,9 @@ pub use shares::{Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateCh
 pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
 #[doc(hidden)]
 pub use smb_files::NoRoom;
+#[doc(hidden)]
+pub use tenure_sdk::waits;
 pub use terms::*;
+#[doc(hidden)]
+pub use traffic::SessionTraffic;
 pub use traffic::{Fault, LATENCY_BOUNDS_MICROS, Traffic, TrafficTotals};

@@ -168,6 +168,7 @@ impl Share {
         cost: Cost,
         work: impl FnOnce() -> files::Result<T> + Send + 'static,
     ) -> files::Result<T> {
+        let _wait = tenure_sdk::waits::Wait::for_storage();
         if cost == Cost::Long {
             return self.volume.threads().run_for(session, work).await;
         }

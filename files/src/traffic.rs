@@ -1,7 +1,12 @@
 //! Counters of a share's requests on this node.
 
+mod session;
+
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
+
+#[doc(hidden)]
+pub use self::session::SessionTraffic;
 
 /// The upper bounds of the latency's buckets, in microseconds. There are few, since a node may have a thousand shares.
 pub const LATENCY_BOUNDS_MICROS: [u64; 6] = [250, 1_000, 10_000, 100_000, 1_000_000, 10_000_000];

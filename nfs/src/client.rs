@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use futures::{StreamExt, TryStreamExt, stream};
 use lease::{ByteRange, ConnectionId, CreateGuid, NfsClient, NfsOwner, NfsOwnerId, Rejection, SessionId};
 use parking_lot::Mutex;
-use smb_service::{Error, Service};
+use smb_service::{Error, Service, SessionTraffic};
 use tokio_util::sync::CancellationToken;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -92,6 +92,7 @@ pub(crate) struct Client {
     pub(crate) has_completed_reclaim: AtomicBool,
     /// The minor version of its last request.
     pub(crate) minor_version: AtomicU32,
+    pub(crate) traffic: SessionTraffic,
     renewed: Mutex<Instant>,
 }
 
@@ -114,6 +115,7 @@ impl Client {
             shares,
             has_completed_reclaim,
             minor_version: 1.into(),
+            traffic: SessionTraffic::default(),
             renewed: since.into(),
         }
     }

@@ -12,6 +12,7 @@ mod ranges;
 mod setup;
 mod xattrs;
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -20,7 +21,7 @@ use bytes::Bytes;
 use lease::{CreateGuid, Delegation, FileKey, NfsRequest, OpenId};
 use smb_logon::Token;
 use smb_service::budget::Memory;
-use smb_service::{Audited, Caller, NoRoom, Origin, Waiter};
+use smb_service::{Audited, Caller, NoRoom, Origin, SessionTraffic, Waiter, waits};
 use tokio_util::sync::CancellationToken;
 
 use self::delegations::Wish;
@@ -57,6 +58,10 @@ struct Patience {
 impl Waiter for Patience {
     fn origin(&self) -> Option<&Origin> {
         Some(&self.peer.origin)
+    }
+
+    fn traffic(&self) -> Option<&SessionTraffic> {
+        Some(&self.client.traffic)
     }
 
     fn cancellation(&self) -> CancellationToken {
@@ -137,13 +142,17 @@ pub(crate) async fn run(
         cancel.cancel();
         std::future::pending().await
     };
-    let status = tokio::select! {
-        biased;
-        status = compound.run_all(&head, &mut from, length) => status,
-        status = hurry => status,
+    let (status, waits) = {
+        let all = pin!(compound.run_all(&head, &mut from, length));
+        tokio::select! {
+            biased;
+            done = waits::measured(all) => done,
+            done = hurry => done,
+        }
     };
     if let Some(export) = compound.current.as_ref().and_then(|current| current.export.as_ref()) {
         export.share.traffic().count(Some(begun.elapsed()), status.fault());
+        compound.session.as_ref().inspect(|(session, _)| session.client.traffic.count(begun.elapsed(), waits));
     }
     if let Some((session, request)) = &compound.session {
         let fits = compound.out.len() - 4 <= session.limits.cached_bytes as usize;

@@ -201,6 +201,13 @@ impl Clients {
         life.all_clients().into_iter().filter_map(entry).collect()
     }
 
+    /// The recent traffic of the same clients.
+    #[doc(hidden)]
+    pub fn traffic(&self) -> Vec<pb::SessionTraffic> {
+        let clients = self.life().map(|life| life.all_clients()).unwrap_or_default();
+        clients.iter().filter_map(|client| Some(client.traffic.report(client.session()?))).collect()
+    }
+
     /// The number of clients that have a session.
     pub fn count(&self) -> usize {
         self.life().map_or(0, |life| life.clients.lock().values().filter(|client| client.session().is_some()).count())

@@ -1,6 +1,7 @@
 //! The list of all commands, and the function that runs each.
 
 mod generate;
+mod help;
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
@@ -47,14 +48,16 @@ use crate::lab::demo::{self, Demo};
 use crate::serve::args::Serve;
 use crate::{output, serve};
 
-/// Tenure: leases of SMB clients that survive the loss of a server
+/// Tenure: a clustered SMB and NFS file server whose clients keep their open files when a node dies
 #[derive(Debug, Parser)]
-#[command(name = "tenure", version, max_term_width = 110, after_help = EXIT_CODES)]
+#[command(name = "tenure", version, long_version = LONG_VERSION, max_term_width = 110, after_help = EXIT_CODES)]
 pub(crate) struct Cli {
     /// What to do
     #[command(subcommand)]
     pub(crate) verb: Verb,
 }
+
+const LONG_VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("TENURE_BUILT_FROM"), ")");
 
 const EXIT_CODES: &str = "\
 Exit codes: 0 done, 1 refused or failed, 2 wrong use or configuration, 3 the cluster or a node could not be reached in time.";
@@ -62,7 +65,7 @@ Exit codes: 0 done, 1 refused or failed, 2 wrong use or configuration, 3 the clu
 /// What the binary can do.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// Start three nodes on this machine and watch leases survive the loss of one
+    /// Start three nodes on this machine, and watch a file copy survive the loss of one
     Demo(Demo),
     /// Inject faults into a test cluster on this machine, and check that no client lost anything
     Chaos(Chaos),
@@ -70,7 +73,7 @@ pub(crate) enum Verb {
     Init(Init),
     /// Set this machine up as a further node of the cluster that has made the token
     Join(Join),
-    /// Set this machine up as the first node of a lost cluster, from a saved table, and print a token for the next one
+    /// Set this machine up as the first node of a lost cluster, from a saved table
     Restore(Restore),
     /// Print a token with which one more machine can join, within an hour
     Token(Remote),
@@ -95,7 +98,7 @@ pub(crate) enum Verb {
     /// Convert the metadata that another server has stored with the files
     #[command(subcommand)]
     Convert(Convert),
-    /// List the sessions of SMB clients on all nodes
+    /// List the clients on all nodes, with their traffic and latency
     #[command(subcommand)]
     Session(Session),
     /// Show the cluster: leader, members, how many failures it survives, how many leases it holds
@@ -136,7 +139,7 @@ pub(crate) enum Verb {
     /// Check the next step of a rolling upgrade
     #[command(subcommand)]
     Upgrade(Upgrade),
-    /// List the members, or add, promote or remove a node
+    /// List the members, or add, promote or remove a node, or change its address
     #[command(subcommand)]
     Member(Member),
     /// Transfer leadership to another node
@@ -189,7 +192,7 @@ pub(crate) enum Verb {
 
 /// Reads the arguments of this process. It exits if they are wrong, or ask for help.
 pub(crate) fn parse() -> Verb {
-    Cli::from_arg_matches(&heed(Cli::command()).get_matches()).unwrap_or_else(|error| error.exit()).verb
+    Cli::from_arg_matches(&heed(help::by_task(Cli::command())).get_matches()).unwrap_or_else(|error| error.exit()).verb
 }
 
 /// The command without the variables of the environment that are set to nothing: scripts that start containers leave one out like that.
@@ -246,7 +249,7 @@ pub(crate) fn run(verb: Verb) -> Result<(), Failure> {
         Verb::User(verb) => block_on(commands::user::run(verb)),
         Verb::Domain(verb) => block_on(commands::domain::run(verb)),
         Verb::Idmap(verb) => block_on(commands::idmap::run(verb)),
-        Verb::Version => output::line(concat!("tenure ", env!("CARGO_PKG_VERSION"))),
+        Verb::Version => output::line(&format!("tenure {LONG_VERSION}")),
         Verb::Completions { shell } => generate::completions(shell),
         Verb::Man { folder } => generate::manual(&folder),
         Verb::WatchParent { parent } => block_on(serve::watch_parent(parent)),

@@ -8,6 +8,7 @@ pub(crate) mod fences;
 pub(crate) mod file_path;
 pub(crate) mod nodes;
 pub(crate) mod overview;
+pub(crate) mod session_traffic;
 pub(crate) mod sessions;
 pub(crate) mod survey;
 

@@ -38,6 +38,10 @@ fn the_story_is_told_to_its_end_and_nothing_is_left() {
     assert_eq!(output.status.code(), Some(0), "{story}{}", err(&output));
     for (order, line) in [
         "the cluster has formed itself",
+        "has written 4 of 8 MiB",
+        "is killed in the middle of the copy",
+        "has kept its open file and its lease",
+        "holiday.mp4 on the disk equals the original",
         "opens report.docx through srv1",
         "has to wait for c1",
         "to come down from RWH to RH",
@@ -52,6 +56,7 @@ fn the_story_is_told_to_its_end_and_nothing_is_left() {
         "the tables of n1, n2, n3 are the same",
         "3 of 3 voters up, survives 1 failure",
         "All held.",
+        "demo --smb --keep",
     ]
     .windows(2)
     .enumerate()

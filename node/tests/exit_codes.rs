@@ -47,5 +47,8 @@ fn help_and_version_end_with_0() {
         assert!(!out(&output).is_empty());
     }
     assert_eq!(out(&run(&["version"])), out(&run(&["--version"])));
+    let (short, long) = (out(&run(&["-V"])), out(&run(&["--version"])));
+    assert!(long.starts_with(&format!("{} (commit ", short.trim())), "{long}");
+    assert!(out(&run(&["--help"])).contains("Set up a cluster:\n  init "));
     assert!(out(&run(&["--help"])).contains("Exit codes: 0 done, 1 refused or failed, 2 wrong use or configuration, 3"));
 }

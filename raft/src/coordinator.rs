@@ -223,6 +223,11 @@ impl Coordinator {
         .boxed()
     }
 
+    /// Stores the address at which the other nodes reach a member from now on. The member keeps its role.
+    pub fn set_address(&self, node: NodeId, member: Member) -> BoxFuture<'_, Result<(), MembershipError>> {
+        async move { self.membership().set_address(node, member).await }.boxed()
+    }
+
     /// Gives a learner a vote, once it has caught up.
     pub fn promote(&self, node: NodeId) -> BoxFuture<'_, Result<(), MembershipError>> {
         async move { self.membership().promote(node).await }.boxed()

@@ -83,6 +83,16 @@ impl Membership<'_> {
         self.change(ChangeMembers::AddNodes(BTreeMap::from([(node, member)])), true).await
     }
 
+    /// No node can answer for another after this, because each call between nodes names the node that it is for.
+    pub(crate) async fn set_address(&self, node: NodeId, member: Member) -> Result<(), MembershipError> {
+        let mut members = members(&self.leader_metrics()?);
+        if members.insert(node, member.clone()).is_none() {
+            return Err(MembershipError::Refused(format!("{node} is not a member")));
+        }
+        check_addresses(&members)?;
+        self.change(ChangeMembers::SetNodes(BTreeMap::from([(node, member)])), true).await
+    }
+
     pub(crate) async fn promote(&self, node: NodeId) -> Result<(), MembershipError> {
         let metrics = self.leader_metrics()?;
         if !members(&metrics).contains_key(&node) {
@@ -163,6 +173,12 @@ impl Membership<'_> {
         let (term, metrics) = self.wait_until_settled().await?;
         if voters_changed(&change, &voters(&metrics)).is_none_or(|changed| changed > 1) {
             return Err(MembershipError::Refused("only one voter can be added or removed at a time".to_owned()));
+        }
+        // openraft would add a node that another operator has just removed.
+        if let ChangeMembers::SetNodes(nodes) = &change
+            && !nodes.keys().all(|node| members(&metrics).contains_key(node))
+        {
+            return Err(MembershipError::InProgress);
         }
         // It takes two steps, and between them both majorities have to agree to everything: it is finished also if nobody waits for it.
         let raft = self.raft.clone();
@@ -256,12 +272,11 @@ fn unchanged_since(term: Term, metrics: &Metrics) -> [Precondition<TypeConfig>; 
 /// How many nodes a change gives a vote or takes it from; `None` for kinds of changes that this crate does not make.
 fn voters_changed(change: &Change, voters: &BTreeSet<NodeId>) -> Option<usize> {
     match change {
-        ChangeMembers::AddNodes(_) | ChangeMembers::RemoveNodes(_) => Some(0),
+        ChangeMembers::AddNodes(_) | ChangeMembers::SetNodes(_) | ChangeMembers::RemoveNodes(_) => Some(0),
         ChangeMembers::AddVoterIds(nodes) => Some(nodes.difference(voters).count()),
         ChangeMembers::RemoveVoters(nodes) => Some(nodes.intersection(voters).count()),
         ChangeMembers::AddVoters(_)
         | ChangeMembers::ReplaceAllVoters(_)
-        | ChangeMembers::SetNodes(_)
         | ChangeMembers::ReplaceAllNodes(_)
         | ChangeMembers::Batch(_) => None,
     }

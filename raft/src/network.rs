@@ -2,20 +2,23 @@
 
 use std::convert::Infallible;
 use std::future::Future;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
+use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
+use openraft::metrics::RaftServerMetrics;
 use openraft::network::{Backoff, RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
+use openraft::type_config::alias::WatchReceiverOf;
 use tokio::sync::oneshot;
 
 use crate::codec::peer::PeerMessage;
@@ -43,6 +46,9 @@ const SNAPSHOT_PAUSE_MIN: Duration = Duration::from_millis(250);
 /// See [`SNAPSHOT_PAUSE_MIN`].
 const SNAPSHOT_PAUSE_MAX: Duration = Duration::from_secs(30);
 
+/// The present members, once consensus runs. openraft keeps its links to a member whose address changes.
+pub(crate) type Members = Arc<OnceLock<WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>>>;
+
 /// Makes the links to the other nodes.
 pub(crate) struct Links {
     node: NodeId,
@@ -53,6 +59,7 @@ pub(crate) struct Links {
     /// Who has not got this entry yet gets a snapshot instead of it.
     left_behind: Arc<AtomicU64>,
     pace: Pace,
+    pub(crate) members: Members,
 }
 
 impl Links {
@@ -64,7 +71,7 @@ impl Links {
         left_behind: Arc<AtomicU64>,
         pace: Pace,
     ) -> Links {
-        Links { node, transport, append_timeout, snapshot_timeout, left_behind, pace }
+        Links { node, transport, append_timeout, snapshot_timeout, left_behind, pace, members: Members::default() }
     }
 
     fn link(&self, target: NodeId, member: &Member, purpose: Purpose) -> Link {
@@ -72,6 +79,7 @@ impl Links {
             node: self.node,
             target,
             member: member.clone(),
+            members: Arc::clone(&self.members),
             purpose,
             transport: Arc::clone(&self.transport),
             append_timeout: self.append_timeout,
@@ -110,6 +118,7 @@ pub(crate) struct Link {
     node: NodeId,
     target: NodeId,
     member: Member,
+    members: Members,
     purpose: Purpose,
     transport: Arc<dyn Transport>,
     append_timeout: Duration,
@@ -124,6 +133,13 @@ pub(crate) struct Link {
 }
 
 impl Link {
+    /// The target with its present address.
+    fn member(&self) -> Member {
+        let present =
+            self.members.get().and_then(|all| all.borrow_watched().membership_config.membership().get_node(&self.target).cloned());
+        present.unwrap_or_else(|| self.member.clone())
+    }
+
     async fn call<Q: PeerMessage, A: PeerMessage>(
         &self,
         verb: Verb,
@@ -133,7 +149,7 @@ impl Link {
     ) -> Result<A, RpcError> {
         let bytes = self
             .transport
-            .call(self.target, &self.member, verb, request.encode(), timeout)
+            .call(self.target, &self.member(), verb, request.encode(), timeout)
             .await
             .map_err(|error| self.failed(&error, action, timeout))?;
         A::decode(bytes).map_err(|error| RPCError::Network(NetworkError::from_string(error)))
@@ -150,7 +166,7 @@ impl Link {
     }
 
     async fn open_stream(&self, requests: BoxStream<'static, Bytes>) -> Result<Responses, RpcError> {
-        let opening = self.transport.append(self.target, &self.member, requests);
+        let opening = self.transport.append(self.target, &self.member(), requests);
         match tokio::time::timeout(self.append_timeout, opening).await {
             Ok(Ok(responses)) => Ok(responses),
             Ok(Err(error)) => Err(self.failed(&error, RPCTypes::AppendEntries, self.append_timeout)),
@@ -283,7 +299,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let chunks = snapshot_chunks(&vote, &snapshot.snapshot);
         let (target, pause) = (self.target, self.snapshot_pause);
-        let sending = self.transport.snapshot(target, &self.member, chunks, self.snapshot_timeout);
+        let sending = self.transport.snapshot(target, &self.member(), chunks, self.snapshot_timeout);
         let sending = async move {
             let sent = sending.await;
             if let Err(error @ TransportError::Remote(_)) = &sent {

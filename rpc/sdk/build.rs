@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-const FILES: [&str; 12] = [
+const FILES: [&str; 14] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
@@ -15,6 +15,8 @@ const FILES: [&str; 12] = [
     "proto/tenure/v1/change.proto",
     "proto/tenure/v1/domain.proto",
     "proto/tenure/v1/console.proto",
+    "proto/tenure/v1/membership.proto",
+    "proto/tenure/v1/traffic.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -238,6 +238,7 @@ impl NearTable {
 
     /// Reads the table with every change that any node has answered. None without a quorum.
     pub async fn read_newest<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Option<T> {
+        let _wait = tenure_sdk::waits::Wait::for_log();
         self.ask(async move |node| node.read(Consistency::Linearizable, read).await.ok()).await
     }
 

@@ -34,6 +34,7 @@ use crate::proto::v1::change_service_server::ChangeServiceServer;
 use crate::proto::v1::file_service_server::FileServiceServer;
 use crate::proto::v1::intent_service_server::IntentServiceServer;
 use crate::proto::v1::lease_service_server::LeaseServiceServer;
+use crate::proto::v1::membership_service_server::MembershipServiceServer;
 use crate::proto::v1::share_service_server::ShareServiceServer;
 use crate::readiness::Readiness;
 use crate::service::{Admin, Breakage, Changes, Files, Leases, Peers, Shares};
@@ -232,7 +233,9 @@ fn router<'a>(
         let leases = LeaseServiceServer::from_arc(leases)
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX);
-        let admin = AdminServiceServer::new(Admin::new(coordinator.clone(), options, shutdown.clone()))
+        let admin = Admin::new(coordinator.clone(), options, shutdown.clone());
+        let membership = MembershipServiceServer::new(admin.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        let admin = AdminServiceServer::new(admin)
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX);
         let peers = PeerServiceServer::new(Peers::new(coordinator.peer(), options, shutdown.clone()))
@@ -257,6 +260,7 @@ fn router<'a>(
             .add_service(leases)
             .add_service(intents)
             .add_service(admin)
+            .add_service(membership)
             .add_service(FileServiceServer::new(Files(options.shares.clone())).max_decoding_message_size(MESSAGE_BYTES_MAX))
             .add_service(ChangeServiceServer::new(Changes(options.shares.clone(), shutdown.clone())))
             .add_service(peers))

@@ -32,10 +32,20 @@ impl Clients {
 
     /// At most `most` sessions with an id above `after`, by id.
     pub fn sessions(&self, after: u64, most: usize) -> Vec<pb::SessionEntry> {
+        self.after(after).iter().take(most).map(|session| entry(session)).collect()
+    }
+
+    /// The recent traffic of the same sessions.
+    #[doc(hidden)]
+    pub fn traffic(&self, after: u64, most: usize) -> Vec<pb::SessionTraffic> {
+        self.after(after).iter().take(most).map(|session| session.usage.traffic.report(session.id)).collect()
+    }
+
+    fn after(&self, id: u64) -> Vec<Arc<Session>> {
         let mut sessions = self.all();
-        sessions.retain(|session| session.id.get() > after);
+        sessions.retain(|session| session.id.get() > id);
         sessions.sort_unstable_by_key(|session| session.id);
-        sessions.iter().take(most).map(|session| entry(session)).collect()
+        sessions
     }
 
     /// The number of tree connects to each share, by its id.

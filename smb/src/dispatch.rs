@@ -3,12 +3,13 @@
 mod socket;
 
 use std::ops::Range;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use smb_service::{Purpose, Share};
+use smb_service::{Purpose, Share, waits};
 use tenure_sdk::TRACE_TARGET;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -139,18 +140,18 @@ fn receive_cancel(life: &Life, connection: &Connection, (header, message): (&Hea
 async fn answer(context: &mut Context, message: &[u8]) -> Vec<u8> {
     let mut out = vec![0; HEADER_LENGTH];
     let (begun, mut share) = (Instant::now(), None);
-    let answered = async {
+    let (mut answered, waits) = waits::measured(pin!(async {
         context.find_session(message)?;
         share = context.share();
         context.check_settings(share.as_deref())?;
         context.admit().await?;
         let span = tracing::trace_span!(target: TRACE_TARGET, "command", name = ?context.header.command);
         handler::answer(context, message, &mut out).instrument(span).await
-    };
-    let mut answered = answered.await;
+    }))
+    .await;
     if let Some(share) = share {
         answered = answered.map_err(|status| context.as_outage(&share, status));
-        context.record(&share, answered.unwrap_or_else(|status| status), begun.elapsed());
+        context.record(&share, answered.unwrap_or_else(|status| status), (begun.elapsed(), waits));
     }
     context.respond(answered, out)
 }

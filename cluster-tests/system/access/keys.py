@@ -150,6 +150,14 @@ def check_sessions_metrics_and_closing_an_open() -> None:
         cluster.refused("no node", "file", "close", opened, "--yes")
 
 
+def check_a_share_that_all_nodes_lack_stops_no_other() -> None:
+    with Administered() as cluster:
+        lost = cluster.add_share("archive")
+        lost.rename(lost.with_name("elsewhere"))
+        until("no node serves the share", lambda: not any(page(node, "/readyz/shares") for node in NODES))
+        until("all nodes take clients", lambda: all(page(node, "/readyz/shares?need=most") for node in NODES))
+
+
 def check_an_open_that_waits_for_its_client_can_be_closed() -> None:
     with Administered() as cluster:
         owner = PersistentWriter(cluster.share, "10.0.0.2")

@@ -118,7 +118,7 @@ def check_addresses_are_spread_and_leave_a_node_without_its_share() -> None:
         run("ln", "-sfn", folder("mount-point"), cluster.own / "share2")
         until("n2 has none", lambda: spread() == [3, 0, 3])
         assert "serves no share" in cluster.tenure("address", "move", addresses[0], "n2").stderr
-        equal(page(2, "/readyz/shares"), "")
+        equal([page(2, "/readyz/shares"), page(2, "/readyz/shares?need=most")], ["", ""])
         run("ln", "-sfn", cluster.share, cluster.own / "share2")
         until("each node has two again", lambda: spread() == [2, 2, 2])
 

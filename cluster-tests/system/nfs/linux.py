@@ -282,13 +282,25 @@ def check_smb_clients_use_the_same_files() -> None:
 
     def operators_see_the_client() -> None:
         linux.call(guest_calls.lock, opened("watched"), 4321, 10)
-        # Under a write delegation the client locks by itself. It hands the lock in when another client reads the file.
-        smb.get("watched")
+        # Under a write delegation the client locks by itself. It hands the lock in when another client opens the file.
+        equal(status(partial(smb.open, "watched", access=READ)), OK)
         (session,) = (one for one in cluster.json("session", "list")["sessions"] if one["dialect"] == "NFSv4.1")
         equal(session["node"], "n1")
         has(cluster.do("session", "list"), f"10.0.0.{GUEST}:", "NFSv4.1")
         has(cluster.do("file", "who", host / "watched").upper(), "NFS")
         has(cluster.do("lock", "list", "--file", host / "watched").upper(), "NFS", "4321")
+
+    def operators_see_what_clients_wait_for() -> None:
+        """The NFS client has just waited for the SMB lease of `leases_break`."""
+        linux.run(f"head -c 1M /dev/zero >{point}/measured")
+        smb.get("measured")
+        sessions = cluster.json("session", "list")["sessions"]
+        (of_nfs,), (of_smb,) = ([one["traffic"] for one in sessions if one["node"] == node] for node in ("n1", "n2"))
+        assert of_nfs["written_bytes_per_second"] > 1 << 14 and of_smb["read_bytes_per_second"] > 0, sessions
+        for traffic, waits in ((of_nfs, ("storage", "log", "lease")), (of_smb, ("storage", "log"))):
+            parts = [traffic[f"{part}_ms"] for part in waits]
+            assert min(parts) > 0 and sum(parts) <= traffic["latency_ms"] + 0.01, sessions
+        has(cluster.do("session", "list"), "WAITS FOR", "storage ")
 
     def operators_close_and_evict() -> None:
         def is_free(name: str) -> bool:
@@ -325,6 +337,7 @@ def check_smb_clients_use_the_same_files() -> None:
         each(
             the_log_is_spared,
             leases_break,
+            operators_see_what_clients_wait_for,
             locks_bind_both,
             share_modes_bind_both,
             partial(handles_last, "smb", lambda old, new: smb.rename(old, new.replace("/", "\\"))),

@@ -54,14 +54,14 @@ impl Open {
         self.ask(caller, &Operation::Read { range }).await?;
         let mut buffer = buffer();
         if let Some(count) = self.handle.read_from_memory(&mut buffer, length, offset) {
-            self.share.traffic().count_read(count);
+            caller.count_read(&self.share, count);
             return Ok((buffer, count));
         }
         let read = self.run(caller, Cost::short_if(length <= SHORT_BYTES_MAX), move |handle| {
             let count = handle.read_into(&mut buffer, length, offset)?;
             Ok((buffer, count))
         });
-        Ok(read.await.inspect(|(_, count)| self.share.traffic().count_read(*count))?)
+        Ok(read.await.inspect(|(_, count)| caller.count_read(&self.share, *count))?)
     }
 
     /// The offsets and lengths of the first parts of a range that may hold something else than zeroes.

@@ -70,7 +70,7 @@ impl Open {
             Ok(offset.saturating_add(length))
         };
         self.note_position(self.change(caller, (&Operation::Write { range }, cost), write).await?);
-        self.share.traffic().count_written(length);
+        caller.count_written(&self.share, length);
         self.share.changes.tell(&[Event::written(&self.handle)]);
         Ok(())
     }

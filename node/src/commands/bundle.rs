@@ -16,14 +16,14 @@ use super::remote::{Remote, cluster};
 use super::server;
 use super::watch::EventReport;
 use crate::exit::Failure;
-use crate::output::{Report, print};
+use crate::output::{Report, line, print};
 use crate::status::nodes;
 use crate::status::survey::survey;
 
 /// The arguments of `tenure bundle`.
 #[derive(Debug, Args)]
 pub(crate) struct Bundle {
-    /// The file to write, which must not exist; it will hold ids and addresses, but no file or user names
+    /// The file to write, which must not exist, or - for standard output; it will hold ids and addresses, but no file or user names
     #[arg(value_name = "FILE", default_value = "tenure-bundle.json")]
     pub(crate) file: PathBuf,
     #[command(flatten)]
@@ -93,5 +93,8 @@ async fn past(cluster: &Admin, address: &str) -> Result<Value, AdminError> {
 
 /// `tenure bundle`.
 pub(crate) async fn run(asked: &Bundle) -> Result<(), Failure> {
+    if asked.file.as_os_str() == "-" {
+        return line(&format!("{:#}", gather(&cluster(&asked.remote)?, asked).await?));
+    }
     print(&write(&cluster(&asked.remote)?, asked).await?, asked.remote.output)
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use serde::Serialize;
-use tenure_sdk::Admin;
+use tenure_sdk::{Admin, AdminError};
 
 use super::remote::{Remote, cluster};
 use crate::exit::Failure;
@@ -89,6 +89,7 @@ pub(super) async fn examine(cluster: &Admin) -> Result<Diagnosis, Failure> {
             None => findings.push(finding(Verdict::Bad, *node, "answers", format!("no answer from {address}"))),
         }
     }
+    findings.extend(former_addresses(&patient, (&addresses, &answers), &probes).await);
     for (node, answer) in probes {
         match answer {
             Ok(peers) => findings.extend(reach(node, &peers)),
@@ -100,6 +101,34 @@ pub(super) async fn examine(cluster: &Admin) -> Result<Diagnosis, Failure> {
         }
     }
     Ok(Diagnosis::of(findings))
+}
+
+/// The nodes that answer at an endpoint, and that neither the operator nor another node reaches at their addresses in the cluster.
+async fn former_addresses(
+    cluster: &Admin,
+    (endpoints, answers): (&BTreeMap<u64, String>, &BTreeMap<u64, pb::StatusResponse>),
+    probes: &BTreeMap<u64, Result<pb::ProbePeersResponse, AdminError>>,
+) -> Vec<Finding> {
+    let peers = || probes.values().flatten().flat_map(|probed| &probed.peers);
+    let doubted = |(node, answer): (&u64, &pb::StatusResponse)| {
+        let listed = &answer.members.iter().find(|member| member.node == *node)?.address;
+        let is_reached =
+            endpoints.get(node) == Some(listed) || peers().any(|peer| peer.node == *node && peer.round_trip_us.is_some());
+        (!is_reached).then(|| (*node, listed.clone()))
+    };
+    let listed: BTreeMap<u64, String> = answers.iter().filter_map(doubted).collect();
+    let lost = nodes::statuses(cluster, &listed)
+        .await
+        .into_iter()
+        .filter(|(node, answer)| !answer.as_ref().is_ok_and(|answer| answer.node == *node));
+    let found = |node: u64| {
+        let (id, old) = (NodeId::new(node), &listed[&node]);
+        let advice = format!(
+            "the cluster knows {id} at {old}, where it does not answer; if it has moved: tenure member set-address {id} HOST:PORT"
+        );
+        finding(Verdict::Bad, node, "address", advice)
+    };
+    lost.map(|(node, _)| found(node)).collect()
 }
 
 /// The parts of the nodes' files that the catalog has replaced. A node of an older version names none.

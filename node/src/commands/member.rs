@@ -1,5 +1,7 @@
 //! `tenure member`.
 
+mod address;
+
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -31,6 +33,8 @@ pub(crate) enum Member {
     Add(MemberAdd),
     /// Promote a learner to a voter
     Promote(MemberOne),
+    /// Tell the cluster that a node has another address
+    SetAddress(address::SetAddress),
     /// Remove a node permanently: its id can never be used again
     Remove(MemberOne),
 }
@@ -61,7 +65,7 @@ pub(crate) struct MemberOne {
 /// A change that was carried out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Done {
-    /// What changed: `added`, `promoted`, `removed`, `leads`.
+    /// What changed: `added`, `promoted`, `moved`, `removed`, `leads`.
     pub(crate) change: &'static str,
     /// To whom, as `n4`.
     pub(crate) node: String,
@@ -158,6 +162,7 @@ pub(crate) async fn run(verb: &Member) -> Result<(), Failure> {
         Member::List(remote) => list_members(remote).await,
         Member::Add(asked) => print(&add(&cluster(&asked.remote)?, asked).await?, asked.remote.output),
         Member::Promote(one) => print(&promote(&cluster(&one.remote)?, one.node).await?, one.remote.output),
+        Member::SetAddress(asked) => print(&address::set(&cluster(&asked.remote)?, asked).await?, asked.remote.output),
         Member::Remove(one) => print(&remove(&one.remote, one.node).await?, one.remote.output),
     }
 }

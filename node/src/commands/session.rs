@@ -10,7 +10,7 @@ use crate::status::sessions;
 /// The subcommands of `tenure session`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Session {
-    /// List who is connected to which node and share, and how
+    /// List who is connected to which node and share, with each client's traffic and latency
     #[command(alias = "ls")]
     List(SessionList),
 }

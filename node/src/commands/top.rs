@@ -121,7 +121,10 @@ impl Screen {
         let columns = ["SHARE", "SERVED", "USED#", "FREE#", "CONNECTIONS#", "REQUESTS#", "READ#", "WRITTEN#"];
         let shares = table(&columns, overview.shares.iter().take(ROWS).map(ShareOverview::row));
         let title = format!("{}: {} (q ends)", printable(&overview.cluster), overview.summary());
-        Screen { parts: vec![(title, shares), ("Clients".to_owned(), overview.sessions.for_people())], samples: overview.samples }
+        Screen {
+            parts: vec![(title, shares), ("Clients".to_owned(), overview.sessions.busiest_first())],
+            samples: overview.samples,
+        }
     }
 
     /// Each part gets the room that it needs, but at most a third of the screen. The last parts give way.

@@ -1,7 +1,8 @@
-//! `tenure demo`: three nodes on this machine, two SMB servers and their clients, and the loss of the leader in mid-break.
+//! `tenure demo`: three nodes on this machine lose one in the middle of a file copy, and then lose their leader in the middle of a lease break.
 
 mod actors;
 mod checks;
+mod copy;
 mod nfs;
 mod pool;
 mod pulse;
@@ -79,12 +80,16 @@ async fn interrupted() -> Failure {
 
 async fn play(demo: &Demo) -> Result<(), Failure> {
     let timeline = Timeline::begin(true);
+    if !demo.smb && !demo.nfs {
+        copy_a_file(&timeline, demo).await?;
+    }
     timeline.tell(if demo.nfs {
         "Tenure serves one folder with SMB and NFS. Watch a write of an NFS client break the lease of an SMB client."
     } else if demo.smb {
         "Tenure serves one folder over SMB through three nodes. Watch a client keep what it caches while its node is killed."
     } else {
-        "Tenure keeps the leases of SMB clients on three nodes. Watch two SMB servers use it while its leader is killed."
+        "\nThat works because all nodes know every lease. Now watch the leases themselves, on a new cluster: two SMB servers use it while\n\
+         its leader is killed. With a lease, a client caches reads (R), writes (W) and its handle (H)."
     });
     timeline.tell(format!(
         "A client has {} to answer a break here, so that nobody waits long (--break-timeout); a real cluster gives it 35 s.",
@@ -115,6 +120,16 @@ async fn play(demo: &Demo) -> Result<(), Failure> {
         return Err(testbed.explained(failure));
     }
     if demo.keep { keep(&timeline, testbed) } else { close(&timeline, testbed).await }
+}
+
+/// The first part has a cluster of its own, because the second one checks every lease in the table.
+async fn copy_a_file(timeline: &Timeline, demo: &Demo) -> Result<(), Failure> {
+    timeline.tell("Tenure is one file server on several machines. Watch a client copy a file while its node is killed.");
+    timeline.act("Three nodes serve one folder");
+    let (break_timeout, folders) = (demo.break_timeout.0, Vec::new());
+    let scene = Scene { name: "demo", nodes: 3, break_timeout, settings: "", smb: true, nfs: false, pool: None, folders };
+    let (testbed, leader, ()) = Testbed::form(&scene, timeline, async |_| Ok(())).await?;
+    copy::play(timeline, &testbed, leader).await.map_err(|failure| testbed.explained(failure))
 }
 
 /// The story and the checks.
@@ -153,7 +168,16 @@ async fn close(timeline: &Timeline, testbed: Testbed) -> Result<(), Failure> {
     timeline.wait("the nodes stop", None, testbed.strike()).await?;
     drop(testbed);
     timeline.tell("\nAll held. The nodes have stopped and their folder is removed; with --keep they go on, for you to try.");
+    let binary = program();
+    timeline.tell(format!("\nTry next:\n\n  {binary} demo --smb --keep    # leaves a share running for your own SMB client"));
+    timeline.tell(format!("  {binary} chaos --files        # kills nodes under SMB and NFS clients, and checks what they saw"));
+    timeline.tell("\ndocs/quick-start.md makes three machines one file server.");
     Ok(())
+}
+
+/// The path of this program, which may not be installed.
+fn program() -> String {
+    std::env::current_exe().map_or_else(|_| "tenure".to_owned(), |path| path.display().to_string())
 }
 
 /// Leaves the cluster running, and says how to talk to it.
@@ -161,7 +185,7 @@ fn keep(timeline: &Timeline, testbed: Testbed) -> Result<(), Failure> {
     let (addresses, smb) = (testbed.addresses(), testbed.smb());
     let endpoints = addresses.values().cloned().collect::<Vec<_>>().join(",");
     let (folder, processes) = testbed.keep()?;
-    let binary = std::env::current_exe().map_or_else(|_| "tenure".to_owned(), |path| path.display().to_string());
+    let binary = program();
     let processes = processes.values().map(ToString::to_string).collect::<Vec<_>>().join(" ");
     if smb.is_empty() {
         timeline.tell(

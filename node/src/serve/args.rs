@@ -22,7 +22,7 @@ pub(crate) struct Serve {
     #[arg(long, hide = true)]
     pub(crate) lifeline: bool,
     /// Reach another node at this address and not at the one that the cluster knows, as in n2=127.0.0.1:7202
-    #[arg(long = "peer-address", hide = true, value_name = "ID=HOST:PORT", value_parser = peer_address)]
+    #[arg(long = "peer-address", value_name = "ID=HOST:PORT", value_parser = peer_address)]
     pub(crate) peer_addresses: Vec<(Id, String)>,
     #[command(flatten)]
     pub(crate) overrides: Overrides,

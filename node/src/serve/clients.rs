@@ -26,6 +26,15 @@ impl Clients {
         sessions
     }
 
+    /// The recent traffic of the same sessions.
+    pub(super) fn traffic(&self, after: u64, most: usize) -> Vec<pb::SessionTraffic> {
+        let mut sessions = self.smb.traffic(after, most);
+        sessions.extend(self.nfs.traffic().into_iter().filter(|session| session.id > after));
+        sessions.sort_unstable_by_key(|session| session.id);
+        sessions.truncate(most);
+        sessions
+    }
+
     /// The number of tree connects and NFS clients of each share, by its id.
     pub(super) fn connections(&self) -> BTreeMap<u64, u64> {
         let mut counts = self.smb.connections();

@@ -4,6 +4,7 @@ mod chart;
 mod files;
 mod metrics;
 mod page;
+mod readiness;
 mod seldom;
 mod share_metrics;
 
@@ -22,7 +23,7 @@ use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
 use lease::FileInfo;
 use raft::{Consistency, Coordinator};
-use rpc::{Ready, ServeOptions};
+use rpc::ServeOptions;
 use rustix::process::{Resource, getrlimit};
 use serde::Deserialize;
 use tenure_sdk::Admin;
@@ -69,6 +70,8 @@ pub(super) struct Web {
     overview: Seldom<(), Option<Overview>>,
     /// Who has the file that somebody looked for.
     found: Seldom<String, Result<Vec<FileInfo>, String>>,
+    /// The most shares that another node serves.
+    most_shares: Seldom<(), usize>,
 }
 
 impl Web {
@@ -79,7 +82,8 @@ impl Web {
         fences: Arc<FenceNode>,
     ) -> Web {
         let (surveyed, overview, found) = (Seldom::every(EVERY), Seldom::every(EVERY), Seldom::every(EVERY));
-        Web { coordinator, options, chronicle, catalog: Arc::clone(&fences.catalog), fences, cluster, surveyed, overview, found }
+        let (catalog, most_shares) = (Arc::clone(&fences.catalog), Seldom::every(EVERY));
+        Web { coordinator, options, chronicle, catalog, fences, cluster, surveyed, overview, found, most_shares }
     }
 
     /// None if no node answers, which the survey says too.
@@ -143,8 +147,8 @@ pub(super) async fn serve(listener: TcpListener, web: Web, is_public: bool) {
         .route("/page.css", get(([(CONTENT_TYPE, "text/css; charset=utf-8")], [crate::output::html::STYLE, page::STYLE].concat())))
         .route("/live.js", get(([(CONTENT_TYPE, "text/javascript; charset=utf-8")], include_str!("web/live.js"))))
         .route("/livez", get("alive\n"))
-        .route("/readyz", get(ready))
-        .route("/readyz/shares", get(ready_with_shares))
+        .route("/readyz", get(readiness::ready))
+        .route("/readyz/shares", get(readiness::ready_with_shares))
         .route("/metrics", get(measure))
         .fallback((StatusCode::NOT_FOUND, "Not found. The paths are /, /livez, /readyz and /metrics.\n"))
         .with_state(Arc::new(web));
@@ -166,22 +170,6 @@ pub(super) async fn serve(listener: TcpListener, web: Web, is_public: bool) {
             tokio::time::timeout(ANSWERED_WITHIN, serving).await.ok();
             drop(place);
         });
-    }
-}
-
-/// Whether the node serves: 200, or 503 with the reason.
-async fn ready(State(web): State<Arc<Web>>) -> impl IntoResponse {
-    let ready = *web.options.readiness.watch().borrow();
-    let status = if ready == Ready::Yes { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    (status, format!("{ready}\n"))
-}
-
-/// For load balancers and keepalived: they must not send a client to a node that lacks its share.
-async fn ready_with_shares(State(web): State<Arc<Web>>) -> axum::response::Response {
-    if web.options.shares.as_ref().is_some_and(|shares| shares.all_work()) {
-        ready(State(web)).await.into_response()
-    } else {
-        (StatusCode::SERVICE_UNAVAILABLE, "a share is not served\n").into_response()
     }
 }
 

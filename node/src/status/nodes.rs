@@ -1,14 +1,41 @@
 //! Sends one request to each of several nodes at once.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use rpc::proto::v1 as pb;
 use tenure_sdk::{Admin, AdminError};
 use tokio::task::JoinSet;
 
+/// How long a member's own address may take to answer, if an endpoint has answered for it.
+const OWN_ADDRESS_WITHIN: Duration = Duration::from_millis(500);
+
+/// The state of the cluster, and an address for each member that leads to that member every time.
+///
+/// An endpoint may be a load balancer or a Service of Kubernetes, where each connection reaches any node. So the member's own address takes its
+/// place, if that is the same listener and the operator reaches it.
+pub(crate) async fn members(cluster: &Admin) -> Result<(pb::StatusResponse, BTreeMap<u64, String>), AdminError> {
+    let (newest, mut addresses) = listeners(cluster).await?;
+    let is_same_port = |one: &str, other: &str| one.rsplit(':').next() == other.rsplit(':').next();
+    let may_be_balanced = |member: &&pb::MemberStatus| {
+        addresses
+            .get(&member.node)
+            .is_some_and(|used| *used != member.address && is_same_port(used, &member.address) && !rpc::tls::is_loopback(used))
+    };
+    let own: BTreeMap<u64, String> =
+        newest.members.iter().filter(may_be_balanced).map(|member| (member.node, member.address.clone())).collect();
+    let answers = statuses(&cluster.clone().within(OWN_ADDRESS_WITHIN), &own).await;
+    addresses.extend(
+        own.into_iter().filter(|(node, _)| {
+            answers[node].as_ref().is_ok_and(|answer| (answer.node, &answer.cluster) == (*node, &newest.cluster))
+        }),
+    );
+    Ok((newest, addresses))
+}
+
 /// The state of the cluster, and the address at which an operator reaches each member: the endpoint that it answers on, if there is one, since the
 /// address for other nodes may be closed to operators.
-pub(crate) async fn members(cluster: &Admin) -> Result<(pb::StatusResponse, BTreeMap<u64, String>), AdminError> {
+pub(crate) async fn listeners(cluster: &Admin) -> Result<(pb::StatusResponse, BTreeMap<u64, String>), AdminError> {
     let mut said = cluster.statuses().await?;
     let Some((_, newest)) = said.last().cloned() else {
         return Err(AdminError::Unavailable("no endpoint is configured".to_owned()));

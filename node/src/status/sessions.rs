@@ -12,6 +12,7 @@ use serde::Serialize;
 use tenure_sdk::{Admin, AdminError};
 
 use super::nodes;
+use super::session_traffic::{self, TrafficReport};
 use crate::exit::Failure;
 use crate::output::{Report, roughly, table};
 
@@ -28,7 +29,7 @@ pub(crate) struct SessionsReport {
     pub(crate) unanswered: Vec<String>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 struct SessionReport {
     user: String,
     address: String,
@@ -41,13 +42,16 @@ struct SessionReport {
     age_seconds: u64,
     /// For `tenure client evict`.
     client: String,
+    /// None if the node does not measure it.
+    traffic: Option<TrafficReport>,
 }
 
 impl SessionsReport {
     /// User, address, node, shares, dialect, signing, cipher, opens and age of each session.
     pub(crate) fn rows(&self) -> impl Iterator<Item = Vec<String>> {
         self.sessions.iter().cloned().map(|session| {
-            let SessionReport { user, address, node, shares, dialect, signing, cipher, opens, age_seconds, client: _ } = session;
+            let SessionReport { user, address, node, shares, dialect, signing, cipher, opens, age_seconds, client: _, traffic: _ } =
+                session;
             let [signing, cipher] = [signing, cipher].map(|algorithm| algorithm.unwrap_or_else(|| "no".to_owned()));
             vec![
                 user,
@@ -62,18 +66,44 @@ impl SessionsReport {
             ]
         })
     }
-}
 
-impl Report for SessionsReport {
-    fn for_people(&self) -> String {
-        let columns = ["USER", "ADDRESS", "NODE", "SHARES", "DIALECT", "SIGNING", "CIPHER", "OPENS#", "FOR#"];
-        let mut text = if self.sessions.is_empty() { "No client is connected.".to_owned() } else { table(&columns, self.rows()) };
+    /// User, address, node, shares, opens and traffic of each session. The clients that wait the most come first.
+    pub(crate) fn traffic_rows(&self) -> impl Iterator<Item = Vec<String>> {
+        let mut sessions: Vec<&SessionReport> = self.sessions.iter().collect();
+        sessions.sort_by(|one, other| {
+            TrafficReport::load(other.traffic.as_ref()).total_cmp(&TrafficReport::load(one.traffic.as_ref()))
+        });
+        sessions.into_iter().map(|SessionReport { user, address, node, shares, opens, traffic, .. }| {
+            let who = [user.clone(), address.clone(), node.clone(), shares.join(", "), opens.to_string()];
+            [who, TrafficReport::cells(traffic.as_ref())].concat()
+        })
+    }
+
+    /// A table of those rows, which fits a screen.
+    pub(crate) fn busiest_first(&self) -> String {
+        self.with_notes(table(
+            &[["USER", "ADDRESS", "NODE", "SHARES", "OPENS#"], session_traffic::COLUMNS].concat(),
+            self.traffic_rows(),
+        ))
+    }
+
+    fn with_notes(&self, table: String) -> String {
+        let mut text = if self.sessions.is_empty() { "No client is connected.".to_owned() } else { table };
         text.extend(self.more.then_some("\nThere are more: --limit shows them."));
         text.extend(
             (!self.unanswered.is_empty())
                 .then(|| format!("\nNo answer from {}, whose sessions are missing.", self.unanswered.join(" and "))),
         );
         text
+    }
+}
+
+impl Report for SessionsReport {
+    fn for_people(&self) -> String {
+        let columns = ["USER", "ADDRESS", "NODE", "SHARES", "DIALECT", "SIGNING", "CIPHER", "OPENS#", "FOR#"];
+        let traffic = self.sessions.iter().map(|session| TrafficReport::cells(session.traffic.as_ref()));
+        let rows = self.rows().zip(traffic).map(|(row, traffic)| [row, traffic.into()].concat());
+        self.with_notes(table(&[&columns[..], &session_traffic::COLUMNS].concat(), rows))
     }
 }
 
@@ -86,23 +116,49 @@ pub(crate) async fn list(cluster: &Admin, limit: usize) -> Result<SessionsReport
 /// At most `limit` sessions of these nodes, by user.
 pub(crate) async fn of_nodes(cluster: &Admin, addresses: &BTreeMap<u64, String>, limit: usize) -> SessionsReport {
     let (mut sessions, mut unanswered) = (Vec::new(), Vec::new());
-    for (node, answer) in addresses.keys().zip(join_all(addresses.values().map(|address| of_node(cluster, address, limit))).await) {
+    for (node, answer) in
+        addresses.keys().zip(join_all(addresses.values().map(|address| with_traffic(cluster, address, limit))).await)
+    {
         let node = NodeId::new(*node).to_string();
-        let report = |pb::SessionEntry { id: _, user, address, client, shares, dialect, signing, cipher, opens, age_seconds }| {
+        let Ok((entries, traffic)) = answer else {
+            unanswered.push(node);
+            continue;
+        };
+        let report = |pb::SessionEntry { id, user, address, client, shares, dialect, signing, cipher, opens, age_seconds }| {
             let [signing, cipher] =
                 [signing, cipher].map(|algorithm: String| Some(algorithm).filter(|algorithm| !algorithm.is_empty()));
             let client = ClientGuid::from_bytes(client.try_into().unwrap_or_default()).to_string();
-            SessionReport { user, address, node: node.clone(), shares, dialect, signing, cipher, opens, age_seconds, client }
+            let traffic = traffic.get(&id).copied();
+            SessionReport {
+                user,
+                address,
+                node: node.clone(),
+                shares,
+                dialect,
+                signing,
+                cipher,
+                opens,
+                age_seconds,
+                client,
+                traffic,
+            }
         };
-        match answer {
-            Ok(entries) => sessions.extend(entries.into_iter().map(report)),
-            Err(_) => unanswered.push(node),
-        }
+        sessions.extend(entries.into_iter().map(report));
     }
-    sessions.sort_unstable();
+    sessions.sort_by(|one, other| (&one.user, &one.address, &one.node).cmp(&(&other.user, &other.address, &other.node)));
     let more = sessions.len() > limit;
     sessions.truncate(limit);
     SessionsReport { sessions, more, unanswered }
+}
+
+async fn with_traffic(
+    cluster: &Admin,
+    address: &str,
+    limit: usize,
+) -> Result<(Vec<pb::SessionEntry>, BTreeMap<u64, TrafficReport>), AdminError> {
+    let entries = of_node(cluster, address, limit).await?;
+    let traffic = session_traffic::of_node(cluster, address, entries.last().map_or(0, |last| last.id)).await;
+    Ok((entries, traffic))
 }
 
 /// The sessions of one node, until there are more than `limit`.

@@ -53,9 +53,11 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
         keeper.left_behind(),
         pace.clone(),
     );
+    let members = Arc::clone(&links.members);
     let raft = Raft::new(config.node, Arc::new(raft_config(&config)?), links, log.clone(), machine)
         .await
         .map_err(|error| StartError::Consensus(error.to_string()))?;
+    members.get_or_init(|| raft.server_metrics());
 
     let stop = CancellationToken::new();
     let heard = Heard::new();

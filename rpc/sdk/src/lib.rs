@@ -36,6 +36,8 @@ pub mod status;
 pub mod text;
 pub mod tls;
 mod trace;
+#[doc(hidden)]
+pub mod waits;
 
 use std::sync::Arc;
 

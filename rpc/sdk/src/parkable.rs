@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::trace::Timer;
+use crate::waits::Wait;
 use lease::{Command, Outcome, RequestId, Sequence};
 use tokio::sync::oneshot;
 
@@ -51,6 +52,7 @@ impl<T> PendingRequest<T> {
         if self.is_parked || self.answered.is_some() {
             return self.is_parked;
         }
+        let _wait = Wait::for_log();
         tokio::select! {
             biased;
             Ok(()) = &mut self.parked => self.is_parked = true,
@@ -88,6 +90,7 @@ impl<T> PendingRequest<T> {
 
     /// Waits for the answer, without limit. Cancel safe.
     pub async fn answer(&mut self) -> Result<T, CallError> {
+        let _wait = if self.is_parked { Wait::for_lease() } else { Wait::for_log() };
         let answer = match self.answered.take() {
             Some(reply) => reply.take(),
             None => (&mut self.answer).await.map_or(Err(CallError::Fenced), Reply::take),

@@ -30,7 +30,12 @@ fn is_served(listener: Listener, service: &str, call: &str) -> bool {
         (Listener::Members, "tenure.v1.AdminService" | "tenure.v1.FenceService") => looks(call) || is_of_nodes(call),
         (
             Listener::Members,
-            "tenure.v1.CatalogService" | "tenure.v1.CertificateService" | "tenure.v1.DomainService" | "tenure.v1.FileServerService",
+            "tenure.v1.CatalogService"
+            | "tenure.v1.CertificateService"
+            | "tenure.v1.DomainService"
+            | "tenure.v1.FileServerService"
+            | "tenure.v1.MembershipService"
+            | "tenure.v1.TrafficService",
         ) => looks(call),
         (
             Listener::Operators,
@@ -71,6 +76,7 @@ fn looks(call: &str) -> bool {
             | "ReadCatalog"
             | "DescribeFileServer"
             | "ListSessions"
+            | "ListSessionTraffic"
             | "DescribeFencing"
             | "ListCertificates"
             | "DescribeDomain"
@@ -98,10 +104,11 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.v1.CatalogService" if matches!(call, "ReadCatalog" | "ExportCatalog") => matches!(role, Role::Admin | Role::Viewer),
         "tenure.v1.CatalogService" => matches!(call, "ChangeCatalog" | "CreateToken") && role == Role::Admin,
         // The status page of a node shows the whole cluster.
-        "tenure.v1.FileServerService" | "tenure.v1.FenceService" if looks(call) => {
+        "tenure.v1.FileServerService" | "tenure.v1.FenceService" | "tenure.v1.TrafficService" if looks(call) => {
             matches!(role, Role::Admin | Role::Viewer | Role::Node(_))
         }
         "tenure.v1.FileServerService" => matches!(call, "CloseOpen" | "TakeSnapshot") && role == Role::Admin,
+        "tenure.v1.MembershipService" => call == "SetMemberAddress" && role == Role::Admin,
         // A node enters in the log whatever it wants; that of its SMB front end needs no certificate of its own.
         "tenure.v1.LeaseService" | "tenure.v1.IntentService" => matches!(role, Role::Server(_) | Role::Node(_)),
         "tenure.v1.FileService" => call == "FindFile" && matches!(role, Role::Admin | Role::Viewer),

@@ -150,10 +150,7 @@ impl pb::admin_service_server::AdminService for Admin {
     async fn add_member(&self, request: Request<pb::AddMemberRequest>) -> Result<Response<pb::AddMemberResponse>, Status> {
         let pb::AddMemberRequest { node, address } = request.into_inner();
         let node = convert::node_id("node", node)?;
-        members::check_address(&address)?;
-        if self.options.tls.is_none() && !tenure_sdk::tls::is_loopback(&address) {
-            members::check_no_secrets(&self.coordinator).await?;
-        }
+        self.check_member_address(&address).await?;
         let what = format!("add {node} at {address}");
         self.to_the_end(|this| async move { this.change(what, this.coordinator.add_learner(node, Member { address })).await })
             .await?;

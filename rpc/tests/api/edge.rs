@@ -297,9 +297,11 @@ async fn reflection_lists_every_service() {
         "tenure.v1.IntentService",
         "tenure.v1.LeaseService",
         "tenure.v1.MemberService",
+        "tenure.v1.MembershipService",
         "tenure.v1.NetlogonService",
         "tenure.v1.RateService",
         "tenure.v1.ShareService",
+        "tenure.v1.TrafficService",
     ];
     assert_eq!(names, expected);
     for symbol in ["grpc.health.v1.Health", "tenure.v1.LeaseService", "tenure.v1.Break"] {

@@ -40,10 +40,17 @@ pub(crate) fn grammar() -> &'static Grammar {
         for file in files {
             let package = format!(".{}", file.package());
             // The node's program implements the services of these files, and `cluster-tests/tests/bad_input` tries those.
-            let is_of_this_crate =
-                !["catalog.proto", "certificate.proto", "console.proto", "domain.proto", "fence.proto", "rate.proto"]
-                    .iter()
-                    .any(|name| file.name().ends_with(name));
+            let is_of_this_crate = ![
+                "catalog.proto",
+                "certificate.proto",
+                "console.proto",
+                "domain.proto",
+                "fence.proto",
+                "rate.proto",
+                "traffic.proto",
+            ]
+            .iter()
+            .any(|name| file.name().ends_with(name));
             for service in file.service.iter().filter(|service| is_of_this_crate && service.name() != "PeerService") {
                 grammar.methods.extend(service.method.iter().map(|method| Method {
                     path: format!("/{}.{}/{}", file.package(), service.name(), method.name()),

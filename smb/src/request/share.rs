@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use smb_service::waits::Waits;
 use smb_service::{Audited, Fault, Share};
 
 use super::Context;
@@ -48,9 +49,13 @@ impl Context {
     }
 
     /// Counts the answered request, and writes its lines of the audit log.
-    pub(crate) fn record(&mut self, share: &Share, status: NtStatus, took: Duration) {
+    pub(crate) fn record(&mut self, share: &Share, status: NtStatus, (took, waits): (Duration, Waits)) {
         let (command, fault) = (self.header.command, fault(status));
-        share.traffic().count((!matches!(command, Command::ChangeNotify | Command::Lock)).then_some(took), fault);
+        let took = (!matches!(command, Command::ChangeNotify | Command::Lock)).then_some(took);
+        share.traffic().count(took, fault);
+        if let Some((session, took)) = self.session.as_ref().zip(took) {
+            session.usage.traffic.count(took, waits);
+        }
         let refused = fault == Some(Fault::Denied);
         if refused && self.audited.is_empty() && share.config().audit {
             let open = self.compound.related.open.and_then(|open| self.session.as_ref()?.open(open));

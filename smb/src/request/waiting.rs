@@ -82,6 +82,10 @@ impl Waiter for Context {
         Some(&self.connection.peer)
     }
 
+    fn traffic(&self) -> Option<&smb_service::SessionTraffic> {
+        self.session.as_ref().map(|session| &session.usage.traffic)
+    }
+
     fn is_mac(&self) -> bool {
         self.session.as_ref().is_some_and(|session| session.apple.lock().is_some())
     }

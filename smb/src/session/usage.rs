@@ -4,6 +4,8 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
+use smb_service::SessionTraffic;
+
 #[derive(Debug)]
 pub(crate) struct Usage {
     begun: Instant,
@@ -12,12 +14,13 @@ pub(crate) struct Usage {
     told_to_encrypt: AtomicBool,
     encrypts: AtomicBool,
     signs: AtomicBool,
+    pub(crate) traffic: SessionTraffic,
 }
 
 impl Default for Usage {
     fn default() -> Usage {
-        let (ticket_user, told_to_encrypt, encrypts, signs) = Default::default();
-        Usage { begun: Instant::now(), ticket_user, told_to_encrypt, encrypts, signs }
+        let (ticket_user, told_to_encrypt, encrypts, signs, traffic) = Default::default();
+        Usage { begun: Instant::now(), ticket_user, told_to_encrypt, encrypts, signs, traffic }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The traffic of the node's shares in the last minutes, and the closing of an open for an operator.
+//! The traffic of the node's shares and sessions in the last minutes, and the closing of an open for an operator.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -7,12 +7,15 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use futures::future::join_all;
 use lease::{OpenId, Order};
 use raft::Consistency;
+use rpc::limits::PAGE_SIZE_MAX;
 use rpc::proto::v1 as pb;
+use rpc::proto::v1::traffic_service_server::TrafficService;
 use smb::TrafficTotals;
 use tenure_catalog::{Kind, Record, quoted};
-use tonic::Status;
+use tonic::{Request, Response, Status};
 
 use super::CatalogNode;
+use super::service::{Answer, Service};
 use crate::output::count;
 
 /// The time between two samples. All nodes take them at the same seconds, so that a chart can add them up.
@@ -35,6 +38,19 @@ pub(super) struct Activity {
 #[expect(clippy::cast_precision_loss, reason = "a rate for people")]
 fn rate(now: u64, before: u64, time: Duration) -> f64 {
     now.saturating_sub(before) as f64 / time.as_secs_f64()
+}
+
+#[tonic::async_trait]
+impl TrafficService for Service {
+    async fn list_session_traffic(
+        &self,
+        request: Request<pb::ListSessionTrafficRequest>,
+    ) -> Answer<pb::ListSessionTrafficResponse> {
+        let pb::ListSessionTrafficRequest { after, page_size } = request.into_inner();
+        let most = if page_size == 0 { PAGE_SIZE_MAX } else { page_size.min(PAGE_SIZE_MAX) };
+        let sessions = self.0.clients().map(|clients| clients.traffic(after, most as usize)).unwrap_or_default();
+        Ok(Response::new(pb::ListSessionTrafficResponse { sessions }))
+    }
 }
 
 impl CatalogNode {

@@ -15,6 +15,7 @@ use rpc::proto::v1::file_server_service_server::{FileServerService, FileServerSe
 use rpc::proto::v1::member_service_server::{MemberService, MemberServiceServer};
 use rpc::proto::v1::netlogon_service_server::NetlogonServiceServer;
 use rpc::proto::v1::rate_service_server::RateServiceServer;
+use rpc::proto::v1::traffic_service_server::TrafficServiceServer;
 use rpc::tls::Role;
 use tenure_catalog::{Draft, Kind, Record, document, quoted};
 use tonic::service::Routes;
@@ -31,7 +32,7 @@ pub(in crate::serve) type Answer<T> = Result<Response<T>, Status>;
 pub(in crate::serve) struct Service(pub(in crate::serve) Arc<CatalogNode>);
 
 impl CatalogNode {
-    /// These services, and those of the domain, certificates and rate limits.
+    /// These services, and those of the domain, certificates, rate limits and traffic.
     pub(in crate::serve) fn routes(self: &Arc<Self>) -> Routes {
         let service = Service(Arc::clone(self));
         Routes::new(CatalogServiceServer::new(service.clone()).max_decoding_message_size(CATALOG_MESSAGE_BYTES_MAX))
@@ -41,6 +42,7 @@ impl CatalogNode {
             .add_service(NetlogonServiceServer::new(service.clone()))
             .add_service(ConsoleServiceServer::new(service.clone()))
             .add_service(RateServiceServer::new(service.clone()))
+            .add_service(TrafficServiceServer::new(service.clone()))
             .add_service(FileServerServiceServer::new(service))
     }
 

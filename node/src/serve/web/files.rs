@@ -78,6 +78,9 @@ fn clients(page: &mut String, overview: &Overview) {
         page.push_str("<p>No client is connected.</p>\n");
         return;
     }
+    let traffic = ["user~", "address", "node", "shares~", "opens#", "requests#", "read#", "written#", "latency#", "waits for~"];
+    table(page, &traffic, overview.sessions.traffic_rows());
+    page.push_str("<h2>Sessions</h2>\n");
     table(
         page,
         &["user~", "address~", "node", "shares~", "dialect", "signing", "cipher", "opens#", "for#"],

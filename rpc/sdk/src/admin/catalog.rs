@@ -15,8 +15,10 @@ use crate::proto::v1::domain_service_client::DomainServiceClient;
 use crate::proto::v1::fence_service_client::FenceServiceClient;
 use crate::proto::v1::file_server_service_client::FileServerServiceClient;
 use crate::proto::v1::member_service_client::MemberServiceClient;
+use crate::proto::v1::membership_service_client::MembershipServiceClient;
 use crate::proto::v1::netlogon_service_client::NetlogonServiceClient;
 use crate::proto::v1::rate_service_client::RateServiceClient;
+use crate::proto::v1::traffic_service_client::TrafficServiceClient;
 use crate::status::reason;
 
 /// Defines methods that each make one call to one node.
@@ -52,6 +54,16 @@ impl Admin {
         close_open(CloseOpenRequest) -> CloseOpenResponse;
         /// Takes a snapshot of a share.
         take_snapshot(TakeSnapshotRequest) -> TakeSnapshotResponse;
+    }
+
+    calls! { TrafficServiceClient:
+        /// The recent traffic and latency of one page of one node's sessions.
+        list_session_traffic(ListSessionTrafficRequest) -> ListSessionTrafficResponse;
+    }
+
+    calls! { MembershipServiceClient:
+        /// Has the leader store a member's new address. It may be repeated.
+        set_member_address(SetMemberAddressRequest) -> SetMemberAddressResponse;
     }
 
     calls! { MemberServiceClient:

@@ -13,6 +13,7 @@ use crate::proto::v1::request::Command as Wire;
 use crate::reply::Reply;
 use crate::session::Order;
 use crate::trace::Timer;
+use crate::waits::Wait;
 use crate::{Attached, CallError};
 
 impl Server {
@@ -42,7 +43,7 @@ impl Server {
     pub async fn call(&self, command: &Command) -> Result<(u64, Outcome), CallError> {
         let timeout = self.inner.call_timeout;
         let command = wire(command)?;
-        let timer = Timer::start();
+        let (timer, _wait) = (Timer::start(), Wait::for_log());
         let asked = async {
             let permit = self.inner.orders.reserve().await.map_err(|_| CallError::Fenced)?;
             let (answer, answered) = oneshot::channel();

@@ -68,11 +68,13 @@ const TABLE: &str = "
     tenure.v1.IntentService/*                              node server
     tenure.v1.LeaseService/*                               node server
     tenure.v1.MemberService/*                              node
+    tenure.v1.MembershipService/SetMemberAddress           admin
     tenure.v1.NetlogonService/AskLeader                    node
     tenure.v1.RateService/ReportRates                      node
     tenure.v1.ShareService/CompareUsers                    node
     tenure.v1.ShareService/DescribeShares                  admin viewer
     tenure.v1.ShareService/TakeProbeTurn                   node
+    tenure.v1.TrafficService/ListSessionTraffic            node admin viewer
 ";
 
 /// Every call that a node serves, as `service/call`.
@@ -150,6 +152,8 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             | "tenure.v1.CertificateService"
             | "tenure.v1.DomainService"
             | "tenure.v1.FenceService"
+            | "tenure.v1.MembershipService"
+            | "tenure.v1.TrafficService"
             | "tenure.v1.FileServerService" => {
                 assert!(operators && members == looks, "{call}");
             }

@@ -1,17 +1,47 @@
-//! Checks around changes of the membership.
+//! Checks around changes of the membership, and the service of `membership.proto`.
 
 use std::time::Duration;
 
 use raft::MembershipError;
 use raft::types::{Member, NodeId};
 use tokio::sync::watch;
-use tonic::Status;
+use tonic::{Request, Response, Status};
 
-use crate::convert::BadField;
+use super::Admin;
+use crate::convert::{self, BadField};
+use crate::proto::v1 as pb;
+use crate::proto::v1::membership_service_server::MembershipService;
 use crate::status;
 
+#[tonic::async_trait]
+impl MembershipService for Admin {
+    async fn set_member_address(
+        &self,
+        request: Request<pb::SetMemberAddressRequest>,
+    ) -> Result<Response<pb::SetMemberAddressResponse>, Status> {
+        let pb::SetMemberAddressRequest { node, address } = request.into_inner();
+        let node = convert::node_id("node", node)?;
+        self.check_member_address(&address).await?;
+        let what = format!("set the address of {node} to {address}");
+        self.to_the_end(|this| async move { this.change(what, this.coordinator.set_address(node, Member { address })).await })
+            .await?;
+        Ok(Response::new(pb::SetMemberAddressResponse {}))
+    }
+}
+
+impl Admin {
+    /// Fails unless the leader may send its log to this address.
+    pub(super) async fn check_member_address(&self, address: &str) -> Result<(), Status> {
+        check_address(address)?;
+        if self.options.tls.is_none() && !tenure_sdk::tls::is_loopback(address) {
+            check_no_secrets(&self.coordinator).await?;
+        }
+        Ok(())
+    }
+}
+
 /// An address that other nodes can connect to: a host and a port.
-pub(super) fn check_address(address: &str) -> Result<(), BadField> {
+fn check_address(address: &str) -> Result<(), BadField> {
     let bad = |problem: &str| Err(BadField::new("address", format!("{problem}, got '{}'", address.escape_debug())));
     if address.len() > 255 {
         return Err(BadField::new("address", "must be at most 255 bytes"));
@@ -43,7 +73,7 @@ pub(super) async fn next_leader(
 }
 
 /// Refuses to send the log in plain text to another machine if the catalog has secrets.
-pub(super) async fn check_no_secrets(coordinator: &raft::Coordinator) -> Result<(), Status> {
+async fn check_no_secrets(coordinator: &raft::Coordinator) -> Result<(), Status> {
     if super::operator::read(coordinator, raft::Consistency::Linearizable, |state| state.catalog().has_secrets()).await? {
         return Err(Status::failed_precondition(
             "the catalog has password hashes or keys, and this member would get them in plain text over the network: set tls on all nodes",
