@@ -38,8 +38,8 @@ class Example:
                 self.objects += [one for one in yaml.load_all(text, Loader) if one]
 
     def of(self, kind: str) -> dict[str, Tree]:
-        """The objects of a kind by their names."""
-        return {one["metadata"]["name"]: one for one in self.objects if one["kind"] == kind}
+        """The objects of a kind by their names, without the Jobs that start no pod."""
+        return {one["metadata"]["name"]: one for one in self.objects if one["kind"] == kind and one.get("spec", {}).get("completions") != 0}
 
 
 class Chart:

@@ -15,7 +15,7 @@ def matches(selector: Tree, labels: Tree) -> bool:
 
 
 def hooks(example: Example) -> list[Tree]:
-    """The pods that are no nodes: those of `helm test` and of the catalog."""
+    """The pods that are no nodes: those of `helm test`, of the catalog and of the check of the configuration."""
     return [*example.of("Pod").values(), *(one["spec"]["template"] for one in example.of("Job").values())]
 
 
@@ -79,7 +79,7 @@ def mounted(example: Example) -> Iterator[str]:
         secrets = [volume["secret"]["secretName"] for volume in pod.get("volumes", []) if volume["name"] in ("tls", "operator")]
         yield from (f"there is no ConfigMap {name}" for name in maps if name not in example.of("ConfigMap"))
         yield from (f"no certificate is made for {name}" for name in secrets if issued and name not in issued)
-        if pod["serviceAccountName"] not in example.of("ServiceAccount"):
+        if pod.get("serviceAccountName") not in (None, *example.of("ServiceAccount")):
             yield f"there is no ServiceAccount {pod['serviceAccountName']}"
 
 

@@ -287,6 +287,7 @@ spec:
               app.kubernetes.io/instance: tenure
               app.kubernetes.io/name: tenure
           maxSkew: 1
+          minDomains: 5
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
         -
@@ -442,7 +443,7 @@ metadata:
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   restartPolicy: Never
   serviceAccountName: tenure
@@ -482,4 +483,80 @@ spec:
       secret:
         secretName: nas-operator
         defaultMode: 0440
+
+---
+# uninstall.yaml
+# Helm leaves the Jobs of hooks behind. At an uninstall, Jobs of the same names replace them and are deleted. They start no pod.
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: tenure-catalog
+  labels:
+    helm.sh/chart: tenure-0.1.0
+    app.kubernetes.io/name: tenure
+    app.kubernetes.io/instance: tenure
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  completions: 0
+  template:
+    spec:
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: none
+          image: images.example.net/tenure@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: tenure-config
+  labels:
+    helm.sh/chart: tenure-0.1.0
+    app.kubernetes.io/name: tenure
+    app.kubernetes.io/instance: tenure
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  completions: 0
+  template:
+    spec:
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: none
+          image: images.example.net/tenure@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
 

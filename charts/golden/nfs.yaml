@@ -74,8 +74,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: catalog
     spec:
-      restartPolicy: Never
       serviceAccountName: tenure
+      restartPolicy: Never
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -88,7 +88,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: apply
-          image: tenure:0.1.0
+          image: localhost/tenure:0.1.0
           imagePullPolicy: IfNotPresent
           # One change for both documents: the users alone would leave their groups, and lose their shares until the second change.
           # Refusals are repeated too: the rule level rises, and a new claim is mounted, only when the last node has restarted.
@@ -358,7 +358,7 @@ metadata:
     app.kubernetes.io/component: smb-clients
 spec:
   type: LoadBalancer
-  # The nodes admit NFS clients by their addresses, which the default policy would replace with that of a host.
+  # The nodes admit and limit clients by their addresses, which the default policy would replace with that of a host.
   externalTrafficPolicy: Local
   # An NFS session lives on one node, so all connections of a client have to reach that node.
   sessionAffinity: ClientIP
@@ -438,6 +438,7 @@ spec:
               app.kubernetes.io/instance: tenure
               app.kubernetes.io/name: tenure
           maxSkew: 1
+          minDomains: 5
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
         -
@@ -451,7 +452,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
       containers:
         - name: tenure
-          image: tenure:0.1.0
+          image: localhost/tenure:0.1.0
           imagePullPolicy: IfNotPresent
           command: [tenure, serve]
           envFrom:
@@ -524,7 +525,7 @@ spec:
           # An election takes less than a second; it must not take every node out of the service at once.
           readinessProbe:
             httpGet:
-              path: /readyz/shares
+              path: /readyz/shares?need=most
               port: http
             periodSeconds: 5
             timeoutSeconds: 3
@@ -555,9 +556,16 @@ spec:
             - name: operator
               mountPath: /etc/tenure/operator
               readOnly: true
+            - name: tmp
+              mountPath: /tmp
             - name: share-0
               mountPath: /shares/files
       volumes:
+        # The node keeps the tickets of its domain account here.
+        - name: tmp
+          emptyDir:
+            medium: Memory
+            sizeLimit: 16Mi
         - name: share-0
           persistentVolumeClaim:
             claimName: "files"
@@ -601,7 +609,7 @@ metadata:
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   restartPolicy: Never
   serviceAccountName: tenure
@@ -617,7 +625,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: status
-      image: tenure:0.1.0
+      image: localhost/tenure:0.1.0
       imagePullPolicy: IfNotPresent
       # Through the service that SMB servers use.
       command: [tenure, status, --expect-voters, "3", --endpoint, "tenure:7101", --timeout, 30s]
@@ -639,4 +647,80 @@ spec:
       secret:
         secretName: tenure-operator
         defaultMode: 0440
+
+---
+# uninstall.yaml
+# Helm leaves the Jobs of hooks behind. At an uninstall, Jobs of the same names replace them and are deleted. They start no pod.
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: tenure-catalog
+  labels:
+    helm.sh/chart: tenure-0.1.0
+    app.kubernetes.io/name: tenure
+    app.kubernetes.io/instance: tenure
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  completions: 0
+  template:
+    spec:
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: none
+          image: localhost/tenure:0.1.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: tenure-config
+  labels:
+    helm.sh/chart: tenure-0.1.0
+    app.kubernetes.io/name: tenure
+    app.kubernetes.io/instance: tenure
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  completions: 0
+  template:
+    spec:
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: none
+          image: localhost/tenure:0.1.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
 

@@ -208,6 +208,7 @@ spec:
               app.kubernetes.io/instance: tenure
               app.kubernetes.io/name: tenure
           maxSkew: 1
+          minDomains: 5
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
         -
@@ -221,7 +222,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
       containers:
         - name: tenure
-          image: tenure:0.1.0
+          image: localhost/tenure:0.1.0
           imagePullPolicy: IfNotPresent
           command: [tenure, serve]
           envFrom:
@@ -345,7 +346,7 @@ metadata:
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   restartPolicy: Never
   serviceAccountName: tenure
@@ -361,7 +362,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: status
-      image: tenure:0.1.0
+      image: localhost/tenure:0.1.0
       imagePullPolicy: IfNotPresent
       # Through the service that SMB servers use.
       command: [tenure, status, --expect-voters, "1", --endpoint, "tenure:7101", --timeout, 30s]
@@ -371,4 +372,80 @@ spec:
           drop:
           - ALL
         readOnlyRootFilesystem: true
+
+---
+# uninstall.yaml
+# Helm leaves the Jobs of hooks behind. At an uninstall, Jobs of the same names replace them and are deleted. They start no pod.
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: tenure-catalog
+  labels:
+    helm.sh/chart: tenure-0.1.0
+    app.kubernetes.io/name: tenure
+    app.kubernetes.io/instance: tenure
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  completions: 0
+  template:
+    spec:
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: none
+          image: localhost/tenure:0.1.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: tenure-config
+  labels:
+    helm.sh/chart: tenure-0.1.0
+    app.kubernetes.io/name: tenure
+    app.kubernetes.io/instance: tenure
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  completions: 0
+  template:
+    spec:
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: none
+          image: localhost/tenure:0.1.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
 

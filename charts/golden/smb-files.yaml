@@ -13,6 +13,104 @@
 # The nodes start once there is the secret tenure-nodes; commands need tenure-operator.
 
 ---
+# config-check.yaml
+# Reads the new configuration before any node restarts with it. It stays after a failure, because its log names the wrong key.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: tenure-config
+  labels:
+    helm.sh/chart: tenure-0.1.0
+    app.kubernetes.io/name: tenure
+    app.kubernetes.io/instance: tenure
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: config
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  backoffLimit: 0
+  template:
+    metadata:
+      labels:
+        helm.sh/chart: tenure-0.1.0
+        app.kubernetes.io/name: tenure
+        app.kubernetes.io/instance: tenure
+        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/component: config
+    # The chart's own account and ConfigMaps do not exist before the installation.
+    spec:
+      restartPolicy: Never
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: check
+          image: localhost/tenure:0.1.0
+          imagePullPolicy: IfNotPresent
+          command: [sh, -c, 'printf "%s\n" "$CONFIG" | tenure serve --config /dev/stdin --print-config >/dev/null']
+          env:
+            - name: CONFIG
+              value: |
+                node = "n1"
+                [[share]]
+                id = 1
+                name = "share"
+                path = "/shares/files"
+                continuously_available = true
+                [smb]
+                listen = "0.0.0.0:4445"
+                users = "/etc/tenure/smb/users"
+            - name: TENURE_CLUSTER
+              value: "tenure"
+            - name: TENURE_MEMBERS
+              value: "n1=tenure-1.tenure-headless.storage.svc.cluster.local:7101,n2=tenure-2.tenure-headless.storage.svc.cluster.local:7101,n3=tenure-3.tenure-headless.storage.svc.cluster.local:7101"
+            - name: TENURE_NODE
+              value: n1
+            - name: TENURE_ADVERTISE
+              value: tenure-1.tenure-headless.storage.svc.cluster.local:7101
+            - name: TENURE_LISTEN
+              value: "0.0.0.0:7101"
+            - name: TENURE_HTTP_LISTEN
+              value: "0.0.0.0:7102"
+            # Probes and Prometheus come from elsewhere.
+            - name: TENURE_HTTP_PLAINTEXT
+              value: "true"
+            - name: TENURE_ADMIN_LISTEN
+              value: "0.0.0.0:7103"
+            # Not the volume's own top, where file systems put a folder of theirs.
+            - name: TENURE_DATA
+              value: /var/lib/tenure/data
+            # For commands in the pod.
+            - name: TENURE_ENDPOINTS
+              value: "tenure-1.tenure-headless.storage.svc.cluster.local:7103,tenure-2.tenure-headless.storage.svc.cluster.local:7103,tenure-3.tenure-headless.storage.svc.cluster.local:7103,tenure-4.tenure-headless.storage.svc.cluster.local:7103,tenure-5.tenure-headless.storage.svc.cluster.local:7103"
+            - name: TENURE_LOG_FORMAT
+              value: json
+            - name: TENURE_LOG_FILTER
+              value: "info"
+            - name: TENURE_TLS
+              value: /etc/tenure/tls
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+          resources:
+            requests:
+              cpu: 50m
+              memory: 64Mi
+
+---
 # configmaps.yaml
 # Who forms the cluster. Immutable, so that an upgrade that would change it is refused before it reaches a node.
 apiVersion: v1
@@ -202,6 +300,8 @@ metadata:
     app.kubernetes.io/component: smb-clients
 spec:
   type: LoadBalancer
+  # The nodes admit and limit clients by their addresses, which the default policy would replace with that of a host.
+  externalTrafficPolicy: Local
   selector:
     app.kubernetes.io/name: tenure
     app.kubernetes.io/instance: tenure
@@ -274,6 +374,7 @@ spec:
               app.kubernetes.io/instance: tenure
               app.kubernetes.io/name: tenure
           maxSkew: 1
+          minDomains: 5
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
         -
@@ -287,7 +388,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
       containers:
         - name: tenure
-          image: tenure:0.1.0
+          image: localhost/tenure:0.1.0
           imagePullPolicy: IfNotPresent
           command: [tenure, serve]
           envFrom:
@@ -357,7 +458,7 @@ spec:
           # An election takes less than a second; it must not take every node out of the service at once.
           readinessProbe:
             httpGet:
-              path: /readyz/shares
+              path: /readyz/shares?need=most
               port: http
             periodSeconds: 5
             timeoutSeconds: 3
@@ -388,12 +489,19 @@ spec:
             - name: operator
               mountPath: /etc/tenure/operator
               readOnly: true
+            - name: tmp
+              mountPath: /tmp
             - name: users
               mountPath: /etc/tenure/smb
               readOnly: true
             - name: share-0
               mountPath: /shares/files
       volumes:
+        # The node keeps the tickets of its domain account here.
+        - name: tmp
+          emptyDir:
+            medium: Memory
+            sizeLimit: 16Mi
         - name: users
           secret:
             secretName: "tenure-users"
@@ -441,7 +549,7 @@ metadata:
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   restartPolicy: Never
   serviceAccountName: tenure
@@ -457,7 +565,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: status
-      image: tenure:0.1.0
+      image: localhost/tenure:0.1.0
       imagePullPolicy: IfNotPresent
       # Through the service that SMB servers use.
       command: [tenure, status, --expect-voters, "3", --endpoint, "tenure:7101", --timeout, 30s]
@@ -479,4 +587,80 @@ spec:
       secret:
         secretName: tenure-operator
         defaultMode: 0440
+
+---
+# uninstall.yaml
+# Helm leaves the Jobs of hooks behind. At an uninstall, Jobs of the same names replace them and are deleted. They start no pod.
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: tenure-catalog
+  labels:
+    helm.sh/chart: tenure-0.1.0
+    app.kubernetes.io/name: tenure
+    app.kubernetes.io/instance: tenure
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  completions: 0
+  template:
+    spec:
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: none
+          image: localhost/tenure:0.1.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: tenure-config
+  labels:
+    helm.sh/chart: tenure-0.1.0
+    app.kubernetes.io/name: tenure
+    app.kubernetes.io/instance: tenure
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  completions: 0
+  template:
+    spec:
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: none
+          image: localhost/tenure:0.1.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
 

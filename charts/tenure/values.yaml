@@ -26,7 +26,8 @@ catalogJob:
       memory: 64Mi
 
 image:
-  repository: tenure
+  # No image is published. This name is that of a local build, and no public registry can answer for it.
+  repository: localhost/tenure
   # The chart's appVersion if empty.
   tag: ""
   # sha256:…; used instead of the tag.
@@ -92,9 +93,13 @@ smb:
     type: LoadBalancer
     annotations: {}
 
-# NFSv4.1 on port 2049 of the same service, for the shares of the catalog that have the key `nfs`. It needs smb.enabled.
+# NFS 4.1 and 4.2 on port 2049 of the same service, for the shares of the catalog that have the key `nfs`. It needs smb.enabled.
 nfs:
   enabled: false
+
+fence:
+  # A secret with ceph.conf and ceph.client.tenure-fence.keyring, with which the nodes evict a lost node's mounts of CephFS (docs/fencing.md).
+  cephSecret: ""
 
 resources:
   requests:
@@ -122,6 +127,8 @@ securityContext:
 topologySpreadConstraints:
   - topologyKey: kubernetes.io/hostname
     maxSkew: 1
+    # With fewer hosts than this, Kubernetes still places only one node on each.
+    minDomains: 5
     whenUnsatisfiable: DoNotSchedule
   - topologyKey: topology.kubernetes.io/zone
     maxSkew: 1

@@ -76,3 +76,87 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ toJson . }}
 {{- end -}}
 {{- end }}
+
+{{/* The first members, as TENURE_MEMBERS takes them. */}}
+{{- define "tenure.members" -}}
+{{- $members := list }}
+{{- range $n := untilStep 1 (int (add1 .Values.initialReplicas)) 1 }}
+{{- $members = append $members (printf "n%d=%s-%d.%s:7101" $n (include "tenure.fullname" $) $n (include "tenure.domain" $)) }}
+{{- end }}
+{{- join "," $members }}
+{{- end }}
+
+{{/* The variables that are the same for all nodes. */}}
+{{- define "tenure.nodeVariables" -}}
+{{- $fullname := include "tenure.fullname" . -}}
+{{- $operators := list -}}
+{{- /* All that there may ever be: a change is for the leader, whichever it is. */ -}}
+{{- range $n := untilStep 1 6 1 -}}
+{{- $operators = append $operators (printf "%s-%d.%s:7103" $fullname $n (include "tenure.domain" $)) -}}
+{{- end -}}
+- name: TENURE_LISTEN
+  value: {{ printf "%s:7101" .Values.listenAddress | quote }}
+- name: TENURE_HTTP_LISTEN
+  value: {{ printf "%s:7102" .Values.listenAddress | quote }}
+# Probes and Prometheus come from elsewhere.
+- name: TENURE_HTTP_PLAINTEXT
+  value: "true"
+- name: TENURE_ADMIN_LISTEN
+  value: {{ printf "%s:7103" .Values.listenAddress | quote }}
+# Not the volume's own top, where file systems put a folder of theirs.
+- name: TENURE_DATA
+  value: /var/lib/tenure/data
+# For commands in the pod.
+- name: TENURE_ENDPOINTS
+  value: {{ join "," $operators | quote }}
+- name: TENURE_LOG_FORMAT
+  value: {{ .Values.log.format }}
+- name: TENURE_LOG_FILTER
+  value: {{ .Values.log.filter | quote }}
+{{- if eq .Values.tls.mode "none" }}
+- name: TENURE_PLAINTEXT
+  value: "true"
+{{- else }}
+- name: TENURE_TLS
+  value: /etc/tenure/tls
+{{- end }}
+{{- end }}
+
+{{/* The configuration file of a pod. It takes the chart's context and the number of the pod. */}}
+{{- define "tenure.config" -}}
+{{- $values := (first .).Values -}}
+{{- $n := last . -}}
+node = {{ get $values.nodeIds (toString $n) | default (printf "n%d" $n) | quote }}
+{{- with $values.config }}
+{{ trim . }}
+{{- end }}
+{{- if ($values.smb).enabled }}
+[smb]
+listen = {{ printf "%s:4445" $values.listenAddress | quote }}
+{{- if $values.smb.usersSecret }}
+users = "/etc/tenure/smb/users"
+{{- end }}
+{{- with $values.smb.config }}
+{{ trim . }}
+{{- end }}
+{{- end }}
+{{- if ($values.nfs).enabled }}
+[nfs]
+listen = {{ printf "%s:2049" $values.listenAddress | quote }}
+{{- end }}
+{{- end }}
+
+{{/* The settings of the pod of a Job. */}}
+{{- define "tenure.hookPod" -}}
+restartPolicy: Never
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext:
+  {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" }}
+{{- with get $.Values $key }}
+{{ $key }}:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+{{- end }}

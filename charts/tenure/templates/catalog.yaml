@@ -60,24 +60,8 @@ spec:
         {{- include "tenure.labels" . | nindent 8 }}
         app.kubernetes.io/component: catalog
     spec:
-      restartPolicy: Never
       serviceAccountName: {{ include "tenure.serviceAccountName" . }}
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "tenure.hookPod" . | nindent 6 }}
       containers:
         - name: apply
           image: {{ include "tenure.image" . }}

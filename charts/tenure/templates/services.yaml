@@ -62,8 +62,8 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.smb.service.type }}
-  {{- if and (.Values.nfs).enabled (ne .Values.smb.service.type "ClusterIP") }}
-  # The nodes admit NFS clients by their addresses, which the default policy would replace with that of a host.
+  {{- if ne .Values.smb.service.type "ClusterIP" }}
+  # The nodes admit and limit clients by their addresses, which the default policy would replace with that of a host.
   externalTrafficPolicy: Local
   {{- end }}
   {{- if (.Values.nfs).enabled }}

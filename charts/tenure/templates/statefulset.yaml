@@ -1,11 +1,6 @@
 {{- $fullname := include "tenure.fullname" . -}}
 {{- /* An upgrade with --reuse-values has no value smb. */ -}}
 {{- $smb := ternary .Values.smb dict ((.Values.smb).enabled | default false) -}}
-{{- $operators := list -}}
-{{- /* All that there may ever be: a change is for the leader, whichever it is. */ -}}
-{{- range $n := untilStep 1 6 1 -}}
-{{- $operators = append $operators (printf "%s-%d.%s:7103" $fullname $n (include "tenure.domain" $)) -}}
-{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -96,32 +91,7 @@ spec:
               value: /etc/tenure/config/$(POD_INDEX).toml
             - name: TENURE_ADVERTISE
               value: $(POD_NAME).{{ include "tenure.domain" . }}:7101
-            - name: TENURE_LISTEN
-              value: {{ printf "%s:7101" .Values.listenAddress | quote }}
-            - name: TENURE_HTTP_LISTEN
-              value: {{ printf "%s:7102" .Values.listenAddress | quote }}
-            # Probes and Prometheus come from elsewhere.
-            - name: TENURE_HTTP_PLAINTEXT
-              value: "true"
-            - name: TENURE_ADMIN_LISTEN
-              value: {{ printf "%s:7103" .Values.listenAddress | quote }}
-            # Not the volume's own top, where file systems put a folder of theirs.
-            - name: TENURE_DATA
-              value: /var/lib/tenure/data
-            # For commands in the pod.
-            - name: TENURE_ENDPOINTS
-              value: {{ join "," $operators | quote }}
-            - name: TENURE_LOG_FORMAT
-              value: {{ .Values.log.format }}
-            - name: TENURE_LOG_FILTER
-              value: {{ .Values.log.filter | quote }}
-            {{- if eq .Values.tls.mode "none" }}
-            - name: TENURE_PLAINTEXT
-              value: "true"
-            {{- else }}
-            - name: TENURE_TLS
-              value: /etc/tenure/tls
-            {{- end }}
+            {{- include "tenure.nodeVariables" . | nindent 12 }}
           ports:
             - name: grpc
               containerPort: 7101
@@ -159,7 +129,7 @@ spec:
           # An election takes less than a second; it must not take every node out of the service at once.
           readinessProbe:
             httpGet:
-              path: /readyz{{ if $smb }}/shares{{ end }}
+              path: /readyz{{ if $smb }}/shares?need=most{{ end }}
               port: http
             periodSeconds: 5
             timeoutSeconds: 3
@@ -188,6 +158,15 @@ spec:
               mountPath: /etc/tenure/operator
               readOnly: true
             {{- end }}
+            {{- if $smb }}
+            - name: tmp
+              mountPath: /tmp
+            {{- end }}
+            {{- if (.Values.fence).cephSecret }}
+            - name: ceph
+              mountPath: /etc/ceph
+              readOnly: true
+            {{- end }}
             {{- if $smb.usersSecret }}
             - name: users
               mountPath: /etc/tenure/smb
@@ -198,6 +177,19 @@ spec:
               mountPath: /shares/{{ $claim }}
             {{- end }}
       volumes:
+        {{- if $smb }}
+        # The node keeps the tickets of its domain account here.
+        - name: tmp
+          emptyDir:
+            medium: Memory
+            sizeLimit: 16Mi
+        {{- end }}
+        {{- with (.Values.fence).cephSecret }}
+        - name: ceph
+          secret:
+            secretName: {{ . | quote }}
+            defaultMode: 0440
+        {{- end }}
         {{- with $smb.usersSecret }}
         - name: users
           secret:
