@@ -65,7 +65,7 @@ pub(crate) struct MemberOne {
 /// A change that was carried out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Done {
-    /// What changed: `added`, `promoted`, `moved`, `removed`, `leads`.
+    /// The kind of change: `added`, `promoted`, `moved`, `removed`, `leads`.
     pub(crate) change: &'static str,
     /// To whom, as `n4`.
     pub(crate) node: String,

@@ -122,7 +122,7 @@ async fn play(demo: &Demo) -> Result<(), Failure> {
     if demo.keep { keep(&timeline, testbed) } else { close(&timeline, testbed).await }
 }
 
-/// The first part has a cluster of its own, because the second one checks every lease in the table.
+/// Plays the file copy on a cluster of its own, because the story of the break checks every lease in its table.
 async fn copy_a_file(timeline: &Timeline, demo: &Demo) -> Result<(), Failure> {
     timeline.tell("Tenure is one file server on several machines. Watch a client copy a file while its node is killed.");
     timeline.act("Three nodes serve one folder");

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use lease::OpenId;
+use rpc::limits::PAGE_SIZE_MAX;
 use rpc::proto::v1 as pb;
 
 #[derive(Debug)]
@@ -11,28 +12,29 @@ pub(super) struct Clients {
     pub(super) nfs: nfs::Clients,
 }
 
+/// Merges the lists of the two servers into one page. A `page_size` of zero asks for the largest page.
+fn page<T>((after, page_size): (u64, u32), lists: impl FnOnce(usize) -> [Vec<T>; 2], id: fn(&T) -> u64) -> Vec<T> {
+    let most = if page_size == 0 { PAGE_SIZE_MAX } else { page_size.min(PAGE_SIZE_MAX) } as usize;
+    let mut sessions: Vec<T> = lists(most).into_iter().flatten().filter(|session| id(session) > after).collect();
+    sessions.sort_unstable_by_key(id);
+    sessions.truncate(most);
+    sessions
+}
+
 impl Clients {
     /// The number of SMB sessions and NFS clients.
     pub(super) fn count(&self) -> usize {
         self.smb.count() + self.nfs.count()
     }
 
-    /// At most `most` sessions with an id above `after`, by id.
-    pub(super) fn sessions(&self, after: u64, most: usize) -> Vec<pb::SessionEntry> {
-        let mut sessions = self.smb.sessions(after, most);
-        sessions.extend(self.nfs.sessions().into_iter().filter(|session| session.id > after));
-        sessions.sort_unstable_by_key(|session| session.id);
-        sessions.truncate(most);
-        sessions
+    /// One page of the sessions with an id above `after`, by id.
+    pub(super) fn sessions(&self, after: u64, page_size: u32) -> Vec<pb::SessionEntry> {
+        page((after, page_size), |most| [self.smb.sessions(after, most), self.nfs.sessions()], |session| session.id)
     }
 
-    /// The recent traffic of the same sessions.
-    pub(super) fn traffic(&self, after: u64, most: usize) -> Vec<pb::SessionTraffic> {
-        let mut sessions = self.smb.traffic(after, most);
-        sessions.extend(self.nfs.traffic().into_iter().filter(|session| session.id > after));
-        sessions.sort_unstable_by_key(|session| session.id);
-        sessions.truncate(most);
-        sessions
+    /// The recent traffic of the sessions in that page.
+    pub(super) fn traffic(&self, after: u64, page_size: u32) -> Vec<pb::SessionTraffic> {
+        page((after, page_size), |most| [self.smb.traffic(after, most), self.nfs.traffic()], |session| session.id)
     }
 
     /// The number of tree connects and NFS clients of each share, by its id.

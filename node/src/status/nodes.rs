@@ -15,7 +15,7 @@ const OWN_ADDRESS_WITHIN: Duration = Duration::from_millis(500);
 /// An endpoint may be a load balancer or a Service of Kubernetes, where each connection reaches any node. So the member's own address takes its
 /// place, if that is the same listener and the operator reaches it.
 pub(crate) async fn members(cluster: &Admin) -> Result<(pb::StatusResponse, BTreeMap<u64, String>), AdminError> {
-    let (newest, mut addresses) = listeners(cluster).await?;
+    let (newest, mut addresses) = members_at_endpoints(cluster).await?;
     let is_same_port = |one: &str, other: &str| one.rsplit(':').next() == other.rsplit(':').next();
     let may_be_balanced = |member: &&pb::MemberStatus| {
         addresses
@@ -35,7 +35,7 @@ pub(crate) async fn members(cluster: &Admin) -> Result<(pb::StatusResponse, BTre
 
 /// The state of the cluster, and the address at which an operator reaches each member: the endpoint that it answers on, if there is one, since the
 /// address for other nodes may be closed to operators.
-pub(crate) async fn listeners(cluster: &Admin) -> Result<(pb::StatusResponse, BTreeMap<u64, String>), AdminError> {
+pub(crate) async fn members_at_endpoints(cluster: &Admin) -> Result<(pb::StatusResponse, BTreeMap<u64, String>), AdminError> {
     let mut said = cluster.statuses().await?;
     let Some((_, newest)) = said.last().cloned() else {
         return Err(AdminError::Unavailable("no endpoint is configured".to_owned()));

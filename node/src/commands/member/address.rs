@@ -36,7 +36,7 @@ pub(super) async fn set(cluster: &Admin, asked: &SetAddress) -> Result<Done, Fai
     })?;
     let deadline = Instant::now() + asked.remote.timeout.0;
     loop {
-        let (here, addresses) = crate::status::nodes::listeners(cluster).await.map_err(Failure::unanswered)?;
+        let (here, addresses) = crate::status::nodes::members_at_endpoints(cluster).await.map_err(Failure::unanswered)?;
         if there.cluster != here.cluster {
             return Err(refused(format!("the node at {address} is configured for another cluster")));
         } else if there.node != node.0.get() {
@@ -46,10 +46,10 @@ pub(super) async fn set(cluster: &Admin, asked: &SetAddress) -> Result<Done, Fai
         }
         let stored = match here.leader.and_then(|leader| addresses.get(&leader)) {
             Some(leader) => {
-                // The node that has moved may lead.
-                let is_former = here.leader == Some(there.node) && !cluster.endpoints().contains(leader);
+                // A leader that has moved answers only at its new address.
+                let leader_has_moved = here.leader == Some(there.node) && !cluster.endpoints().contains(leader);
                 let request = pb::SetMemberAddressRequest { node: there.node, address: address.clone() };
-                cluster.set_member_address(if is_former { address } else { leader }, request).await
+                cluster.set_member_address(if leader_has_moved { address } else { leader }, request).await
             }
             None => Err(AdminError::Unavailable("no leader is known".to_owned())),
         };

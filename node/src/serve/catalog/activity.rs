@@ -7,7 +7,6 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use futures::future::join_all;
 use lease::{OpenId, Order};
 use raft::Consistency;
-use rpc::limits::PAGE_SIZE_MAX;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::traffic_service_server::TrafficService;
 use smb::TrafficTotals;
@@ -47,8 +46,7 @@ impl TrafficService for Service {
         request: Request<pb::ListSessionTrafficRequest>,
     ) -> Answer<pb::ListSessionTrafficResponse> {
         let pb::ListSessionTrafficRequest { after, page_size } = request.into_inner();
-        let most = if page_size == 0 { PAGE_SIZE_MAX } else { page_size.min(PAGE_SIZE_MAX) };
-        let sessions = self.0.clients().map(|clients| clients.traffic(after, most as usize)).unwrap_or_default();
+        let sessions = self.0.clients().map(|clients| clients.traffic(after, page_size)).unwrap_or_default();
         Ok(Response::new(pb::ListSessionTrafficResponse { sessions }))
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use lease::{CatalogKey, OpenId, Order};
 use rpc::AuditedCommand;
-use rpc::limits::{CATALOG_MESSAGE_BYTES_MAX, PAGE_SIZE_MAX};
+use rpc::limits::CATALOG_MESSAGE_BYTES_MAX;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::catalog_service_server::{CatalogService, CatalogServiceServer};
 use rpc::proto::v1::certificate_service_server::CertificateServiceServer;
@@ -168,9 +168,8 @@ impl FileServerService for Service {
 
     async fn list_sessions(&self, request: Request<pb::ListSessionsRequest>) -> Answer<pb::ListSessionsResponse> {
         let pb::ListSessionsRequest { after, page_size } = request.into_inner();
-        let most = if page_size == 0 { PAGE_SIZE_MAX } else { page_size.min(PAGE_SIZE_MAX) };
         Ok(Response::new(pb::ListSessionsResponse {
-            sessions: self.0.clients().map(|clients| clients.sessions(after, most as usize)).unwrap_or_default(),
+            sessions: self.0.clients().map(|clients| clients.sessions(after, page_size)).unwrap_or_default(),
         }))
     }
 
