@@ -122,7 +122,7 @@ impl Screen {
         let shares = table(&columns, overview.shares.iter().take(ROWS).map(ShareOverview::row));
         let title = format!("{}: {} (q ends)", printable(&overview.cluster), overview.summary());
         Screen {
-            parts: vec![(title, shares), ("Clients".to_owned(), overview.sessions.busiest_first())],
+            parts: vec![(title, shares), ("Clients".to_owned(), overview.sessions.traffic_table())],
             samples: overview.samples,
         }
     }

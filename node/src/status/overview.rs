@@ -16,6 +16,8 @@ use crate::output::{bytes, count};
 
 /// How long a node may take before it is left out.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+/// Each look fetches at most so many sessions, to find the slowest among them.
+const SESSIONS_COMPARED_MAX: usize = 10_000;
 
 /// The combined report of the nodes that answer.
 #[derive(Debug, Clone)]
@@ -50,14 +52,14 @@ pub(crate) fn add_sample(sum: &mut pb::TrafficSample, sample: &pb::TrafficSample
     sum.sessions += sample.sessions;
 }
 
-/// Asks all members. It lists at most `sessions_max` sessions.
+/// Asks all members. It lists the `sessions_max` sessions that wait the most.
 pub(crate) async fn overview(cluster: &Admin, sessions_max: usize) -> Result<Overview, Failure> {
     let (_, addresses) = nodes::members(cluster).await.map_err(Failure::unanswered)?;
     let quick = cluster.clone().within(ANSWER_WITHIN);
     let described =
         join_all(addresses.values().map(|address| quick.describe_file_server(address, pb::DescribeFileServerRequest {})));
-    let (described, sessions) = tokio::join!(described, sessions::of_nodes(&quick, &addresses, sessions_max));
-    Ok(Overview::of(&described.into_iter().flatten().collect::<Vec<_>>(), sessions))
+    let (described, sessions) = tokio::join!(described, sessions::of_nodes(&quick, &addresses, SESSIONS_COMPARED_MAX));
+    Ok(Overview::of(&described.into_iter().flatten().collect::<Vec<_>>(), sessions.busiest(sessions_max)))
 }
 
 impl Overview {

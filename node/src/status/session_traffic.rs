@@ -26,7 +26,7 @@ pub(super) struct TrafficReport {
 
 impl TrafficReport {
     #[expect(clippy::cast_precision_loss, reason = "rates and means for people")]
-    fn of(sums: &pb::SessionTraffic) -> TrafficReport {
+    pub(super) fn of(sums: &pb::SessionTraffic) -> TrafficReport {
         let rate = |sum: u64| sum as f64 * 1e6 / sums.period_micros.max(1) as f64;
         let mean = |micros: u64| micros as f64 / 1e3 / sums.requests.max(1) as f64;
         TrafficReport {

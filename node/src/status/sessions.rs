@@ -29,7 +29,7 @@ pub(crate) struct SessionsReport {
     pub(crate) unanswered: Vec<String>,
 }
 
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 struct SessionReport {
     user: String,
     address: String,
@@ -67,20 +67,25 @@ impl SessionsReport {
         })
     }
 
-    /// User, address, node, shares, opens and traffic of each session. The clients that wait the most come first.
+    /// The `limit` sessions that wait the most, in that order.
+    pub(super) fn busiest(mut self, limit: usize) -> SessionsReport {
+        let load = |session: &SessionReport| TrafficReport::load(session.traffic.as_ref());
+        self.sessions.sort_by(|one, other| load(other).total_cmp(&load(one)));
+        self.more |= self.sessions.len() > limit;
+        self.sessions.truncate(limit);
+        self
+    }
+
+    /// User, address, node, shares, opens and traffic of each session.
     pub(crate) fn traffic_rows(&self) -> impl Iterator<Item = Vec<String>> {
-        let mut sessions: Vec<&SessionReport> = self.sessions.iter().collect();
-        sessions.sort_by(|one, other| {
-            TrafficReport::load(other.traffic.as_ref()).total_cmp(&TrafficReport::load(one.traffic.as_ref()))
-        });
-        sessions.into_iter().map(|SessionReport { user, address, node, shares, opens, traffic, .. }| {
+        self.sessions.iter().map(|SessionReport { user, address, node, shares, opens, traffic, .. }| {
             let who = [user.clone(), address.clone(), node.clone(), shares.join(", "), opens.to_string()];
             [who, TrafficReport::cells(traffic.as_ref())].concat()
         })
     }
 
     /// A table of those rows, which fits a screen.
-    pub(crate) fn busiest_first(&self) -> String {
+    pub(crate) fn traffic_table(&self) -> String {
         self.with_notes(table(
             &[["USER", "ADDRESS", "NODE", "SHARES", "OPENS#"], session_traffic::COLUMNS].concat(),
             self.traffic_rows(),
@@ -173,5 +178,23 @@ pub(crate) async fn of_node(cluster: &Admin, address: &str, limit: usize) -> Res
         if is_last || sessions.len() > limit {
             return Ok(sessions);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn session(user: &str, total_micros: u64) -> SessionReport {
+        let sums = pb::SessionTraffic { requests: 1, period_micros: 1_000_000, total_micros, ..pb::SessionTraffic::default() };
+        SessionReport { user: user.to_owned(), traffic: Some(TrafficReport::of(&sums)), ..SessionReport::default() }
+    }
+
+    #[test]
+    fn the_slowest_client_stays_although_its_name_comes_last() {
+        let sessions = vec![session("ann", 10), session("bob", 200), session("zoe", 3000)];
+        let shown = SessionsReport { sessions, more: false, unanswered: Vec::new() }.busiest(2);
+        assert_eq!(shown.traffic_rows().map(|row| row[0].clone()).collect::<Vec<_>>(), ["zoe", "bob"]);
+        assert!(shown.more);
     }
 }
