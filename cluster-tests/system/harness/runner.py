@@ -37,6 +37,8 @@ def spoken(name: str) -> str:
 def check_all(test: str, module: ModuleType) -> int:
     """The exit code of one test."""
     run("ip", "link", "set", "lo", "up")
+    # faketime names its semaphore after its process id, and leaves it behind when it is killed. Each test has the same ids again.
+    run("mount", "-t", "tmpfs", "none", "/dev/shm")
     # smbprotocol logs each connection that a killed node drops.
     logging.disable()
     signal.signal(signal.SIGALRM, signal.default_int_handler)
