@@ -139,33 +139,31 @@ fn every_configuration_in_the_documents_is_accepted() {
     }
 }
 
-/// Every key that the node knows is explained.
+/// Every key that the node prints has a row, and the row has the printed default.
 #[test]
 fn every_key_is_documented() {
     let text = page("configuration.md");
-    let share = r#"share = [{ id = 1, name = "a", break_timeout = "35s", persistent_lease_break_timeout = "3m",
-        persistent_oplock_break_timeout = "1m", durable_timeout = "1m" }]"#;
-    let smb = r#"smb = { listen = "127.0.0.1:7445" }"#;
-    let small = file(&format!("{SMALL}{share}\n{smb}\n").replace("\n        ", " "));
+    let small = file(&format!("{SMALL}smb = {{ listen = \"127.0.0.1:7445\" }}\nnfs = {{ listen = \"127.0.0.1:7049\" }}\n"));
     let output = run(&["serve", "--print-config", "--config", small.path().to_str().expect("text")]);
-    let table: toml::Table = out(&output).parse().expect("TOML");
-    assert!(table.contains_key("share"), "{}", err(&output));
-    let keys = keys("", &table);
-    assert!(keys.iter().any(|key| key == "smb.limits.stall"), "{keys:?}");
-    for key in keys {
-        assert!(text.contains(&format!("| `{key}` ")), "docs/configuration.md does not explain {key}");
+    let keys = keys("", &out(&output).parse().expect("TOML"));
+    assert!(keys.iter().any(|(key, _)| key == "smb.limits.stall"), "{keys:?} {}", err(&output));
+    for (key, value) in keys {
+        let (_, row) = text.split_once(&format!("\n| `{key}` | ")).unwrap_or_else(|| panic!("docs/configuration.md lacks {key}"));
+        // A default in words, such as "required", has no value to compare.
+        if let Some(default) = row.split(" |").next().and_then(|cell| cell.strip_prefix('`')?.strip_suffix('`')) {
+            assert_eq!(default, value.as_str().map_or_else(|| value.to_string(), str::to_owned), "the default of {key}");
+        }
     }
 }
 
-/// The keys of a table and of those in it, each with the names of the tables that it is in.
-fn keys(inside: &str, table: &toml::Table) -> Vec<String> {
-    let mut names = Vec::new();
+/// The keys and values of a table and of those in it. Each key has the names of the tables that it is in.
+fn keys(inside: &str, table: &toml::Table) -> Vec<(String, toml::Value)> {
+    let mut found = Vec::new();
     for (key, value) in table {
-        let first = value.as_array().and_then(|items| items.first());
-        match first.unwrap_or(value).as_table() {
-            Some(inner) if key != "members" => names.extend(keys(&format!("{inside}{key}."), inner)),
-            _ => names.push(format!("{inside}{key}")),
+        match value.as_table() {
+            Some(inner) if key != "members" => found.extend(keys(&format!("{inside}{key}."), inner)),
+            _ => found.push((format!("{inside}{key}"), value.clone())),
         }
     }
-    names
+    found
 }

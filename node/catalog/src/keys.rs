@@ -1,4 +1,4 @@
-//! The kinds of records, and the keys of each. `docs/catalog.md` describes them.
+//! The kinds of records, and the keys of each. `docs/catalog.md` and `docs/share-keys.md` describe them.
 
 use lease::limits::{ADDRESSES_MAX, SHARES_MAX};
 use lease::{CatalogKey, case};

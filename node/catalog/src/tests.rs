@@ -9,7 +9,7 @@ use rand::seq::IndexedRandom as _;
 use rpc::proto::v1 as pb;
 use smb::auth::{Directory as _, Users};
 
-use super::{Accounts, Draft, Kind, Record, Refusal, differences, document, share_spec};
+use super::{Accounts, Draft, Kind, Record, Refusal, Type, differences, document, share_spec};
 
 /// Reads `KEY=VALUE`.
 fn setting(word: &str) -> pb::CatalogSetting {
@@ -237,8 +237,24 @@ fn a_user_gets_the_sid_that_a_file_would_give() {
 
 #[test]
 fn the_manual_has_every_key() {
-    let manual = [include_str!("../../../docs/catalog.md"), include_str!("../../../docs/configuration.md")].concat();
-    for (key, _) in Kind::OF_OPERATORS.iter().flat_map(|kind| kind.keys()) {
-        assert!(manual.contains(&format!("{key}`")) || manual.contains(&format!("\n{key} = ")), "{key}");
+    let manual = include_str!("../../../docs/catalog.md");
+    for (key, _) in Kind::OF_OPERATORS.iter().filter(|kind| **kind != Kind::Share).flat_map(|kind| kind.keys()) {
+        assert!(manual.contains(&format!("`{key}`")), "docs/catalog.md lacks {key}");
     }
+}
+
+#[test]
+fn the_manual_has_one_row_for_each_key_of_a_share_with_the_default_of_each_flag() {
+    let rows = include_str!("../../../docs/share-keys.md").lines().filter_map(|line| line.strip_prefix("| `")?.split_once("` |"));
+    let mut documented = Vec::new();
+    for (key, cells) in rows {
+        if let (_, Type::Flag(default)) = Kind::Share.key(key).unwrap() {
+            assert!(cells.starts_with(&format!(" `{default}` |")), "the default of {key} is {default}");
+        }
+        documented.push(key);
+    }
+    let mut known: Vec<&str> = Kind::Share.keys().iter().map(|(key, _)| *key).collect();
+    documented.sort_unstable();
+    known.sort_unstable();
+    assert_eq!(documented, known);
 }

@@ -115,12 +115,40 @@ fn commands(page: &str) -> Vec<Vec<String>> {
     bare.map(words).collect()
 }
 
+fn documents() -> impl Iterator<Item = std::path::PathBuf> {
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let pages = std::fs::read_dir(root.join("docs")).expect("the documents").flatten().map(|entry| entry.path());
+    pages.chain([root.join("README.md")]).filter(|path| path.extension().is_some_and(|kind| kind == "md"))
+}
+
+/// A sentence or a table may leave a command's arguments out. The subcommands and flags that it does name have to exist.
+#[test]
+fn each_command_in_a_sentence_or_a_table_exists() {
+    let mut cli = Cli::command();
+    cli.build();
+    let mut found = 0;
+    for path in documents() {
+        let page = std::fs::read_to_string(&path).expect("a document");
+        for mention in page.split("`tenure ").skip(1).filter_map(|rest| rest.split('`').next()) {
+            let mut command = &cli;
+            for word in mention.split(' ').take_while(|word| *word != "help") {
+                let exists = match word.strip_prefix("--") {
+                    Some(flag) => command.get_arguments().any(|argument| argument.get_long() == Some(flag)),
+                    None if command.has_subcommands() => command.find_subcommand(word).inspect(|inner| command = inner).is_some(),
+                    None => true,
+                };
+                assert!(exists, "{}: `tenure {mention}` has no {word}", path.display());
+            }
+            found += 1;
+        }
+    }
+    assert!(found > 100, "the documents have lost their commands: {found}");
+}
+
 #[test]
 fn each_command_in_the_documents_can_be_read() {
-    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let documents = std::fs::read_dir(root.join("docs")).expect("the documents").flatten().map(|entry| entry.path());
     let mut read = 0;
-    for path in documents.chain([root.join("README.md")]).filter(|path| path.extension().is_some_and(|kind| kind == "md")) {
+    for path in documents() {
         for words in commands(&std::fs::read_to_string(&path).expect("a document")) {
             let parsed = Cli::try_parse_from(&words);
             assert!(

@@ -1,4 +1,4 @@
-//! Each node saves the table with the catalog on a schedule, for `tenure restore` (docs/recovery.md).
+//! Each node saves the table with the catalog on a schedule, for `tenure restore` (docs/backup.md).
 
 use std::fs::DirBuilder;
 use std::io::{self, Write as _};
