@@ -1,4 +1,4 @@
-"""The quick start word for word on three machines, and the tokens and certificates of such a cluster."""
+"""The first steps of the manual word for word on three machines, and the tokens and certificates of such a cluster."""
 
 import contextlib
 import json
@@ -9,8 +9,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from harness.domain_controller import has
-from harness.host import PATIENCE, equal, folder, run, start, until
-from harness.machines import ROOT, machine, on
+from harness.guest import guest
+from harness.host import PATIENCE, equal, folder, logged, run, start, until
+from harness.machines import ROOT, V4, holders, machine, on
 
 # Makes a mount namespace look like a machine with the package.
 INSTALL = """set -e
@@ -30,6 +31,22 @@ chown -R 987:987 /var/lib/tenure
 capabilities=$(sed -n 's/^AmbientCapabilities=//p' /etc/systemd/system/tenure.service.d/cluster.conf | sed 's/CAP_/+/g; s/ /,/g' | tr A-Z a-z)
 command=$(sed -n 's,^ExecStart=/usr/bin/,,p' /lib/systemd/system/tenure.service)
 setpriv --reuid 987 --regid 987 --clear-groups --inh-caps "$capabilities" --ambient-caps "$capabilities" $command >> "$LOG" 2>&1 < /dev/null &
+"""
+# Makes a guest look like an administrator's client. It has the packages that the manual names, and does not ask for the password.
+CLIENT = """
+modprobe -qa -d /run nfsv4
+for folder in /mnt /tmp; do mount -t tmpfs none $folder; done
+mkdir /mnt/projects
+echo 10.0.0.50 nas.example.net >/tmp/hosts && mount --bind /tmp/hosts /etc/hosts
+export PASSWD=secret
+sudo() {{ [ $1 = apt-get ] || "$@"; }}
+cd /tmp && echo monday >notes.txt
+(
+set -ex
+{commands}
+)
+echo "ended with $?"
+sleep infinity
 """
 
 
@@ -87,8 +104,31 @@ def tokens_in(text: str) -> list[str]:
     return re.findall(r"tenure1-\S+", text)
 
 
+def blocks_of(page: str) -> list[list[str]]:
+    return [block.splitlines() for block in re.findall(r"```sh\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)]
+
+
+def check_the_readme_and_the_page_for_clients() -> None:
+    ((init, join, enable, *share, mount),) = [[line.split(" #")[0].strip() for line in block] for block in blocks_of("README.md")]
+    smb, nfs, smbclient = blocks_of("docs/clients.md")
+    with installed(3) as (first, *others):
+        (token,) = tokens_in(first.do(f"{init} && {enable}"))
+        for other in others:
+            other.do(f"{join.replace('TOKEN', token)} && {enable}")
+            token = first.do("tenure token").strip()
+        for line in [*share, "tenure share set projects nfs=10.0.0.0/24"]:
+            first.do(line)
+        until("a node has the address", lambda: holders(V4))
+        mounts = {"readme": [mount], "smb": smb, "nfs": nfs}
+        commands = [line for name, lines in mounts.items() for line in (*lines, f"cp notes.txt /mnt/projects/{name}", "umount /mnt/projects")]
+        with guest(9, CLIENT.format(commands="\n".join(commands + smbclient))) as own:
+            logged((own / "output").read_text, "ended with")
+            has((own / "output").read_text(), "ended with 0")
+        equal([Path("/mnt/cephfs/projects", name).read_text() for name in (*mounts, "notes.txt")], ["monday\n"] * 4)
+
+
 def check_the_quick_start() -> None:
-    blocks = [block.splitlines() for block in re.findall(r"```sh\n(.*?)```", (ROOT / "docs/quick-start.md").read_text(), re.DOTALL)]
+    blocks = blocks_of("docs/quick-start.md")
     assert sum(map(len, blocks)) <= 11, blocks
     with installed(4) as (first, second, third, client):
         tokens: list[str] = []
