@@ -8,19 +8,16 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from harness.host import PATIENCE
 from harness.machines import NODES
 from harness.options import OPTIONS, UsageError, require_known
 from harness.runner import Checks
 
 from history import faults, rules, upgrade
-from history.client import IN_USE, Unknown, allowing
 from history.events import Fault, History, Upgraded, Wrong, load, now
 from history.lab import SHARES, STORAGES, Lab
-from history.loops import Loops
 from history.report import report
+from history.work import Work
 from history.workloads import WORKLOADS
-from history.world import World
 
 FAULT_SECONDS = (0.3, 0.6, 1, 2, 4, 6, 8)
 # The seconds for which some clients make no pause, before a fault and after its start. A node that stops in order closes its connections late.
@@ -41,11 +38,10 @@ class Plan:
     older: str | None
 
 
-class Trial:
+class Trial(Work):
     def __init__(self, plan: Plan, lab: Lab, history: History) -> None:
-        self.plan, self.lab, self.history, self.dice = plan, lab, history, random.Random(plan.seed)
-        self.loops = Loops(history, plan.pace)
-        self.worlds = [World(share, self.loops) for share in plan.shares]
+        super().__init__(history, plan.shares, plan.workloads, plan.pace)
+        self.plan, self.lab, self.dice = plan, lab, random.Random(plan.seed)
 
     @contextlib.contextmanager
     def recording(self, kind: str, node: int) -> Iterator[None]:
@@ -95,40 +91,13 @@ class Trial:
             ended = [node for node, process in self.lab.running.items() if process.poll() is not None]
             assert not ended, f"these nodes have ended by themselves: {ended}"
 
-    async def finish(self, world: World) -> None:
-        async def open_alone(path: str) -> None:
-            deadline = now() + PATIENCE
-            while now() < deadline:
-                with contextlib.suppress(Unknown), allowing(*IN_USE):
-                    return await (await world.admin.open(path, write=True, alone=True)).close()
-                await asyncio.sleep(0.5)
-            world.wrong("file stays blocked", f"{world.share}/{path}: {self.lab.tenure('file', 'who', path).stdout}")
+    async def disturb(self) -> None:
+        if self.plan.older:
+            await self.upgrade(self.plan.older)
+        await self.strike()
 
-        for file in [file for client in world.clients for file in client.files]:
-            await self.loops.attempt(file.close)
-        for path in world.files:
-            if not any(path in client.unclosable for client in world.clients):
-                await self.loops.attempt(partial(open_alone, path))
-        for step in world.endings:
-            await self.loops.attempt(partial(world.surely, step))
-
-    async def run(self) -> None:
-        async def prepare(world: World) -> None:
-            for name in self.plan.workloads:
-                await WORKLOADS[name](world)
-
-        await asyncio.gather(*map(prepare, self.worlds))
-        print(f"        seed {self.plan.seed}: {len(self.loops.all)} loops begin", flush=True)
-        async with asyncio.timeout(None) as limit, self.loops.tasks:
-            self.loops.start()
-            await self.loops.each_gets_through()
-            if self.plan.older:
-                await self.upgrade(self.plan.older)
-            await self.strike()
-            await self.loops.each_gets_through()
-            self.loops.stops = True
-            limit.reschedule(asyncio.get_running_loop().time() + 2 * PATIENCE)
-        await asyncio.gather(*map(self.finish, self.worlds))
+    def holders(self, path: str) -> str:
+        return self.lab.tenure("file", "who", path).stdout
 
 
 def inspect_nodes(lab: Lab, history: History) -> None:
@@ -141,6 +110,7 @@ def inspect_nodes(lab: Lab, history: History) -> None:
 
 def check(plan: Plan) -> None:
     random.seed(plan.seed)
+    print(f"        seed {plan.seed}", flush=True)
     history = History()
     with Lab(STORAGES[plan.storage], plan.older) as lab:
         lab.serve(plan.shares)
