@@ -117,7 +117,12 @@ class Cluster(contextlib.ExitStack):
         stopped = set(NODES) - set(self.running)
         for node in stopped:
             self.start(node)
-        until("all nodes serve", lambda: all(page(node, "/readyz/shares") for node in NODES))
+        try:
+            until("all nodes serve", lambda: all(page(node, "/readyz/shares") for node in NODES))
+        except AssertionError as error:
+            for node in NODES:
+                error.add_note(f"n{node} has the exit code {self.running[node].poll()}, and its log ends with: {self.log(node)[-600:]}")
+            raise
         until("the rules are raised", lambda: any("newer lease rules" in self.log(node) for node in NODES))
         until("all nodes offer all addresses", lambda: all(one["node"] and len(one["standby"]) == 2 for one in self.addresses()))
         if stopped:
