@@ -96,6 +96,8 @@ smb:
 # NFS 4.1 and 4.2 on port 2049 of the same service, for the shares of the catalog that have the key `nfs`. It needs smb.enabled.
 nfs:
   enabled: false
+  # More keys of the table [nfs], in TOML.
+  config: ""
 
 fence:
   # A secret with ceph.conf and ceph.client.tenure-fence.keyring, with which the nodes evict a lost node's mounts of CephFS (docs/fencing.md).

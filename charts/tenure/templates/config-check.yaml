@@ -1,5 +1,5 @@
 {{- $smb := ternary .Values.smb dict ((.Values.smb).enabled | default false) }}
-{{- if or .Values.config $smb.config }}
+{{- if or .Values.config $smb.config (.Values.nfs).config }}
 # Reads the new configuration before any node restarts with it. It stays after a failure, because its log names the wrong key.
 apiVersion: batch/v1
 kind: Job

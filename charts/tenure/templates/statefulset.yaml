@@ -32,7 +32,7 @@ spec:
         {{- include "tenure.nodeLabels" . | nindent 8 }}
       annotations:
         # Nodes are restarted when this changes; nothing here may depend on replicas or nodeIds.
-        checksum/config: {{ print .Values.config ($smb.config | default "") | sha256sum }}
+        checksum/config: {{ print .Values.config ($smb.config | default "") ((.Values.nfs).config | default "") | sha256sum }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
