@@ -134,6 +134,7 @@ fn each_command_in_a_sentence_or_a_table_exists() {
             for word in mention.split(' ').take_while(|word| *word != "help") {
                 let exists = match word.strip_prefix("--") {
                     Some(flag) => command.get_arguments().any(|argument| argument.get_long() == Some(flag)),
+                    None if word.starts_with('-') => break,
                     None if command.has_subcommands() => command.find_subcommand(word).inspect(|inner| command = inner).is_some(),
                     None => true,
                 };

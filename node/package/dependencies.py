@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Prints the libraries in the program `tenure` as Markdown: a table of their licences, and the texts that most of these ask to be passed on."""
 
 import json
