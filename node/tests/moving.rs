@@ -31,6 +31,8 @@ fn await_same_tables(nodes: &Nodes) {
 fn the_only_node_moves_and_then_takes_a_second_one() {
     let mut nodes = Nodes::formed(1);
     let address = restart_elsewhere(&mut nodes, 1);
+    let finding = || out(&nodes.operate(&["doctor"])).lines().find(|line| line.contains("set-address")).map(str::to_owned);
+    assert!(!until("doctor to doubt the address", finding).contains("BAD"), "a node behind a NAT looks the same");
     set_address(&nodes, 1, &address);
     let second = nodes.configure_joining(2);
     nodes.start_joining(2);
