@@ -1,6 +1,7 @@
 """Mounts that accept a call without its effect. The client gets the effect or an error, and the operator a warning."""
 
 import time
+from pathlib import Path
 
 from access.connection import outcome
 from access.smb_client import DISPOSITION, Smb
@@ -39,10 +40,18 @@ def check_a_mount_that_ignores_chown_gives_nobody_a_file_of_root() -> None:
         equal([path.name for path in top.iterdir()], [".tenure"])
 
 
+def is_sharded(point: Path) -> bool:
+    try:
+        return "features/shard" in (point / ".meta/graphs/active/volfile").read_text()
+    except FileNotFoundError:
+        # The mount is between its old graph and the new one.
+        return False
+
+
 def check_a_sharded_gluster_volume_is_refused_by_its_translators() -> None:
     points = mounts.gluster_volume("sharded", [folder("brick")], 2)
     run(*mounts.GLUSTER_VOLUME, "set", "sharded", "features.shard", "on")
-    until("the mounts have the translator", lambda: all("features/shard" in (point / ".meta/graphs/active/volfile").read_text() for point in points))
+    until("the mounts have the translator", lambda: all(map(is_sharded, points)))
     with Packaged() as cluster:
         for machine, point in enumerate(points, 1):
             cluster.through[machine] = ("unshare", "--mount", "sh", "-c", f'mount --bind {point} {cluster.root} && exec "$@"', "sh")
