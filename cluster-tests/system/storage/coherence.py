@@ -37,13 +37,15 @@ def checks_on(points: list[Path]) -> Checks:
                 print(*(line for line in nodes.ask("doctor").splitlines() if "'share'" in line), sep="\n")
             for name, check in checks_in(three_clients, "case_"):
                 clients[0].mkdir(f"{stage}-{name}")
-                yield f"{stage}: {name}", partial(check, *clients, f"{stage}-{name}")
+                more = {"is_probed": stage == "probed"} if check is three_clients.case_the_time_of_a_folder else {}
+                yield f"{stage}: {name}", partial(check, *clients, f"{stage}-{name}", **more)
         yield "changes by the host", partial(three_clients.changes_by_the_host_show, clients[0], points[1] / "coherence")
     paths = share("unix")
     paths[0].chmod(0o1777)
     with Nodes(paths, UNIX) as nodes:
         yield "Unix permissions", partial(three_clients.unix_permissions_bind_all_nodes, [nodes.client(node) for node in range(3)], paths)
     with Nodes(share("early"), early.SHARE) as nodes:
+        until("the probes are through", lambda: "probing" not in nodes.ask("doctor"))
         clients = [nodes.client(node) for node in range(3)]
         for name, check in checks_in(three_clients, "case_"):
             lent = early.new_folder(nodes, 0, clients[0])

@@ -116,7 +116,8 @@ def case_times_attributes_and_ids(a: Client, b: Client, c: Client, d: str) -> No
     equal([client.facts(d).written for client in (a, b, c)], [WRITTEN] * 3)
 
 
-def case_the_time_of_a_folder(a: Client, b: Client, c: Client, d: str) -> None:
+def case_the_time_of_a_folder(a: Client, b: Client, c: Client, d: str, is_probed: bool = True) -> None:
+    """A node that still probes its mount shows the time that the changing node has stored, and the others the file system's own."""
     a.mkdir(f"{d}/in")
     changes: list[Callable[[], None]] = [
         lambda: a.put(f"{d}/in/f", b"1"),
@@ -130,7 +131,7 @@ def case_the_time_of_a_folder(a: Client, b: Client, c: Client, d: str) -> None:
         equal(b.facts(f"{d}/in").written, WRITTEN)
         change()
         times = {client.facts(f"{d}/in").written for client in (b, c, a)}
-        assert len(times) == 1 and WRITTEN not in times, times
+        assert WRITTEN not in times and (len(times) == 1 or not is_probed), times
 
 
 def case_a_move_leaves_no_file_out_of_reach(a: Client, b: Client, c: Client, d: str) -> None:
