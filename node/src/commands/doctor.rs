@@ -126,7 +126,7 @@ async fn former_addresses(
         let advice = format!(
             "the cluster knows {id} at {old}, where it does not answer; if it has moved: tenure member set-address {id} HOST:PORT"
         );
-        // Unless another node has failed too, the operator may only be on the far side of a NAT.
+        // If no other node has tried the address, it may be right, and a NAT may only hide it from the operator.
         let is_confirmed = peers().any(|peer| peer.node == node);
         finding(if is_confirmed { Verdict::Bad } else { Verdict::Warning }, node, "address", advice)
     };

@@ -16,7 +16,7 @@ use crate::output::{bytes, count};
 
 /// How long a node may take before it is left out.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
-/// Each look fetches at most so many sessions, to find the slowest among them.
+/// An overview compares at most so many sessions, to find the slowest among them.
 const SESSIONS_COMPARED_MAX: usize = 10_000;
 
 /// The combined report of the nodes that answer.
