@@ -5,16 +5,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from harness import raw_nfs
+from harness.cluster import EXPORTED, UIDS, Cluster, put
 from harness.host import equal, until
-from harness.joined_cluster import UIDS, Cluster, put
-from history import nfs_wire
-from history.nfs_wire import operation, words
-from history.smb_wire import MAY_LOOK, MAY_READ
+from harness.raw import Connection, outcome
+from harness.raw_nfs import NO_OPEN, SLOTS, Nfs, operation, to, words
+from harness.raw_smb import MAY_LOOK, MAY_READ, Smb
 
-from access.connection import Connection, outcome
-from access.nfs_client import NO_OPEN, SLOTS, Nfs, to
-from access.rules import EXPORTED
-from access.smb_client import Smb
 from access.ways import TRUSTED
 
 MIB = 1 << 20
@@ -36,30 +33,30 @@ def unread_nfs() -> Connection:
     client = Nfs(UIDS["bob"])
     file = client.handle("data/big")
     for slot in range(SLOTS):
-        client.send(*to(file), operation(nfs_wire.READ, NO_OPEN, words(0, 0, MIB)), slot=slot)
+        client.send(*to(file), operation(raw_nfs.READ, NO_OPEN, words(0, 0, MIB)), slot=slot)
     return client
 
 
 def check_unread_answers_leave_memory_to_others() -> None:
     with Cluster(through=("prlimit", f"--data={1024 * MIB}", "--core=0")) as cluster:
         cluster.form()
-        put(cluster.share("data", "permissions=windows", "anonymous=true", EXPORTED) / "big", "x" * 8 * MIB)
+        put(cluster.open_share("data", "permissions=windows", "anonymous=true", EXPORTED) / "big", "x" * 8 * MIB)
         for connect in (unread_smb, unread_nfs):
-            before, greedy = cluster.metric("memory_waits_total"), [connect() for _ in range(24)]
-            until("each connection waits for memory", lambda: cluster.metric("memory_waits_total") >= before + 20)  # noqa: B023
+            before, greedy = cluster.metric(1, "memory_waits_total"), [connect() for _ in range(24)]
+            until("each connection waits for memory", lambda: cluster.metric(1, "memory_waits_total") >= before + 20)  # noqa: B023
             other = Smb("bob", "data", source=TRUSTED)
             equal(len(other.read(other.open("big"), 8 * MIB)), 8 * MIB)
-            assert cluster.metric("client_memory_bytes") <= cluster.metric("client_memory_budget_bytes") == 256 * MIB
+            assert cluster.metric(1, "client_memory_bytes") <= cluster.metric(1, "client_memory_budget_bytes") == 256 * MIB
             for client in greedy:
                 client.disconnect()
-            until("the memory is free again", lambda: cluster.metric("client_memory_bytes") == 0)
+            until("the memory is free again", lambda: cluster.metric(1, "client_memory_bytes") == 0)
         assert peak_memory(cluster) < 512 * MIB, peak_memory(cluster)
 
 
 def check_the_opens_of_one_client_leave_descriptors_to_others() -> None:
     with Cluster(through=("prlimit", "--nofile=1024:1024")) as cluster:
         cluster.form()
-        share = cluster.share("data", "permissions=windows", "anonymous=true")
+        share = cluster.open_share("data", "permissions=windows", "anonymous=true")
         for name in ("f", *range(512)):
             put(share / str(name))
         guest, opens = Smb(None, "data"), list[bytes]()
@@ -76,7 +73,7 @@ def check_the_opens_of_one_client_leave_descriptors_to_others() -> None:
 def check_the_readers_of_one_file_share_a_descriptor() -> None:
     with Cluster(through=("prlimit", "--nofile=1024:1024")) as cluster:
         cluster.form()
-        file = cluster.share("data", "permissions=windows", "anonymous=true") / "f"
+        file = cluster.open_share("data", "permissions=windows", "anonymous=true") / "f"
         put(file)
         guest = Smb(None, "data")
         opens = [guest.open("f", MAY_READ) for _ in range(1100)]
@@ -93,8 +90,8 @@ def check_rate_limits_delay_both_protocols_on_all_nodes_together() -> None:
     """The test asks only for the least time, which a slow machine cannot break. Two nodes that each took the whole limit would need 3.75 s."""
     with Cluster() as cluster, ThreadPoolExecutor() as threads:
         cluster.form(2)
-        put(cluster.share("data", "permissions=windows", EXPORTED) / "f", "x" * 4096)
-        smb, nfs = Smb("bob", "data", 1), Nfs(UIDS["bob"], 2)
+        put(cluster.open_share("data", "permissions=windows", EXPORTED) / "f", "x" * 4096)
+        smb, nfs = Smb("bob", "data", cluster.host(1)), Nfs(UIDS["bob"], cluster.host(2))
         file, handle = smb.open("f"), nfs.handle("data/f")
         for keys in (["max_iops=50"], ["max_iops=", "max_bandwidth=200 KiB/s"]):
             cluster.do("share", "set", "data", *keys)
@@ -102,7 +99,7 @@ def check_rate_limits_delay_both_protocols_on_all_nodes_together() -> None:
             by_nfs = threads.submit(lambda: {nfs.read(handle) for _ in range(200)})
             equal({smb.read(file) for _ in range(200)} | by_nfs.result(), {b"x" * 4096})
             assert (took := time.monotonic() - begun) > 4.5, f"{keys}: {took:.1f} s"
-        cluster.refused("100MiB", "share", "set", "data", "max_bandwidth=fast")
+        cluster.fails("100MiB", "share", "set", "data", "max_bandwidth=fast")
 
 
 def check_a_large_file_for_apply_takes_little_memory() -> None:

@@ -4,16 +4,12 @@ import os
 from functools import partial
 
 from harness.client import ALL
-from harness.domain_controller import has
-from harness.host import equal, until
-from harness.joined_cluster import UIDS, put
-from harness.package_cluster import AS_ROOT, AS_USER, NODE_UID, Packaged, smbclient
+from harness.cluster import AS_ROOT, AS_USER, EXPORTED, NODE_UID, UIDS, Cluster, put
+from harness.host import equal, has, until
+from harness.raw import outcome
+from harness.raw_nfs import Nfs
+from harness.raw_smb import DISPOSITION, Smb
 from harness.runner import Checks
-
-from access.connection import outcome
-from access.nfs_client import Nfs
-from access.rules import EXPORTED
-from access.smb_client import DISPOSITION, Smb
 
 
 def delete(client: Smb, path: str) -> None:
@@ -22,21 +18,21 @@ def delete(client: Smb, path: str) -> None:
 
 
 def bins(permissions: str) -> None:
-    with Packaged(through=AS_ROOT if permissions == "unix" else AS_USER) as cluster:
+    with Cluster(user=AS_ROOT if permissions == "unix" else AS_USER) as cluster:
         top = put(cluster.root / "data", None)
         os.chown(top, NODE_UID, NODE_UID)
         cluster.form(3)
-        cluster.share("data", f"permissions={permissions}", "recycle=forever", "recycle_except=*.tmp", EXPORTED)
-        alice, bob = Smb("alice", "data", 1), Smb("bob", "data", 2)
-        smbclient("alice", "data", "mkdir sub")
+        cluster.open_share("data", f"permissions={permissions}", "recycle=forever", "recycle_except=*.tmp", EXPORTED)
+        alice, bob = Smb("alice", "data", cluster.host(1)), Smb("bob", "data", cluster.host(2))
+        cluster.smbclient("data", "mkdir sub")
         for text in (b"first", b"second"):
             alice.put("sub/plan.txt", text)
             alice.put("sub/plan.txt:note", text.upper())
             delete(alice, "sub/plan.txt")
-        other = Smb("alice", "data", 3)
+        other = Smb("alice", "data", cluster.host(3))
         equal([other.get(f".recycle/alice/sub/{name}") for name in ("plan.txt", "plan (2).txt", "plan.txt:note")], [b"first", b"second", b"FIRST"])
         equal({outcome(bob.get, path) for path in (".recycle/alice", ".recycle/alice/sub/plan.txt")}, {"ACCESS_DENIED"})
-        assert outcome(Nfs(UIDS["bob"], 2).read, "data/.recycle/alice/sub/plan.txt") == "ACCESS"
+        assert outcome(Nfs(UIDS["bob"], cluster.host(2)).read, "data/.recycle/alice/sub/plan.txt") == "ACCESS"
         assert outcome(delete, bob, ".recycle/alice/sub/plan.txt") != "OK"
 
         # A user restores a file with a rename, and a deletion in the bin is final.
@@ -51,11 +47,11 @@ def bins(permissions: str) -> None:
         kept = bob.open("restored")
         delete(alice, "restored")
         cluster.kill(1)
-        until("the others have a leader", cluster.leader)
+        cluster.leader()
         bob.close(kept)
         until("the file is in the bin of the user who has deleted it", (top / ".recycle/alice/restored").exists)
 
-        nfs = Nfs(UIDS["bob"], 2)
+        nfs = Nfs(UIDS["bob"], cluster.host(2))
         bob.put("by-nfs")
         nfs.remove("data", "by-nfs")
         equal(len(list((top / ".recycle").glob("*/by-nfs"))), 1)

@@ -8,14 +8,23 @@ import subprocess
 from functools import partial
 
 from harness.client import ALL, READ
+from harness.cluster import EXPORTED, UIDS, Cluster, put
 from harness.host import PATIENCE, equal, logged, run
-from harness.joined_cluster import UIDS, Cluster, put
-from history.smb_wire import MAY_DELETE, MAY_LOOK, MAY_READ, MAY_SET_LIST, MAY_WRITE
+from harness.raw import outcome
+from harness.raw_nfs import Nfs
+from harness.raw_smb import (
+    DISPOSITION,
+    LINK,
+    MAY_DELETE,
+    MAY_LOOK,
+    MAY_READ,
+    MAY_SET_LIST,
+    MAY_WRITE,
+    Smb,
+    unix_user,
+    version,
+)
 
-from access.connection import outcome
-from access.nfs_client import Nfs
-from access.rules import EXPORTED
-from access.smb_client import DISPOSITION, LINK, Smb, unix_user, version
 from access.ways import TAKEN
 
 EXECUTE, WRITE_OWNER = 0x20, 0x80000
@@ -25,7 +34,7 @@ DENIED = "ACCESS_DENIED"
 def check_a_second_logon_as_anonymous_sheds_no_list() -> None:
     with Cluster() as cluster:
         cluster.form()
-        put(cluster.share("apps", "permissions=unix", "force_user=alice", "read=bob") / "ledger", mode=0o600)
+        put(cluster.open_share("apps", "permissions=unix", "force_user=alice", "read=bob") / "ledger", mode=0o600)
         bob = Smb("bob", "apps")
         bob.log_on(None)
         equal((outcome(bob.put, "ledger"), outcome(bob.connect, "apps")), (DENIED, DENIED))
@@ -36,7 +45,7 @@ def check_deny_write_binds_nfs_users_of_the_host_and_those_without_a_password() 
         cluster.form()
         cluster.do("user", "add", "daemon")
         cluster.do("group", "add", "interns", "members=bob")
-        put(cluster.share("work", "permissions=unix", EXPORTED, "deny_write=interns,daemon") / "f")
+        put(cluster.open_share("work", "permissions=unix", EXPORTED, "deny_write=interns,daemon") / "f")
         cluster.do("apply", "-", text='partial = true\n[[user]]\nname = "bob"\nuid = 1002\ngid = 1002\ngroups = ["interns"]\npassword_hash = ""\n')
         uids = (UIDS["alice"], UIDS["bob"], pwd.getpwnam("daemon").pw_uid)
         equal([outcome(Nfs(uid).write, "work/f") == "OK" for uid in uids], [True, False, False])
@@ -45,7 +54,7 @@ def check_deny_write_binds_nfs_users_of_the_host_and_those_without_a_password() 
 def check_a_hard_link_needs_rights_to_the_file() -> None:
     with Cluster() as cluster:
         cluster.form()
-        top = cluster.share("data", "permissions=windows", EXPORTED)
+        top = cluster.open_share("data", "permissions=windows", EXPORTED)
         for path in ("own/f", "board/minutes", "hr/f"):
             put(top / path)
         alice, bob = Smb("alice", "data"), Smb("bob", "data")
@@ -63,7 +72,7 @@ def check_a_pattern_skips_the_snapshots_of_another_share() -> None:
         cluster.form()
         put(cluster.root / "snapshots/docs@hourly_20240131T120000Z/letter")
         put(cluster.root / "snapshots/docs_private@hourly_20240131T130000Z/salaries")
-        cluster.share("docs", f"snapshots={cluster.root}/snapshots/docs*", "permissions=unix")
+        cluster.open_share("docs", f"snapshots={cluster.root}/snapshots/docs*", "permissions=unix")
         bob = Smb("bob", "docs")
         equal((bob.get("letter", MAY_READ, version(TAKEN)), outcome(bob.get, "salaries", MAY_READ, version(TAKEN + 3600))), (b"old", "NAME_NOT_FOUND"))
 
@@ -72,7 +81,7 @@ def check_unix_permissions_bind_administrators_and_programs() -> None:
     with Cluster() as cluster:
         cluster.form()
         cluster.do("group", "add", "administrators", "members=bob")
-        top = cluster.share("data", "permissions=unix")
+        top = cluster.open_share("data", "permissions=unix")
         put(top / "private", mode=0o600)
         put(top / "program", mode=0o711)
         alice, bob = Smb("alice", "data"), Smb("bob", "data")
@@ -84,7 +93,7 @@ def check_unix_permissions_bind_administrators_and_programs() -> None:
 def check_a_private_mode_of_an_nfs_client_counts_beside_access_lists() -> None:
     with Cluster() as cluster:
         cluster.form()
-        cluster.share("data", "permissions=windows", EXPORTED)
+        cluster.open_share("data", "permissions=windows", EXPORTED)
         owner, bob = Nfs(UIDS["alice"]), Smb("bob", "data")
         for name, mode in (("private", 0o600), ("public", 0o644), ("later", 0o644)):
             owner.write(f"data/{name}", owner.open("data", name, True, mode))
@@ -96,7 +105,7 @@ def check_a_private_mode_of_an_nfs_client_counts_beside_access_lists() -> None:
 def check_the_audit_log_has_each_refusal_and_names_the_home() -> None:
     with Cluster() as cluster:
         cluster.form()
-        top = cluster.share("data", "permissions=unix", "audit=true", EXPORTED)
+        top = cluster.open_share("data", "permissions=unix", "audit=true", EXPORTED)
         put(put(top / "closed", None, 0o700) / "f")
         put(top / "private", mode=0o600)
         bob = Nfs(UIDS["bob"])
@@ -112,7 +121,7 @@ def check_the_audit_log_has_each_refusal_and_names_the_home() -> None:
             equal(outcome(request), "ACCESS")
             logged(cluster.log, f'action="{action}" user="uid 1002" address="127.0.0.20:{bob.socket.getsockname()[1]}" share="data" path="{path}"')
         put(cluster.root / "home/alice/thesis")
-        cluster.share("homes", "permissions=windows", "homes=all", "audit=true", path="home/%U")
+        cluster.open_share("homes", "permissions=windows", "homes=all", "audit=true", path="home/%U")
         visitor = Smb("bob", "alice")
         with visitor.opened("thesis", MAY_DELETE) as file:
             visitor.set(file, DISPOSITION, struct.pack("?", True))
@@ -122,16 +131,16 @@ def check_the_audit_log_has_each_refusal_and_names_the_home() -> None:
 def check_the_page_the_terminal_and_the_state_are_out_of_reach() -> None:
     with Cluster() as cluster:
         cluster.form()
-        equal([cluster.page("/", host=host)[0] for host in ("127.0.0.1:7102", "[::1]", "other.example:7102")], [200, 200, 421])
+        equal([cluster.web(1, "/", host=host)[0] for host in ("127.0.0.1:7102", "[::1]", "other.example:7102")], [200, 200, 421])
         # U+009B begins a terminal's escape sequence, and Windows allows it in a name.
-        file = put(cluster.share("data", "permissions=unix") / "a\x9b2Jb")
+        file = put(cluster.open_share("data", "permissions=unix") / "a\x9b2Jb")
         client = Smb("bob", "data")
         with client.opened(file.name):
             shown = cluster.do("file", "who", file)
         assert "bob" in shown and "\x9b" not in shown, shown
         run("mount", "--bind", cluster.state(1), door := put(cluster.root / "door", None))
         cluster.callback(run, "umount", "--lazy", door)
-        cluster.refused("data folder", "share", "add", "door", "--path", door, "permissions=windows")
+        cluster.fails("data folder", "share", "add", "door", "--path", door, "permissions=windows")
 
 
 def check_apply_asks_on_a_terminal_before_it_removes() -> None:

@@ -7,18 +7,16 @@ from pathlib import Path
 from typing import NamedTuple
 
 from harness.client import ALL
+from harness.cluster import EXPORTED, UIDS, Cluster, put
 from harness.host import equal
-from harness.joined_cluster import UIDS, Cluster, put
-from history.smb_wire import MAY_SET_LIST
+from harness.raw import outcome
+from harness.raw_nfs import Nfs
+from harness.raw_smb import MAY_SET_LIST, Smb, unix_user
 
 from access import ways
-from access.connection import outcome
-from access.nfs_client import Nfs
-from access.smb_client import Smb, unix_user
 from access.ways import SNAPSHOT, TRUSTED, Way
 
 ROOT = Path(__file__).resolve().parents[3]
-EXPORTED = "nfs=127.0.0.0/8"
 REFUSALS = {"ACCESS_DENIED", "NETWORK_NAME_DELETED", "WRITE_PROTECTED", "NAME_NOT_FOUND", "PATH_NOT_FOUND", "ACCESS", "PERM", "ROFS", "NOENT", "STALE"}
 
 
@@ -34,7 +32,7 @@ class Rule(NamedTuple):
 
 
 def close_folder(cluster: Cluster, share: str, folder: str) -> None:
-    owner = Smb("alice", share, 2)
+    owner = Smb("alice", share, cluster.host(2))
     with owner.opened(folder, MAY_SET_LIST) as file:
         owner.set_list(file, (unix_user(UIDS["alice"]), ALL))
 
@@ -116,11 +114,11 @@ def cross_all(permissions: str, is_inner: bool) -> None:
     with Cluster() as cluster:
         cluster.form(2)
         cluster.do("group", "add", "staff")
-        cluster.share("other", "permissions=windows", "anonymous=true")
+        cluster.open_share("other", "permissions=windows", "anonymous=true")
         put(cluster.root / "copies" / SNAPSHOT, None)
-        top = cluster.share("outer", f"permissions={permissions}", f"snapshots={cluster.root / 'copies'}")
+        top = cluster.open_share("outer", f"permissions={permissions}", f"snapshots={cluster.root / 'copies'}")
         if is_inner:
-            top = cluster.share("inner", f"permissions={permissions}", path="outer/inner")
+            top = cluster.open_share("inner", f"permissions={permissions}", path="outer/inner")
         wrong = [line for rule in RULES for protocol in rule.protocols.split() for line in cross(cluster, top, permissions, protocol, rule)]
         assert not wrong, "\n".join(wrong)
 

@@ -6,12 +6,19 @@ from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple
 
-from history import nfs_wire, smb_wire
-from history.nfs_wire import opaque, words
-from history.smb_wire import MAY_DELETE, MAY_READ, MAY_TOUCH, MAY_WRITE
-
-from access.nfs_client import Nfs, with_mode
-from access.smb_client import DISPOSITION, LINK, NOTIFY, Smb, version
+from harness import raw_nfs, raw_smb
+from harness.raw_nfs import Nfs, opaque, words
+from harness.raw_smb import (
+    DISPOSITION,
+    LINK,
+    MAY_DELETE,
+    MAY_READ,
+    MAY_TOUCH,
+    MAY_WRITE,
+    NOTIFY,
+    Smb,
+    version,
+)
 
 # The snapshot of each share, by its name and by its time.
 SNAPSHOT, TAKEN = "2024-01-31T12:00:00Z", 1706702400
@@ -61,7 +68,7 @@ def copy(client: Smb, source: bytes, target: bytes) -> Request:
 def copy_out(client: Smb, folder: str) -> Request:
     key = client.control(client.open(f"{folder}/f"), RESUME_KEY)[:24]
     client.connect("other")
-    target = client.open(uuid.uuid4().hex, MAY_WRITE, smb_wire.NEW)
+    target = client.open(uuid.uuid4().hex, MAY_WRITE, raw_smb.NEW)
     return partial(client.control, target, COPY_CHUNKS, key + struct.pack("<I4xQQI4x", 1, 0, 0, 3))
 
 
@@ -81,7 +88,7 @@ def reconnect(access: int, request: Callable[[Smb, bytes, str], object], client:
     client.disconnect()
 
     def again() -> None:
-        back = Smb(client.user, client.share, client.machine, guid=client.guid)
+        back = Smb(client.user, client.share, client.host, guid=client.guid)
         request(back, back.open(f"{folder}/f", access, contexts=lease | {b"DH2C": file + guid + bytes(4)}), folder)
 
     return again
@@ -102,7 +109,7 @@ def link(client: Smb, file: bytes, folder: str) -> None:
 
 
 def lock(client: Smb, file: bytes, _: str) -> None:
-    client.call(smb_wire.LOCK, struct.pack("<HH4x16sQQI4x", 48, 1, file, 0, 1, 0x11))
+    client.lock(file, exclusive=False)
 
 
 SMB = [
@@ -145,12 +152,12 @@ def by_handle(request: Callable[[Nfs, bytes, bytes], object]) -> Callable[[Nfs, 
 
 def nfs_lock(client: Nfs, folder: str) -> Request:
     owner = words(1, 0) + client.open(folder, "f") + words(0) + client.client + opaque("owner")
-    return partial(client.on, client.handle(f"{folder}/f"), nfs_wire.LOCK, words(1, 0, 0, 0, 0, 1), owner)
+    return partial(client.on, client.handle(f"{folder}/f"), raw_nfs.LOCK, words(1, 0, 0, 0, 0, 1), owner)
 
 
 NFS = [
     Way("look up", "places", False, False, lambda client, folder: partial(client.handle, f"{folder}/f")),
-    Way("look up by handle", "places", False, False, by_handle(lambda client, folder, _: client.on(folder, nfs_wire.LOOKUP, opaque("f")))),
+    Way("look up by handle", "places", False, False, by_handle(lambda client, folder, _: client.on(folder, raw_nfs.LOOKUP, opaque("f")))),
     Way("open to read", "opens", False, False, by_handle(lambda client, folder, _: client.open(folder, "f"))),
     Way("open to write", "opens", True, False, by_handle(lambda client, folder, _: client.open(folder, "f", True))),
     Way("create", "opens", True, False, by_handle(lambda client, folder, _: client.open(folder, "g", True, 0o644))),
@@ -166,7 +173,7 @@ NFS = [
     Way("set an xattr", "xattrs", True, False, by_handle(lambda client, _, file: client.on(file, 73, words(0), opaque("a"), opaque("b")))),
     Way("lock", "locks", False, True, nfs_lock),
     Way("list", "listing", False, False, by_handle(lambda client, folder, _: client.listing(folder))),
-    Way("make a folder", "names", True, False, by_handle(lambda client, folder, _: client.on(folder, nfs_wire.CREATE, words(2), opaque("g"), with_mode(0o755)))),
+    Way("make a folder", "names", True, False, by_handle(lambda client, folder, _: client.make_folder(folder, "g"))),
     Way("delete", "names", True, False, by_handle(lambda client, folder, _: client.remove(folder, "f"))),
     Way("rename", "names", True, False, by_handle(lambda client, folder, _: client.rename(folder, "f", "g"))),
     Way("link", "names", True, False, by_handle(lambda client, folder, file: client.link(file, folder, "g"))),

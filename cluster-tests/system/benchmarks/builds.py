@@ -6,8 +6,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
+from harness.cluster import Cluster, serving
 from harness.host import folder, until
-from harness.nodes import Nodes
 from harness.options import OPTIONS, UsageError
 from harness.runner import Checks
 
@@ -25,12 +25,12 @@ def smbclient(host: str, script: str) -> bool:
     return ended.returncode == 0 and "NT_STATUS" not in ended.stdout + ended.stderr
 
 
-def processor_seconds(nodes: Nodes) -> float:
+def processor_seconds(nodes: Cluster) -> float:
     # This is the id of the clock that counts all threads of a process, as clock_getcpuclockid(3) makes it on Linux.
     return sum(time.clock_gettime(~process.pid << 3 | 2) for process in nodes.running.values())
 
 
-def measure(nodes: Nodes, scripts: list[str]) -> tuple[float, float]:
+def measure(nodes: Cluster, scripts: list[str]) -> tuple[float, float]:
     """Runs one client for each script, spread over the nodes. Returns the elapsed time and the nodes' processor time."""
     begun, used = time.monotonic(), processor_seconds(nodes)
     with ThreadPoolExecutor(len(scripts)) as pool:
@@ -48,7 +48,7 @@ def compare(clients: int, files: int, size: int) -> None:
     for _ in range(OPTIONS.rounds):
         # Each round has new clusters, because it matters which node leads.
         shares = [folder("share"), folder("share")]
-        with Nodes([shares[0]] * 3) as this, Nodes([shares[1]] * 3, program=str(OPTIONS.old)) as other:
+        with serving([shares[0]] * 3) as this, serving([shares[1]] * 3, program=str(OPTIONS.old)) as other:
             for nodes in (this, other):
                 for host in nodes.hosts:
                     until("the share is served", partial(smbclient, host, "ls\n"))

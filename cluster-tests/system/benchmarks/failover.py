@@ -91,10 +91,8 @@ def measure(storage: str, rounds: int) -> None:
         if storage == "ceph":
             lab.await_fences("Ceph evicts client.")
         ours = {kind: [on_tenure(lab, kind) for _ in range(rounds)] for kind in kinds}
-        for process in lab.running.values():
-            process.terminate()
-        for process in lab.running.values():
-            process.wait(PATIENCE)
+        for node in NODES:
+            lab.stop(node)
         for kind in kinds:
             theirs = [on_samba(lab, kind) for _ in range(rounds)]
             cells = (" / ".join(map(partial(median, found), ("writer", "bystander"))) for found in (ours[kind], theirs))

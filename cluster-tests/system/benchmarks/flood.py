@@ -7,16 +7,13 @@ from collections.abc import Callable
 from multiprocessing.synchronize import Event
 from pathlib import Path
 
-from access.connection import outcome
-from access.nfs_client import NO_OPEN, SLOTS, Nfs, to
-from access.rules import EXPORTED
-from access.smb_client import Smb
 from access.ways import TRUSTED
-from harness import mounts
+from harness import mounts, raw_nfs
+from harness.cluster import EXPORTED, UIDS, Cluster, put
 from harness.host import PATIENCE, folder, run
-from harness.joined_cluster import UIDS, Cluster, put
-from history import nfs_wire
-from history.nfs_wire import operation, words
+from harness.raw import outcome
+from harness.raw_nfs import NO_OPEN, SLOTS, Nfs, operation, to, words
+from harness.raw_smb import Smb
 
 SECONDS, DEPTH = 4, 128
 
@@ -46,7 +43,7 @@ def deleted_file(top: Path, begun: Event) -> None:
     gone.unlink()
     while True:
         for slot in range(SLOTS):
-            client.send(*to(file), operation(nfs_wire.READ, NO_OPEN, words(0, 0, 1)), slot=slot)
+            client.send(*to(file), operation(raw_nfs.READ, NO_OPEN, words(0, 0, 1)), slot=slot)
         begun.set()
         for _ in range(SLOTS):
             outcome(client.receive)
@@ -68,7 +65,7 @@ def measure(name: str, storage: Path) -> None:
         run("mount", "--bind", storage, cluster.root)
         cluster.callback(run, "umount", "--lazy", cluster.root)
         cluster.form()
-        top = cluster.share("data", "permissions=windows", EXPORTED)
+        top = cluster.open_share("data", "permissions=windows", EXPORTED)
         put(top / "big", "x" * (1 << 20))
         for path in ("few/f", *(f"many/{number}" for number in range(1000))):
             put(top / path)

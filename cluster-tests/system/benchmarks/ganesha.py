@@ -7,9 +7,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 from harness import guest_calls, mounts
+from harness.cluster import Cluster, mounted
+from harness.guest import UNCACHED, Linux, booted
 from harness.host import folder, logged, start, until
 from harness.machines import V4, holders
-from harness.nfs_cluster import UNCACHED, Linux, Mounted, applied, booted
 from harness.options import OPTIONS
 
 # Ganesha reaches CephFS through its own library, with the settings of Ceph's manual, and through a mount like that of a node.
@@ -48,12 +49,12 @@ def start_ganesha(mount: Path) -> None:
     logged((own / "log").read_text, "NFS SERVER INITIALIZED")
 
 
-def seconds_of(linux: Linux, source: str, command: str, times: int = 1) -> float:
+def seconds_of(cluster: Cluster, linux: Linux, source: str, command: str, times: int = 1) -> float:
     """The time of the last run. Also prints how many entries the log has got during that."""
     point = linux.mount(source, "vers=4.2")
     for _ in range(times):
-        before, seconds = applied(), linux.call(guest_calls.timed, f"cd {point}; {command}", seconds=600)
-    print(f"        {source}, {command}: {seconds:.2f} s, {applied() - before} entries of the log", flush=True)
+        before, seconds = cluster.metric(1, "applied_index"), linux.call(guest_calls.timed, f"cd {point}; {command}", seconds=600)
+    print(f"        {source}, {command}: {seconds:.2f} s, {cluster.metric(1, 'applied_index') - before:.0f} entries of the log", flush=True)
     linux.run(f"umount {point}")
     return seconds
 
@@ -61,14 +62,14 @@ def seconds_of(linux: Linux, source: str, command: str, times: int = 1) -> float
 def check_files_on_cephfs() -> None:
     points = mounts.ceph()
     times: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
-    with Mounted(points), booted() as linux:
+    with mounted(points) as cluster, booted() as linux:
         start_ganesha(points[2])
         linux.run("cd /usr/lib; tar chf /run/tree.tar --exclude=__pycache__ --exclude='*.so*' --exclude='*.a' $(ls -d python3.* | head -1)")
         for _ in range(min(OPTIONS.rounds, 5)):
             for server, source in SERVERS.items():
                 for work, command in WORK.items():
-                    times[work][server].append(seconds_of(linux, source, command, 1 + (work == REPEATED)))
-                seconds_of(linux, source, "rm large")
+                    times[work][server].append(seconds_of(cluster, linux, source, command, 1 + (work == REPEATED)))
+                seconds_of(cluster, linux, source, "rm large")
     for work, of in times.items():
         nodes, library, mount = (statistics.median(of[server]) for server in SERVERS)
         print(f"        | {work} | {nodes:.2f} s | {mount:.2f} s | {nodes / mount:.2f} | {library:.2f} s | {nodes / library:.2f} |")
@@ -76,7 +77,7 @@ def check_files_on_cephfs() -> None:
 
 def find_by_id(file_system: Callable[[], list[Path]]) -> None:
     """The guest has handles of files that lie four folders deep, and uses them at a node that has never seen them."""
-    with Mounted(file_system()) as cluster, booted() as linux:
+    with mounted(file_system()) as cluster, booted() as linux:
         point = linux.mount(f"{V4}:/nodes", UNCACHED)
         linux.run(f"mkdir -p {point}/a/b/c/d; cd {point}/a/b/c/d; touch {{1..{FILES}}}")
         descriptors = [linux.call(os.open, point / f"a/b/c/d/{number + 1}", os.O_PATH) for number in range(FILES)]

@@ -4,9 +4,10 @@ import re
 import statistics
 from collections import defaultdict
 
+from harness.cluster import on_machines
 from harness.guest import guest
 from harness.host import folder, start, until
-from harness.machines import NODES, Cluster, machine, on
+from harness.machines import NODES, machine, on
 from harness.options import OPTIONS
 
 TIMES_SMBD_MAX = 1.5
@@ -42,7 +43,7 @@ sleep infinity
 
 def measure(share_keys: str, rounds: int) -> dict[str, tuple[float, float]]:
     """The median seconds of each kind of work, on the nodes and on smbd."""
-    with Cluster(smb="") as cluster, machine(9):
+    with on_machines(smb="") as cluster, machine(9):
         for node in NODES:
             cluster.edit(node, "continuously_available = true", f"anonymous = true\n{share_keys}")
         keys = ("lock directory", "state directory", "cache directory", "private dir", "pid directory", "ncalrpc dir")

@@ -1,16 +1,26 @@
 """The loads of clients that ask for a lease and a durable handle with each open: Linux' own, and one that sends the requests of Windows."""
 
-import asyncio
-import os
 import statistics
-import struct
 import time
 from collections import defaultdict
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
+from functools import partial
 
 from harness.guest import guest
 from harness.host import until
-from history import smb_wire as wire
+from harness.raw_smb import (
+    DISPOSITION,
+    MAY_DELETE,
+    MAY_READ,
+    MAY_WRITE,
+    NEW,
+    OPEN,
+    H,
+    R,
+    Smb,
+    W,
+    durable_lease,
+)
 
 # The seconds of each row on each cluster.
 Times = dict[str, list[float]]
@@ -57,64 +67,32 @@ def linux(hosts: list[str], rounds: int) -> Times:
     return {row: [statistics.median(times[row, host]) for host in hosts] for row in LINUX_ROWS}
 
 
-class Windows:
+def as_windows(client: Smb, name: str, access: int, how: int, request: Callable[[bytes], object]) -> None:
     """Windows sends each request by itself. It asks for caching only if it opens a file for its data."""
-
-    def __init__(self) -> None:
-        self.connection = wire.Connection(lambda _: None)
-
-    async def ask(self, command: int, body: bytes) -> bytes:
-        status, answer = await self.connection.ask(command, body, 60)
-        assert status == "OK", f"{status} for command {command}"
-        return answer
-
-    async def use(self, name: str, modes: tuple[int, int], command: int, before: bytes, after: bytes) -> None:
-        """Opens a file with this access and disposition, sends one request with its id in the middle, and closes it."""
-        contexts = {b"MxAc": b"", b"QFid": b""}
-        if modes[0] != wire.MAY_DELETE:
-            contexts |= {b"DH2Q": bytes(16) + os.urandom(16), b"RqLs": struct.pack("<16sI32x", os.urandom(16), wire.R | wire.H | wire.W)}
-        file = (await self.ask(wire.CREATE, wire.create_request(f"turns/{name}", (modes[0], wire.SHARE_ALL, modes[1], 0), contexts)))[128:144]
-        await self.ask(command, before + file + after)
-        await self.ask(wire.CLOSE, struct.pack("<HHI", 24, 0, 0) + file)
-
-    async def save(self, number: int) -> None:
-        await self.use(f"new{number}", (wire.MAY_WRITE, wire.NEW), wire.WRITE, struct.pack("<HHIQ", 49, 112, 4096, 0), bytes(16 + 4096))
-
-    async def read(self, number: int) -> None:
-        await self.use(f"new{number}", (wire.MAY_READ, wire.OPEN), wire.READ, struct.pack("<HBBIQ", 49, 80, 0, 4096, 0), bytes(17))
-
-    async def set(self, name: str, info_class: int, data: bytes) -> None:
-        await self.use(name, (wire.MAY_DELETE, wire.OPEN), wire.SET, struct.pack("<HBBIHHI", 33, 1, info_class, len(data), 96, 0, 0), data)
-
-    async def rename(self, number: int) -> None:
-        name = wire.wide(f"turns/old{number}")
-        await self.set(f"new{number}", 10, struct.pack("<16xI", len(name)) + name)
-
-    async def delete(self, number: int) -> None:
-        await self.set(f"old{number}", 13, b"\1")
+    contexts = {b"MxAc": b"", b"QFid": b""} | ({} if access == MAY_DELETE else durable_lease(R | H | W))
+    with client.opened(f"turns/{name}", access, how, contexts) as file:
+        request(file)
 
 
-async def windows_round(host: str) -> dict[str, float]:
-    client, times = Windows(), {}
-    await client.connection.connect(host, 445)
-    await client.connection.log_on(os.urandom(16), "alice", 0)
-    await client.connection.connect_tree("share")
-    rows: dict[str, Callable[[int], Awaitable[None]]] = {
-        "create, write 4 KiB, close": client.save,
-        "open, read 4 KiB, close": client.read,
-        "rename": client.rename,
-        "delete": client.delete,
+def windows_round(host: str) -> dict[str, float]:
+    client, times = Smb("alice", "share", host), {}
+    use = partial(as_windows, client)
+    rows: dict[str, Callable[[int], None]] = {
+        "create, write 4 KiB, close": lambda number: use(f"new{number}", MAY_WRITE, NEW, lambda file: client.write(file, bytes(4096))),
+        "open, read 4 KiB, close": lambda number: use(f"new{number}", MAY_READ, OPEN, client.read),
+        "rename": lambda number: use(f"new{number}", MAY_DELETE, OPEN, lambda file: client.name(file, f"turns/old{number}")),
+        "delete": lambda number: use(f"old{number}", MAY_DELETE, OPEN, lambda file: client.set(file, DISPOSITION, b"\1")),
     }
     for row, work in rows.items():
         begun = time.perf_counter()
         for number in range(WINDOWS_FILES):
-            await work(number)
+            work(number)
         times[row] = (time.perf_counter() - begun) / WINDOWS_FILES
-    client.connection.end()
+    client.disconnect()
     return times
 
 
 def windows(hosts: list[str], rounds: int) -> Times:
     """The clusters take turns."""
-    times = [[asyncio.run(windows_round(host)) for host in hosts] for _ in range(rounds)]
+    times = [[windows_round(host) for host in hosts] for _ in range(rounds)]
     return {row: [statistics.median(turn[row] for turn in turns) for turns in zip(*times, strict=True)] for row in times[0][0]}

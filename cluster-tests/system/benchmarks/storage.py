@@ -11,9 +11,9 @@ from functools import partial
 from pathlib import Path
 
 from harness import mounts
+from harness.cluster import NOBODY, UNIX, Cluster, serving
 from harness.ctdb import samba
 from harness.host import folder, run, start, until
-from harness.nodes import NOBODY, UNIX, Nodes
 from harness.options import OPTIONS, require_known
 from harness.runner import Checks
 
@@ -67,27 +67,26 @@ class Figures:
         return ours / theirs
 
 
-def until_settled(nodes: Nodes) -> None:
-    until("the rules are raised", lambda: any("newer lease rules" in nodes.log(node) for node in nodes.running))
-    until("all nodes serve the share", lambda: all(nodes.share(node)["served"] for node in nodes.running))
+def until_settled(nodes: Cluster) -> None:
+    nodes.settle()
     until("the probes are through", lambda: "probing" not in nodes.ask("doctor"), seconds=300)
 
 
-def from_a_follower(nodes: Nodes) -> list[str]:
+def from_a_follower(nodes: Cluster) -> list[str]:
     """The nodes' addresses, beginning with a follower's, since most clients are on one."""
-    follower = (nodes.leader() + 1) % len(nodes.hosts)
+    follower = nodes.leader() % len(nodes.hosts)
     return nodes.hosts[follower:] + nodes.hosts[:follower]
 
 
 @contextlib.contextmanager
-def tenure(points: list[Path], name: str, keys: str) -> Iterator[Nodes]:
-    with Nodes([point / name for point in points], f"anonymous = true\n{keys}", site=(site.new_hosts(), site.machines())) as nodes:
+def tenure(points: list[Path], name: str, keys: str) -> Iterator[Cluster]:
+    with serving([point / name for point in points], f"anonymous = true\n{keys}", site=(site.new_hosts(), site.machines())) as nodes:
         until_settled(nodes)
         yield nodes
 
 
 @contextlib.contextmanager
-def both(points: list[Path], name: str, ours: str = "", theirs: str = "", clients: int = 1) -> Iterator[tuple[Nodes, list[list[str]]]]:
+def both(points: list[Path], name: str, ours: str = "", theirs: str = "", clients: int = 1) -> Iterator[tuple[Cluster, list[list[str]]]]:
     """The nodes, and the addresses of both clusters."""
     for side in ("ours", "theirs"):
         loads.prepare(points[0] / f"{name}-{side}", clients)
@@ -111,14 +110,14 @@ def has_line(file: Path, part: str) -> bool:
     return part in file.read_text(errors="replace")
 
 
-def count_calls(figures: Figures, label: str, nodes: Nodes, host: str) -> None:
+def count_calls(figures: Figures, label: str, nodes: Cluster, host: str) -> None:
     """The system calls of one node that name its share, for each of twenty commands of smbclient in a row."""
     node, small, count = nodes.hosts.index(host), folder("small") / "small", 20
     small.write_bytes(bytes(4096))
     loads.smbclient(host, f"put {small} own0/{DEEP}/leaf")
     for name, command in COMMANDS.items():
         trace = small.with_name(name)
-        tracer = start(trace, "strace", "--follow-forks", "--decode-fds=path", "--attach", str(nodes.running[node].pid))
+        tracer = start(trace, "strace", "--follow-forks", "--decode-fds=path", "--attach", str(nodes.running[node + 1].pid))
         until("strace is attached", partial(has_line, trace, "attached"))
         loads.smbclient(host, ";".join(command.format(small=small).replace("#", str(number)) for number in range(count)))
         tracer.terminate()
@@ -138,7 +137,7 @@ def add_rows(figures: Figures, label: str, times: real_clients.Times, bars: tupl
     figures.add(f"{label}: geometric mean", "times", mean, bar=bars and {"at_most": bars[0]})
 
 
-def count_switches(figures: Figures, nodes: Nodes, host: str) -> None:
+def count_switches(figures: Figures, nodes: Cluster, host: str) -> None:
     """The context switches of all nodes for one `get` of a small file, which takes one log entry."""
 
     def switches() -> int:
@@ -222,11 +221,11 @@ def time_of_all_nodes(count: int, rounds: int) -> float:
     """The processor time of all nodes while one client of a follower puts, gets and deletes a small file. Three of the nodes vote."""
     top, files = folder("scale"), 500
     loads.prepare(top, 1)
-    with Nodes([top] * count, "anonymous = true", voters=3) as nodes:
+    with serving([top] * count, "anonymous = true", voters=3) as nodes:
         until_settled(nodes)
         times = []
         for _ in range(rounds):
-            host, before = nodes.hosts[(nodes.leader() + 1) % 3], sum(map(processor_time, nodes.running.values()))
+            host, before = nodes.hosts[nodes.leader() % 3], sum(map(processor_time, nodes.running.values()))
             loads.operation([host], "small", "own0/files", files)
             times.append((sum(map(processor_time, nodes.running.values())) - before) / files)
     return statistics.median(times)

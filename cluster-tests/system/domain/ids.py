@@ -8,21 +8,17 @@ import struct
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness.catalog_cluster import DENIED, WORKS
 from harness.client import File
-from harness.domain_controller import (
-    DATABASE,
-    NAS,
-    PASSWORD,
-    directory,
-    has,
-    output,
-    sid,
-    tool,
+from harness.cluster import DENIED, WORKS, Cluster, put
+from harness.domain_controller import DATABASE, NAS, PASSWORD, directory, sid, tool
+from harness.host import PATIENCE, equal, folder, has, output, run, start, until
+from smbprotocol.open import (
+    SMB2QueryInfoRequest,
+    SMB2QueryInfoResponse,
+    SMB2SetInfoRequest,
 )
-from harness.host import PATIENCE, equal, folder, run, start, until
-from harness.joined_cluster import Cluster, put
-from harness.member_cluster import (
+
+from domain.member import (
     ADMINISTRATOR,
     by_address,
     by_ticket,
@@ -31,11 +27,6 @@ from harness.member_cluster import (
     domain,
     joined,
     new_ticket,
-)
-from smbprotocol.open import (
-    SMB2QueryInfoRequest,
-    SMB2QueryInfoResponse,
-    SMB2SetInfoRequest,
 )
 
 USERS = 1000
@@ -163,8 +154,8 @@ def check_the_leader_gives_new_users_their_ids() -> None:
     users()
     with joined(2) as cluster:
         cluster.do("group", "add", "staff", "gid=70000")
-        cluster.refused("which group 'staff' has", "idmap", "set", "schemes=rid 69000-79999")
-        cluster.refused("overlap", "idmap", "set", "schemes+=ad 10000-2000000")
+        cluster.fails("which group 'staff' has", "idmap", "set", "schemes=rid 69000-79999")
+        cluster.fails("overlap", "idmap", "set", "schemes+=ad 10000-2000000")
         cluster.do("idmap", "set", "schemes=example ad 20000-29999")
         change_directory(number("bob", "uidNumber", 25000))
         equal(new_file("by-ad"), 25000)
@@ -215,6 +206,6 @@ def check_a_cluster_that_asks_its_host_takes_the_groups_from_the_ticket() -> Non
         cluster.do("domain", "set", "winbind=false")
         equal(cluster.json("idmap", "show")["schemes"], [])
         cluster.kill(1)
-        cluster.serve(1)
+        cluster.settle(1)
         follows_the_directory(6001, 6100)
         has(by_address(ADMINISTRATOR), WORKS)

@@ -6,24 +6,22 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness.catalog_cluster import DENIED, NO_LOGON, WORKS
 from harness.client import CREATE, status
+from harness.cluster import DENIED, NO_LOGON, WORKS, Cluster
 from harness.domain_controller import (
     PASSWORD,
     directory,
-    has,
     is_changing,
     no_changes,
-    output,
     sid,
     signal_controller,
     start_controller,
     tool,
 )
-from harness.host import PATIENCE, equal, folder, logged, run, until
-from harness.joined_cluster import Cluster
+from harness.host import PATIENCE, equal, folder, has, logged, output, run, until
 from harness.machines import NODES, ROOT, on
-from harness.member_cluster import (
+
+from domain.member import (
     ADMINISTRATOR,
     ALICE,
     BOB,
@@ -74,7 +72,7 @@ def check_the_manual_from_a_running_cluster_to_a_first_file() -> None:
         assert not any(PASSWORD.encode(code) in text for text in stored for code in ("utf-8", "utf-16-le"))
         (exported := folder("export") / "catalog.toml").write_text(cluster.do("export", "--secrets"))
         has(cluster.do("apply", exported), "No record differs")
-        cluster.refused("keeps its own keys", "domain", "set", "--keytab", cluster.state(1) / "data/domain.keytab")
+        cluster.fails("keeps its own keys", "domain", "set", "--keytab", cluster.state(1) / "data/domain.keytab")
         client = connected()
         has(follow(cluster, "Leave"), "its account is deleted")
         assert not has_account() and not cluster.json("session", "list")["sessions"], client
@@ -128,7 +126,7 @@ def check_passwords_are_checked_through_every_node() -> None:
             has(by_address(f"{name}%secret"), WORKS)
         has(by_address(r"EXAMPLE\alice%secret"), NO_LOGON)
         cluster.do("server", "set", "unknown_users_as_guests=true")
-        cluster.share("open", "anonymous=true")
+        cluster.open_share("open", "anonymous=true")
         guests = [by_address(user, "ls", "--client-protection=off", share="open") for user in (r"LAPTOP\dave%x", r"EXAMPLE\dave%x", r"\carol%x")]
         equal([NO_LOGON in said for said in guests], [False, True, True])
         tool("user disable carol")
@@ -137,7 +135,7 @@ def check_passwords_are_checked_through_every_node() -> None:
         cluster.kill(leader := cluster.leader())
         for node in cluster.running:
             has(by_address(node=node), WORKS)
-        cluster.serve(leader)
+        cluster.settle(leader)
         tickets = new_ticket()
         for away in (signal.SIGSTOP, signal.SIGKILL):
             signal_controller(away)
@@ -179,7 +177,7 @@ def check_logons_go_on_through_changes_of_the_password_and_kills() -> None:
         cluster.kill(leader)
         cluster.running[hanging].send_signal(signal.SIGCONT)
         has(change.result(), "have the new password")
-        cluster.serve(leader)
+        cluster.settle(leader)
         all_log_on()
         # The leader dies after it has told the controller. The controller then takes a password that no node knows to be current.
         leader = cluster.leader()
@@ -189,7 +187,7 @@ def check_logons_go_on_through_changes_of_the_password_and_kills() -> None:
             cluster.kill(leader)
         has(by_ticket(new_ticket(), node=min(cluster.running)), WORKS)
         has(change.result(), "have the new password")
-        cluster.serve(leader)
+        cluster.settle(leader)
         all_log_on()
         equal(version(), first + 2)
         # The cluster changes it by itself, and all nodes die afterwards.
@@ -204,8 +202,8 @@ def check_logons_go_on_through_changes_of_the_password_and_kills() -> None:
 
         tool("user setpassword nas$ --random-password")
         until("the status says so", lambda: "Degraded, the domain does not accept the computer account" in cluster.do("status"))
-        equal(cluster.metric("domain_account_refused", cluster.leader()), 1)
-        cluster.refused("Nothing was changed", "domain", "change-password")
+        equal(cluster.metric(cluster.leader(), "domain_account_refused"), 1)
+        cluster.fails("Nothing was changed", "domain", "change-password")
         has(cluster.do(*JOIN, text=PASSWORD), "taken over")
         has(cluster.do("status"), "Healthy")
         all_log_on()
@@ -240,8 +238,8 @@ def check_administrators_see_and_close_the_files_of_all_nodes() -> None:
 
         cluster.do("domain", "set", r"administrators=EXAMPLE\engineers")
         equal(["ACCESS_DENIED" in rpc("netsessenum", user) for user in (ALICE, BOB, ADMINISTRATOR)], [False, True, True])
-        cluster.refused("no user or group", "domain", "set", r"administrators+=EXAMPLE\nobody")
-        cluster.share("old", "allow=alice")
+        cluster.fails("no user or group", "domain", "set", r"administrators+=EXAMPLE\nobody")
+        cluster.open_share("old", "allow=alice")
         has(by_address(BOB, share="old"), DENIED)
         (former := folder("map") / "map").write_text(f"# moved\r\nalice = {sid('bob')}\r\n", "utf-16")
         cluster.do("domain", "set", "--sid-map", former)

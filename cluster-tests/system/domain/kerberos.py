@@ -8,24 +8,22 @@ from functools import partial
 from pathlib import Path
 from unittest import mock
 
-from harness.catalog_cluster import Administered
 from harness.client import status
+from harness.cluster import administered, on_machines
 from harness.domain_controller import (
     NAS,
     PASSWORD,
     controller,
     export,
-    has,
     kinit,
     member,
-    output,
     sid,
     smbclient,
     ticket,
     tool,
 )
-from harness.host import equal, folder, logged, run, start, until
-from harness.machines import NODES, POOL, V4, Cluster, holders
+from harness.host import equal, folder, has, logged, output, run, start, until
+from harness.machines import POOL, V4, holders
 from harness.writer import Writer
 from smbprotocol.connection import Connection
 from smbprotocol.session import Session
@@ -44,10 +42,6 @@ def session(name: str = NAS) -> Session:
     connection = Connection(uuid.uuid4(), V4, 445)
     connection.connect()
     return with_ticket(connection, name)
-
-
-def logs(cluster: Cluster) -> str:
-    return "".join(map(cluster.log, NODES))
 
 
 def check_groups_names_and_the_list_of_shares() -> None:
@@ -97,11 +91,11 @@ def check_a_client_outlasts_its_node_and_the_password_of_the_account() -> None:
         has(checked(), "accepts the key", "opens tickets", sid("nas$"))
         has(checked("faketime", "-f", "+10m"), "synchronise them with NTP")
         with Writer(cluster.share, V4, logon=with_ticket) as client:
-            has(cluster.tenure("file", "who", client.path.name).stdout, r"EXAMPLE\alice")
+            has(cluster.ask("file", "who", client.path.name), r"EXAMPLE\alice")
             tool("user setpassword nas$ --random-password")
             fresh = ("smbclient", f"//{NAS}/share", "--use-kerberos=required", "-U", f"bob%{PASSWORD}", "-c", "ls")
             has(output(*fresh), REFUSED)
-            logged(lambda: logs(cluster), "the keytab has no key that fits version")
+            logged(cluster.logs, "the keytab has no key that fits version")
             has(checked(), "BAD")
             export(newer := folder("newer") / "keytab")
             output("ktutil", typed=f"rkt {newer}\nwkt {controller()}\n")
@@ -131,7 +125,7 @@ def check_the_log_says_why_a_logon_fails() -> None:
         for end in range(begun + 1, begun + 10):
             cache.write_bytes(cache.read_bytes().replace(end.to_bytes(4), (end + 600).to_bytes(4)))
         equal(status(session().connect), LOGON_FAILURE)
-        logged(lambda: logs(cluster), "which is not in the keytab", "synchronise the clocks", "smb.domain.ntlm is off", "has expired")
+        logged(cluster.logs, "which is not in the keytab", "synchronise the clocks", "smb.domain.ntlm is off", "has expired")
 
 
 def check_each_encryption_type() -> None:
@@ -147,20 +141,20 @@ def check_each_encryption_type() -> None:
         for kind in kinds:
             service = f"cifs/{kind}.mit.test"
             output("kadmin.local", typed=f"addprinc -nokey {service}\nsetstr {service} session_enctypes {kind}\nktadd -k {own}/keytab -e {kind} {service}\n")
-        with Cluster(f'{POOL}\ndomain.keytab = "{own}/keytab"') as cluster:
+        with on_machines(f'{POOL}\ndomain.keytab = "{own}/keytab"') as cluster:
             cluster.callback(start(own / "log", "krb5kdc", "-n").kill)
             cluster.settle()
             kinit("carol")
             for kind in kinds:
                 with Writer(cluster.share, V4, logon=partial(with_ticket, name=f"{kind}.mit.test")) as client:
-                    has(cluster.tenure("file", "who", client.path.name).stdout, r"MIT.TEST\carol")
+                    has(cluster.ask("file", "who", client.path.name), r"MIT.TEST\carol")
             has(run("klist", "-e"), *(f"{kind}, {kind}" for kind in ("aes128-cts-hmac-sha256-128", "aes256-cts-hmac-sha384-192")))
 
 
 def check_the_domain_of_the_catalog() -> None:
     keytab = controller()
     kinit("alice")
-    with Administered(POOL) as cluster:
+    with administered(POOL) as cluster:
         assert WORKS not in smbclient("ls")
         cluster.refused("keytab cannot be used", "domain", "set", "--keytab", "/etc/hosts")
         cluster.do("domain", "set", "--keytab", keytab, "controllers=dc1.example.test")

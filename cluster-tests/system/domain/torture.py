@@ -2,8 +2,8 @@
 
 import re
 
-from harness.domain_controller import NAS, PASSWORD, member, output
-from harness.host import folder
+from harness.domain_controller import NAS, PASSWORD, member
+from harness.host import folder, output
 
 # The tests of calls that are not there.
 MAY_FAIL = {"NetDiskEnum", "NetRemoteTOD"}

@@ -6,8 +6,9 @@ import time
 from pathlib import Path
 
 import yaml
+from harness.cluster import Cluster, on_machines
 from harness.host import folder, run, start
-from harness.machines import NODES, ROOT, V4, Cluster, machine, on, page
+from harness.machines import NODES, ROOT, V4, machine, on
 from harness.writer import Writer
 
 # How long the client waits for an answer, in seconds. Real clients wait a minute or more.
@@ -36,7 +37,7 @@ def time_faults(cluster: Cluster, host: str, kill: str = "kill") -> None:
 
 
 def check_dns() -> None:
-    with Cluster(smb="") as cluster, machine(53):
+    with on_machines(smb="") as cluster, machine(53):
         config = example("dnsmasq")
         start(config.with_name("log"), *on(53), "dnsmasq", "--no-daemon", "--no-resolv", "--local=/test/", f"--conf-file={config}")
         config.with_name("resolv.conf").write_text("nameserver 10.0.0.53\n")
@@ -47,7 +48,7 @@ def check_dns() -> None:
 
 
 def check_keepalived() -> None:
-    with Cluster(smb="") as cluster:
+    with on_machines(smb="") as cluster:
         for node in NODES:
             config = example("keepalived")
             start(config.with_name("log"), *on(node), "keepalived", "-nlP", "-f", config, "-p", config.with_name("pid"), "-r", config.with_name("vrrp"))
@@ -56,7 +57,7 @@ def check_keepalived() -> None:
 
 
 def check_haproxy() -> None:
-    with Cluster(smb="") as cluster, machine(50):
+    with on_machines(smb="") as cluster, machine(50):
         config = example("haproxy")
         cluster.settle()
         start(config.with_name("log"), *on(50), "haproxy", "-db", "-n", "100", "-f", config)
@@ -74,13 +75,13 @@ def check_the_service_of_the_chart() -> None:
     def translate() -> None:
         while not ended.is_set():
             for node in NODES:
-                failures[node] = 0 if page(node, probe["httpGet"]["path"], probe["timeoutSeconds"]) else failures[node] + 1
+                failures[node] = 0 if cluster.page(node, probe["httpGet"]["path"], probe["timeoutSeconds"]) else failures[node] + 1
             ready = [node for node in NODES if failures[node] < probe["failureThreshold"]]
             choice = f"numgen random mod {len(ready)} map {{ {', '.join(f'{at} : 10.0.0.{node}' for at, node in enumerate(ready))} }}"
             run(*on(50), "nft", f"flush chain service in; add rule service in tcp dport {port['port']} dnat to {choice} : {target}")
             ended.wait(probe["periodSeconds"])
 
-    with Cluster(smb="") as cluster:
+    with on_machines(smb="") as cluster:
         cluster.enter_context(machine(50))
         for node in NODES:
             chart = objects["ConfigMap", "tenure-config"]["data"][f"{node}.toml"].split("\n", 1)[1]

@@ -1,6 +1,5 @@
 """Checks that no write of a lost machine lands after its clients have gone on, and that operators see each fence (docs/fencing.md)."""
 
-import asyncio
 import json
 import stat
 import statistics
@@ -10,10 +9,10 @@ from typing import Any
 
 from harness import mounts
 from harness.host import PATIENCE, equal, logged, run, until
-from harness.machines import NODES, ip, on, page
+from harness.machines import NODES, ip, on
 from harness.options import OPTIONS, require_known
+from harness.raw_smb import Returning
 from history.lab import HOSTS, LOSSES, POOL, STORAGES, Lab
-from history.smb import Smb
 from history.writers import Writers
 
 from failover.power import Power
@@ -35,7 +34,7 @@ def findings(lab: Lab, check: str) -> list[str]:
 
 
 def fences(lab: Lab) -> list[dict[str, Any]]:
-    return list(json.loads(lab.tenure("status", "-o", "json").stdout or '{"fences": []}')["fences"])
+    return list(lab.status().get("fences", []))
 
 
 def no_file_is_damaged(lab: Lab, fault: str) -> None:
@@ -92,7 +91,7 @@ def check_gluster_without_a_fence_resets_its_connections_and_reports_a_late_writ
             writers.go_on_elsewhere()
         logged(partial(lab.log, 2), "a change has landed late")
         assert any(f"a write of 8 bytes at offset 0 has landed late in '{writers.top}" in found for found in findings(lab, "late write"))
-        assert "tenure_late_changes_total 0" not in page(2, "/metrics")
+        assert "tenure_late_changes_total 0" not in lab.page(2, "/metrics")
 
 
 def check_gluster_with_a_command_that_turns_the_machine_off() -> None:
@@ -114,9 +113,9 @@ def check_gluster_with_a_command_that_turns_the_machine_off() -> None:
         with writers_on(lab, 2) as writers:
             ip("link set port2 nomaster")
             until("status shows the failure", lambda: [(fence["state"], fence["requests"] > 0) for fence in fences(lab)] == [("failed", True)])
-            assert "tenure fence confirm n2" in page(1, "/") and "tenure_fences_failing 1" in page(lab.leader(), "/metrics")
+            assert "tenure fence confirm n2" in lab.page(1, "/") and "tenure_fences_failing 1" in lab.page(lab.leader(), "/metrics")
             equal((lab.tenure("doctor").returncode, writers.moved), (1, set()))
-            asyncio.run(Smb("other", SHARE, HOSTS[:1], writers.history).put(f"{writers.top}-own/meanwhile"))
+            assert Returning(SHARE, HOSTS[0]).attempt(lambda client: client.put(f"{writers.top}-own/meanwhile"))
             run(power.switch, "2", "set", "power", "0")
             lab.tenure("fence", "confirm", "n2", "--yes").check_returncode()
             writers.go_on_elsewhere()

@@ -7,10 +7,11 @@ from pathlib import Path
 
 from harness import writer
 from harness.client import CREATE
-from harness.domain_controller import NAS, PASSWORD, controller, has, kinit, member
+from harness.cluster import Cluster, on_machines
+from harness.domain_controller import NAS, PASSWORD, controller, kinit, member
 from harness.guest import guest
-from harness.host import equal, until
-from harness.machines import ROOT, V4, Cluster, holders
+from harness.host import equal, has, until
+from harness.machines import ROOT, V4, holders
 from harness.options import OPTIONS
 
 from failover.pool import BARS, connected
@@ -122,7 +123,7 @@ def check_dd_and_fio_go_on() -> None:
         before = size()
         until("dd writes", lambda: size() >= before + blocks * 4096)
 
-    with Cluster() as cluster:
+    with on_machines() as cluster:
         cluster.settle()
         with guest(110, CLIENT) as own:
             until("fio has begun", (cluster.share / "fio").exists)
@@ -152,7 +153,7 @@ def check_a_mount_with_kerberos() -> None:
 
 
 def check_the_drop_in_under_systemd() -> None:
-    with Cluster() as files, under_systemd(111, files, "windows", POOL) as own:
+    with on_machines() as files, under_systemd(111, files, "windows", POOL) as own:
         until("the node says what it lacks", lambda: "needs CAP_NET_ADMIN" in (own / "output").read_text())
         connected(V4).open("kill", CREATE).write(b"now")
         until("the node was killed", lambda: "\nended" in (own / "output").read_text())
@@ -163,7 +164,7 @@ def check_the_drop_in_under_systemd() -> None:
 
 
 def check_unix_permissions_under_systemd() -> None:
-    with Cluster() as files, under_systemd(113, files, "unix", UNIX_PERMISSIONS) as own:
+    with on_machines() as files, under_systemd(113, files, "unix", UNIX_PERMISSIONS) as own:
         until("the node says what it lacks", lambda: "unix-permissions.conf" in (own / "output").read_text())
         client = connected(V4)
         client.mkdir("team\\made")
@@ -176,6 +177,6 @@ def check_unix_permissions_under_systemd() -> None:
 def check_a_join_and_a_default_mount_under_systemd() -> None:
     controller()
     kinit("alice")
-    with Cluster() as files, under_systemd(114, files, "windows", JOIN) as own:
+    with on_machines() as files, under_systemd(114, files, "windows", JOIN) as own:
         until("the guest has ended", lambda: "\nended" in (own / "output").read_text(), 180)
         has((own / "output").read_text(), "has joined", "have the new password", r"EXAMPLE\engineers  EXAMPLE\engineers", "the node is tenure, and has first")

@@ -6,8 +6,9 @@ import socket
 import time
 
 from harness.client import CREATE, OK, SHARING_VIOLATION, Client, status
+from harness.cluster import on_machines
 from harness.host import equal, folder, logged, run, until
-from harness.machines import NODES, V4, V6, Cluster, holders, ip, page
+from harness.machines import NODES, V4, V6, holders, ip
 from harness.mounts import view
 from harness.options import OPTIONS
 from harness.writer import Writer
@@ -38,7 +39,7 @@ def time_faults(address: str) -> None:
         cluster.move(address, node)
         return node
 
-    with Cluster() as cluster:
+    with on_machines() as cluster:
         # Each kind of listener.
         cluster.edit(2, "0.0.0.0:445", "10.0.0.2:445")
         cluster.edit(3, "0.0.0.0:445", "[::]:445")
@@ -59,7 +60,7 @@ def check_a_client_of_ipv6_goes_on_writing() -> None:
 
 
 def check_an_address_expires_before_it_moves_and_silent_clients_are_reset() -> None:
-    with Cluster() as cluster:
+    with on_machines() as cluster:
         cluster.settle()
         for fault in ("hang", "kill-all") * OPTIONS.rounds:
             for address in (V4, V6):
@@ -75,7 +76,7 @@ def check_an_address_expires_before_it_moves_and_silent_clients_are_reset() -> N
 
 
 def check_a_node_that_has_lost_the_cluster_resets_its_clients() -> None:
-    with Cluster() as cluster:
+    with on_machines() as cluster:
         cluster.settle()
         cluster.move(V4, 1)
         silent = socket.create_connection((V4, 445), timeout=20)
@@ -88,7 +89,7 @@ def check_a_node_that_has_lost_the_cluster_resets_its_clients() -> None:
 
 
 def check_only_a_reported_death_frees_files_early() -> None:
-    with Cluster(smb="") as cluster:
+    with on_machines(smb="") as cluster:
         cluster.settle()
         other = connected("10.0.0.1")
         # The node replaces a watcher that has ended.
@@ -112,19 +113,19 @@ def check_addresses_are_spread_and_leave_a_node_without_its_share() -> None:
 
     # No machine has an address of its own in this network.
     addresses = [f"10.0.1.{number}" for number in range(50, 56)]
-    with Cluster(f'addresses = "{", ".join(f"{address}/24 eth0" for address in addresses)}"') as cluster:
+    with on_machines(f'addresses = "{", ".join(f"{address}/24 eth0" for address in addresses)}"') as cluster:
         cluster.settle()
         until("each node has two", lambda: spread() == [2, 2, 2])
         run("ln", "-sfn", folder("mount-point"), cluster.own / "share2")
         until("n2 has none", lambda: spread() == [3, 0, 3])
         assert "serves no share" in cluster.tenure("address", "move", addresses[0], "n2").stderr
-        equal([page(2, "/readyz/shares"), page(2, "/readyz/shares?need=most")], ["", ""])
+        equal([cluster.page(2, "/readyz/shares"), cluster.page(2, "/readyz/shares?need=most")], ["", ""])
         run("ln", "-sfn", cluster.share, cluster.own / "share2")
         until("each node has two again", lambda: spread() == [2, 2, 2])
 
 
 def check_addresses_leave_a_node_whose_file_system_hangs() -> None:
-    with Cluster() as cluster:
+    with on_machines() as cluster:
         run("ln", "-sfn", point := view(cluster.share), cluster.own / "share2")
         cluster.settle()
         cluster.move(V4, 2)
@@ -132,13 +133,13 @@ def check_addresses_leave_a_node_whose_file_system_hangs() -> None:
             run("pkill", "-STOP", "-f", str(point))
             try:
                 until("the client writes through another node", lambda: len(client.connected) > 1)
-                assert "file system does not answer" in cluster.tenure("doctor").stdout
+                assert "file system does not answer" in cluster.ask("doctor")
             finally:
                 run("pkill", "-KILL", "-f", str(point))
 
 
 def check_operators_see_what_is_missing() -> None:
-    with Cluster() as cluster:
+    with on_machines() as cluster:
         cluster.edit(3, f"{V4}/24 on eth0", f"{V4}/24 on eth7")
         ip(f"-n m3 addr add {V6}/128 dev lo")
         cluster.start(1)
@@ -146,14 +147,14 @@ def check_operators_see_what_is_missing() -> None:
         cluster.start(3)
         connected(V4).put("f", b"data")
         equal(connected("10.0.0.2").get("f"), b"data")
-        until("the page has the holder", lambda: '"interface">eth0' in page(2, "/"))
-        for shown in (cluster.tenure("address", "list").stdout, cluster.tenure("doctor").stdout, page(2, "/"), cluster.log(2) + cluster.log(3)):
+        until("the page has the holder", lambda: '"interface">eth0' in cluster.page(2, "/"))
+        for shown in (cluster.ask("address", "list"), cluster.ask("doctor"), cluster.page(2, "/"), cluster.log(2) + cluster.log(3)):
             assert all(words in shown for words in ("CAP_NET_ADMIN", "no interface eth7", "from elsewhere")), shown
-        assert f'tenure_address_held{{address="{V4}"}} 1' in page(1, "/metrics")
-        assert f'tenure_address_usable{{address="{V4}"}} 0' in page(2, "/metrics")
+        assert f'tenure_address_held{{address="{V4}"}} 1' in cluster.page(1, "/metrics")
+        assert f'tenure_address_usable{{address="{V4}"}} 0' in cluster.page(2, "/metrics")
         assert "not in smb.addresses" in cluster.tenure("address", "move", "10.0.0.99", "n1").stderr
         cluster.tenure("node", "drain", "n1").check_returncode()
-        assert f"Degraded, no node has {V4}" in cluster.tenure("status").stdout
+        assert f"Degraded, no node has {V4}" in cluster.ask("status")
         equal(cluster.tenure("doctor").returncode, 1)
 
 

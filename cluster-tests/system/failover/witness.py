@@ -7,9 +7,10 @@ import subprocess
 from unittest import mock
 
 from domain.kerberos import FILE_USER, session
-from harness.domain_controller import NAS, has, member, output, ticket
-from harness.host import folder, until
-from harness.machines import NODES, Cluster
+from harness.cluster import Cluster
+from harness.domain_controller import NAS, member, ticket
+from harness.host import folder, has, output, until
+from harness.machines import NODES
 from smbprotocol import tree
 from smbprotocol.tree import TreeConnect
 

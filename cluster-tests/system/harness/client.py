@@ -115,12 +115,7 @@ class Client:
 
     def connect(self, host: str, share: str = "share") -> bool:
         try:
-            connection = Connection(uuid.uuid4(), host, 445)
-            connection.connect(timeout=PATIENCE)
-            session = Session(connection, "alice", "secret", require_encryption=False, auth_protocol="ntlm")
-            session.connect()
-            self.tree = TreeConnect(session, rf"\\{host}\{share}")
-            self.tree.connect()
+            self.tree = connect(logon(host), share).tree
         except (OSError, ValueError, SMBException):
             return False
         return True
@@ -162,3 +157,18 @@ class Client:
         assert ended == NO_MORE_FILES, hex(ended)
         sizes = {entry["file_name"].get_value().decode("utf-16le"): entry["end_of_file"].get_value() for entry in entries}
         return {name: size for name, size in sizes.items() if name not in (".", "..")}
+
+
+def logon(host: str, user: str = "alice", password: str = "secret") -> Session:
+    connection = Connection(uuid.uuid4(), host, 445)
+    connection.connect(timeout=PATIENCE)
+    session = Session(connection, user, password, require_encryption=False, auth_protocol="ntlm")
+    session.connect()
+    return session
+
+
+def connect(session: Session, share: str, kind: type[Client] = Client) -> Client:
+    client = kind()
+    client.tree = TreeConnect(session, rf"\\{session.connection.server_name}\{share}")
+    client.tree.connect()
+    return client

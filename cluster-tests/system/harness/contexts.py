@@ -1,9 +1,10 @@
-"""Requests that smbprotocol lacks: a CREATE with any contexts, and controls."""
+"""Requests that smbprotocol lacks: a CREATE with any contexts, controls, and the acknowledgement of a break."""
 
 import struct
 import uuid
 
 from smbprotocol.create_contexts import SMB2CreateContextRequest
+from smbprotocol.header import Commands
 from smbprotocol.ioctl import SMB2IOCTLRequest, SMB2IOCTLResponse
 from smbprotocol.open import Open
 
@@ -11,6 +12,15 @@ from harness.client import ALL, OPEN, Client, File
 from harness.host import PATIENCE
 
 LEASE, RWH, UNSOLICITED = 0xFF, 7, 2**64 - 1
+
+
+class Acknowledgement(bytes):
+    """The body of a break's acknowledgement (MS-SMB2 2.2.24)."""
+
+    COMMAND = Commands.SMB2_OPLOCK_BREAK
+
+    def pack(self) -> bytes:
+        return bytes(self)
 
 
 def create(client: Client, name: str, contexts: dict[bytes, bytes], how: int = OPEN, access: int = ALL) -> tuple[File, dict[bytes, bytes]]:

@@ -10,8 +10,9 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness.host import PATIENCE, folder, run, start, until
-from harness.machines import POOL, V4, Cluster, ip, machine, on
+from harness.cluster import Cluster, on_machines
+from harness.host import folder, output, run, start, until
+from harness.machines import POOL, V4, ip, machine, on
 
 PASSWORD = "Secret12!"
 NAS = "nas.example.test"
@@ -31,11 +32,6 @@ kdc = 10.0.0.10
 DATABASE = "/var/lib/samba/private/sam.ldb"
 MACHINES = contextlib.ExitStack()
 atexit.register(MACHINES.close)
-
-
-def output(*command: str | Path, typed: str = "", seconds: int = PATIENCE) -> str:
-    """All that a program prints, however it ends."""
-    return subprocess.run(command, input=typed, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=seconds, check=False).stdout
 
 
 def tool(command: str) -> str:
@@ -61,9 +57,9 @@ def controller(hides_winbind: bool = False) -> Path:
     """Starts it for the rest of the run. Returns the keytab of the computer account."""
     own = folder("controller")
     MACHINES.enter_context(machine(10))
-    for state in ("/etc/samba", "/var/lib/samba", "/var/cache/samba", "/var/log/samba"):
+    for state in ("/etc/samba", "/var/lib/samba"):
         run("mount", "--bind", folder("state"), state)
-    run("mkdir", "-p", "/var/lib/samba/private", "/run/samba")
+    run("mkdir", "/var/lib/samba/private")
     for name, text in (("hosts", HOSTS), ("resolv.conf", "nameserver 10.0.0.10\n")):
         (own / name).write_text(text)
         run("mount", "--bind", own / name, f"/etc/{name}")
@@ -126,7 +122,7 @@ def member(domain: str = 'controllers = ["dc1.example.test"]', more: str = "") -
     keytab, own = controller(), folder("map")
     kinit("alice")
     (own / "map").write_text(f"alice = {sid('alice')}\nS-1-5-32-544 = {sid('Domain Admins')}\n")
-    return Cluster(f'{POOL}\n[smb.domain]\nkeytab = "{keytab}"\nsid_map = "{own}/map"\n{domain}', more)
+    return on_machines(f'{POOL}\n[smb.domain]\nkeytab = "{keytab}"\nsid_map = "{own}/map"\n{domain}', more)
 
 
 def ticket() -> tuple[str, ...]:
@@ -136,7 +132,3 @@ def ticket() -> tuple[str, ...]:
 
 def smbclient(command: str, *options: str, share: str = f"{NAS}/share") -> str:
     return output("smbclient", f"//{share}", *ticket(), *options, "-c", command)
-
-
-def has(text: str, *parts: str) -> None:
-    assert all(part in text for part in parts), f"one of {parts} is not in: {text[-1500:]}"

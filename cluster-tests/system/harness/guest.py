@@ -1,12 +1,17 @@
 """A machine with a kernel of its own: Debian's user-mode Linux, which sees the host's files and cannot change them."""
 
 import contextlib
+import errno
+import itertools
 import os
 import signal
-from collections.abc import Iterator
+import sys
+from collections.abc import Callable, Iterator
+from multiprocessing.connection import Client
 from pathlib import Path
 
-from harness.host import folder, start, until
+from harness import guest_calls
+from harness.host import PATIENCE, Result, equal, folder, start, until
 from harness.machines import ip
 
 BOOT = """#!/bin/bash
@@ -23,6 +28,15 @@ modprobe -qa -d /run cifs ipv6 af_packet nls_utf8 cmac hmac md5 sha256 sha512 gc
 ip link set lo up
 ip link set vec0 up
 ip addr add 10.0.0.{number}/24 dev vec0
+"""
+GUEST = 120
+# With these options Linux asks the server each time.
+UNCACHED = "vers=4.1,actimeo=0,lookupcache=none"
+SCRIPT = f"""
+modprobe -qa -d /run nfsv4
+hostname guest
+cd {Path(__file__).resolve().parents[1]}
+{sys.executable} -B -c 'from harness import guest_calls; guest_calls.serve()'
 """
 
 
@@ -41,3 +55,57 @@ def guest(number: int, script: str) -> Iterator[Path]:
     finally:
         os.killpg(kernel.pid, signal.SIGKILL)
         ip(f"link del tap{number}", "neigh flush dev lan")
+
+
+class Linux:
+    """The check's end of `guest_calls.serve`."""
+
+    def __init__(self) -> None:
+        self.points = (Path(f"/run/mount{number}") for number in itertools.count())
+
+    def call(self, function: Callable[..., Result], *arguments: object, seconds: int = PATIENCE // 2) -> Result:
+        """Calls a function in the guest, and returns or raises what it does."""
+        with Client((f"10.0.0.{GUEST}", guest_calls.PORT)) as link:
+            link.send((function, arguments))
+            assert link.poll(seconds), f"the guest still waits in {function.__name__}{arguments!r:.300}"
+            outcome: tuple[Result, Exception | None] = link.recv()
+        result, error = outcome
+        if error:
+            raise error
+        return result
+
+    def error(self, function: Callable[..., object], *arguments: object) -> str:
+        """The name of the error of a call, such as EEXIST. Empty if the call succeeds."""
+        try:
+            self.call(function, *arguments)
+        except OSError as refused:
+            return errno.errorcode[refused.errno or 0]
+        return ""
+
+    def run(self, command: str, uid: int = 0) -> str:
+        code, printed = self.call(guest_calls.shell, command, uid)
+        assert code == 0, f"{command}: {printed}"
+        return printed
+
+    def fails(self, command: str, uid: int = 0) -> str:
+        code, printed = self.call(guest_calls.shell, command, uid)
+        assert code != 0, f"{command} succeeds: {printed}"
+        return printed
+
+    def mount(self, source: str, options: str = "vers=4.1", kind: str = "nfs") -> Path:
+        point = next(self.points)
+        self.run(f"mkdir {point}; mount -t {kind} -o {options} {source} {point}")
+        return point
+
+    def cannot_mount(self, source: str, options: str = "vers=4.1") -> None:
+        point = next(self.points)
+        self.fails(f"mkdir {point}; mount -t nfs -o retry=0,{options} {source} {point}")
+        equal(self.call(point.is_mount), False)
+
+
+@contextlib.contextmanager
+def booted() -> Iterator[Linux]:
+    """The guest ends as if it had lost its power."""
+    with guest(GUEST, SCRIPT) as own:
+        until("the guest takes calls", lambda: "listening" in (own / "output").read_text())
+        yield Linux()

@@ -6,9 +6,11 @@ import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
+from typing import TypeVar
 
 # How long anything that should happen is waited for, in seconds.
 PATIENCE = 60
+Result = TypeVar("Result")
 
 
 def run(*command: str | Path) -> str:
@@ -16,6 +18,11 @@ def run(*command: str | Path) -> str:
     ended = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
     assert ended.returncode == 0, f"{command}: {ended.stdout}{ended.stderr}"
     return ended.stdout
+
+
+def output(*command: str | Path, typed: str = "", seconds: int = PATIENCE) -> str:
+    """All that a program prints, however it ends."""
+    return subprocess.run(command, input=typed, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=seconds, check=False).stdout
 
 
 def start(log: Path, *command: str | Path) -> subprocess.Popen[bytes]:
@@ -30,16 +37,23 @@ def folder(name: str) -> Path:
 
 
 @functools.cache
-def hide_run() -> None:
-    """Gives the run an empty /run. It does so once, because glusterd's socket and the machines' namespaces both lie there."""
-    run("mount", "-t", "tmpfs", "none", "/run")
+def isolate() -> None:
+    """Gives the test its own folders where programs keep sockets and state, so that tests can run side by side.
+
+    Samba's programs name their sockets after their process ids, which repeat in each PID namespace.
+    """
+    for shared in ("/run", "/var/lib/samba", "/var/cache/samba", "/var/log/samba"):
+        run("mount", "--mkdir", "-t", "tmpfs", "-o", "mode=755", "none", shared)
+    run("mkdir", "/run/samba", "/var/lib/samba/private")
 
 
-def until(what: str, holds: Callable[[], object], seconds: int = PATIENCE) -> None:
+def until(what: str, holds: Callable[[], Result | None], seconds: int = PATIENCE) -> Result:
+    """Returns the first value of `holds` that is true."""
     deadline = time.monotonic() + seconds
-    while not holds():
+    while not (result := holds()):
         assert time.monotonic() < deadline, f"waited in vain until {what}"
         time.sleep(0.05)
+    return result
 
 
 def logged(log: Callable[[], str], *parts: str) -> None:
@@ -52,3 +66,19 @@ def logged(log: Callable[[], str], *parts: str) -> None:
 
 def equal(got: object, expected: object) -> None:
     assert got == expected, f"got {got!r:.300}, expected {expected!r:.300}"
+
+
+def has(text: str, *parts: str) -> None:
+    assert all(part in text for part in parts), f"one of {parts} is not in: {text[-1500:]}"
+
+
+def each(*steps: Callable[[], None]) -> None:
+    """Runs steps that share a cluster and a guest, which take long to start. A step that fails does not hide the others."""
+    failures = []
+    for step in steps:
+        try:
+            step()
+        except Exception as failure:  # noqa: BLE001 - raised below
+            failures.append(failure)
+    if failures:
+        raise ExceptionGroup(f"{len(failures)} of {len(steps)} steps have failed", failures)

@@ -8,7 +8,7 @@ import uuid
 from collections.abc import Callable
 from pathlib import Path
 
-from harness.host import folder, hide_run, run, start, until
+from harness.host import folder, isolate, run, start, until
 
 # GlusterFS and Ceph do not listen on loopback. This address exists only in the network namespace of the run.
 ADDRESS = "10.76.0.1"
@@ -18,6 +18,13 @@ Machines = tuple[tuple[str, ...], ...]
 HERE: Machines = ((),) * 3
 # The addresses of a cluster, and its machines.
 Site = tuple[list[str], Machines]
+
+
+def below(points: list[Path], name: str = "") -> list[Path]:
+    """A new folder, as each mount of one file system shows it."""
+    name = name or uuid.uuid4().hex
+    (points[0] / name).mkdir()
+    return [point / name for point in points]
 
 
 def local() -> list[Path]:
@@ -53,7 +60,7 @@ def add_address() -> None:
 @functools.cache
 def start_glusterd() -> None:
     add_address()
-    hide_run()
+    isolate()
     for state in ("/var/lib/glusterd", "/var/log/glusterfs"):
         os.makedirs(state, exist_ok=True)
         run("mount", "--bind", folder("state"), state)

@@ -5,8 +5,8 @@ import time
 from collections.abc import Callable
 from functools import partial
 
+from harness.cluster import Cluster
 from harness.host import until
-from harness.machines import Cluster
 from harness.options import OPTIONS
 from harness.persistent import PersistentWriter
 

@@ -1,21 +1,28 @@
 """Checks that an answered change of names is on the disk. A copy of a loop device's file stands for the disk after a power cut."""
 
-import asyncio
 import contextlib
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
-from harness.host import equal, folder, run
+from harness.host import folder, run
+from harness.raw_nfs import HardMount
+from harness.raw_smb import (
+    DELETE_ON_CLOSE,
+    MAY_DELETE,
+    MAY_WRITE,
+    NEW,
+    SHARE_DATA,
+    Returning,
+    Smb,
+)
 from harness.runner import Checks
 
-from history.client import Client
-from history.events import History, Wrong
-from history.lab import SHARES, Lab
-from history.loops import Loops, Step
-from history.nfs import Nfs
-from history.world import World
+from history.lab import POOL, SHARES, Lab
+
+# Each change returns False if it has no sure outcome. Such a change promises nothing.
+Changes = dict[str, Callable[[], bool | None]]
 
 
 @contextlib.contextmanager
@@ -34,37 +41,54 @@ def contents(top: Path) -> dict[str, bool]:
     return {path.name: path.is_file() and path.stat().st_size > 0 for path in top.iterdir()}
 
 
-def changes(client: Client, top: str) -> dict[str, Step]:
-    steps: dict[str, Step] = {
-        "a new file": partial(client.put, f"{top}/made"),
-        "a new folder": partial(client.make_folder, f"{top}/folder"),
-        "a rename": partial(client.rename, f"{top}/draft", f"{top}/moved"),
-        "a rename that replaces": partial(client.rename, f"{top}/moved", f"{top}/made"),
-        "a deletion": partial(client.remove, f"{top}/journal"),
+def by_nfs(share: str, top: str) -> Changes:
+    client = HardMount(1000, POOL[0])
+    place = client.handle(f"{share}/{top}")
+    return {
+        "a new file": partial(client.put, place, "made"),
+        "a new folder": partial(client.make_folder, place, "folder"),
+        "a rename": partial(client.rename, place, "draft", "moved"),
+        "a rename that replaces": partial(client.rename, place, "moved", "made"),
+        "a deletion": partial(client.remove, place, "journal"),
+        "a link": partial(client.link, f"{share}/{top}/made", place, "linked"),
     }
-    return steps | {"a link": partial(client.link, f"{top}/made", f"{top}/linked")} if isinstance(client, Nfs) else steps
 
 
-async def lost_changes(lab: Lab, image: Path, point: Path) -> list[str]:
-    lost, copy = [], image.with_suffix(".copy")
-    for share in SHARES:
-        world = World(share, Loops(History(), 1))
-        # An NFS client sends nothing for the fsync of a folder. An SMB client has that promise only on a continuously available share.
-        for client in [world.nfs("saver", 0), *[world.admin] * world.is_available]:
-            host = lab.points[0] / share / type(client).__name__
-            await world.make_folders(host.name)
-            for name in ("draft", "journal"):
-                await world.make_file(f"{host.name}/{name}", b"text")
-            for change, step in changes(client, host.name).items():
-                run("sync", "--file-system", point)
-                # A change without a sure outcome promises nothing.
-                if await world.loops.attempt(step):
-                    run("cp", image, copy)
-                    with mounted(copy) as after:
-                        if contents(after / host.relative_to(point)) != contents(host):
-                            lost.append(f"{client}: {change}")
-        equal(world.history.of(Wrong), [])
-    return lost
+def by_smb(share: str, top: str) -> Changes:
+    def rename(old: str, new: str, client: Smb) -> None:
+        file = client.open(f"{top}/{old}", MAY_DELETE, shared=SHARE_DATA)
+        client.name(file, f"{top}/{new}", replace=True)
+        client.close(file)
+
+    attempt = Returning(share, POOL[0]).attempt
+    return {
+        "a new file": partial(attempt, lambda client: client.close(client.open(f"{top}/made", MAY_WRITE, NEW))),
+        "a new folder": partial(attempt, lambda client: client.make_folder(f"{top}/folder")),
+        "a rename": partial(attempt, partial(rename, "draft", "moved")),
+        "a rename that replaces": partial(attempt, partial(rename, "moved", "made")),
+        "a deletion": partial(attempt, lambda client: client.close(client.open(f"{top}/journal", MAY_DELETE, shared=SHARE_DATA, options=DELETE_ON_CLOSE))),
+    }
+
+
+def prepare(top: str, client: Smb) -> None:
+    client.make_folder(top)
+    for name in ("draft", "journal"):
+        client.put(f"{top}/{name}", b"text")
+
+
+def lost_changes(lab: Lab, image: Path, point: Path) -> Iterator[str]:
+    copy = image.with_suffix(".copy")
+    # An NFS client sends nothing for the fsync of a folder. An SMB client has that promise only on a continuously available share.
+    for share, changes in [*((share, by_nfs) for share in SHARES), ("available", by_smb)]:
+        host = lab.points[0] / share / changes.__name__
+        Returning(share, POOL[0]).surely(partial(prepare, host.name))
+        for change, step in changes(share, host.name).items():
+            run("sync", "--file-system", point)
+            if step() is not False:
+                run("cp", image, copy)
+                with mounted(copy) as after:
+                    if contents(after / host.relative_to(point)) != contents(host):
+                        yield f"{share}, {host.name}: {change}"
 
 
 def check() -> None:
@@ -74,7 +98,7 @@ def check() -> None:
     run("mkfs.ext4", "-q", "-b", "4096", image)
     with mounted(image) as point, Lab(lambda _: [point] * 3) as lab:
         lab.serve(list(SHARES))
-        lost = asyncio.run(lost_changes(lab, image, point))
+        lost = list(lost_changes(lab, image, point))
     assert not lost, "\n".join(["these answered changes are not on the disk:", *lost])
 
 

@@ -1,93 +1,89 @@
 """Checks that an NFS client can repeat a request whose answer was lost in a failover. The table has the effect of the first try by then."""
 
-import asyncio
 import itertools
 import re
-from collections.abc import Awaitable
+from functools import partial
 
+from harness import raw_nfs
 from harness.host import equal
 from harness.machines import NODES
+from harness.raw import outcome
+from harness.raw_nfs import HardMount, Reader
+from harness.raw_smb import MAY_WRITE, Returning, Smb
 from harness.runner import Checks
 
-from history.client import Refused
-from history.events import History, Wrong
 from history.lab import HOSTS, POOL, STORAGES, Lab
-from history.nfs import Nfs
-from history.nfs_wire import Reader
-from history.smb import Smb
 
 SHARE = "plain"
 
 
-class Repeating(Nfs):
-    """Ignores the first answer to each request in `repeated`, and asks again after its address has moved."""
+class Repeating(HardMount):
+    """Ignores the first answer to each operation in `repeated`, and asks again after its address has moved."""
 
     def __init__(self, lab: Lab) -> None:
-        super().__init__("repeater", SHARE, POOL[0])
         self.lab, self.nodes = lab, itertools.cycle(NODES)
-        self.repeated, self.renews_verifiers = ["open", "lock"], False
-        lab.move(self.host, next(self.nodes))
+        self.repeated, self.renews_verifiers = [raw_nfs.OPEN, raw_nfs.LOCK], False
+        lab.move(POOL[0], next(self.nodes))
+        super().__init__(1000, POOL[0])
 
-    async def ask(self, request: str, path: str, *operations: bytes) -> Reader:
-        if request in self.repeated:
-            await super().ask(request, path, *operations)
-            await asyncio.to_thread(self.lab.move, self.host, next(self.nodes))
-            self.reset()
-            if request == "open" and self.renews_verifiers:
+    def move(self) -> None:
+        self.lab.move(self.host, next(self.nodes))
+        self.reset()
+
+    def call(self, *operations: bytes) -> Reader:
+        if (last := int.from_bytes(operations[-1][:4])) in self.repeated:
+            super().call(*operations)
+            self.move()
+            if last == raw_nfs.OPEN and self.renews_verifiers:
                 # Linux chooses another verifier for the second try of an exclusive creation.
-                operations = tuple(re.sub(rb"(?s)(?<=\0\0\0\x01\0\0\0\x03).{8}(?=\0{12})", b"verifier", one) for one in operations)
-        return await super().ask(request, path, *operations)
+                renewed, count = re.subn(rb"(?s)(?<=\0\0\0\x01\0\0\0\x03).{8}(?=\0{12})", b"verifier", operations[-1])
+                equal(count, 1)
+                operations = (*operations[:-1], renewed)
+        return super().call(*operations)
 
 
-async def repeat_all(client: Repeating) -> None:
-    history = History()
-    other = Smb("other", SHARE, HOSTS[:1], history)
+def is_free(name: str, client: Smb) -> None:
+    file = client.open(name, MAY_WRITE, shared=0)
+    client.lock(file)
+    equal(client.read(file), b"text")
+    client.close(file)
+
+
+def repeat_opens_and_locks(client: Repeating) -> None:
+    top, other = client.handle(SHARE), Returning(SHARE, HOSTS[0])
     for number, (new, alone) in enumerate(itertools.product((False, True), repeat=2)):
-        path = f"file{number}"
+        name = f"file{number}"
         if not new:
-            await other.put(path)
-        async with await client.open(path, write=True, new=new, alone=alone) as file:
-            await file.lock()
-            await file.write(0, b"text")
-        async with await other.open(path, write=True, alone=True) as file:
-            await file.lock()
-            equal(await file.read(0, 4), b"text")
-    equal(history.of(Wrong), [])
+            other.surely(partial(Smb.put, path=name, data=b""))
+        with client.opened(top, name, new, alone) as (file, state):
+            client.lock(file, state)
+            client.write(file, state, b"text")
+        other.surely(partial(is_free, name))
 
 
-async def refusal(change: Awaitable[object]) -> str:
-    try:
-        await change
-    except Refused as refused:
-        return refused.status
-    return "OK"
-
-
-async def repeat_changes_of_names(client: Repeating) -> None:
-    client.repeated, client.renews_verifiers = ["open", "make folder", "link", "rename", "remove"], True
-    await client.make_folder("folder")
-    await client.put("folder/first", b"text")
-    await client.link("folder/first", "folder/second")
-    await client.rename("folder/second", "folder/third")
-    await client.remove("folder/first")
+def repeat_changes_of_names(client: Repeating) -> None:
+    client.repeated, client.renews_verifiers = [raw_nfs.OPEN, raw_nfs.CREATE, raw_nfs.LINK, raw_nfs.RENAME, raw_nfs.REMOVE], True
+    make_folder = partial(client.make_folder, client.handle(SHARE), "folder")
+    make_folder()
+    folder = client.handle(f"{SHARE}/folder")
+    rename, remove = partial(client.rename, folder, "second", "third"), partial(client.remove, folder, "first")
+    client.put(folder, "first", b"text")
+    client.link(f"{SHARE}/folder/first", folder, "second")
+    rename()
+    remove()
     client.repeated = []
-    equal((await client.listing("folder"), await client.get("folder/third")), (["third"], b"text"))
+    equal((client.listing(folder), client.read(f"{SHARE}/folder/third")), (["third"], b"text"))
     # The client has shown that it has the replies, so the same requests are new ones now, even at the next node.
-    await asyncio.to_thread(client.lab.move, client.host, next(client.nodes))
-    client.reset()
-    changes = (client.make_folder("folder"), client.rename("folder/second", "folder/third"), client.remove("folder/first"))
-    equal([await refusal(change) for change in changes], ["EXIST", "NOENT", "NOENT"])
-
-
-async def repeat_both(client: Repeating) -> None:
-    await repeat_all(client)
-    await repeat_changes_of_names(client)
+    client.move()
+    equal([outcome(change) for change in (make_folder, rename, remove)], ["EXIST", "NOENT", "NOENT"])
 
 
 def check() -> None:
     with Lab(STORAGES["local"]) as lab:
         lab.serve([SHARE])
-        asyncio.run(repeat_both(Repeating(lab)))
+        client = Repeating(lab)
+        repeat_opens_and_locks(client)
+        repeat_changes_of_names(client)
 
 
 def checks() -> Checks:

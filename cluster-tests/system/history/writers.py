@@ -1,23 +1,74 @@
 """Clients that write without a pause while their node is lost. They time their waits, and check their files afterwards."""
 
-import asyncio
 import contextlib
+import socket
+import struct
 import time
 import uuid
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from functools import partial
 
 from harness import mounts
-from harness.host import PATIENCE, equal, run, until
+from harness.host import PATIENCE, run, until
 from harness.machines import on
+from harness.raw import Refused
+from harness.raw_smb import (
+    CREATE,
+    MAY_WRITE,
+    NEW,
+    OPEN,
+    OPEN_OR_NEW,
+    REPLAY,
+    Returning,
+    Smb,
+    create_request,
+)
 
-from history.client import IN_USE, Unknown, allowing
-from history.events import History, Wrong
 from history.lab import HOSTS
-from history.smb import Smb
 
 WRITERS = 8
+PERSISTENT, KEPT_MILLISECONDS = 2, 120_000
+
+
+class Writer(Returning):
+    """Has one file to itself. A persistent handle must come back after each loss."""
+
+    def __init__(self, share: str, host: str, path: str, persistent: bool) -> None:
+        super().__init__(share, host)
+        self.path, self.persistent, self.file = path, persistent, b""
+        # The connections through which the file has been open.
+        self.openers: list[Smb] = []
+
+    def open(self, client: Smb, flags: int) -> bytes:
+        if client in self.openers:
+            return self.file
+        if not self.persistent:
+            self.file = client.open(self.path, MAY_WRITE, OPEN if self.file else OPEN_OR_NEW, shared=0)
+        elif self.file:
+            self.file = client.open(self.path, 0, contexts={b"DH2C": self.file + self.guid + struct.pack("<I", PERSISTENT)}, shared=0)
+        else:
+            contexts = {b"DH2Q": struct.pack("<II8x16s", KEPT_MILLISECONDS, PERSISTENT, self.guid)}
+            self.file = client.call(CREATE, create_request(self.path, (MAY_WRITE, 0, NEW, 0), contexts), flags)[128:144]
+        self.openers.append(client)
+        return self.file
+
+    def write(self, data: bytes) -> None:
+        # The lost node's open stands in the way of a new one for a while.
+        flags, in_use = 0, () if self.persistent else ("SHARING_VIOLATION", "ACCESS_DENIED")
+        while not self.attempt(lambda client: client.write(self.open(client, flags), data, flags), *in_use):  # noqa: B023 - called at once
+            assert not self.has_given_up, "the client has given up"
+            flags = REPLAY * self.persistent
+            time.sleep(0.1)
+
+    def close(self) -> None:
+        def close(client: Smb) -> None:
+            client.close(self.open(client, 0))
+
+        if not self.attempt(close):
+            # The first try may have worked.
+            with contextlib.suppress(Refused):
+                self.surely(close)
 
 
 class Writers(contextlib.AbstractContextManager["Writers"]):
@@ -25,25 +76,40 @@ class Writers(contextlib.AbstractContextManager["Writers"]):
 
     def __init__(self, share: str, address: str, node: int, persistent: bool = True) -> None:
         """`node` has the address. Without persistent handles, a client that has lost its connection opens its file again."""
-        self.share, self.address, self.node, self.persistent = share, address, node, persistent
-        self.top, self.history = uuid.uuid4().hex, History()
+        self.node, self.top = node, uuid.uuid4().hex
+        self.writers = [Writer(share, address, f"{self.top}/{number}", persistent) for number in range(WRITERS)]
+        self.bystander = Returning(share, HOSTS[node % 3])
         self.answered: dict[int, int] = {}
         # The longest wait of the writers, and of the bystander.
         self.longest = {"writer": 0.0, "bystander": 0.0}
         self.moved: set[int] = set()
         self.stops = False
-        self.running = ThreadPoolExecutor(1).submit(asyncio.run, self.run())
+        self.running = ThreadPoolExecutor(1).submit(self.run)
         self.until("all clients write", lambda: len(self.answered) == WRITERS and min(self.answered.values()) > 3)
         self.longest = dict.fromkeys(self.longest, 0.0)
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, failed: object, *_: object) -> None:
+        if failed:
+            self.abandon()
+        else:
+            self.stop()
+
+    def stop(self) -> None:
         self.stops = True
         self.running.result(PATIENCE)
 
+    def give_up(self) -> None:
+        self.stops = True
+        for one in (*self.writers, self.bystander):
+            one.has_given_up = True
+            if client := one.client:
+                # The connection may have ended already.
+                with contextlib.suppress(OSError):
+                    client.socket.shutdown(socket.SHUT_RD)
+
     def abandon(self) -> None:
         """Ends the clients in the middle of their requests."""
-        assert self.task
-        self.task.get_loop().call_soon_threadsafe(self.task.cancel)
+        self.give_up()
         self.running.exception(PATIENCE)
 
     def until(self, what: str, holds: Callable[[], object]) -> None:
@@ -63,54 +129,44 @@ class Writers(contextlib.AbstractContextManager["Writers"]):
         finally:
             self.longest[who] = max(self.longest[who], time.monotonic() - begun)
 
-    async def write(self, number: int) -> None:
-        client, count = Smb("writer", self.share, [self.address], self.history, patience=PATIENCE), 0
-        opening = partial(client.open, f"{self.top}/{number}", write=True, alone=True, persistent=self.persistent)
-        file = await opening(new=True)
-        first = client.connection
+    def write(self, number: int) -> None:
+        writer, count = self.writers[number], 0
         while not self.stops:
             count += 1
             with self.timed("writer"):
-                while True:
-                    with contextlib.suppress(Unknown), allowing(*IN_USE):
-                        file = file if file.is_usable else await opening()
-                        await file.write(0, b"%08d" % count)
-                        self.answered[number] = count
-                        break
-                    await asyncio.sleep(0.1)
-            if client.connection is not first:
+                writer.write(b"%08d" % count)
+            self.answered[number] = count
+            if len(writer.openers) > 1:
                 self.moved.add(number)
-        await file.close()
+        writer.close()
 
-    async def stand_by(self, client: Smb) -> None:
+    def stand_by(self) -> None:
         while not self.stops:
-            with self.timed("bystander"), contextlib.suppress(Unknown):
-                await client.put(f"{self.top}-own/{uuid.uuid4().hex}", b"data")
-            await asyncio.sleep(0.2)
+            with self.timed("bystander"):
+                self.bystander.attempt(lambda client: client.put(f"{self.top}-own/{uuid.uuid4().hex}", b"data"))
+            time.sleep(0.2)
 
-    async def run(self) -> None:
-        self.task = asyncio.current_task()
-        bystander = Smb("bystander", self.share, [HOSTS[self.node % 3]], self.history, patience=PATIENCE)
+    def run(self) -> None:
         for name in (self.top, f"{self.top}-own"):
-            await bystander.make_folder(name)
-        await asyncio.gather(self.stand_by(bystander), *map(self.write, range(WRITERS)))
+            self.bystander.surely(partial(Smb.make_folder, path=name))
+        with ThreadPoolExecutor(WRITERS + 1) as threads:
+            for ended in as_completed([threads.submit(self.stand_by), *(threads.submit(self.write, number) for number in range(WRITERS))]):
+                if error := ended.exception():
+                    self.give_up()
+                    raise error
 
     def go_on_elsewhere(self) -> None:
         """Waits until all have written through another node, and have closed their files."""
         self.until("all clients write through another node", lambda: len(self.moved) == WRITERS)
         counts = dict(self.answered)
         self.until("they write on", lambda: all(self.answered[number] > count for number, count in counts.items()))
-        self.__exit__()
+        self.stop()
 
     def damaged(self) -> list[int]:
         """The files that do not hold their last answered write."""
-
-        async def read() -> list[int]:
-            reader = Smb("reader", self.share, [HOSTS[self.node % 3]], self.history)
-            return [number for number, count in self.answered.items() if int(await reader.get(f"{self.top}/{number}")) != count]
-
         # A write that waits in the machine's send queue lands at the next retransmission.
         queued = partial(run, *on(self.node), "ss", "-Htn", "dst", mounts.ADDRESS)
         until("the machine has sent everything", lambda: all(line.split()[2] == "0" for line in queued().splitlines()))
-        equal(self.history.of(Wrong), [])
-        return asyncio.run(read())
+        found: dict[int, int] = {}
+        self.bystander.surely(lambda client: found.update({number: int(client.get(f"{self.top}/{number}")) for number in self.answered}))
+        return [number for number, count in self.answered.items() if found[number] != count]

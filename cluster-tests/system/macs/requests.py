@@ -8,7 +8,6 @@ from typing import Any, NamedTuple
 from xml.etree import ElementTree
 
 from domain.torture import as_alice
-from harness.catalog_cluster import Administered, connect, logon
 from harness.client import (
     CREATE,
     LOOK,
@@ -19,11 +18,10 @@ from harness.client import (
     Client,
     status,
 )
+from harness.cluster import Cluster, administered, on_machines
 from harness.contexts import control, create, lease
-from harness.domain_controller import has
-from harness.host import PATIENCE, equal, until
-from harness.machines import NODES, Cluster
-from harness.nfs_cluster import each
+from harness.host import PATIENCE, each, equal, has, until
+from harness.machines import NODES
 from smbprotocol.open import SMB2FlushRequest
 from snapshots.cephfs import size_and_free
 
@@ -48,9 +46,9 @@ class Entry(NamedTuple):
     mode: int
 
 
-def mount(share: str, node: int = 1) -> tuple[Client, tuple[int, ...]]:
+def mount(cluster: Cluster, share: str, node: int = 1) -> tuple[Client, tuple[int, ...]]:
     """Also returns the capabilities of the server and of the volume."""
-    client = connect(logon(node), share)
+    client = cluster.connect(node, share)
     root, answered = create(client, "", QUERY, access=LOOK)
     root.open.close()
     return client, struct.unpack_from("<QQ", answered[b"AAPL"], 16)
@@ -79,7 +77,7 @@ def send(client: Client, request: object) -> bytes:
 
 
 def check_sambas_tests() -> None:
-    with Administered() as cluster:
+    with administered() as cluster:
         # Most of them demand that the server announces Unix modes.
         host = cluster.add_share("fruit", "mac_modes=true")
         cluster.do("share", "add", "plain", "--path", host, "mac_streams=false")
@@ -98,7 +96,7 @@ def check_the_requests_of_a_mac() -> None:
             (host / "many" / f"{number}.txt").touch()
         mac.put(r"many\7.txt:AFP_AfpInfo", INFO)
         mac.put(r"many\7.txt:AFP_Resource", b"fork")
-        entries, requests = listing(mount("files", 2)[0], "many")
+        entries, requests = listing(mount(cluster, "files", 2)[0], "many")
         equal((len(entries), requests), (1002, 3))
         equal([entries["7.txt"], entries["8.txt"]], [Entry(0x1F01FF, 0, 4, b"TEXTttxt\0\4".ljust(16, b"\0"), 0), Entry(0x1F01FF, 1, 0, bytes(16), 0)])
 
@@ -113,7 +111,7 @@ def check_the_requests_of_a_mac() -> None:
         mac.put("draft", b"saved")
         mac.rename("draft", "Résumé\\Résumé", replace=True)
         equal(((host / decomposed / decomposed).read_bytes(), len(os.listdir(host / decomposed))), (b"saved", 4))
-        equal(status(connect(logon(1), "files").open, "Résumé"), NOT_FOUND)
+        equal(status(cluster.connect(1, "files").open, "Résumé"), NOT_FOUND)
 
     def a_copy_is_whole() -> None:
         data = os.urandom(9 << 20)
@@ -129,7 +127,7 @@ def check_the_requests_of_a_mac() -> None:
         cluster.do("user", "add", "owner", "uid=61001", "gid=62001")
         top = cluster.add_share("modes", "permissions=unix", "mac_modes=true", "force_user=owner")
         top.chmod(0o777)
-        client, (server, _) = mount("modes")
+        client, (server, _) = mount(cluster, "modes")
         sid = bytes.fromhex("0103000000000005") + struct.pack("<3I", 88, 3, 0o750)
         with client.open("script", CREATE) as file:
             # A Mac repeats a chmod that changes nothing, with the entries that it understands.
@@ -143,8 +141,8 @@ def check_the_requests_of_a_mac() -> None:
 
     def other_clients_keep_their_data() -> None:
         cluster.do("share", "add", "plain", "--path", host, "mac_streams=false")
-        connect(logon(1), "plain").put("odd:AFP_AfpInfo", INFO + b"more")
-        windows = connect(logon(1), "files")
+        cluster.connect(1, "plain").put("odd:AFP_AfpInfo", INFO + b"more")
+        windows = cluster.connect(1, "files")
         equal((windows.get("odd:AFP_AfpInfo"), status(mac.open, "odd:AFP_AfpInfo")), (INFO + b"more", NOT_FOUND))
 
     def time_machine() -> None:
@@ -158,28 +156,28 @@ def check_the_requests_of_a_mac() -> None:
         cluster.refused("time_machine=true", "share", "avahi")
         cluster.add_share("Mum & Dad", "time_machine=true")
         assert "only shown" in cluster.do("share", "set", "Mum & Dad", "size=1GB")
-        backup, (_, volume) = mount("Mum & Dad", 3)
+        backup, (_, volume) = mount(cluster, "Mum & Dad", 3)
         equal((capabilities, volume, granted(mac), granted(backup)), ((0x17, 0), FULL_SYNC, 300_000, 960_000))
         (cluster.root / "Mum & Dad/odd.sparsebundle/Info.plist").mkdir(parents=True)
         equal(size_and_free(backup), (10**9 // 1024 * 1024,) * 2)
         announced = ElementTree.fromstring(cluster.do("share", "avahi", "--host", "nas.example.net"))
         equal([text.text for text in announced.iter("txt-record")], ["sys=adVF=0x100", "dk0=adVN=Mum & Dad,adVF=0x82"])
 
-    with Administered() as cluster:
+    with administered() as cluster:
         host = cluster.add_share("files")
-        mac, capabilities = mount("files")
+        mac, capabilities = mount(cluster, "files")
         each(a_listing_has_finders_data, names_of_the_host_open, a_copy_is_whole, chmod_sets_the_mode, other_clients_keep_their_data, time_machine)
 
 
 def check_all_nodes_begin_at_one_moment() -> None:
     def answers(node: int) -> bool:
-        return b"AAPL" in create(connect(logon(node), "share"), "", QUERY, access=LOOK)[1]
+        return b"AAPL" in create(cluster.connect(node, "share"), "", QUERY, access=LOOK)[1]
 
-    with Cluster("") as cluster:
+    with on_machines("") as cluster:
         cluster.edit(3, "members =", "rule_level = 10\nmembers =")
         cluster.settle()
         equal([answers(node) for node in NODES], [False] * 3)
-        connect(logon(1), "share").put("file:AFP_AfpInfo", b"as an older node stores it")
+        cluster.connect(1, "share").put("file:AFP_AfpInfo", b"as an older node stores it")
         has(cluster.tenure("share", "add", "backups", "--path", "/srv", "time_machine=true").stderr, "needs rule level 11")
         cluster.edit(3, "rule_level = 10", "")
         with cluster.fault("stop", 3):

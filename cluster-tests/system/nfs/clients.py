@@ -2,28 +2,26 @@
 
 import socket
 
-from access.connection import outcome
-from access.nfs_client import Nfs, with_mode
-from access.rules import EXPORTED
+from harness import raw_nfs
+from harness.cluster import EXPORTED, UIDS, Cluster, put
 from harness.host import equal, logged, until
-from harness.joined_cluster import UIDS, Cluster, put
-from history import nfs_wire as wire
-from history.nfs_wire import opaque, operation, words
+from harness.raw import outcome
+from harness.raw_nfs import Nfs, opaque, operation, with_mode, words
 
 WHOLE = bytes(8) + b"\xff" * 8
 
 
 def check_a_client_reclaims_what_the_table_holds() -> None:
     def open_as(client: Nfs, place: str, owner: str, how: bytes) -> bytes:
-        return client.on(place, wire.OPEN, words(0, 3, 0), client.client, opaque(owner), how).take(16)
+        return client.on(place, raw_nfs.OPEN, words(0, 3, 0), client.client, opaque(owner), how).take(16)
 
     def lock(client: Nfs, state: bytes, owner: str, reclaims: int) -> None:
-        client.on("data/file", wire.LOCK, words(2, reclaims), WHOLE, words(1, 0), state, words(0), client.client, opaque(owner))
+        client.on("data/file", raw_nfs.LOCK, words(2, reclaims), WHOLE, words(1, 0), state, words(0), client.client, opaque(owner))
 
     exclusive, previous = words(1, 3) + b"verifier" + with_mode(0o444) + words(0) + opaque("object"), words(0, 1, 0)
     with Cluster() as cluster:
         cluster.form(3)
-        put(cluster.share("data", "permissions=unix", EXPORTED) / "file")
+        put(cluster.open_share("data", "permissions=unix", EXPORTED) / "file")
         first = Nfs(UIDS["bob"], name="mac")
         lock(first, open_as(first, "data/file", "opener", words(0, 4)), "locker", 0)
         open_as(first, "data", "git", exclusive)
@@ -31,15 +29,15 @@ def check_a_client_reclaims_what_the_table_holds() -> None:
         logged(cluster.log, "client=127.0.0.21 holder=127.0.0.20")
 
         cluster.kill(1)
-        cluster.serve(1)
+        cluster.settle(1)
         again = Nfs(UIDS["bob"], name="mac", reclaims=True)
         state = open_as(again, "data/file", "opener", previous)
         lock(again, state, "locker", 1)
         equal([outcome(lock, again, state, "stranger", 1), outcome(open_as, again, "data/file", "stranger", previous)], ["NO_GRACE"] * 2)
-        again.call(operation(wire.RECLAIM_COMPLETE, words(0)))
+        again.call(operation(raw_nfs.RECLAIM_COMPLETE, words(0)))
         equal(outcome(open_as, again, "data/file", "opener", previous), "NO_GRACE")
         equal(outcome(open_as, again, "data", "git", exclusive), "OK")
-        other = Nfs(UIDS["bob"], 2)
+        other = Nfs(UIDS["bob"], cluster.host(2))
         equal(outcome(lock, other, open_as(other, "data/file", "opener", words(0, 4)), "locker", 0), "DENIED")
 
 
@@ -53,11 +51,11 @@ def check_an_export_turns_nfs_on_for_the_cluster() -> None:
         for machine in (2, 3):
             cluster.kill(machine)
             cluster.config(machine).write_text(cluster.config(machine).read_text().partition("[nfs]")[0])
-            cluster.serve(machine)
-        cluster.share("data")
+            cluster.settle(machine)
+        cluster.open_share("data")
         equal([listens(2), listens(3)], [False, False])
         with socket.create_server(("127.0.0.3", 2049)):
             cluster.do("share", "set", "data", EXPORTED)
             assert listens(2)
-            until("doctor names the node", lambda: "cannot listen on 127.0.0.3:2049" in cluster.ask("doctor").stdout)
-        until("the node listens", lambda: listens(3) and "cannot listen" not in cluster.ask("doctor").stdout)
+            until("doctor names the node", lambda: "cannot listen on 127.0.0.3:2049" in cluster.ask("doctor"))
+        until("the node listens", lambda: listens(3) and "cannot listen" not in cluster.ask("doctor"))

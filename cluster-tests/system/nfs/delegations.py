@@ -7,11 +7,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import guest_calls
-from harness.catalog_cluster import connect, logon
 from harness.client import OK, status
-from harness.host import PATIENCE, equal, until
+from harness.cluster import LEASE_SECONDS, exporting
+from harness.guest import Linux, booted
+from harness.host import PATIENCE, each, equal, until
 from harness.machines import NODES, V4, holders
-from harness.nfs_cluster import LEASE_SECONDS, Exporting, Linux, booted, each
 
 LOCK_NOT_GRANTED = 0xC0000055
 # Without a delegation, Linux would keep what it has cached for an hour.
@@ -39,7 +39,7 @@ def check_delegations_and_lock_callbacks() -> None:
         return descriptor
 
     def write_over_smb(name: str, node: int) -> None:
-        with connect(logon(node), "data").open(name) as file:
+        with cluster.connect(node, "data").open(name) as file:
             file.write(b"smb")
 
     def writers_of_both_protocols_recall() -> None:
@@ -55,7 +55,7 @@ def check_delegations_and_lock_callbacks() -> None:
         linux.run(f"printf ' and new' >>{point}/written")
         linux.call(guest_calls.lock, descriptor)
         equal(((host / "written").read_bytes(), requests(linux, point, "OPEN", "OPEN_NOATTR", "LOCK")), (b"old and new", before))
-        with connect(logon(away), "data").open("written") as file:
+        with cluster.connect(away, "data").open("written") as file:
             equal(status(file.lock, True), LOCK_NOT_GRANTED)
             linux.call(guest_calls.unlock, descriptor)
             equal(status(file.lock, True), OK)
@@ -90,7 +90,7 @@ def check_delegations_and_lock_callbacks() -> None:
 
     def a_waiter_is_called_when_an_smb_client_unlocks() -> None:
         (host / "awaited").touch()
-        with connect(logon(away), "data").open("awaited") as file, ThreadPoolExecutor() as threads:
+        with cluster.connect(away, "data").open("awaited") as file, ThreadPoolExecutor() as threads:
             file.lock(True)
             before, waiting = requests(linux, point, "LOCK"), threads.submit(linux.call, guest_calls.take_turns, point / "awaited", 1)
             until("the node has refused the lock", lambda: requests(linux, point, "LOCK") > before)
@@ -107,7 +107,7 @@ def check_delegations_and_lock_callbacks() -> None:
             write_over_smb("lasting", min(set(NODES) - {node}))
             equal((linux.call((point / "lasting").read_bytes), linux.call(os.pread, descriptor, 3, 0)), (b"smb", b"smb"))
 
-    with Exporting(f'addresses = ["{V4}/24 on eth0"]') as cluster:
+    with exporting(f'addresses = ["{V4}/24 on eth0"]') as cluster:
         host = cluster.export("data")
         away = holders(V4)[0] % 3 + 1
         with booted() as linux:

@@ -4,18 +4,17 @@ import os
 import struct
 from functools import partial
 
-from harness.catalog_cluster import connect, logon
 from harness.client import DENIED, OK, status
-from harness.domain_controller import has
-from harness.host import equal
-from harness.nfs_cluster import Exporting, Linux, booted, each
+from harness.cluster import Cluster, exporting
+from harness.guest import Linux, booted
+from harness.host import each, equal, has
 
 OPTIONS = "vers=4.2,actimeo=0,lookupcache=none"
 READ_AND_WRITE_EAS = 0x18
 MIB, ANN, BOB = 1 << 20, 1001, 1002
 
 
-def use_4_2(cluster: Exporting, linux: Linux, permissions: str) -> None:
+def use_4_2(cluster: Cluster, linux: Linux, permissions: str) -> None:
     def xattrs_are_those_of_smb() -> None:
         linux.run(f"touch {one}/x; chmod 666 {one}/x")
         for name, value in (("user.Colour", b"red"), ("user.colour", b"blue"), ("user.empty", b"")):
@@ -73,11 +72,11 @@ def use_4_2(cluster: Exporting, linux: Linux, permissions: str) -> None:
     host = cluster.export(permissions, f"permissions={permissions}")
     host.chmod(0o777)
     one, other = (linux.mount(f"10.0.0.{node}:/{permissions}", OPTIONS) for node in (1, 2))
-    smb = connect(logon(3, "ann"), permissions)
+    smb = cluster.connect(3, permissions, "ann")
     each(xattrs_are_those_of_smb, holes_and_space, the_server_copies, an_acl_binds_both_protocols, inodes_are_counted)
 
 
-def use_handles(cluster: Exporting, linux: Linux) -> None:
+def use_handles(cluster: Cluster, linux: Linux) -> None:
     def a_private_link_locks_nobody_out() -> None:
         linux.run(f"cd {one}; mkdir -m 700 private; echo text > shared; ln shared private/link", uid=ANN)
         descriptor = linux.call(os.open, one / "private/link", os.O_RDONLY)
@@ -116,6 +115,6 @@ def use_handles(cluster: Exporting, linux: Linux) -> None:
 
 
 def check_features() -> None:
-    with Exporting() as cluster, booted() as linux:
+    with exporting() as cluster, booted() as linux:
         cluster.do("user", "add", "ann", f"uid={ANN}", f"gid={ANN}")
         each(*(partial(use_4_2, cluster, linux, permissions) for permissions in ("unix", "windows")), partial(use_handles, cluster, linux))

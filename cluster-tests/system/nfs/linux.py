@@ -13,22 +13,11 @@ from functools import partial
 from pathlib import Path
 
 from harness import guest_calls, writer
-from harness.catalog_cluster import connect, logon
 from harness.client import OK, READ, SHARING_VIOLATION, status
-from harness.domain_controller import has
-from harness.host import PATIENCE, equal, logged, until
+from harness.cluster import LEASE_SECONDS, NETWORK, Cluster, exporting
+from harness.guest import GUEST, UNCACHED, Linux, booted
+from harness.host import PATIENCE, each, equal, has, logged, until
 from harness.machines import NODES, V4, holders
-from harness.nfs_cluster import (
-    GUEST,
-    LEASE_SECONDS,
-    NETWORK,
-    UNCACHED,
-    Exporting,
-    Linux,
-    applied,
-    booted,
-    each,
-)
 from harness.options import OPTIONS
 
 LOCK_NOT_GRANTED = 0xC0000055
@@ -39,7 +28,7 @@ NOBODY, OWNER, TEAM, STRANGER = 65534, 61001, 62001, 61002
 PAUSE_MAX = 3
 
 
-def use_files(cluster: Exporting, linux: Linux, permissions: str) -> None:
+def use_files(cluster: Cluster, linux: Linux, permissions: str) -> None:
     """The guest changes files through n1, and looks at them through n2."""
     host = cluster.export(permissions, f"permissions={permissions}")
     here, there = linux.mount(f"10.0.0.1:/{permissions}"), linux.mount(f"10.0.0.2:/{permissions}", UNCACHED)
@@ -115,7 +104,7 @@ def use_files(cluster: Exporting, linux: Linux, permissions: str) -> None:
         linux.run(f"cd {here}/names; rm -r 12:30 READme Readme rEADME")
         if permissions == "windows":
             # An SMB client gets the exact name first, and lists short names for the other spellings.
-            smb = connect(logon(3), permissions)
+            smb = cluster.connect(3, permissions)
             equal([smb.get(rf"names\{name}") for name in ("readme", "README")], [b"lower\n", b"upper\n"])
             listed = [name for name in smb.listing("names") if name not in (".", "..")]
             equal((len({name.upper() for name in listed}), sorted(smb.get(rf"names\{name}") for name in listed)), (3, [b"draft\n", b"lower\n", b"upper\n"]))
@@ -134,7 +123,7 @@ def check_files_and_folders() -> None:
         cluster.export("plain")
         has(linux.run(f"findmnt -no OPTIONS {linux.mount('10.0.0.3:/plain', 'rw')}"), "vers=4.2")
 
-    with Exporting() as cluster, booted() as linux:
+    with exporting() as cluster, booted() as linux:
         each(a_mount_finds_the_version, *(partial(use_files, cluster, linux, permissions) for permissions in ("unix", "windows")))
 
 
@@ -220,7 +209,7 @@ def check_the_keys_of_a_share_hold() -> None:
         changes = [(line["action"], line["path"], line["result"]) for line in lines if line["action"] not in ("connect", "permissions")]
         equal(changes, [("create", "a", "ok"), ("write", "a", "ok"), ("rename", "a", "ok"), ("delete", "b", "ok")])
 
-    with Exporting(more='[log]\nformat = "json"') as cluster, booted() as linux:
+    with exporting(more='[log]\nformat = "json"') as cluster, booted() as linux:
         each(root_is_squashed, other_networks_are_refused, other_ports_are_refused, read_only, keys_that_nfs_could_not_keep, audit)
         each(hidden_names, forced_users_and_admins, a_share_inside_another_over_ipv6)
 
@@ -318,9 +307,9 @@ def check_smb_clients_use_the_same_files() -> None:
         """It tries several times, because the nodes' own renewals go into the log too."""
 
         def is_spared() -> bool:
-            before = applied()
+            before = cluster.metric(1, "applied_index")
             linux.call(work, *arguments)
-            return applied() - before <= most
+            return cluster.metric(1, "applied_index") - before <= most
 
         until(f"{work.__name__} takes at most {most} entries of the log", is_spared)
 
@@ -331,9 +320,9 @@ def check_smb_clients_use_the_same_files() -> None:
         takes_entries(0, guest_calls.write_and_set_attributes, descriptor)
         takes_entries(4, guest_calls.make_files, point / "counted", 2)
 
-    with Exporting() as cluster, booted() as linux:
+    with exporting() as cluster, booted() as linux:
         host = cluster.export("both")
-        point, smb = linux.mount("10.0.0.1:/both", UNCACHED), connect(logon(2), "both")
+        point, smb = linux.mount("10.0.0.1:/both", UNCACHED), cluster.connect(2, "both")
         each(
             the_log_is_spared,
             leases_break,
@@ -349,7 +338,7 @@ def check_smb_clients_use_the_same_files() -> None:
 
 def check_a_lock_outlives_its_node_and_not_its_client() -> None:
     def try_lock(node: int) -> int:
-        with connect(logon(node), "moving").open("file") as file:
+        with cluster.connect(node, "moving").open("file") as file:
             return status(file.lock, True)
 
     def goes_on(blocks: int) -> None:
@@ -367,7 +356,7 @@ def check_a_lock_outlives_its_node_and_not_its_client() -> None:
             equal(try_lock(min(set(NODES) - {node})), LOCK_NOT_GRANTED)
         return pause
 
-    with Exporting(f'addresses = ["{V4}/24 on eth0"]') as cluster:
+    with exporting(f'addresses = ["{V4}/24 on eth0"]') as cluster:
         host = cluster.export("moving")
         with booted() as linux, ThreadPoolExecutor() as threads:
             descriptor, stop = linux.call(os.open, linux.mount(f"{V4}:/moving") / "file", os.O_RDWR | os.O_CREAT), Path("/run/stop")
@@ -382,13 +371,13 @@ def check_a_lock_outlives_its_node_and_not_its_client() -> None:
 
             # An idle client renews its lease.
             idle_until = time.monotonic() + LEASE_SECONDS + 2
-            with connect(logon(1), "moving").open("file") as file:
+            with cluster.connect(1, "moving").open("file") as file:
                 while time.monotonic() < idle_until:
                     equal(status(file.lock, True), LOCK_NOT_GRANTED)
                     time.sleep(0.5)
             linux.call(guest_calls.write, descriptor, b"last")
             last_heard = time.monotonic()
-        with connect(logon(1), "moving").open("file") as file:
+        with cluster.connect(1, "moving").open("file") as file:
             until("the dead client's lock has ended", lambda: status(file.lock, True) == OK, seconds=2 * LEASE_SECONDS)
         held = time.monotonic() - last_heard
         print(f"        a dead client has kept its lock for {held:.1f} s", flush=True)

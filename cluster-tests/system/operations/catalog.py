@@ -6,33 +6,30 @@ import json
 import threading
 from pathlib import Path
 
-from harness.catalog_cluster import (
+from harness.client import CREATE, OK, connect, logon, status
+from harness.cluster import (
     NO_LOGON,
     NO_SHARE,
+    SECRET,
     WORKS,
-    Administered,
-    connect,
-    logon,
-    smbclient,
+    administered,
+    on_machines,
 )
-from harness.client import CREATE, OK, status
-from harness.domain_controller import has
-from harness.host import PATIENCE, equal, folder, run, start, until
-from harness.machines import NODES, POOL, V4, Cluster, holders, on, page
+from harness.host import PATIENCE, equal, folder, has, output, run, start, until
+from harness.machines import NODES, POOL, V4, holders, on
 from harness.writer import Writer
 from smbprotocol.exceptions import SMBException
 
 DENIED, SHARE_DELETED, SESSION_DELETED, DELETE_ON_CLOSE = 0xC0000022, 0xC00000C9, 0xC0000203, 0x1000
-HASH = "878d8014606cda29677a44efa1353fc7"
 
 
 def check_a_change_reaches_open_handles_and_no_other_client() -> None:
-    with Administered() as cluster:
-        session = logon(2)
+    with administered() as cluster:
+        session = logon(cluster.host(2))
         steady = connect(session, "share").open("steady", CREATE)
-        top = cluster.add_share("new", "continuously_available=true", through=3)
+        top = cluster.add_share("new", "continuously_available=true", on=3)
         for node in NODES:
-            has(smbclient("NEW", node=node), WORKS)
+            has(cluster.smbclient("NEW", node=node), WORKS)
         client = connect(session, "new")
         file, doomed = client.open("a", CREATE), client.open("doomed", CREATE, DELETE_ON_CLOSE)
         cluster.do("share", "set", "new", "read_only=yes")
@@ -41,27 +38,27 @@ def check_a_change_reaches_open_handles_and_no_other_client() -> None:
         file.write(b"x")
         cluster.do("share", "remove", "new")
         equal((status(file.read), status(doomed.read)), (SHARE_DELETED, SHARE_DELETED))
-        has(smbclient("new", node=3), NO_SHARE)
+        has(cluster.smbclient("new", node=3), NO_SHARE)
         equal(sorted(path.name for path in top.iterdir()), [".tenure", "a", "doomed"])
         # The folder can be a share again at once, and nothing of it is open any more.
         has(cluster.do("share", "add", "new", "--path", top), "id: 1002")
-        connect(logon(3), "new").open("a", shared=0)
+        cluster.connect(3, "new").open("a", shared=0)
 
         (other := cluster.root / "other").mkdir()
         assert "warning" not in cluster.do("share", "set", "new", f"path={other}")
-        has(smbclient("new", "mkdir d; ls"), WORKS)
+        has(cluster.smbclient("new", "mkdir d; ls"), WORKS)
         assert (other / "d").exists()
 
         cluster.do("user", "add", "bob")
-        of_bob = connect(logon(3, "bob"), "new").open("b", CREATE)
+        of_bob = cluster.connect(3, "new", "bob").open("b", CREATE)
         cluster.do("user", "remove", "BOB")
         equal(status(of_bob.read), SESSION_DELETED)
-        has(smbclient("new", node=2, user="bob%secret"), NO_LOGON)
+        has(cluster.smbclient("new", node=2, user="bob%secret"), NO_LOGON)
         steady.write(b"still here")
 
 
 def check_wrong_changes_are_refused() -> None:
-    with Administered() as cluster:
+    with administered() as cluster:
         top = cluster.add_share("one")
         (cluster.root / "etc").symlink_to("/etc")
         (cluster.root / "twin").symlink_to(top)
@@ -89,9 +86,9 @@ def check_wrong_changes_are_refused() -> None:
 
 
 def check_the_files_move_into_the_catalog() -> None:
-    with Administered(POOL) as cluster:
+    with administered(POOL) as cluster:
         users = cluster.own / "users"
-        users.write_text(f"{users.read_text()}bob:{HASH}:S-1-5-21-1-2-3-1001:S-1-5-32-544\n")
+        users.write_text(f"{users.read_text()}bob:{SECRET}:S-1-5-21-1-2-3-1001:S-1-5-32-544\n")
         before = run(cluster.program, "user", "list", "--config", cluster.config(1), "-o", "json")
         cluster.refused("the path of share 'share' differs between n1 and n2", "import", "files")
         for node in NODES:
@@ -99,31 +96,31 @@ def check_the_files_move_into_the_catalog() -> None:
             with cluster.fault("stop", node):
                 pass
         with Writer(cluster.share, V4) as writer:
-            has(cluster.do("import", "files", through=2), "added share 'share'\n    id: 1\n", "added user 'bob'", f"added address '{V4}/24'", "to share_roots")
+            has(cluster.do("import", "files", on=2), "added share 'share'\n    id: 1\n", "added user 'bob'", f"added address '{V4}/24'", "to share_roots")
             writer.goes_on()
             equal(len(writer.connected), 1)
         after = json.loads(cluster.do("user", "list", "--config", cluster.config(1), "-o", "json"))["users"]
         equal(after, [user | {"uid": None, "gid": None} for user in json.loads(before)["users"]])
-        has(cluster.ask("doctor").stdout, "[[share]] in the configuration is ignored for 'share'", f"smb.users ({users}) is ignored")
+        has(cluster.ask("doctor"), "[[share]] in the configuration is ignored for 'share'", f"smb.users ({users}) is ignored")
         with cluster.fault("kill", 3):
             cluster.do("user", "remove", "bob", "--config", cluster.config(1))
         has(users.read_text(), "bob")
-        has(smbclient("share", node=3, user="bob%secret"), NO_LOGON)
-        has(smbclient("share", node=3), WORKS)
+        has(cluster.smbclient("share", node=3, user="bob%secret"), NO_LOGON)
+        has(cluster.smbclient("share", node=3), WORKS)
 
 
 def check_a_node_that_was_away_or_is_cut_off() -> None:
-    with Administered() as cluster:
+    with administered() as cluster:
         cluster.do("user", "add", "bob")
         with cluster.fault("kill", 3):
             cluster.add_share("new")
             cluster.do("user", "remove", "bob")
-            has(smbclient("new", node=2), WORKS)
-        has(smbclient("new", node=3), WORKS)
-        has(smbclient("new", node=3, user="bob%secret"), NO_LOGON)
+            has(cluster.smbclient("new", node=2), WORKS)
+        has(cluster.smbclient("new", node=3), WORKS)
+        has(cluster.smbclient("new", node=3, user="bob%secret"), NO_LOGON)
 
-        file = connect(logon(3), "new").open("a", CREATE)
-        cluster.ask("leader", "transfer", "--to", "n1")
+        file = cluster.connect(3, "new").open("a", CREATE)
+        cluster.tenure("leader", "transfer", "--to", "n1")
         for other in (1, 2):
             run(*on(3), "ip", "route", "add", "blackhole", f"10.0.0.{other}")
         cluster.do("share", "set", "new", "read_only=true")
@@ -133,7 +130,7 @@ def check_a_node_that_was_away_or_is_cut_off() -> None:
 
 
 def check_addresses_come_and_go() -> None:
-    with Administered() as cluster:
+    with administered() as cluster:
         cluster.do("address", "add", f"{V4}/24")
         until("a node has it", lambda: holders(V4))
         with Writer(cluster.share, V4) as writer:
@@ -150,7 +147,7 @@ def check_addresses_come_and_go() -> None:
 
 
 def check_the_catalog_survives_kills_and_a_restore() -> None:
-    with Administered() as cluster:
+    with administered() as cluster:
         added, stop = [], threading.Event()
 
         def add_groups() -> None:
@@ -173,8 +170,7 @@ def check_the_catalog_survives_kills_and_a_restore() -> None:
         exported = cluster.do("export", "--secrets")
         cluster.do("snapshot", "save", saved := cluster.own / "saved")
         equal(saved.stat().st_mode & 0o777, 0o600)
-        for process in cluster.running.values():
-            process.kill()
+        cluster.kill_all()
         restored = cluster.own / "restored.toml"
         restored.write_text(
             f'cluster = "again"\nnode = "n1"\nlisten = "127.0.0.1:7101"\ndata = "{cluster.own}/again"\nshare_roots = ["{top}"]\n'
@@ -184,26 +180,26 @@ def check_the_catalog_survives_kills_and_a_restore() -> None:
         node = start(cluster.own / "restored.log", cluster.program, "serve", "--config", restored)
         cluster.callback(node.kill)
         equal(run(cluster.program, "export", "--secrets", "--timeout", "30s"), exported)
-        until("the restored cluster serves", lambda: WORKS in smbclient("kept", node=100, user="bob%secret"))
+        until("the restored cluster serves", lambda: WORKS in output("smbclient", "//10.0.0.100/kept", "--use-kerberos=off", "-U", "bob%secret", "-c", "ls"))
 
 
 def check_secrets_stay_secret() -> None:
-    with Administered(more='[log]\nfilter = "debug,raft=trace,rpc=trace,tenure=trace,smb=trace"') as cluster:
+    with administered(more='[log]\nfilter = "debug,raft=trace,rpc=trace,tenure=trace,smb=trace"') as cluster:
         cluster.do("user", "add", "bob")
-        cluster.refused("32 hexadecimal digits", "apply", "-", text=f'[[user]]\nname = "eve"\npassword_hash = "{HASH}0"')
-        cluster.refused("no TOML", "apply", "-", text=f'[[user]]\nname = "eve"\npassword_hash = "{HASH}')
-        has(cluster.do("export", "--secrets"), HASH)
+        cluster.refused("32 hexadecimal digits", "apply", "-", text=f'[[user]]\nname = "eve"\npassword_hash = "{SECRET}0"')
+        cluster.refused("no TOML", "apply", "-", text=f'[[user]]\nname = "eve"\npassword_hash = "{SECRET}')
+        has(cluster.do("export", "--secrets"), SECRET)
         cluster.do("bundle", bundle := cluster.own / "bundle.json")
         shown = [cluster.do(*command.split()) for command in ("export", "user list -o json", "user show bob -o json", "watch --past")]
-        for text in (*shown, bundle.read_text(), page(1, "/"), page(1, "/metrics"), cluster.logs()):
-            assert text and HASH not in text, text[:200]
+        for text in (*shown, bundle.read_text(), cluster.page(1, "/"), cluster.page(1, "/metrics"), cluster.logs()):
+            assert text and SECRET not in text, text[:200]
         run(cluster.program, "cert", "issue", "--authority", cluster.own / "ca", "--out", cluster.own / "admin", "viewer")
         cluster.refused("only the role admin", "export", "--secrets")
         cluster.refused("may not call ChangeCatalog", "group", "add", "staff")
 
 
 def check_a_cluster_in_plain_text_takes_no_secrets() -> None:
-    with Administered() as cluster:
+    with administered() as cluster:
         config = Path(cluster.own, "plain.toml")
         config.write_text(
             f'cluster = "plain"\nnode = "n1"\nlisten = "0.0.0.0:7101"\nplaintext = true\ndata = "{cluster.own}/plain"\nmembers = {{ n1 = "10.0.0.100:7101" }}\n'
@@ -215,11 +211,11 @@ def check_a_cluster_in_plain_text_takes_no_secrets() -> None:
 
 
 def check_the_catalog_waits_for_its_rule_level() -> None:
-    with Cluster("") as cluster:
+    with on_machines("") as cluster:
         cluster.edit(3, "members =", "rule_level = 8\nmembers =")
         cluster.settle()
         has(cluster.tenure("group", "add", "staff").stderr, "needs rule level 9, but the cluster follows level 8")
-        has(smbclient("share", node=3), WORKS)
+        has(cluster.smbclient("share", node=3), WORKS)
         cluster.edit(3, "rule_level = 8", "")
         with cluster.fault("stop", 3):
             pass

@@ -3,10 +3,9 @@
 import shutil
 from pathlib import Path
 
-from access.smb_client import Smb
+from harness.cluster import Cluster, put
 from harness.host import PATIENCE, equal, logged, start, until
-from harness.joined_cluster import Cluster, put
-from history.smb_wire import MAY_WRITE
+from harness.raw_smb import MAY_WRITE, Smb
 
 
 def copy_of(cluster: Cluster, machine: int, part: str = "operator") -> Path:
@@ -14,7 +13,7 @@ def copy_of(cluster: Cluster, machine: int, part: str = "operator") -> Path:
 
 
 def is_revoked(cluster: Cluster, certificate: Path, through: int = 1) -> bool:
-    ended = cluster.ask_with(certificate, "session", "list", through=through)
+    ended = cluster.tenure("session", "list", on=through, certificate=certificate)
     return ended.returncode != 0 and "revoked" in ended.stderr
 
 
@@ -29,14 +28,14 @@ def check_a_removed_machine_loses_its_certificates_and_connections() -> None:
         watch = start(log, cluster.program, "watch", "--tls", operator, "-e", "127.0.0.1:7101")
         cluster.callback(watch.kill)
         until("the watch shows changes", lambda: cluster.do("group", "add", f"g{len(cluster.json('group', 'list')['groups'])}") and "add group" in log.read_text())
-        cluster.refused("is a member", "cert", "revoke", "n2", "--yes")
+        cluster.fails("is a member", "cert", "revoke", "n2", "--yes")
         assert "certificates are revoked" in cluster.do("member", "remove", "n2")
         cluster.do("group", "add", "later")
         equal(cluster.running.pop(2).wait(PATIENCE), 2)
         logged(log.read_text, "revoked")
         assert "later" not in log.read_text()
         cluster.kill(1)
-        cluster.serve(1)
+        cluster.settle(1)
         equal((is_revoked(cluster, operator), is_revoked(cluster, node)), (True, True))
 
 
@@ -46,8 +45,8 @@ def check_a_node_replaces_a_revoked_key_of_its_operator() -> None:
         lost = copy_of(cluster, 2)
         cluster.do("cert", "revoke", lost, "--yes")
         equal([is_revoked(cluster, lost, machine) for machine in (1, 2)], [True, True])
-        until("root on that machine has a new key", lambda: cluster.ask("session", "list", on=2).returncode == 0)
-        cluster.refused("is no certificate", "cert", "revoke", "missing", "--yes")
+        until("root on that machine has a new key", lambda: cluster.tenure("session", "list", on=2).returncode == 0)
+        cluster.fails("is no certificate", "cert", "revoke", "missing", "--yes")
 
 
 def check_a_second_authority_makes_no_admin() -> None:
@@ -60,12 +59,12 @@ def check_a_second_authority_makes_no_admin() -> None:
         for holder in (viewer, admin):
             cluster.do("cert", "issue", "--authority", second, "--out", holder, holder.name)
             shutil.copy(trusted, holder)
-        until("the node trusts the viewer", lambda: cluster.ask_with(viewer, "status").returncode == 0)
-        assert cluster.ask_with(admin, "export", "--secrets").returncode != 0
+        until("the node trusts the viewer", lambda: cluster.tenure("status", on=1, certificate=viewer).returncode == 0)
+        assert cluster.tenure("export", "--secrets", on=1, certificate=admin).returncode != 0
         cluster.do("cert", "rotate", "--prepare")
         shutil.copy(trusted, viewer)
         cluster.do("cert", "rotate", "--yes")
-        cluster.ask_with(viewer, "status").check_returncode()
+        cluster.tenure("status", on=1, certificate=viewer).check_returncode()
         cluster.do("cert", "revoke", viewer / "tls.crt", "--yes")
         assert is_revoked(cluster, viewer)
 
@@ -81,7 +80,7 @@ def check_an_operator_changes_to_an_own_authority() -> None:
             for name in ("tls.key", "tls.crt"):
                 shutil.copy(made / name, holder)
         cluster.kill(1)
-        cluster.serve(1)
+        cluster.settle(1)
         # The node reports its certificates after it has renewed what it thinks due.
         until("the node has reported the new key", lambda: cluster.do("cert", "list").count("admin") == 2)
         equal([(holder / "tls.crt").read_text() == (own / holder.name / "tls.crt").read_text() for holder in (tls, tls / "operator")], [True, True])
@@ -90,24 +89,24 @@ def check_an_operator_changes_to_an_own_authority() -> None:
 def check_a_rotation_survives_a_kill_at_each_step() -> None:
     with Cluster() as cluster:
         cluster.form(3)
-        put(cluster.share("data", "permissions=windows") / "f")
+        put(cluster.open_share("data", "permissions=windows") / "f")
         client, old = Smb("bob", "data"), copy_of(cluster, 1)
         file = client.open("f", MAY_WRITE)
         cluster.kill(2)
-        cluster.refused("waits for n2", "cert", "rotate", "--prepare", "--wait", "3s")
+        cluster.fails("waits for n2", "cert", "rotate", "--prepare", "--wait", "3s")
         client.write(file, b"one")
-        cluster.serve(2)
+        cluster.settle(2)
         cluster.do("cert", "rotate", "--prepare")
         cluster.do("leader", "transfer", "--to", "n3")
         cluster.kill(3)
-        cluster.refused("the rotation goes on", "cert", "rotate", "--yes", "--wait", "3s")
-        until("the cluster signs with the new authority", lambda: cluster.ask("cert", "list").stdout.count("previous") == 1)
+        cluster.fails("the rotation goes on", "cert", "rotate", "--yes", "--wait", "3s")
+        until("the cluster signs with the new authority", lambda: cluster.ask("cert", "list").count("previous") == 1)
         client.write(file, b"two")
         cluster.start(3)
-        until("the old authority is revoked", lambda: '"revoked"' in cluster.ask("cert", "list", "-o", "json").stdout)
+        until("the old authority is revoked", lambda: '"revoked"' in cluster.ask("cert", "list", "-o", "json"))
         cluster.kill(2)
-        cluster.serve(2)
+        cluster.settle(2)
         client.write(file, b"end")
-        equal((authorities(cluster), Smb("bob", "data", 2).get("f")), (["valid", "revoked"], b"end"))
-        assert cluster.ask_with(old, "status").returncode != 0
+        equal((authorities(cluster), Smb("bob", "data", cluster.host(2)).get("f")), (["valid", "revoked"], b"end"))
+        assert cluster.tenure("status", on=1, certificate=old).returncode != 0
         cluster.set_up(4, "join", cluster.do("token", on=3).strip())

@@ -8,9 +8,8 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness.domain_controller import has
 from harness.guest import guest
-from harness.host import PATIENCE, equal, folder, logged, run, start, until
+from harness.host import PATIENCE, equal, folder, has, logged, run, start, until
 from harness.machines import ROOT, V4, holders, machine, on
 
 # Makes a mount namespace look like a machine with the package.

@@ -3,9 +3,9 @@
 import shutil
 from pathlib import Path
 
-from access.smb_client import Smb
+from harness.cluster import Cluster, put, token_in
 from harness.host import PATIENCE, equal, until
-from harness.joined_cluster import Cluster, put, token_in
+from harness.raw_smb import Smb
 
 from operations.certificates import copy_of, is_revoked
 
@@ -21,12 +21,12 @@ def saved_table(cluster: Cluster) -> Path:
 def check_a_new_machine_restores_the_cluster_and_the_lost_ones_stay_out() -> None:
     with Cluster('[backup]\nevery = "1s"') as cluster:
         cluster.form(3)
-        put(cluster.share("data", "permissions=unix") / "f")
+        put(cluster.open_share("data", "permissions=unix") / "f")
         saved, operator, node = saved_table(cluster), copy_of(cluster, 2), copy_of(cluster, 2, "")
-        cluster.refused("still has a leader", "restore", saved, *cluster.place(4), on=4)
+        cluster.fails("still has a leader", "restore", saved, *cluster.place(4), on=4)
         cluster.kill_all()
         cluster.set_up(5, "join", token_in(cluster.set_up(4, "restore", saved)))
-        equal(Smb("bob", "data", 5).get("f"), b"old")
+        equal(Smb("bob", "data", cluster.host(5)).get("f"), b"old")
         equal([is_revoked(cluster, lost, 4) for lost in (operator, node)], [True, True])
 
         # A survivor joins anew at its address, where a lost machine still looks for it.
@@ -36,18 +36,18 @@ def check_a_new_machine_restores_the_cluster_and_the_lost_ones_stay_out() -> Non
         cluster.start(2)
         equal(cluster.running.pop(2).wait(PATIENCE), 2)
         assert "restored without it" in cluster.log(2)
-        until("three new nodes vote", lambda: cluster.ask("status", "--expect-voters", "3").returncode == 0)
+        cluster.insist("status", "--expect-voters", "3")
 
 
 def check_a_survivor_restores_the_cluster_and_keeps_its_settings() -> None:
     with Cluster('[backup]\nevery = "1s"\nkeep = 2') as cluster:
         cluster.form()
-        put(cluster.share("data", "permissions=unix") / "f")
+        put(cluster.open_share("data", "permissions=unix") / "f")
         saved = saved_table(cluster)
-        cluster.refused("still runs", "restore", saved)
+        cluster.fails("still runs", "restore", saved)
         cluster.kill(1)
         cluster.do("restore", saved)
-        cluster.serve(1)
+        cluster.settle(1)
         equal((Smb("bob", "data").get("f"), cluster.json("status")["leader"]), (b"old", "n2"))
         assert "keep = 2" in cluster.config(1).read_text()
         cluster.do("cert", "rotate", "--yes")

@@ -11,8 +11,9 @@ from functools import partial
 
 from harness import mounts
 from harness.client import ALL, CREATE
+from harness.cluster import Cluster, serving
 from harness.host import equal, run, until
-from harness.nodes import Nodes
+from harness.machines import NODES
 from harness.options import OPTIONS, UsageError
 from harness.persistent import PersistentWriter, block
 from harness.runner import Checks
@@ -27,9 +28,9 @@ LEASE, RWH = 0xFF, 0x7
 class Writer(PersistentWriter):
     """Moves to the next node when its own stops, and reads an earlier block back after each write."""
 
-    def __init__(self, nodes: Nodes, first: int) -> None:
-        super().__init__(nodes.paths[0], nodes.hosts[first])
-        self.hosts, self.tries = nodes.hosts, first - 1
+    def __init__(self, nodes: Cluster, first: int) -> None:
+        super().__init__(nodes.paths[0], nodes.host(first))
+        self.hosts, self.tries = nodes.hosts, first - 2
         self.faults: list[str] = []
 
     def addresses(self) -> list[str]:
@@ -63,23 +64,23 @@ class LeaseHolder(Writer):
 
 
 @contextlib.contextmanager
-def new_files(nodes: Nodes) -> Iterator[list[str]]:
+def new_files(nodes: Cluster) -> Iterator[list[str]]:
     """Creates files through one node and reads each through the next, until the block ends. Yields the names whose creation was answered."""
     written: list[str] = []
     ended = threading.Event()
 
     def work() -> None:
-        clients = [nodes.client(node) for node in range(3)]
+        clients = {node: nodes.client(node) for node in NODES}
         for number in itertools.takewhile(lambda _: not ended.wait(0.02), itertools.count()):
-            name, node = f"file-{number}", number % 3
+            name, node = f"file-{number}", number % 3 + 1
             try:
                 clients[node].put(name, name.encode(), CREATE)
                 written.append(name)
-                node = (node + 1) % 3
+                node = node % 3 + 1
                 equal(clients[node].get(name), name.encode())
             except (OSError, SMBException):
                 # One try only, so that the other nodes stay under load while this one is down.
-                clients[node].connect(nodes.hosts[node])
+                clients[node].connect(nodes.host(node))
 
     with ThreadPoolExecutor(1) as pool:
         worker = pool.submit(work)
@@ -90,29 +91,26 @@ def new_files(nodes: Nodes) -> Iterator[list[str]]:
             worker.result()
 
 
-def newest_level(nodes: Nodes, program: str) -> int:
+def newest_level(nodes: Cluster, program: str) -> int:
     """The highest rule level of a build, which is its default for `rule_level`."""
-    (level,) = re.findall(r"(?m)^rule_level = (\d+)", run(program, "serve", "--config", nodes.config(0), "--print-config"))
+    (level,) = re.findall(r"(?m)^rule_level = (\d+)", run(program, "serve", "--config", nodes.config(1), "--print-config"))
     return int(level)
 
 
-def until_level(nodes: Nodes, level: int) -> None:
+def until_level(nodes: Cluster, level: int) -> None:
     """Waits until the cluster follows a rule level, and no higher one is pending."""
     until(f"the rule level is {level}", lambda: f"level {level}; nodes cannot be downgraded" in nodes.ask("upgrade", "check"))
 
 
-def replace(nodes: Nodes, node: int, program: str, config: str) -> None:
+def replace(nodes: Cluster, node: int, program: str, config: str) -> None:
     """Restarts one node with another build and configuration."""
-
-    def succeeds(*command: str) -> bool:
-        return nodes.tenure(*command, "-e", ",".join(f"{host}:7100" for host in nodes.hosts)).returncode == 0
-
-    until("the cluster can spare a node", lambda: succeeds("upgrade", "check"))
-    assert succeeds("node", "drain", f"n{node + 1}"), f"n{node + 1} cannot be drained"
+    nodes.insist("upgrade", "check")
+    nodes.tenure("node", "drain", f"n{node}").check_returncode()
     nodes.stop(node)
     nodes.config(node).write_text(config)
-    nodes.start(node, program)
-    until("all voters are up", lambda: succeeds("status", "--expect-voters", "3"))
+    nodes.programs[node] = program
+    nodes.start(node)
+    nodes.insist("status", "--expect-voters", "3")
     nodes.client(node)
 
 
@@ -122,19 +120,19 @@ def until_more(written: list[str]) -> None:
 
 
 def there_and_back(older: str) -> None:
-    with Nodes(mounts.local(), "continuously_available = true", program=older) as nodes:
+    with serving(mounts.local(), "continuously_available = true", program=older) as nodes:
         old_level, new_level = newest_level(nodes, older), newest_level(nodes, nodes.program)
-        configs = [nodes.config(node).read_text() for node in range(3)]
+        configs = {node: nodes.config(node).read_text() for node in NODES}
         turns = [(nodes.program, f"rule_level = {old_level}\n", old_level), (older, "", old_level), (nodes.program, "", new_level)]
         until_level(nodes, old_level)
         with contextlib.ExitStack() as load:
             written = load.enter_context(new_files(nodes))
             until_more(written)
-            holders = [load.enter_context(holder) for holder in (LeaseHolder(nodes, 0), *(Writer(nodes, node) for node in range(3)))]
+            holders = [load.enter_context(holder) for holder in (LeaseHolder(nodes, 1), *(Writer(nodes, node) for node in NODES))]
             for program, held, level in turns:
-                for node in range(3):
+                for node in NODES:
                     replace(nodes, node, program, held + configs[node])
-                    if node == 2:
+                    if node == 3:
                         until_level(nodes, level)
                     until_more(written)
                     for holder in holders:
@@ -142,7 +140,7 @@ def there_and_back(older: str) -> None:
         for holder in holders:
             equal(holder.faults, [])
             assert len(holder.connected) > len(turns), "a client has not reconnected its handle in each turn"
-        client = nodes.client(0)
+        client = nodes.client(1)
         equal([name for name in written if client.get(name) != name.encode()], [])
         writes, reconnects = sum(holder.written for holder in holders), sum(len(holder.connected) - 1 for holder in holders)
         print(f"        rule level {old_level} to {new_level}, {writes} writes, {reconnects} reconnects, {len(written)} files")

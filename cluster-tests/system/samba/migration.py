@@ -5,21 +5,18 @@ import re
 import shutil
 import socket
 import subprocess
-import uuid
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
+from harness import client as smb
 from harness import mounts
 from harness.client import CREATE, DENIED, OK, OPEN, READ, Client, File, status
-from harness.host import PATIENCE, equal, folder, run, start, until
-from harness.nodes import Nodes
+from harness.cluster import Cluster, serving
+from harness.host import PATIENCE, equal, folder, isolate, run, start, until
 from harness.options import OPTIONS, require_known
 from harness.runner import Checks
 from smbprotocol.change_notify import FileSystemWatcher
-from smbprotocol.connection import Connection
-from smbprotocol.session import Session
-from smbprotocol.tree import TreeConnect
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/from-samba.md"
 SAMBA, STAFF = "127.0.200.1", 62001
@@ -80,6 +77,7 @@ class User(Client):
 class Samba:
     def __init__(self, top: Path) -> None:
         """A server with four users, whose accounts only this program's mount namespace has."""
+        isolate()
         self.top, self.own = top, folder("samba")
         self.file = self.own / "smb.conf"
         for path in ("homes/ann", "team/inner", "team/closed", "team/drop", "lists", "mac"):
@@ -131,14 +129,7 @@ class Samba:
 
 
 def connect(host: str, user: str, share: str) -> Client:
-    connection = Connection(uuid.uuid4(), host, 445)
-    connection.connect(timeout=PATIENCE)
-    session = Session(connection, user, "secret", require_encryption=False, auth_protocol="ntlm")
-    session.connect()
-    client = User()
-    client.tree = TreeConnect(session, rf"\\{host}\{share}")
-    client.tree.connect()
-    return client
+    return smb.connect(smb.logon(host, user), share, User)
 
 
 def allow(host: str, user: str, share: str, path: str, entries: str) -> None:
@@ -181,12 +172,12 @@ def assert_same(before: dict[str, object], after: dict[str, object]) -> None:
     equal(differences, {})
 
 
-def follow(heading: str, nodes: Nodes, samba: Samba) -> None:
+def follow(heading: str, nodes: Cluster, samba: Samba) -> None:
     """Runs the commands of one section. This program starts and stops the servers itself, in place of systemd."""
     section = PAGE.read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
     for line in "".join(re.findall(r"(?s)```sh\n(.*?)```", section)).splitlines():
         if line.startswith("tenure "):
-            ended = nodes.tenure(*line.replace("/etc/samba/smb.conf", str(samba.file)).split()[1:], "-e", f"{nodes.hosts[0]}:7100")
+            ended = nodes.tenure(*line.replace("/etc/samba/smb.conf", str(samba.file)).split()[1:], on=1)
             assert ended.returncode == 0, f"{line}: {ended}"
             assert "left out" not in ended.stdout, ended.stdout
         elif line == "systemctl disable --now smbd":
@@ -203,18 +194,18 @@ def follow(heading: str, nodes: Nodes, samba: Samba) -> None:
             assert line.startswith(("cp /usr/share/tenure/", "systemctl daemon-reload", "systemctl restart tenure")), line
 
 
-def refuses_to_guess(nodes: Nodes, top: Path) -> None:
+def refuses_to_guess(nodes: Cluster, top: Path) -> None:
     (top / "other/private").mkdir(0o700, parents=True)
     os.chown(top / "other/private", 61001, 61001)
     added = nodes.ask("share", "add", "other", "--path", str(top / "other"))
     assert all(part in added for part in ("does not serve", "other/private", '"unix"', '"windows"')), added
     nodes.ask("share", "set", "other", "permissions=windows")
-    until("the share is served", lambda: status(connect, nodes.hosts[1], "alice", "other") == OK)
+    until("the share is served", lambda: status(connect, nodes.host(2), "alice", "other") == OK)
     nodes.ask("share", "remove", "other")
 
 
-def keeps_the_host_true(nodes: Nodes, top: Path) -> None:
-    ann, ben = connect(nodes.hosts[0], "ann", "team"), connect(nodes.hosts[1], "ben", "team")
+def keeps_the_host_true(nodes: Cluster, top: Path) -> None:
+    ann, ben = connect(nodes.host(1), "ann", "team"), connect(nodes.host(2), "ben", "team")
     ann.mkdir("made")
     ann.put("made\\file", b"new")
     equal([(facts.st_uid, facts.st_gid, facts.st_mode & 0o7777) for facts in ((top / "team/made").stat(), (top / "team/made/file").stat())], [(61001, STAFF, 0o2775), (61001, STAFF, 0o664)])
@@ -223,23 +214,23 @@ def keeps_the_host_true(nodes: Nodes, top: Path) -> None:
     equal((top / "team/made/file").stat().st_mode & 0o7777, 0o775)
     equal([status(ben.delete, "drop\\mine"), status(ben.get, "closed\\missing"), status(ben.put, "new.tmp", b"")], [DENIED] * 3)
     with ann.open("inner\\open", shared=0):
-        assert not may(connect(nodes.hosts[2], "ben", "inner"), "open", READ), "a file has one set of share modes"
+        assert not may(connect(nodes.host(3), "ben", "inner"), "open", READ), "a file has one set of share modes"
     (top / "team/made/left.tmp").touch()
     for name in ("made\\file", "made", "link"):
         ann.delete(name)
     equal(sorted(path.name for path in (top / "team").iterdir()), [".tenure", "closed", "drop", "inner", "left.tmp", "plan"])
     equal(ann.get("closed\\letter"), b"closed\\letter")
-    lists = connect(nodes.hosts[0], "ann", "lists")
+    lists = connect(nodes.host(1), "ann", "lists")
     lists.put("later", b"data")
     lists.put("later:stream", b"more")
-    allow(nodes.hosts[0], "ann", "lists", "later", "ACL:S-1-22-1-61001:ALLOWED/0/FULL,ACL:S-1-22-1-61003:ALLOWED/0/READ")
-    equal([may(connect(nodes.hosts[1], user, "lists"), "later", READ) for user in ("ann", "ben", "visitor")], [True, False, True])
-    connect(nodes.hosts[2], "ann", "mac").rename("12\uf02230", "13\uf02245")
+    allow(nodes.host(1), "ann", "lists", "later", "ACL:S-1-22-1-61001:ALLOWED/0/FULL,ACL:S-1-22-1-61003:ALLOWED/0/READ")
+    equal([may(connect(nodes.host(2), user, "lists"), "later", READ) for user in ("ann", "ben", "visitor")], [True, False, True])
+    connect(nodes.host(3), "ann", "mac").rename("12\uf02230", "13\uf02245")
 
 
-def tells_only_of_readable_files(nodes: Nodes) -> None:
-    ann = connect(nodes.hosts[0], "ann", "inner")
-    with connect(nodes.hosts[1], "ben", "inner").open("", access=READ) as watched:
+def tells_only_of_readable_files(nodes: Cluster) -> None:
+    ann = connect(nodes.host(1), "ann", "inner")
+    with connect(nodes.host(2), "ben", "inner").open("", access=READ) as watched:
         watcher = FileSystemWatcher(watched.open)
         watcher.start(SIZE_CHANGES)
         until("the node has taken the request", lambda: watcher._request.async_id)
@@ -250,15 +241,15 @@ def tells_only_of_readable_files(nodes: Nodes) -> None:
         equal({change["file_name"].get_value() for change in watcher.result}, {"open"})
 
 
-def there(nodes: Nodes, samba: Samba) -> None:
+def there(nodes: Cluster, samba: Samba) -> None:
     samba.fill()
     before = everything(SAMBA)
     follow("Move", nodes, samba)
-    assert_same(before, everything(nodes.hosts[1]))
+    assert_same(before, everything(nodes.host(2)))
 
 
-def back(nodes: Nodes, samba: Samba) -> None:
-    before = everything(nodes.hosts[0])
+def back(nodes: Cluster, samba: Samba) -> None:
+    before = everything(nodes.host(1))
     follow("The way back", nodes, samba)
     assert_same(before, everything(SAMBA))
     samba.stop()
@@ -267,8 +258,8 @@ def back(nodes: Nodes, samba: Samba) -> None:
 def checks_on(top: Path) -> Checks:
     """All nodes use one mount, since a share of the catalog has one path."""
     samba = Samba(top)
-    with Nodes([folder("unused")] * 3, top=f'share_roots = ["{top}"]') as nodes:
-        nodes.client(0)
+    with serving([folder("unused")] * 3, top=f'share_roots = ["{top}"]') as nodes:
+        nodes.client(1)
         yield "from Samba: no right is gained or lost", partial(there, nodes, samba)
         yield "from Samba: a folder with permissions needs the key", partial(refuses_to_guess, nodes, top)
         yield "from Samba: owners and modes stay true", partial(keeps_the_host_true, nodes, top)

@@ -5,10 +5,8 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from harness.domain_controller import has
-from harness.host import equal, folder, run
-from harness.joined_cluster import put
-from harness.package_cluster import AS_ROOT, Packaged, smbclient
+from harness.cluster import AS_ROOT, Cluster, put
+from harness.host import equal, folder, has, run
 
 USERS = {"ann": 61001, "ben": 61002, "mapped": 61003, "expired": 61004}
 CONFIGURATION = """[global]
@@ -61,7 +59,7 @@ def samba(top: Path) -> Path:
 
 
 def check_each_is_carried_over_or_named() -> None:
-    with Packaged(through=AS_ROOT) as cluster:
+    with Cluster(user=AS_ROOT) as cluster:
         top = cluster.root
         for name in ("desired/file", "public/list", "videos/film", "ceph/volumes/one/file"):
             put(top / name)
@@ -71,13 +69,13 @@ def check_each_is_carried_over_or_named() -> None:
         said = cluster.do("import", "samba", file, "--mount", top / "ceph")
         has(said, "left out [vetoed]", "'mapped' gets no password", "'expired' gets no password", "the full name of")
 
-        has(smbclient("ann", "desired", "get @GMT-2024.01.31-12.00.00/file -; del file", "-d", "5"), "ncrypted SMB2", "older")
+        has(cluster.smbclient("desired", "get @GMT-2024.01.31-12.00.00/file -; del file", "-d", "5", user="ann%secret"), "ncrypted SMB2", "older")
         assert (top / "desired/.recycle/ann/file").exists()
-        assert "ncrypted SMB2" not in smbclient("ann", "public", "mkdir made", "-d", "5")
+        assert "ncrypted SMB2" not in cluster.smbclient("public", "mkdir made", "-d", "5", user="ann%secret")
         equal((top / "public/made").stat().st_uid, 65534)
-        equal(["DENIED" in smbclient(user, "videos", f"ls; mkdir {user}") for user in ("ann", "ben")], [False, True])
-        has(smbclient("ben", "videos", "get film -"), "old")
-        has(smbclient("mapped", "videos", "ls"), "LOGON_FAILURE")
+        equal(["DENIED" in cluster.smbclient("videos", f"ls; mkdir {user}", user=f"{user}%secret") for user in ("ann", "ben")], [False, True])
+        has(cluster.smbclient("videos", "get film -", user="ben%secret"), "old")
+        has(cluster.smbclient("videos", "ls", user="mapped%secret"), "LOGON_FAILURE")
 
         # The way back stores a list where Ceph's module does, and the list binds from there alone.
         acl = "REVISION:1,ACL:S-1-22-1-61002:DENIED/0x0/0x1,ACL:S-1-1-0:ALLOWED/0x0/FULL"
@@ -86,5 +84,5 @@ def check_each_is_carried_over_or_named() -> None:
         cluster.do("export", "samba", "subvolume", "--clean")
         equal([name for name in os.listxattr(listed) if name.endswith(("NTACL", ".sd"))], ["user.NTACL"])
         cluster.kill(1)
-        cluster.serve(1)
-        equal(["DENIED" in smbclient(user, "subvolume", "get file -") for user in ("ann", "ben")], [False, True])
+        cluster.settle(1)
+        equal(["DENIED" in cluster.smbclient("subvolume", "get file -", user=f"{user}%secret") for user in ("ann", "ben")], [False, True])

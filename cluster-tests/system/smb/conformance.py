@@ -2,6 +2,7 @@
 
 import subprocess
 
+from harness.host import isolate
 from harness.machines import ROOT
 from harness.options import OPTIONS
 
@@ -9,4 +10,5 @@ EXPECTED = ROOT / "cluster-tests/conformance/expected-4.17.txt"
 
 
 def check_leases_oplocks_locks_and_durable_handles() -> None:
+    isolate()
     subprocess.run([OPTIONS.programs / "examples/conformance", "--expected", EXPECTED], check=True)

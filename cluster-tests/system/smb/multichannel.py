@@ -1,17 +1,16 @@
 """A node offers its other interfaces, and Linux' client copies over two links and survives the loss of one."""
 
-import asyncio
 import json
-import os
 import socket
 import struct
 
+from harness import raw_smb
+from harness.cluster import on_machines
 from harness.guest import guest
 from harness.host import equal, run, until
-from harness.machines import NODES, V4, Cluster, holders, ip, on
-from history import smb_wire as wire
+from harness.machines import NODES, V4, holders, ip, on
 
-IOCTL, QUERY_NETWORK_INTERFACE_INFO, RSS = 11, 0x1401FC, 1
+QUERY_NETWORK_INTERFACE_INFO, RSS = 0x1401FC, 1
 # The cluster and the pool are in 10.0.0.0/24. Each node has a further link to each of these networks.
 LINKS = {"eth1": "10.1.0", "eth2": "10.2.0"}
 COPY_MIB = 32
@@ -45,22 +44,17 @@ def remove_links() -> None:
     ip(*(f"link del {name}of{node}" for node in NODES for name in LINKS))
 
 
-async def offers(host: str) -> dict[str, tuple[int, bool]]:
+def offers(host: str) -> dict[str, tuple[int, bool]]:
     """The speed of each address, and whether it has RSS."""
-    connection = wire.Connection(lambda _: None)
-    await connection.connect(host, 445)
-    await connection.log_on(os.urandom(16), "alice", 0, wire.MULTI_CHANNEL)
-    await connection.connect_tree("share")
-    status, answer = await connection.ask(IOCTL, struct.pack("<H2xI16s20xII4x", 57, QUERY_NETWORK_INTERFACE_INFO, b"\xff" * 16, 65536, 1))
-    connection.end()
-    equal(status, "OK")
-    (at,) = struct.unpack_from("<I", answer, 96)
-    entries = [struct.unpack_from("<8xI4xQH2x4s", answer, begin) for begin in range(at, len(answer), 152)]
+    client = raw_smb.Smb("alice", "share", host, offers=raw_smb.MULTI_CHANNEL)
+    answer = client.control(raw_smb.SAME_FILE, QUERY_NETWORK_INTERFACE_INFO)
+    client.disconnect()
+    entries = [struct.unpack_from("<8xI4xQH2x4s", answer, begin) for begin in range(0, len(answer), 152)]
     return {socket.inet_ntoa(address): (speed, bool(flags & RSS)) for flags, speed, family, address in entries if family == socket.AF_INET}
 
 
 def check_a_node_offers_its_links_for_clients() -> None:
-    with Cluster() as cluster:
+    with on_machines() as cluster:
         add_links()
         cluster.callback(remove_links)
         cluster.edit(3, "[smb]", '[smb]\nmultichannel = ["eth2"]')
@@ -68,11 +62,11 @@ def check_a_node_offers_its_links_for_clients() -> None:
         cluster.move(V4, 1)
         until("n1 has the address", lambda: holders(V4) == [1])
         both = {"10.1.0.1": (10**10, False), "10.2.0.1": (10**10, True)}
-        equal(asyncio.run(offers("10.1.0.1")), both)
-        equal(asyncio.run(offers(V4)), both)
-        equal(asyncio.run(offers("10.1.0.3")), {"10.2.0.3": (10**10, True)})
+        equal(offers("10.1.0.1"), both)
+        equal(offers(V4), both)
+        equal(offers("10.1.0.3"), {"10.2.0.3": (10**10, True)})
         ip("link set eth2of1 down")
-        until("a link without a carrier is not offered", lambda: list(asyncio.run(offers("10.1.0.1"))) == ["10.1.0.1"])
+        until("a link without a carrier is not offered", lambda: list(offers("10.1.0.1")) == ["10.1.0.1"])
 
 
 def received(name: str) -> int:
@@ -80,7 +74,7 @@ def received(name: str) -> int:
 
 
 def check_linux_copies_over_two_links_and_loses_one() -> None:
-    with Cluster(smb="") as cluster:
+    with on_machines(smb="") as cluster:
         add_links()
         cluster.callback(remove_links)
         cluster.settle()

@@ -5,11 +5,11 @@ import struct
 from functools import partial
 
 from harness import mounts
-from harness.catalog_cluster import WORKS, connect, logon, smbclient
 from harness.client import CREATE, OK, READ, Client, status
-from harness.host import equal, until
+from harness.cluster import WORKS, mounted
+from harness.guest import booted
+from harness.host import each, equal, until
 from harness.machines import NODES
-from harness.nfs_cluster import Mounted, booted, each
 
 from snapshots.versions import cached_writes_are_in_it, labels, old, pass_smbtorture
 
@@ -33,8 +33,8 @@ def check_snapshots_and_quotas() -> None:
         (points[0] / name).mkdir()
         cluster.do("share", "add", name, "--path", cluster.root / name, *keys)
         # The command only warns of a node that takes long to open the share.
-        until("all nodes serve the share", lambda: all(WORKS in smbclient(name, node=node) for node in NODES))
-        return connect(logon(2), name)
+        until("all nodes serve the share", lambda: all(WORKS in cluster.smbclient(name, node=node) for node in NODES))
+        return cluster.connect(2, name)
 
     def they_need_no_setting() -> None:
         def take() -> str:
@@ -75,8 +75,8 @@ def check_snapshots_and_quotas() -> None:
     def the_size_holds_for_each_user() -> None:
         (points[0] / "homes").mkdir()
         cluster.do("share", "add", "homes-of", "--path", cluster.root / "homes/%U", "size=4M", "recycle=30d")
-        until("all nodes serve the share", lambda: all(WORKS in smbclient("homes-of", node=node) for node in NODES))
-        home, client, other = points[0] / "homes/alice", connect(logon(2), "homes-of"), connect(logon(3), "homes-of")
+        until("all nodes serve the share", lambda: all(WORKS in cluster.smbclient("homes-of", node=node) for node in NODES))
+        home, client, other = points[0] / "homes/alice", cluster.connect(2, "homes-of"), cluster.connect(3, "homes-of")
         equal((os.getxattr(home, "ceph.quota.max_bytes"), size_and_free(client)[0]), (b"%d" % (4 * MIB), 4 * MIB))
         equal(status(fill, client, "large", 16), DISK_FULL)
         client.delete("large")
@@ -88,7 +88,7 @@ def check_snapshots_and_quotas() -> None:
         assert size_and_free(other)[1] <= MIB
         equal((status(fill, other, "file:two", 3), status(fill, other, "beside", 3)), (DISK_FULL, DISK_FULL))
         cluster.do("share", "set", "homes-of", "size=64M")
-        equal(size_and_free(connect(logon(1), "homes-of"))[0], 64 * MIB)
+        equal(size_and_free(cluster.connect(1, "homes-of"))[0], 64 * MIB)
 
     def a_client_sees_the_quota_of_the_folder() -> None:
         client = share("nested")
@@ -104,8 +104,8 @@ def check_snapshots_and_quotas() -> None:
         (inner := points[0] / "subvolume/data").mkdir(parents=True)
         os.setxattr(inner.parent, "ceph.dir.subvolume", b"1")
         cluster.do("share", "add", "sub", "--path", cluster.root / "subvolume/data")
-        until("all nodes serve the share", lambda: all(WORKS in smbclient("sub", node=node) for node in NODES))
-        client = connect(logon(2), "sub")
+        until("all nodes serve the share", lambda: all(WORKS in cluster.smbclient("sub", node=node) for node in NODES))
+        client = cluster.connect(2, "sub")
         seen: set[str] = set()
         client.put("file", b"old")
         cluster.do("share", "snapshot", "sub")
@@ -119,7 +119,7 @@ def check_snapshots_and_quotas() -> None:
 
         until("the second has replaced the first", lambda: len(scheduled()) == 1 and len(seen) > 1)
 
-    with Mounted(mounts.ceph()) as cluster, booted() as linux:
+    with mounted(mounts.ceph()) as cluster, booted() as linux:
         points = cluster.points
         of_folders = (partial(of_a_folder, "below", "below/sub"), partial(of_a_folder, "above", "."))
         of_quotas = (the_size_is_the_quota, the_size_holds_for_each_user, a_client_sees_the_quota_of_the_folder)

@@ -10,7 +10,6 @@ from functools import partial
 from pathlib import Path
 
 from domain.torture import as_alice
-from harness.catalog_cluster import DENIED, Administered, connect, logon, smbclient
 from harness.client import (
     ALL,
     CREATE,
@@ -23,10 +22,10 @@ from harness.client import (
     File,
     status,
 )
+from harness.cluster import DENIED, Cluster, administered
 from harness.contexts import control, create, lease
-from harness.domain_controller import has, output
-from harness.host import equal, folder, run, until
-from harness.nfs_cluster import Linux, booted, each
+from harness.guest import Linux, booted
+from harness.host import each, equal, folder, has, output, run, until
 
 LABEL, OLDER = "@GMT-2015.10.31-19.40.30", "@GMT-2014.01.02-03.04.05"
 ENUMERATE_SNAPSHOTS, WRITE_PROTECTED = 0x00144064, 0xC00000A2
@@ -74,11 +73,11 @@ def copy(host: Path, to: Path) -> None:
     run("cp", "-a", *(entry for entry in host.iterdir() if entry.name != ".snapshots"), to)
 
 
-def dated(cluster: Administered, name: str, *keys: str) -> tuple[Path, Client]:
+def dated(cluster: Cluster, name: str, *keys: str) -> tuple[Path, Client]:
     host = cluster.add_share(name, *keys)
     (host / ".snapshots").mkdir()
     cluster.do("share", "set", name, "snapshots=.snapshots")
-    return host, connect(logon(1), name)
+    return host, cluster.connect(1, name)
 
 
 def check_previous_versions() -> None:
@@ -88,7 +87,7 @@ def check_previous_versions() -> None:
             return LABEL
 
         pass_smbtorture(client, "dated", take)
-        has(smbclient("dated", f"allinfo foo; get {LABEL}/foo -", node=3), LABEL, "old")
+        has(cluster.smbclient("dated", f"allinfo foo; get {LABEL}/foo -", node=3), LABEL, "old")
         # mount.cifs, which the guest lacks, makes this number of a label.
         point = linux.mount("//10.0.0.3/dated", f"{CIFS},snapshot={file_time(LABEL)}", "cifs")
         equal(linux.run(f"cd {point}; ls; cat foo").split(), ["foo", "subdir", "old"])
@@ -109,7 +108,7 @@ def check_previous_versions() -> None:
 
     def the_live_lease_stays() -> None:
         with create(client, "foo", lease())[0]:
-            equal(old(connect(logon(2), "dated"), "foo"), b"old")
+            equal(old(cluster.connect(2, "dated"), "foo"), b"old")
             has(cluster.do("file", "who", host / "foo"), "RWH")
 
     def their_folder_is_hidden() -> None:
@@ -141,9 +140,9 @@ def check_previous_versions() -> None:
             (top / name / "deleted").unlink()
         close("closed")
         close("open/closed")
-        has(smbclient(share, f"get {LABEL}/open/deleted -", user="bob%secret"), "salaries")
+        has(cluster.smbclient(share, f"get {LABEL}/open/deleted -", user="bob%secret"), "salaries")
         for name in ("closed/kept", "closed/deleted", "open/closed", "open/opened"):
-            has(smbclient(share, f"get {LABEL}/{name} -", user="bob%secret"), DENIED)
+            has(cluster.smbclient(share, f"get {LABEL}/{name} -", user="bob%secret"), DENIED)
 
     def other_layouts() -> None:
         """Snapper's of the folder above, and copies beside other shares' that only their time of change dates."""
@@ -157,7 +156,7 @@ def check_previous_versions() -> None:
         os.utime(pool / "copies/data.0", (0, 1446320430))
         (pool / "data").mkdir()
         cluster.do("share", "add", "data", "--path", pool / "data", f"snapshots={pool}/.snapshots")
-        data = connect(logon(3), "data")
+        data = cluster.connect(3, "data")
         equal((labels(data)[0], old(data, "file", OLDER)), (OLDER, b"snapper"))
         cluster.do("share", "set", "data", f"snapshots={pool}/copies/data.*")
         equal((labels(data), old(data, "file")), ([LABEL], b"copy"))
@@ -193,7 +192,7 @@ def check_previous_versions() -> None:
         print(f"        listing 1,000 snapshots: {time.monotonic() - begun:.3f} s", flush=True)
         equal((len(found), old(many, "file", found[0]), old(many, "file", found[-1])), (1000, b"999", b"0"))
 
-    with Administered() as cluster, booted() as linux:
+    with administered() as cluster, booted() as linux:
         cluster.do("user", "add", "bob", "uid=61001", "gid=62001")
         host, client = dated(cluster, "dated")
         each(
@@ -208,9 +207,9 @@ def check_previous_versions() -> None:
         )
 
 
-def cached_writes_are_in_it(cluster: Administered, linux: Linux, share: str) -> None:
+def cached_writes_are_in_it(cluster: Cluster, linux: Linux, share: str) -> None:
     """Linux has unwritten data under an RWH lease of n3, and n1 takes the snapshot."""
-    client, data = connect(logon(2), share), os.urandom(8 << 20)
+    client, data = cluster.connect(2, share), os.urandom(8 << 20)
     descriptor = linux.call(os.open, linux.mount(f"//10.0.0.3/{share}", CIFS, "cifs") / "cached", os.O_RDWR | os.O_CREAT)
     linux.call(os.pwrite, descriptor, data, 0)
     equal(client.facts("cached").size, 0)
@@ -218,7 +217,7 @@ def cached_writes_are_in_it(cluster: Administered, linux: Linux, share: str) -> 
     equal((taken["node"], taken["late"], taken["warnings"]), ("n1", [], []))
     linux.call(os.pwrite, descriptor, b"later", 0)
     linux.call(os.close, descriptor)
-    smbclient(share, f"get {labels(client)[0]}/cached {cluster.own}/cached", node=2)
+    cluster.smbclient(share, f"get {labels(client)[0]}/cached {cluster.own}/cached", node=2)
     assert (cluster.own / "cached").read_bytes() == data
 
 
@@ -227,7 +226,7 @@ def check_the_nodes_take_snapshots() -> None:
         _, client = dated(cluster, "silent")
         cluster.do("share", "set", "silent", "break_timeout=10s")
         create(client, "held", lease(), CREATE)
-        has(cluster.do("share", "snapshot", "silent", through=2), "has taken the snapshot manual-", "1 client that did not answer", "alice", "held")
+        has(cluster.do("share", "snapshot", "silent", on=2), "has taken the snapshot manual-", "1 client that did not answer", "alice", "held")
 
     def commands_can_fail() -> None:
         for share, why in (("failing", "no pool"), ("hanging", "was killed")):
@@ -260,6 +259,6 @@ def check_the_nodes_take_snapshots() -> None:
     (own / "create").write_text(f'{SCRIPT}echo "$2" >>{own}/taken\n')
     (own / "create").chmod(0o755)
     commands = f'create = ["{own}/create", "{{share}}", "{{name}}", "{{path}}/.snapshots"]\nremove = ["/bin/rm", "-r", "{{path}}/.snapshots/{{name}}"]'
-    with Administered(more=f'[snapshots]\n{commands}\ntimeout = "5s"') as cluster, booted() as linux:
+    with administered(more=f'[snapshots]\n{commands}\ntimeout = "5s"') as cluster, booted() as linux:
         dated(cluster, "cached")
         each(partial(cached_writes_are_in_it, cluster, linux, "cached"), a_silent_client_is_named, commands_can_fail, a_schedule_outlives_its_leader)

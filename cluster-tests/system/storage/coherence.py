@@ -5,9 +5,9 @@ from functools import partial
 from pathlib import Path
 
 from harness import mounts
+from harness.cluster import UNIX, serving
 from harness.host import folder, until
-from harness.machines import ROOT
-from harness.nodes import UNIX, Nodes
+from harness.machines import NODES, ROOT
 from harness.options import OPTIONS, UsageError, require_known
 from harness.runner import Checks, checks_in
 
@@ -24,12 +24,9 @@ def shows_reserved_room(point: Path) -> bool:
 
 
 def checks_on(points: list[Path]) -> Checks:
-    def share(name: str) -> list[Path]:
-        (points[0] / name).mkdir()
-        return [point / name for point in points]
-
-    with Nodes(share("coherence")) as nodes:
-        clients = [nodes.client(node) for node in range(3)]
+    share = partial(mounts.below, points)
+    with serving(share("coherence")) as nodes:
+        clients = [nodes.client(node) for node in NODES]
         # A node assumes the worst of a remote mount until its probes are through, which happens during the first pass.
         for stage in ("started", "probed") if "probing" in nodes.ask("doctor") else ("probed",):
             if stage == "probed":
@@ -42,13 +39,13 @@ def checks_on(points: list[Path]) -> Checks:
         yield "changes by the host", partial(three_clients.changes_by_the_host_show, clients[0], points[1] / "coherence")
     paths = share("unix")
     paths[0].chmod(0o1777)
-    with Nodes(paths, UNIX) as nodes:
-        yield "Unix permissions", partial(three_clients.unix_permissions_bind_all_nodes, [nodes.client(node) for node in range(3)], paths)
-    with Nodes(share("early"), early.SHARE) as nodes:
+    with serving(paths, UNIX) as nodes:
+        yield "Unix permissions", partial(three_clients.unix_permissions_bind_all_nodes, [nodes.client(node) for node in NODES], paths)
+    with serving(share("early"), early.SHARE) as nodes:
         until("the probes are through", lambda: "probing" not in nodes.ask("doctor"))
-        clients = [nodes.client(node) for node in range(3)]
+        clients = [nodes.client(node) for node in NODES]
         for name, check in checks_in(three_clients, "case_"):
-            lent = early.new_folder(nodes, 0, clients[0])
+            lent = early.new_folder(nodes, 1, clients[0])
             clients[0].delete(f"{lent}/first")
             yield f"early answers: {name}", partial(check, *clients, lent)
     if OPTIONS.kills:

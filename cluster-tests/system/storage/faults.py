@@ -1,7 +1,6 @@
 """Storage that fails late, shows old data or has control folders, and nodes whose settings differ. Each check starts its own nodes."""
 
 import os
-from pathlib import Path
 
 from harness.client import (
     CREATE,
@@ -14,9 +13,10 @@ from harness.client import (
     File,
     status,
 )
+from harness.cluster import Cluster, serving
 from harness.host import equal, folder, run, until
-from harness.mounts import gluster_volume, view
-from harness.nodes import Nodes
+from harness.machines import NODES
+from harness.mounts import below, gluster_volume, view
 
 from storage.folders import established
 from storage.three_clients import case_changes_are_notified
@@ -25,20 +25,20 @@ DISK_FULL = 0xC000007F
 STALE = "does not show what another node has written"
 
 
-def doctor_says(nodes: Nodes, *words: str) -> None:
+def doctor_says(nodes: Cluster, *words: str) -> None:
     until(f"doctor says {words}", lambda: any(all(word in line for word in words) for line in nodes.ask("doctor").splitlines()))
 
 
-def reconfigure(nodes: Nodes, node: int, old: str, new: str) -> None:
+def reconfigure(nodes: Cluster, node: int, old: str, new: str) -> None:
     nodes.kill(node)
-    nodes.config(node).write_text(nodes.config(node).read_text().replace(old, new))
+    nodes.edit(node, old, new)
     nodes.start(node)
 
 
 def check_late_errors_reach_the_client() -> None:
     path = folder("share")
-    with Nodes([view(path)]) as nodes:
-        client = nodes.client(0)
+    with serving([view(path)]) as nodes:
+        client = nodes.client(1)
 
         def failing(name: str, call: str) -> File:
             file = client.open(name, CREATE)
@@ -58,24 +58,24 @@ def check_late_errors_reach_the_client() -> None:
 def check_changes_are_notified_after_the_journal_could_not_be_made() -> None:
     path = folder("share")
     (path / "d").mkdir()
-    with Nodes([view(path, "late-journal"), view(path, "late-journal")]) as nodes:
-        case_changes_are_notified(nodes.client(0), nodes.client(1), nodes.client(1), "d")
+    with serving([view(path, "late-journal"), view(path, "late-journal")]) as nodes:
+        case_changes_are_notified(nodes.client(1), nodes.client(2), nodes.client(2), "d")
 
 
 def check_one_stale_read_counts_until_the_mount_changes() -> None:
     path = established()
     points = [view(path), view(path, "stale-once")]
-    with Nodes(points) as nodes:
-        nodes.until_problem(1, STALE)
-        nodes.client(0).put("g", b"new")
+    with serving(points) as nodes:
+        nodes.until_problem(2, STALE)
+        nodes.client(1).put("g", b"new")
         # The node decides anew each time that the other one starts, and every later probe would pass.
-        nodes.kill(0)
-        nodes.start(0)
-        nodes.client(0)
-        nodes.until_problem(1, STALE)
-        assert not Client().connect(nodes.hosts[1])
+        nodes.kill(1)
+        nodes.start(1)
+        nodes.client(1)
+        nodes.until_problem(2, STALE)
+        assert not Client().connect(nodes.host(2))
         run("mount", "--bind", view(path), points[1])
-        equal(nodes.client(1).get("g"), b"new")
+        equal(nodes.client(2).get("g"), b"new")
 
 
 def check_a_node_that_starts_on_a_full_disk_tries_it_later() -> None:
@@ -83,10 +83,10 @@ def check_a_node_that_starts_on_a_full_disk_tries_it_later() -> None:
     run("mount", "-t", "tmpfs", "-o", "size=1m", "none", path)
     (path / ".tenure/streams").mkdir(parents=True)
     (path / "large").write_bytes(bytes(1 << 20))
-    with Nodes([path]) as nodes:
+    with serving([path]) as nodes:
         doctor_says(nodes, "too full to be tried")
         doctor_says(nodes, "BAD", "'share' has 0 % free")
-        nodes.client(0).delete("large")
+        nodes.client(1).delete("large")
         doctor_says(nodes, "ok", "bytes fit")
 
 
@@ -99,8 +99,8 @@ def check_control_folders_are_hidden_only_on_their_file_system() -> None:
             (path / name / "f").write_text("old")
         (path / "file").touch()
         (path / "link").symlink_to(f"{names[1]}/f")
-        with Nodes([view(path, f"-osubtype={kind}")], "follow_symlinks = true") as nodes:
-            client = nodes.client(0)
+        with serving([view(path, f"-osubtype={kind}")], "follow_symlinks = true") as nodes:
+            client = nodes.client(1)
             equal([name for name in names if status(client.get, f"{name.upper()}/f") == PATH_NOT_FOUND], hidden)
             equal(status(client.get, "link"), DENIED if kind == "ceph-fuse" else OK)
             for name in hidden:
@@ -110,49 +110,44 @@ def check_control_folders_are_hidden_only_on_their_file_system() -> None:
 
 
 def check_a_node_with_another_id_does_not_serve() -> None:
-    with Nodes([established()] * 3) as nodes:
-        for node in range(3):
+    with serving([established()] * 3) as nodes:
+        for node in NODES:
             nodes.client(node)
-        reconfigure(nodes, 1, "id = 1", "id = 7")
-        nodes.until_problem(1, "its id is 7 here and 1 on n1 and n3")
+        reconfigure(nodes, 2, "id = 1", "id = 7")
+        nodes.until_problem(2, "its id is 7 here and 1 on n1 and n3")
         assert "Degraded" in nodes.ask("status")
-        reconfigure(nodes, 1, 'name = "share"', 'name = "renamed"')
-        nodes.until_problem(1, "serves its folder as share 'share' with id 1")
+        reconfigure(nodes, 2, 'name = "share"', 'name = "renamed"')
+        nodes.until_problem(2, "serves its folder as share 'share' with id 1")
         doctor_says(nodes, "'share' is missing on n2")
 
 
 def check_doctor_names_settings_and_users_that_differ() -> None:
-    with Nodes([established()] * 2) as nodes:
+    with serving([established()] * 2) as nodes:
         own = nodes.own / "other-users"
         own.touch(0o600)
         own.write_text(f"alice:{'0' * 32}\nbob:{'0' * 32}\n")
-        reconfigure(nodes, 1, '/users"\n[[share]]', '/other-users"\n[[share]]\nread_only = true\nforce_shared_delete = true')
+        reconfigure(nodes, 2, '/users"\n\n[[share]]', '/other-users"\n[[share]]\nread_only = true\nforce_shared_delete = true')
         doctor_says(nodes, "differs in read_only: false on n1, true on n2")
         doctor_says(nodes, "differs in force_shared_delete")
         doctor_says(nodes, "n2 has another password, SID or groups for 'ALICE', also has 'BOB'")
 
 
-def shares_on(points: list[Path], name: str) -> list[Path]:
-    (points[0] / name).mkdir()
-    return [point / name for point in points]
-
-
 def check_a_dispersed_gluster_volume_needs_its_caches_off() -> None:
     points = gluster_volume("dispersed", [folder("brick") for _ in range(3)], 2, "disperse", "3", "redundancy", "1")
-    new, old = shares_on(points, "new"), shares_on(points, "old")
+    new, old = below(points, "new"), below(points, "old")
     # Older versions leave these folders.
     for name in ("streams", "probed"):
         (old[0] / ".tenure" / name).mkdir(parents=True)
-    with Nodes(old) as nodes:
-        nodes.until_problem(0, "performance.quick-read and performance.stat-prefetch", served=True)
+    with serving(old) as nodes:
+        nodes.until_problem(1, "performance.quick-read and performance.stat-prefetch", served=True)
         doctor_says(nodes, "BAD", "dispersed")
         assert "BAD: n1 serves share 'share'" in nodes.ask("status")
-    with Nodes(new) as nodes:
-        for node in range(2):
+    with serving(new) as nodes:
+        for node in (1, 2):
             nodes.until_problem(node, "dispersed")
         for option in ("quick-read", "stat-prefetch"):
             run("gluster", "volume", "set", "dispersed", f"performance.{option}", "off")
-        files = [nodes.client(0).open("f", CREATE), nodes.client(1).open("f")]
+        files = [nodes.client(1).open("f", CREATE), nodes.client(2).open("f")]
         for turn in range(10):
             files[turn % 2].write(b"%d" % turn, turn)
             equal(files[1 - turn % 2].read(), b"0123456789"[: turn + 1])
@@ -163,13 +158,13 @@ def check_a_full_gluster_volume_loses_no_answered_write() -> None:
     run("truncate", "--size", "32M", brick.with_suffix(".img"))
     run("mkfs.ext4", "-q", "-b", "4096", "-m", "0", brick.with_suffix(".img"))
     run("mount", "-o", "loop", brick.with_suffix(".img"), brick)
-    with Nodes(shares_on(gluster_volume("small", [brick / "data"], 2), "share")) as nodes:
-        client, answered = nodes.client(0), 0
+    with serving(below(gluster_volume("small", [brick / "data"], 2), "share")) as nodes:
+        client, answered = nodes.client(1), 0
         with client.open("f", CREATE) as file:
             while (told := status(file.write, b"x" * block, answered * block)) == OK:
                 answered += 1
         equal(told, DISK_FULL)
         equal((brick / "data/share/f").read_bytes()[: answered * block].count(b"x"), answered * block)
-        other = nodes.client(1)
+        other = nodes.client(2)
         equal(other.get("f"), b"x" * block)
         other.delete("f")

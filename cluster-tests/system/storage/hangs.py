@@ -8,32 +8,22 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from harness.client import ALL, CREATE, NOT_FOUND, OK, Client, status
+from harness.client import ALL, CREATE, NOT_FOUND, OK, Client, connect, status
+from harness.cluster import Cluster, serving
+from harness.contexts import Acknowledgement
 from harness.host import PATIENCE, equal, folder, run, start, until
+from harness.machines import NODES
 from harness.mounts import habits
-from harness.nodes import Nodes
 from harness.persistent import block
 from operations.upgrade import LeaseHolder
 from smbprotocol.exceptions import SMBException
-from smbprotocol.header import Commands
 from smbprotocol.open import Open, SMB2SetInfoRequest
-from smbprotocol.tree import TreeConnect
 
 INSUFFICIENT_RESOURCES = 0xC000009A
 END_OF_FILE_INFORMATION = 20
+# Nobody has this lease. The lease table answers all the same.
+UNKNOWN_LEASE = Acknowledgement(b"\x24" + bytes(7) + b"k" * 16 + bytes(12))
 Hang = Callable[[], AbstractContextManager[None]]
-
-
-class LeaseAcknowledgement:
-    """For a lease that nobody has. The lease table answers it all the same."""
-
-    COMMAND = Commands.SMB2_OPLOCK_BREAK
-
-    def __len__(self) -> int:
-        return 36
-
-    def pack(self) -> bytes:
-        return b"\x24" + bytes(7) + b"k" * 16 + bytes(12)
 
 
 def stopped_daemon() -> tuple[Path, Hang]:
@@ -75,10 +65,7 @@ def share(number: int, name: str) -> str:
 
 def beside(client: Client, name: str) -> Client:
     """A client of another share, on the same connection."""
-    other = Client()
-    other.tree = TreeConnect(client.tree.session, client.tree.share_name.rsplit("\\", 1)[0] + "\\" + name)
-    other.tree.connect()
-    return other
+    return connect(client.tree.session, name)
 
 
 def send(client: Client, request: object) -> Any:
@@ -97,13 +84,13 @@ def ask_for_credits(client: Client, count: int) -> None:
     client.tree.session.connection.echo(client.tree.session.session_id, PATIENCE, count)
 
 
-def threads(nodes: Nodes) -> int:
-    return len(os.listdir(f"/proc/{nodes.running[0].pid}/task"))
+def threads(nodes: Cluster) -> int:
+    return len(os.listdir(f"/proc/{nodes.running[1].pid}/task"))
 
 
 def holds_up_nothing_else(path: Path, hang: Hang) -> None:
-    with Nodes([path], share(2, "other")) as nodes:
-        client = nodes.client(0)
+    with serving([path], share(2, "other")) as nodes:
+        client = nodes.client(1)
         other, file = beside(client, "other"), client.open("before", CREATE)
         ask_for_credits(client, 300)
         resize = SMB2SetInfoRequest()
@@ -114,7 +101,7 @@ def holds_up_nothing_else(path: Path, hang: Hang) -> None:
             creates = [begin_create(client, f"f{number}") for number in range(200)]
             resized = send(client, resize)
             ask_for_credits(client, 1)
-            equal(answer(client, send(client, LeaseAcknowledgement())), NOT_FOUND)
+            equal(answer(client, send(client, UNKNOWN_LEASE)), NOT_FOUND)
             other.put("letter", b"written")
             equal(other.get("letter"), b"written")
             until("a waiting request gets STATUS_PENDING", lambda: creates[-1].async_id)
@@ -134,8 +121,8 @@ def check_a_frozen_local_disk_holds_up_nothing_else() -> None:
 def check_too_many_requests_for_a_hung_share_are_refused_before_they_begin() -> None:
     path, hang = stopped_daemon()
     # A request counts as 64 KiB, so 16 fill the room.
-    with Nodes([path], share(2, "other") + '[smb.limits]\nin_flight = "1MiB"') as nodes:
-        client = nodes.client(0)
+    with serving([path], share(2, "other") + '[smb.limits]\nin_flight = "1MiB"') as nodes:
+        client = nodes.client(1)
         other = beside(client, "other")
         ask_for_credits(client, 100)
         with hang():
@@ -148,33 +135,33 @@ def check_too_many_requests_for_a_hung_share_are_refused_before_they_begin() -> 
 
 def check_a_node_stops_and_starts_again_while_a_share_hangs() -> None:
     path, hang = stopped_daemon()
-    with Nodes([path], share(2, "other")) as nodes:
-        client = nodes.client(0)
+    with serving([path], share(2, "other")) as nodes:
+        client = nodes.client(1)
         files = [client.open(f"f{number}", CREATE) for number in range(8)]
         with hang():
             write = send(client, files[0].open.write(b"data", 0, send=False)[0])
             until("the write gets STATUS_PENDING", lambda: write.async_id)
-            old = nodes.running[0]
+            old = nodes.running[1]
             old.terminate()
-            until("the node has stopped", lambda: "stopped" in nodes.log(0))
+            until("the node has stopped", lambda: "stopped" in nodes.log(1))
             # Linux keeps the old process until the mount answers. It must not keep the ports or the data folder.
             until("the old process exits", lambda: "State:\tZ" in Path(f"/proc/{old.pid}/status").read_text())
-            nodes.start(0)
+            nodes.start(1)
             other = Client()
-            until("the other share is served", lambda: other.connect(nodes.hosts[0], "other"))
+            until("the other share is served", lambda: other.connect(nodes.host(1), "other"))
             other.put("letter", b"written")
         equal(old.wait(PATIENCE), 0)
 
 
 def check_a_write_in_flight_at_a_stop_leaves_its_own_lease() -> None:
     path, hang = stopped_daemon()
-    with Nodes([path] * 3, "continuously_available = true") as nodes:
-        for node in range(3):
+    with serving([path] * 3, "continuously_available = true") as nodes:
+        for node in NODES:
             nodes.client(node)
-        holder = LeaseHolder(nodes, 0)
+        holder = LeaseHolder(nodes, 1)
         file = holder.open()
         holder.write(file)
-        tree, stopping = file.tree_connect, nodes.running.pop(0)
+        tree, stopping = file.tree_connect, nodes.running.pop(1)
         with hang():
             write = file.connection.send(file.write(block(0), 0, send=False)[0], tree.session.session_id, tree.tree_connect_id)
             until("the write gets STATUS_PENDING", lambda: write.async_id)
@@ -189,11 +176,11 @@ def check_a_write_in_flight_at_a_stop_leaves_its_own_lease() -> None:
 
 
 def check_idle_shares_take_no_threads() -> None:
-    with Nodes([folder("share")] * 3, "".join(share(number, f"s{number}") for number in range(2, 201))) as nodes:
-        until("all shares are served", lambda: all(nodes.log(node).count("the share is served") >= 200 for node in range(3)))
+    with serving([folder("share")] * 3, "".join(share(number, f"s{number}") for number in range(2, 201))) as nodes:
+        until("all shares are served", lambda: all(nodes.log(node).count("the share is served") >= 200 for node in NODES))
         until("the threads of the start have ended", lambda: threads(nodes) < 40)
         # Each share is checked once a second.
         time.sleep(2)
         assert threads(nodes) < 60, f"{threads(nodes)} threads"
-        for node in range(3):
+        for node in NODES:
             nodes.stop(node)

@@ -4,11 +4,10 @@ import os
 import re
 from pathlib import Path
 
-from harness.domain_controller import has
-from harness.host import equal, folder, run
+from harness.cluster import AS_ROOT
+from harness.guest import booted
+from harness.host import each, equal, folder, has, run
 from harness.machines import bridge
-from harness.nfs_cluster import booted, each
-from harness.package_cluster import AS_ROOT
 
 MIB = 1 << 20
 # The capabilities with the drop-in for quotas.

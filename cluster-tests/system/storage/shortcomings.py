@@ -3,22 +3,20 @@
 import time
 from pathlib import Path
 
-from access.connection import outcome
-from access.smb_client import DISPOSITION, Smb
 from harness import mounts
 from harness.client import ALL
-from harness.domain_controller import has
-from harness.host import equal, folder, run, until
-from harness.joined_cluster import put
-from harness.package_cluster import AS_ROOT, Packaged
+from harness.cluster import AS_ROOT, Cluster, put
+from harness.host import equal, folder, has, run, until
+from harness.raw import outcome
+from harness.raw_smb import DISPOSITION, Smb
 
 
 def check_a_folder_on_mergerfs_is_deleted_after_its_rename() -> None:
-    with Packaged(through=AS_ROOT) as cluster:
+    with Cluster(user=AS_ROOT) as cluster:
         branch = put(folder("branch") / "data/old", None).parent
         run("mergerfs", "-o", "allow_other,use_ino,inodecalc=hybrid-hash,minfreespace=1M", f"{branch.parent}:{folder('branch')}", cluster.root)
         cluster.form()
-        cluster.share("data", "permissions=windows")
+        cluster.open_share("data", "permissions=windows")
         alice = Smb("alice", "data")
         with alice.opened("old", ALL) as file:
             alice.name(file, "new")
@@ -26,16 +24,16 @@ def check_a_folder_on_mergerfs_is_deleted_after_its_rename() -> None:
             time.sleep(1.2)
             alice.set(file, DISPOSITION, b"\1")
         equal([path.name for path in branch.iterdir()], [".tenure"])
-        until("doctor names the option", lambda: "inodecalc=devino-hash" in cluster.doctor())
+        until("doctor names the option", lambda: "inodecalc=devino-hash" in cluster.ask("doctor"))
 
 
 def check_a_mount_that_ignores_chown_gives_nobody_a_file_of_root() -> None:
-    with Packaged(through=AS_ROOT) as cluster:
+    with Cluster(user=AS_ROOT) as cluster:
         top = put(folder("backing") / "data", None)
         run("mount", "--bind", mounts.view(top.parent, "no-chown"), cluster.root)
         cluster.form()
-        cluster.share("data", "permissions=unix")
-        until("doctor warns", lambda: "ignores or refuses chown" in cluster.doctor())
+        cluster.open_share("data", "permissions=unix")
+        until("doctor warns", lambda: "ignores or refuses chown" in cluster.ask("doctor"))
         assert outcome(Smb("alice", "data").put, "file") != "OK"
         equal([path.name for path in top.iterdir()], [".tenure"])
 
@@ -52,11 +50,9 @@ def check_a_sharded_gluster_volume_is_refused_by_its_translators() -> None:
     points = mounts.gluster_volume("sharded", [folder("brick")], 2)
     run(*mounts.GLUSTER_VOLUME, "set", "sharded", "features.shard", "on")
     until("the mounts have the translator", lambda: all(map(is_sharded, points)))
-    with Packaged() as cluster:
-        for machine, point in enumerate(points, 1):
-            cluster.through[machine] = ("unshare", "--mount", "sh", "-c", f'mount --bind {point} {cluster.root} && exec "$@"', "sh")
+    with Cluster(points=points) as cluster:
         cluster.form(2)
         put(points[0] / "data", None)
-        added = cluster.ask("share", "add", "data", "--path", cluster.root / "data")
-        has(added.stdout + added.stderr + cluster.doctor(), "features.shard")
-        assert [outcome(Smb, "alice", "data", machine) for machine in (1, 2)].count("OK") < 2
+        added = cluster.tenure("share", "add", "data", "--path", cluster.root / "data")
+        has(added.stdout + added.stderr + cluster.ask("doctor"), "features.shard")
+        assert [outcome(Smb, "alice", "data", host) for host in cluster.hosts[:2]].count("OK") < 2

@@ -29,8 +29,8 @@ from harness.client import (
     File,
     status,
 )
+from harness.cluster import NOBODY
 from harness.host import equal, until
-from harness.nodes import NOBODY
 from smbprotocol.change_notify import FileSystemWatcher
 
 # Two FILETIMEs. The second is in 2032, because a mount of GlusterFS never lets the time of a folder go back.

@@ -3,26 +3,13 @@
 import contextlib
 import functools
 import re
-import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
-from smbprotocol.connection import Connection
-from smbprotocol.session import Session
-from smbprotocol.tree import TreeConnect
-
-from harness.client import Client
-from harness.domain_controller import (
-    NAS,
-    PASSWORD,
-    controller,
-    directory,
-    kinit,
-    output,
-    tool,
-)
-from harness.host import PATIENCE, folder
-from harness.joined_cluster import Cluster
+from harness.client import Client, connect, logon
+from harness.cluster import Cluster
+from harness.domain_controller import NAS, PASSWORD, controller, directory, kinit, tool
+from harness.host import folder, output
 from harness.machines import V4
 
 JOIN = ("domain", "join", "example.test", "--user", "Administrator")
@@ -45,7 +32,7 @@ def cluster_beside(machines: int = 1) -> Iterator[Cluster]:
         tool("computer delete nas")
     with Cluster() as cluster:
         cluster.form(machines)
-        cluster.share("projects", "permissions=unix")
+        cluster.open_share("projects", "permissions=unix")
         yield cluster
 
 
@@ -75,13 +62,7 @@ def new_ticket(user: str = "alice") -> Path:
 
 
 def connected(user: str = r"EXAMPLE\alice", node: int = 1, share: str = "projects") -> Client:
-    connection, client = Connection(uuid.uuid4(), f"127.0.0.{node}", 445), Client()
-    connection.connect(timeout=PATIENCE)
-    session = Session(connection, user, PASSWORD, require_encryption=False, auth_protocol="ntlm")
-    session.connect()
-    client.tree = TreeConnect(session, rf"\\nas\{share}")
-    client.tree.connect()
-    return client
+    return connect(logon(f"127.0.0.{node}", user, PASSWORD), share)
 
 
 def attribute(account: str, name: str) -> int:
