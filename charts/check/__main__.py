@@ -23,7 +23,7 @@ def steps(chart: Chart, arguments: argparse.Namespace) -> Iterator[tuple[str, Ca
     for name, example in examples.items():
         yield f"{name}: manifests, for Kubernetes {' and '.join(chart.kubernetes)}", partial(manifests.check, example, chart.kubernetes)
         yield f"{name}: what refers to what", partial(references.check, example)
-        yield f"{name}: as it was before", partial(golden.check, name, example, arguments.write)
+        yield f"{name}: as it was before", partial(golden.check, name, examples, arguments.write)
     yield "scaling, new ids and the catalog restart no node", chart.restarts
     yield "the catalog's document says what the values say", partial(catalog.check_document, chart)
     yield "the schema has the catalog's keys", catalog.check_keys
