@@ -4,7 +4,6 @@
 //! * [`etcd`] starts etcd the same way, as a peer to measure against;
 //! * [`netns`] gives each of them a host of its own, and cuts the network between them;
 //! * [`conformance`] has Samba's smbtorture test the SMB front end through all nodes at once;
-//! * [`clients`] has clients that others wrote do what people do with them, through every node;
 //! * [`served`] is one folder that all nodes serve over SMB, for our own clients;
 //! * [`sim`] runs whole clusters in one thread, where a seed repeats to the byte, and [`check`] says what must not be;
 //! * [`bench`](mod@bench) puts the same load on both and says what came of it.
@@ -14,7 +13,6 @@
 pub mod bench;
 pub mod caller;
 pub mod check;
-pub mod clients;
 pub mod cluster;
 pub mod conformance;
 pub mod etcd;

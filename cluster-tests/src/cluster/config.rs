@@ -30,8 +30,6 @@ pub struct Options {
     pub smb: Option<Smb>,
     /// A mount of one file system for each node. A share below the first is below its own mount for each node. Empty if all have the same paths.
     pub mounts: Vec<PathBuf>,
-    /// The number of a node at which users have to sign what they send.
-    pub signing_on: Option<u64>,
     /// Whether the test decides how the nodes' disks sync ([`Cluster::sync`](super::Cluster::sync)).
     pub syncs: bool,
     /// Whether a cluster that is dropped before it is done leaves its folder behind, for a look at what went wrong.
@@ -53,12 +51,12 @@ pub struct Smb {
 
 impl Smb {
     /// The tables of the file for one node.
-    fn toml(&self, number: u64, signing: bool, mounts: &[PathBuf]) -> String {
+    fn toml(&self, number: u64, mounts: &[PathBuf]) -> String {
         let index = usize::try_from(number - 1).expect("there are few nodes");
         let address = self.addresses.get(index).expect("every node has an address");
         let users = self.users.display().to_string();
         let mut text =
-            format!("\n[smb]\nlisten = \"{address}\"\ntest_controls = true\nsigning_required = {signing}\nusers = {users:?}\n");
+            format!("\n[smb]\nlisten = \"{address}\"\ntest_controls = true\nsigning_required = false\nusers = {users:?}\n");
         if let Some(runner) = &self.runner {
             writeln!(text, "test_runner = {:?}", runner.display().to_string()).expect("writing to a string");
         }
@@ -87,7 +85,6 @@ impl Default for Options {
             tls: false,
             smb: None,
             mounts: Vec::new(),
-            signing_on: None,
             syncs: false,
             keep_on_drop: true,
         }
@@ -115,8 +112,7 @@ pub(super) fn toml(options: &Options, number: u64, data: &Path) -> String {
         writeln!(text, "tls = {:?}", certificates(data).display().to_string()).expect("writing to a string");
     }
     text.push_str(&options.extra);
-    let smb =
-        options.smb.as_ref().map_or_else(String::new, |smb| smb.toml(number, options.signing_on == Some(number), &options.mounts));
+    let smb = options.smb.as_ref().map_or_else(String::new, |smb| smb.toml(number, &options.mounts));
     format!(
         "{text}\n[timings]\nheartbeat = {}\nelection_min = {}\nelection_max = {}\n\n[log]\nfilter = {:?}\n{smb}",
         millis(least / 3),

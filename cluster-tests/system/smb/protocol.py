@@ -1,20 +1,29 @@
-"""Has Python's smbprotocol use three nodes as one server: what Debian's smbclient does not know. It says a line for each check."""
+"""The cases of `clients` for Python's smbprotocol, which knows what smbclient does not: leases, durable handles, notifications and compounds."""
 
-import argparse
 import contextlib
 import os
+import queue
 import shutil
+import struct
 import threading
-import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import smbclient
 import smbclient.shutil
-from breaks import Breaks, LeaseAck, OplockAck
-from smbprotocol.change_notify import ChangeNotifyFlags, CompletionFilter, FileAction, FileSystemWatcher
+from harness.client import DENIED, status
+from harness.cluster import Cluster
+from harness.contexts import UNSOLICITED, Acknowledgement
+from harness.host import PATIENCE, equal, until
+from smbprotocol.change_notify import (
+    ChangeNotifyFlags,
+    CompletionFilter,
+    FileAction,
+    FileSystemWatcher,
+)
 from smbprotocol.connection import Connection
 from smbprotocol.create_contexts import (
-    CreateContextName,
     LeaseState,
     SMB2CreateContextRequest,
     SMB2CreateDurableHandleReconnectV2,
@@ -22,7 +31,7 @@ from smbprotocol.create_contexts import (
     SMB2CreateRequestLeaseV2,
     SMB2CreateResponseLeaseV2,
 )
-from smbprotocol.exceptions import AccessDenied, NoMoreFiles
+from smbprotocol.exceptions import NoMoreFiles, SMBResponseException
 from smbprotocol.file_info import FileInformationClass
 from smbprotocol.open import (
     CreateDisposition,
@@ -34,6 +43,7 @@ from smbprotocol.open import (
     ShareAccess,
 )
 from smbprotocol.session import Session
+from smbprotocol.structure import IntField
 from smbprotocol.tree import TreeConnect
 
 RH = LeaseState.SMB2_LEASE_READ_CACHING | LeaseState.SMB2_LEASE_HANDLE_CACHING
@@ -43,89 +53,93 @@ SHARED = ShareAccess.FILE_SHARE_READ | ShareAccess.FILE_SHARE_WRITE | ShareAcces
 PERSISTENT = 2
 # Files of the large directory.
 MANY = 3000
-# A sort of patience that ends, in seconds.
-LIMIT = 20
+
+
+class Breaks:
+    """smbprotocol looks for the request that a message answers. This object stands in for the request of all break notifications."""
+
+    def __init__(self, connection: Connection) -> None:
+        self.session_id, self.message = None, {"reserved": IntField(size=4, default=0)}
+        self.response_event, self.response_event_lock = threading.Event(), threading.Lock()
+        self.told: queue.Queue[bytes] = queue.Queue()
+        connection.outstanding_requests[UNSOLICITED] = self
+
+    @property
+    def response(self) -> Any:
+        return None
+
+    @response.setter
+    def response(self, header: Any) -> None:
+        self.told.put(header["data"].get_value())
+
+    def next(self, size: int, fields: str) -> tuple[Any, ...]:
+        body = self.told.get(timeout=PATIENCE)
+        equal(struct.unpack_from("<H", body), (size,))
+        return struct.unpack_from(fields, body)
+
+    def lease(self) -> tuple[Any, ...]:
+        """The lease's key, its state, and its new state."""
+        return self.next(44, "<8x16sII")
+
+    def oplock(self) -> tuple[Any, ...]:
+        """The oplock's new level, and its open."""
+        return self.next(24, "<2xB5x16s")
 
 
 class Client:
     """One machine, connected to one node."""
 
-    def __init__(self, arguments, node, share=None, guid=None, signs=True):
+    def __init__(self, cluster: Cluster, node: int, share: str = "share", guid: uuid.UUID | None = None, signs: bool = True) -> None:
         self.guid = guid or uuid.uuid4()
-        self.connection = Connection(self.guid, arguments.nodes[node], arguments.port, require_signing=signs)
+        self.connection = Connection(self.guid, cluster.host(node), 445, require_signing=signs)
         self.connection.connect()
         self.breaks = Breaks(self.connection)
-        session = Session(self.connection, arguments.user, arguments.password, require_encryption=False)
+        session = Session(self.connection, "bob", "secret", require_encryption=False)
         session.connect()
-        self.tree = TreeConnect(session, rf"\\{arguments.nodes[node]}\{share or arguments.share}")
+        self.tree = TreeConnect(session, rf"\\{cluster.host(node)}\{share}")
         self.tree.connect()
 
-    def open(self, name, contexts=(), oplock=RequestedOplockLevel.SMB2_OPLOCK_LEVEL_NONE, options=0, sent=True):
+    def open(self, name: str, *contexts: object, oplock: int = 0, options: int = 0, sent: bool = True) -> tuple[Open, Any]:
         opened = Open(self.tree, name)
         disposition = CreateDisposition.FILE_OPEN_IF
         wanted = (ImpersonationLevel.Impersonation, ALL_ACCESS, 0, SHARED, disposition, options, list(contexts), oplock)
         answer = opened.create(*wanted, send=sent)
         return opened, answer
 
-    def leased(self, name, *contexts, key=None):
-        """An open that asks for RWH: itself, the key, what was granted."""
+    def leased(self, name: str, *contexts: object, key: bytes = b"") -> tuple[Open, bytes, Any]:
+        """Asks for RWH. Returns the open, the key and the granted lease."""
         key = key or uuid.uuid4().bytes
         lease = SMB2CreateRequestLeaseV2()
         lease["lease_key"], lease["lease_state"] = key, RWH
         lease["parent_lease_key"], lease["epoch"] = bytes(16), bytes(2)
-        opened, answer = self.open(name, [context(lease), *contexts], RequestedOplockLevel.SMB2_OPLOCK_LEVEL_LEASE)
+        opened, answer = self.open(name, context(lease), *contexts, oplock=RequestedOplockLevel.SMB2_OPLOCK_LEVEL_LEASE)
         return opened, key, next(told for told in answer if isinstance(told, SMB2CreateResponseLeaseV2))
 
-    def ask(self, message):
-        return self.connection.receive(self.connection.send(message, self.tree.session.session_id, self.tree.tree_connect_id))
+    def ask(self, message: object) -> None:
+        self.connection.receive(self.connection.send(message, self.tree.session.session_id, self.tree.tree_connect_id))
 
-    def vanish(self):
+    def vanish(self) -> None:
         """Loses the connection, without a word."""
         self.connection.disconnect(close=False)
 
 
-def context(structure):
+def context(structure: Any) -> SMB2CreateContextRequest:
     wrapped = SMB2CreateContextRequest()
     wrapped["buffer_name"], wrapped["buffer_data"] = structure.NAME, structure
     return wrapped
 
 
-def aside(work):
-    """Does something while the caller goes on; what it came to, when it is asked for."""
-    outcome = {}
-
-    def run():
-        try:
-            outcome["done"] = work()
-        except Exception as error:  # noqa: BLE001 - it is raised where the outcome is asked for
-            outcome["error"] = error
-
-    thread = threading.Thread(target=run, daemon=True)
-    thread.start()
-
-    def result():
-        thread.join(LIMIT)
-        assert outcome, "it does not end"
-        if "error" in outcome:
-            raise outcome["error"]
-        return outcome["done"]
-
-    return result
-
-
-def a_lease_breaks_between_two_nodes(arguments):
-    holder, rival = Client(arguments, 0), Client(arguments, 1)
+def case_a_lease_breaks_between_two_nodes(cluster: Cluster) -> None:
+    holder, rival = Client(cluster, 1), Client(cluster, 2)
     opened, key, lease = holder.leased("lease.txt")
     assert lease["lease_state"].get_value() == RWH, lease
-    opening = aside(lambda: rival.leased("lease.txt"))
+    opening = ThreadPoolExecutor(1).submit(lambda: rival.leased("lease.txt"))
     told = holder.breaks.lease()
     assert told == (key, RWH, RH), told
     # What it kept to itself is written before it gives W up.
     opened.write(b"kept until now", 0)
-    ack = LeaseAck()
-    ack["lease_key"], ack["lease_state"] = key, RH
-    holder.ask(ack)
-    other, _, lease = opening()
+    holder.ask(Acknowledgement(struct.pack("<H6x16sI8x", 36, key, RH)))
+    other, _, lease = opening.result(PATIENCE)
     assert lease["lease_state"].get_value() == RH, lease
     assert other.read(0, 64) == b"kept until now"
     other.write(b"now by the other", 0)
@@ -133,23 +147,27 @@ def a_lease_breaks_between_two_nodes(arguments):
     assert opened.read(0, 64) == b"now by the other"
 
 
-def an_oplock_breaks_between_two_nodes(arguments):
-    holder, rival = Client(arguments, 1), Client(arguments, 2)
+def case_an_oplock_breaks_between_two_nodes(cluster: Cluster) -> None:
+    holder, rival = Client(cluster, 2), Client(cluster, 3)
     batch, shared = RequestedOplockLevel.SMB2_OPLOCK_LEVEL_BATCH, RequestedOplockLevel.SMB2_OPLOCK_LEVEL_II
     opened, _ = holder.open("oplock.txt", oplock=batch)
     assert opened.oplock_level == batch, opened.oplock_level
-    opening = aside(lambda: rival.open("oplock.txt", oplock=batch))
+    opening = ThreadPoolExecutor(1).submit(lambda: rival.open("oplock.txt", oplock=batch))
     told = holder.breaks.oplock()
-    assert told == (opened.file_id, shared), told
-    ack = OplockAck()
-    ack["oplock_level"], ack["file_id"] = shared, opened.file_id
-    holder.ask(ack)
-    assert opening()[0].oplock_level == shared
+    assert told == (shared, opened.file_id), told
+    holder.ask(Acknowledgement(struct.pack("<HB5x16s", 24, shared, opened.file_id)))
+    assert opening.result(PATIENCE)[0].oplock_level == shared
 
 
-def kept(arguments, share, flags):
+def kept(cluster: Cluster, share: str, flags: int) -> None:
+    def reconnect() -> tuple[Open, bytes, Any] | None:
+        # The first node may not know yet that the connection is gone.
+        with contextlib.suppress(SMBResponseException):
+            return again.leased("durable.txt", context(back), key=key)
+        return None
+
     guid = uuid.uuid4()
-    client = Client(arguments, 0, share)
+    client = Client(cluster, 1, share)
     request = SMB2CreateDurableHandleRequestV2()
     request["create_guid"], request["flags"], request["timeout"] = guid, flags, 60000
     opened, key, _ = client.leased("durable.txt", context(request))
@@ -157,47 +175,39 @@ def kept(arguments, share, flags):
     client.vanish()
     back = SMB2CreateDurableHandleReconnectV2()
     back["file_id"], back["create_guid"], back["flags"] = opened.file_id, guid, flags
-    again = Client(arguments, 1, share, client.guid)
-    until = time.monotonic() + LIMIT
-    while True:
-        try:
-            reopened, _, lease = again.leased("durable.txt", context(back), key=key)
-            break
-        except Exception:  # noqa: BLE001 - the first node may not know yet that the connection is gone
-            if time.monotonic() > until:
-                raise
-            time.sleep(0.05)
+    again = Client(cluster, 2, share, client.guid)
+    reopened, _, lease = until("the handle is back", reconnect)
     assert reopened.file_id == opened.file_id and lease["lease_state"].get_value() == RWH, lease
     assert reopened.read(0, 64) == b"before"
     reopened.close()
 
 
-def a_durable_handle_comes_back_through_another_node(arguments):
-    kept(arguments, arguments.share, 0)
+def case_a_durable_handle_comes_back_through_another_node(cluster: Cluster) -> None:
+    kept(cluster, "share", 0)
 
 
-def a_persistent_handle_comes_back_through_another_node(arguments):
-    kept(arguments, arguments.available, PERSISTENT)
+def case_a_persistent_handle_comes_back_through_another_node(cluster: Cluster) -> None:
+    kept(cluster, "available", PERSISTENT)
 
 
-def a_change_through_one_node_is_told_through_another(arguments):
-    watcher, changer = Client(arguments, 0), Client(arguments, 2)
+def case_a_change_through_one_node_is_told_through_another(cluster: Cluster) -> None:
+    watcher, changer = Client(cluster, 1), Client(cluster, 3)
     directory, _ = watcher.open("watched", options=CreateOptions.FILE_DIRECTORY_FILE)
     watch = FileSystemWatcher(directory)
     watch.start(CompletionFilter.FILE_NOTIFY_CHANGE_FILE_NAME, ChangeNotifyFlags.SMB2_WATCH_TREE)
     changer.open(r"watched\new.txt")[0].close()
-    assert watch.response_event.wait(LIMIT), "nothing is told"
+    assert watch.response_event.wait(PATIENCE), "nothing is told"
     (change,) = watch.wait()
     told = (change["action"].get_value(), change["file_name"].get_value())
     assert told == (FileAction.FILE_ACTION_ADDED, "new.txt"), told
     endless = FileSystemWatcher(directory)
     endless.start(CompletionFilter.FILE_NOTIFY_CHANGE_FILE_NAME)
     endless.cancel()
-    assert endless.response_event.wait(LIMIT), "CANCEL is not answered"
+    assert endless.response_event.wait(PATIENCE), "CANCEL is not answered"
 
 
-def a_compound_creates_writes_reads_and_closes(arguments):
-    client = Client(arguments, 1)
+def case_a_compound_creates_writes_reads_and_closes(cluster: Cluster) -> None:
+    client = Client(cluster, 2)
     opened, (create, created) = client.open("compound.txt", sent=False)
     steps = [
         (create, created),
@@ -211,8 +221,8 @@ def a_compound_creates_writes_reads_and_closes(arguments):
     assert answers[1:3] == [10, b"all in one"], answers
 
 
-def eight_mebibytes_at_once(arguments):
-    writer, reader = Client(arguments, 0), Client(arguments, 1)
+def case_eight_mebibytes_at_once(cluster: Cluster) -> None:
+    writer, reader = Client(cluster, 1), Client(cluster, 2)
     size = writer.connection.max_write_size
     data = os.urandom(size)
     # Credits come with answers: as many as the largest request costs.
@@ -221,29 +231,23 @@ def eight_mebibytes_at_once(arguments):
     opened, _ = writer.open("large.bin")
     assert opened.write(data, 0) == size
     assert reader.open("large.bin")[0].read(0, size) == data
-    return f"{size >> 20} MiB"
+    equal(size, 8 << 20)
 
 
-def what_is_not_signed_is_refused_where_it_has_to_be(arguments):
-    client = Client(arguments, 2, signs=False)
+def case_what_is_not_signed_is_refused_where_it_has_to_be(cluster: Cluster) -> None:
+    client = Client(cluster, 3, signs=False)
     assert client.connection.require_signing, "it does not say so"
     client.open("signed.txt")
     client.tree.session.signing_required = False
-    try:
-        client.open("signed.txt")
-    except AccessDenied:
-        return
-    raise AssertionError("it is taken without a signature")
+    equal(status(client.open, "signed.txt"), DENIED)
 
 
-def a_directory_with_thousands_of_entries(arguments):
+def case_a_directory_with_thousands_of_entries(cluster: Cluster) -> None:
     names = {f"entry {number:05} of many.txt" for number in range(MANY)}
-    folder = os.path.join(arguments.folder, "many")
-    os.mkdir(folder)
+    (cluster.share / "many").mkdir()
     for name in names:
-        with open(os.path.join(folder, name), "w"):
-            pass
-    client = Client(arguments, 2)
+        (cluster.share / "many" / name).touch()
+    client = Client(cluster, 3)
     directory, _ = client.open("many", options=CreateOptions.FILE_DIRECTORY_FILE)
     listed = []
     with contextlib.suppress(NoMoreFiles):
@@ -253,12 +257,10 @@ def a_directory_with_thousands_of_entries(arguments):
     assert len(listed) == MANY + 2 and set(listed) == names | {".", ".."}, f"{len(listed)} entries"
 
 
-def a_tree_by_the_functions_of_a_program(arguments):
-    for number, node in enumerate(arguments.nodes):
-        session = smbclient.register_session(node, arguments.user, arguments.password, port=arguments.port)
-        # Its functions look for connections by the port, which some of them take for the usual one.
-        smbclient._pool._SMB_CONNECTIONS[f"{node}:445"] = session.connection
-        top = rf"\\{node}\{arguments.share}\program{number}"
+def case_a_tree_by_the_functions_of_a_program(cluster: Cluster) -> None:
+    for number, node in enumerate(cluster.hosts):
+        smbclient.register_session(node, "bob", "secret")
+        top = rf"\\{node}\share\program{number}"
         smbclient.makedirs(rf"{top}\a\b")
         with smbclient.open_file(rf"{top}\a\b\text.txt", mode="w") as file:
             file.write("one\ntwo\n" * 1000)
@@ -275,43 +277,4 @@ def a_tree_by_the_functions_of_a_program(arguments):
         sizes = {entry.name: entry.stat().st_size for entry in smbclient.scandir(rf"{top}\a\b")}
         assert sizes == {"moved.txt": 8000, "text.txt": 8000}, sizes
         smbclient.shutil.rmtree(top)
-        assert not os.path.exists(os.path.join(arguments.folder, f"program{number}"))
-
-
-CHECKS = [
-    a_lease_breaks_between_two_nodes,
-    an_oplock_breaks_between_two_nodes,
-    a_durable_handle_comes_back_through_another_node,
-    a_persistent_handle_comes_back_through_another_node,
-    a_change_through_one_node_is_told_through_another,
-    a_compound_creates_writes_reads_and_closes,
-    eight_mebibytes_at_once,
-    what_is_not_signed_is_refused_where_it_has_to_be,
-    a_directory_with_thousands_of_entries,
-    a_tree_by_the_functions_of_a_program,
-]
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("nodes", nargs=3, help="addresses of the nodes")
-    parser.add_argument("--port", type=int, required=True)
-    parser.add_argument("--user", required=True)
-    parser.add_argument("--password", required=True)
-    parser.add_argument("--share", required=True, help="a share to write to")
-    parser.add_argument("--available", required=True, help="another, with persistent handles")
-    parser.add_argument("--folder", required=True, help="the folder that the first share shows")
-    arguments = parser.parse_args()
-    for check in CHECKS:
-        name, begun = check.__name__.replace("_", " "), time.monotonic()
-        try:
-            more = check(arguments)
-        except Exception as error:  # noqa: BLE001 - whatever it is, the check has failed
-            why = f"{type(error).__name__}: {error}".replace("\n", " ")
-            print(f"FAILED  {name} ({time.monotonic() - begun:.1f} s): {why}", flush=True)
-        else:
-            print(f"ok      {name} ({time.monotonic() - begun:.1f} s){f': {more}' if more else ''}", flush=True)
-
-
-if __name__ == "__main__":
-    main()
+        assert not (cluster.share / f"program{number}").exists()
