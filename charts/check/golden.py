@@ -1,4 +1,7 @@
-"""The manifests of each example as they were when somebody last looked at them. One is kept whole, and the others as differences from it."""
+"""The manifests of each example as they were when somebody last looked at them.
+
+One is kept whole, and the others as differences from it.
+"""
 
 import difflib
 import itertools
@@ -35,7 +38,9 @@ def manifests(example: Example) -> str:
 
 
 def differences(whole: Example, example: Example) -> str:
-    """Each template's lines count from 1, so that a change of one template leaves the others' differences alone."""
+    """Each template's lines count from 1, so that a change of one template leaves the others'
+    differences alone.
+    """
     lines: list[str] = []
     for path in sorted({*whole.texts, *example.texts}):
         before, after = (one.texts.get(path, "").splitlines() for one in (whole, example))

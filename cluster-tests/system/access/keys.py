@@ -6,8 +6,9 @@ import re
 from functools import partial
 
 from harness.client import CREATE, NOT_FOUND, OK, connect, logon, status
-from harness.cluster import DENIED, NO_LOGON, WORKS, administered
+from harness.cluster import DENIED, NO_LOGON, WORKS
 from harness.host import equal, has, logged, output, run, until
+from harness.kinds import administered
 from harness.machines import NODES, on
 from harness.persistent import PersistentWriter
 

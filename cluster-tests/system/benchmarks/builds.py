@@ -6,8 +6,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from harness.cluster import Cluster, serving
+from harness.cluster import Cluster
 from harness.host import folder, until
+from harness.kinds import serving
 from harness.options import OPTIONS, UsageError
 from harness.runner import Checks
 

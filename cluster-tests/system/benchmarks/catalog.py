@@ -8,8 +8,9 @@ from collections.abc import Callable
 from functools import partial
 
 from harness.client import logon
-from harness.cluster import WORKS, Cluster, administered
+from harness.cluster import WORKS, Cluster
 from harness.host import folder, until
+from harness.kinds import administered
 from harness.machines import NODES
 from harness.options import OPTIONS
 

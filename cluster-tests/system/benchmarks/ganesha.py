@@ -7,9 +7,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 from harness import guest_calls, mounts
-from harness.cluster import Cluster, mounted
+from harness.cluster import Cluster
 from harness.guest import UNCACHED, Linux, booted
 from harness.host import folder, logged, start, until
+from harness.kinds import mounted
 from harness.machines import V4, holders
 from harness.options import OPTIONS
 

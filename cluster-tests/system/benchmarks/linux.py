@@ -4,9 +4,9 @@ import re
 import statistics
 from collections import defaultdict
 
-from harness.cluster import on_machines
 from harness.guest import guest
 from harness.host import folder, start, until
+from harness.kinds import on_machines
 from harness.machines import NODES, machine, on
 from harness.options import OPTIONS
 

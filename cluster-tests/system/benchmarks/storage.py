@@ -11,9 +11,10 @@ from functools import partial
 from pathlib import Path
 
 from harness import mounts
-from harness.cluster import NOBODY, UNIX, Cluster, serving
+from harness.cluster import NOBODY, UNIX, Cluster
 from harness.ctdb import samba
 from harness.host import folder, run, start, until
+from harness.kinds import serving
 from harness.options import OPTIONS, require_known
 from harness.runner import Checks
 

@@ -9,7 +9,6 @@ from pathlib import Path
 from unittest import mock
 
 from harness.client import status
-from harness.cluster import administered, on_machines
 from harness.domain_controller import (
     NAS,
     PASSWORD,
@@ -23,6 +22,7 @@ from harness.domain_controller import (
     tool,
 )
 from harness.host import equal, folder, has, logged, output, run, start, until
+from harness.kinds import administered, on_machines
 from harness.machines import POOL, V4, holders
 from harness.writer import Writer
 from smbprotocol.connection import Connection

@@ -6,8 +6,9 @@ import time
 from pathlib import Path
 
 import yaml
-from harness.cluster import Cluster, on_machines
+from harness.cluster import Cluster
 from harness.host import folder, run, start
+from harness.kinds import on_machines
 from harness.machines import NODES, ROOT, V4, machine, on
 from harness.writer import Writer
 

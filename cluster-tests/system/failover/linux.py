@@ -7,10 +7,11 @@ from pathlib import Path
 
 from harness import writer
 from harness.client import CREATE
-from harness.cluster import Cluster, on_machines
+from harness.cluster import Cluster
 from harness.domain_controller import NAS, PASSWORD, controller, kinit, member
 from harness.guest import guest
 from harness.host import equal, has, until
+from harness.kinds import on_machines
 from harness.machines import ROOT, V4, holders
 from harness.options import OPTIONS
 

@@ -6,8 +6,8 @@ import socket
 import time
 
 from harness.client import CREATE, OK, SHARING_VIOLATION, Client, status
-from harness.cluster import on_machines
 from harness.host import equal, folder, logged, run, until
+from harness.kinds import on_machines
 from harness.machines import NODES, V4, V6, holders, ip
 from harness.mounts import view
 from harness.options import OPTIONS

@@ -1,8 +1,7 @@
-"""The cluster of all system tests, with its operator and its faults. The functions at the end make the usual kinds."""
+"""The cluster of all system tests, with its operator and faults. `kinds` has the usual ones."""
 
 import contextlib
 import http.client
-import itertools
 import json
 import os
 import re
@@ -13,10 +12,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from harness import mounts
 from harness.client import Client, connect, logon
 from harness.host import PATIENCE, folder, has, isolate, output, run, start, until
-from harness.machines import NODES, POOL, V4, ip, machine, on
+from harness.machines import NODES, ip, machine, on
 
 # The words before a node that give it the rights of the Debian package: with the unit alone, and
 # with the unit's drop-in for Unix permissions.
@@ -32,8 +30,6 @@ UNIX_IDS = f":S-1-5-21-1-2-3-1000:S-1-22-1-{NOBODY},S-1-22-2-{NOBODY}"
 WORKS, DENIED, NO_SHARE, NO_LOGON = "blocks of size", "NT_STATUS_ACCESS_DENIED", "NT_STATUS_BAD_NETWORK_NAME", "NT_STATUS_LOGON_FAILURE"
 # The share keys that let NFS clients in, on loopback and on the machines' network.
 EXPORTED, NETWORK = "nfs=127.0.0.0/8", "nfs=10.0.0.0/24"
-LEASE_SECONDS = 10
-LOOPBACK_NETWORKS = itertools.count(1)
 
 
 def token_in(text: str) -> str:
@@ -54,10 +50,14 @@ def put(path: Path, text: str | None = "old", mode: int = 0o777, owner: str = "a
 
 
 class Cluster(contextlib.ExitStack):
-    """Nodes count from 1. Either `configure` writes their files, or `form` runs `tenure init` and `tenure join`."""
+    """Nodes count from 1.
+
+    Either `configure` writes their files, or `form` runs `tenure init` and `tenure join`.
+    """
 
     def __init__(self, more: str = "", *, machines: bool = False, user: tuple[str, ...] = (), through: tuple[str, ...] = (), points: list[Path] | None = None) -> None:
-        """
+        """Starts no node yet.
+
         more: the end of each node's file.
         machines: three nodes run on a machine each, and not on loopback.
         user: AS_USER or AS_ROOT.
@@ -70,9 +70,10 @@ class Cluster(contextlib.ExitStack):
         self.own, self.root, self.share, self.program = folder("nodes"), folder("root"), folder("share"), os.environ["TENURE_BINARY"]
         self.root.chmod(0o755)
         self.running: dict[int, subprocess.Popen[bytes]] = {}
-        # The build that each node starts with. Operators always use `program`, the build under test.
+        # The build that each node starts with. Operators always use `program`.
         self.programs: dict[int, str] = defaultdict(lambda: self.program)
-        # These stay empty without `configure`: each node's folder of `share`, and the operator's flags for TLS.
+        # These stay empty without `configure`: each node's folder of `share`, and the operator's
+        # flags for TLS.
         self.paths: list[Path] = []
         self.tls: tuple[str | Path, ...] = ()
         self.port, self.web_port = 7101, 7102
@@ -92,7 +93,9 @@ class Cluster(contextlib.ExitStack):
     # Forming the cluster.
 
     def configure(self, paths: list[Path], share: str = "", top: str = "", smb: str = "", voters: int | None = None) -> None:
-        """Writes the file of each node, with the user alice and the share `share` at the node's path. The texts are further lines of their tables."""
+        """Writes the file of each node, with the user alice and the share `share` at the node's
+        path. The texts are further lines of their tables.
+        """
         self.paths, self.hosts, self.port, self.web_port = paths, self.hosts[: len(paths)], 7100, 7180
         (self.own / "users").touch(0o600)
         (self.own / "users").write_text(f"alice:{SECRET}{UNIX_IDS if UNIX in share else ''}\n")
@@ -188,7 +191,10 @@ class Cluster(contextlib.ExitStack):
         self.kill(*self.running)
 
     def settle(self, *nodes: int) -> None:
-        """Starts these nodes unless they run, and waits until they serve. Without a node it means all, and waits for the rules and the pool too."""
+        """Starts these nodes unless they run, and waits until they serve.
+
+        Without a node it means all, and waits for the rules and the pool too.
+        """
 
         def serves(node: int) -> bool:
             return bool(self.page(node, "/readyz/shares") and (self.paths or self.tenure("share", "list", on=node).returncode == 0))
@@ -217,7 +223,10 @@ class Cluster(contextlib.ExitStack):
         return {"PATH": os.environ["PATH"], "TENURE_CONFIG": str(self.config(node))}
 
     def tenure(self, *command: str | Path, on: int | None = None, text: str = "secret\n", certificate: Path | None = None) -> subprocess.CompletedProcess[str]:
-        """Runs a command through the node `on`, or through any. `text` is typed. With a `certificate`, the operator's machine has no node."""
+        """Runs a command through the node `on`, or through any.
+
+        `text` is typed. With a `certificate`, the operator's machine has no node.
+        """
         if self.paths or certificate:
             tls = ("--tls", certificate) if certificate else self.tls
             command, environment = (*command, *tls, "-e", ",".join(map(self.endpoint, [on] if on else self.nodes))), None
@@ -334,7 +343,7 @@ class Cluster(contextlib.ExitStack):
     def smbclient(self, share: str, command: str = "ls", *options: str, node: int = 1, user: str = "alice%secret") -> str:
         return output("smbclient", f"//{self.host(node)}/{share}", "--use-kerberos=off", "-s", "/dev/null", "-U", user, "-c", command, *options)
 
-    # Faults. Each lasts for its block, and is mended afterwards. Those of the network and of mounts need machines.
+    # Faults. Each lasts for its block, and is mended afterwards.
 
     def watchers(self, node: int) -> list[int]:
         found = subprocess.run(["pgrep", "--parent", str(self.running[node].pid)], capture_output=True, check=False)
@@ -388,57 +397,3 @@ class Cluster(contextlib.ExitStack):
         yield
         os.kill(daemon, signal.SIGCONT)
         self.settle()
-
-
-def serving(paths: list[Path], share: str = "", top: str = "", program: str | None = None, voters: int | None = None, site: mounts.Site | None = None) -> Cluster:
-    """Starts a node for each path, in plain text, and does not wait for them. Nodes beyond the `voters` become learners.
-
-    Without a site the nodes get a loopback network of their own, so that clusters can run side by side.
-    """
-    cluster, network = Cluster(), next(LOOPBACK_NETWORKS)
-    cluster.hosts, cluster.machines = site or ([f"127.0.{network}.{node + 1}" for node in range(len(paths))], ())
-    cluster.configure(paths, share, top + "\nplaintext = true" * bool(site), voters=voters)
-    for node in cluster.nodes:
-        cluster.programs[node] = program or cluster.program
-        cluster.start(node)
-    for node in cluster.nodes[voters or len(paths) :]:
-        cluster.insist("member", "add", f"n{node}", cluster.endpoint(node))
-    return cluster
-
-
-def configure_machines(cluster: Cluster, smb: str, top: str = "") -> Cluster:
-    """Each node reaches the continuously available `share` through a link of its own, which a test can bend."""
-    links = [cluster.own / f"share{node}" for node in NODES]
-    for link in links:
-        link.symlink_to(cluster.share)
-    cluster.issue_certificates()
-    cluster.configure(links, "continuously_available = true", top, smb)
-    return cluster
-
-
-def on_machines(smb: str = POOL, more: str = "") -> Cluster:
-    """Three nodes with certificates, not started yet. `smb` are lines of [smb]."""
-    return configure_machines(Cluster(more, machines=True), smb)
-
-
-def administered(smb: str = "", more: str = "", points: list[Path] | None = None) -> Cluster:
-    """Three running nodes on machines, which take further shares below `root`."""
-    cluster = Cluster(more, machines=True, points=points)
-    configure_machines(cluster, smb, f'share_roots = ["{cluster.root}", "{cluster.own}"]').settle()
-    return cluster
-
-
-def exporting(smb: str = "", more: str = "", lease: int = LEASE_SECONDS, points: list[Path] | None = None) -> Cluster:
-    """Like `administered`, with NFS."""
-    return administered(smb, f'[nfs]\nlisten = "[::]:2049"\nlease_time = "{lease}s"\n{more}', points)
-
-
-def mounted(points: list[Path]) -> Cluster:
-    """Like `exporting`, with a mount for each node and the share `nodes`."""
-    # Linux returns the delegations that it has not used within a lease, so this is the default.
-    # The nodes have no key for a fence, and would start Ceph's program every 15 s to try one.
-    cluster = exporting(f'addresses = ["{V4}/24 on eth0"]', "[fence]\nceph = []", 90, mounts.below(points))
-    (cluster.points[0] / "nodes").mkdir()
-    cluster.do("share", "add", "nodes", "--path", cluster.root / "nodes", NETWORK, "nfs_root_squash=false", "permissions=unix")
-    until("the nodes have probed their mounts", lambda: "still probing" not in cluster.ask("doctor"), seconds=180)
-    return cluster

@@ -1,4 +1,4 @@
-"""Requests that smbprotocol lacks: a CREATE with any contexts, controls, and the acknowledgement of a break."""
+"""Requests that smbprotocol lacks: a CREATE with any contexts, controls and acknowledgements."""
 
 import struct
 import uuid

@@ -10,8 +10,9 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness.cluster import Cluster, on_machines
+from harness.cluster import Cluster
 from harness.host import folder, output, run, start, until
+from harness.kinds import on_machines
 from harness.machines import POOL, V4, ip, machine, on
 
 PASSWORD = "Secret12!"

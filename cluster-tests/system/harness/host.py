@@ -38,7 +38,8 @@ def folder(name: str) -> Path:
 
 @functools.cache
 def isolate() -> None:
-    """Gives the test its own folders where programs keep sockets and state, so that tests can run side by side.
+    """Gives the test its own folders where programs keep sockets and state, so that tests can run
+    side by side.
 
     Samba's programs name their sockets after their process ids, which repeat in each PID namespace.
     """

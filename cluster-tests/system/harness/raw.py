@@ -1,4 +1,7 @@
-"""The connection of the raw SMB and NFS clients. Unlike a library's clients, they send what a user may not ask for, and can leave answers unread."""
+"""The connection of the raw SMB and NFS clients.
+
+Unlike a library's clients, they send what a user may not ask for, and can leave answers unread.
+"""
 
 import socket
 import struct

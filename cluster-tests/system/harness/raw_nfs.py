@@ -1,4 +1,7 @@
-"""The raw client of NFS 4.2 (RFC 8881, RFC 7862) over ONC RPC (RFC 5531), with AUTH_SYS. A path begins with its share."""
+"""The raw client of NFS 4.2 (RFC 8881, RFC 7862) over ONC RPC (RFC 5531), with AUTH_SYS.
+
+A path begins with its share.
+"""
 
 import contextlib
 import os
@@ -191,7 +194,9 @@ class Nfs(Connection):
 
 
 class HardMount(Nfs):
-    """Like Linux, this client keeps its address, makes a new session when the address moves, and repeats its requests."""
+    """Like Linux, this client keeps its address, makes a new session when the address moves, and
+    repeats its requests.
+    """
 
     minor_version = 1
 
@@ -225,7 +230,10 @@ class HardMount(Nfs):
 
     @contextlib.contextmanager
     def opened(self, folder: bytes, name: str, new: bool = False, alone: bool = False) -> Iterator[tuple[bytes, bytes]]:
-        """The handle and the stateid of an open for reading and writing. `new` is an exclusive creation, and `alone` shares nothing."""
+        """The handle and the stateid of an open for reading and writing.
+
+        `new` is an exclusive creation, and `alone` shares nothing.
+        """
         how = words(1, 3) + os.urandom(8) + words(0, 0) if new else words(0)
         reply = self.on(folder, OPEN, words(0, 3, 3 * alone), self.client, opaque(uuid.uuid4().hex), how, words(0), opaque(name))
         # The sequence number 0 stands for the latest (RFC 8881, 8.2.2).

@@ -1,4 +1,7 @@
-"""The raw client of SMB 3.0.2 (MS-SMB2 2.2). It packs its requests itself, because smbprotocol has no replays and cannot leave answers unread."""
+"""The raw client of SMB 3.0.2 (MS-SMB2 2.2).
+
+It packs its requests itself, because smbprotocol has no replays and cannot leave answers unread.
+"""
 
 import contextlib
 import struct
@@ -93,13 +96,15 @@ def version(seconds: int) -> dict[bytes, bytes]:
 
 class Smb(Connection):
     def __init__(self, user: str | None, share: str, host: str = "127.0.0.1", source: str = "", guid: bytes = b"", offers: int = 0, previous: int | None = None) -> None:
-        """Without a user, the client is anonymous. It offers leases, also of folders, large requests, persistent handles, and `offers`.
+        """Without a user, the client is anonymous. It offers leases, also of folders, large
+        requests, persistent handles, and `offers`.
 
         A client that comes back ends its `previous` session, and soon gives a silent node up.
         """
         super().__init__(host, 445, source, PATIENCE if previous is None else 2)
         self.user, self.share, self.guid, self.number, self.session, self.tree = user, share, guid or uuid.uuid4().bytes, 0, 0, 0
-        # The responses that nobody has asked for yet, by their message ids, and the break notifications.
+        # The responses that nobody has asked for yet, by their message ids, and the break
+        # notifications.
         self.answers: dict[int, bytes] = {}
         self.breaks: list[bytes] = []
         self.socket.settimeout(PATIENCE if previous is None else 6)
@@ -278,5 +283,8 @@ class Returning:
         return True
 
     def surely(self, work: Callable[[Smb], object]) -> None:
-        """Repeats work until it has an outcome. On a busy machine a node can drop its clients without any fault."""
+        """Repeats work until it has an outcome.
+
+        On a busy machine a node can drop its clients without any fault.
+        """
         until("the client gets an answer", lambda: self.attempt(work), 2 * PATIENCE)

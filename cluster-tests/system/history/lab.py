@@ -5,8 +5,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from harness import mounts
-from harness.cluster import SECRET, Cluster, configure_machines
+from harness.cluster import SECRET, Cluster
 from harness.host import until
+from harness.kinds import configure_machines
 from harness.machines import NODES, ip
 
 SHARES = {"plain": (), "available": ("continuously_available=true",), "early": ("early_answers=true",)}

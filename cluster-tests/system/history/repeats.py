@@ -18,7 +18,9 @@ SHARE = "plain"
 
 
 class Repeating(HardMount):
-    """Ignores the first answer to each operation in `repeated`, and asks again after its address has moved."""
+    """Ignores the first answer to each operation in `repeated`, and asks again after its address
+    has moved.
+    """
 
     def __init__(self, lab: Lab) -> None:
         self.lab, self.nodes = lab, itertools.cycle(NODES)

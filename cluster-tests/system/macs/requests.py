@@ -18,9 +18,10 @@ from harness.client import (
     Client,
     status,
 )
-from harness.cluster import Cluster, administered, on_machines
+from harness.cluster import Cluster
 from harness.contexts import control, create, lease
 from harness.host import PATIENCE, each, equal, has, until
+from harness.kinds import administered, on_machines
 from harness.machines import NODES
 from smbprotocol.open import SMB2FlushRequest
 from snapshots.cephfs import size_and_free

@@ -8,9 +8,9 @@ from pathlib import Path
 
 from harness import guest_calls
 from harness.client import OK, status
-from harness.cluster import LEASE_SECONDS, exporting
 from harness.guest import Linux, booted
 from harness.host import PATIENCE, each, equal, until
+from harness.kinds import LEASE_SECONDS, exporting
 from harness.machines import NODES, V4, holders
 
 LOCK_NOT_GRANTED = 0xC0000055

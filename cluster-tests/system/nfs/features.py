@@ -5,9 +5,10 @@ import struct
 from functools import partial
 
 from harness.client import DENIED, OK, status
-from harness.cluster import Cluster, exporting
+from harness.cluster import Cluster
 from harness.guest import Linux, booted
 from harness.host import each, equal, has
+from harness.kinds import exporting
 
 OPTIONS = "vers=4.2,actimeo=0,lookupcache=none"
 READ_AND_WRITE_EAS = 0x18

@@ -14,9 +14,10 @@ from pathlib import Path
 
 from harness import guest_calls, writer
 from harness.client import OK, READ, SHARING_VIOLATION, status
-from harness.cluster import LEASE_SECONDS, NETWORK, Cluster, exporting
+from harness.cluster import NETWORK, Cluster
 from harness.guest import GUEST, UNCACHED, Linux, booted
 from harness.host import PATIENCE, each, equal, has, logged, until
+from harness.kinds import LEASE_SECONDS, exporting
 from harness.machines import NODES, V4, holders
 from harness.options import OPTIONS
 

@@ -7,15 +7,9 @@ import threading
 from pathlib import Path
 
 from harness.client import CREATE, OK, connect, logon, status
-from harness.cluster import (
-    NO_LOGON,
-    NO_SHARE,
-    SECRET,
-    WORKS,
-    administered,
-    on_machines,
-)
+from harness.cluster import NO_LOGON, NO_SHARE, SECRET, WORKS
 from harness.host import PATIENCE, equal, folder, has, output, run, start, until
+from harness.kinds import administered, on_machines
 from harness.machines import NODES, POOL, V4, holders, on
 from harness.writer import Writer
 from smbprotocol.exceptions import SMBException

@@ -11,8 +11,9 @@ from functools import partial
 
 from harness import mounts
 from harness.client import ALL, CREATE
-from harness.cluster import Cluster, serving
+from harness.cluster import Cluster
 from harness.host import equal, run, until
+from harness.kinds import serving
 from harness.machines import NODES
 from harness.options import OPTIONS, UsageError
 from harness.persistent import PersistentWriter, block

@@ -12,8 +12,9 @@ from pathlib import Path
 from harness import client as smb
 from harness import mounts
 from harness.client import CREATE, DENIED, OK, OPEN, READ, Client, File, status
-from harness.cluster import Cluster, serving
+from harness.cluster import Cluster
 from harness.host import PATIENCE, equal, folder, isolate, run, start, until
+from harness.kinds import serving
 from harness.options import OPTIONS, require_known
 from harness.runner import Checks
 from smbprotocol.change_notify import FileSystemWatcher

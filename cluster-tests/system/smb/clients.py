@@ -1,4 +1,7 @@
-"""smbclient, smbcacls and smbprotocol work through every node. `protocol` has the cases of smbprotocol."""
+"""smbclient, smbcacls and smbprotocol work through every node.
+
+`protocol` has the cases of smbprotocol.
+"""
 
 import filecmp
 import os

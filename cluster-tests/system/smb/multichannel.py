@@ -5,9 +5,9 @@ import socket
 import struct
 
 from harness import raw_smb
-from harness.cluster import on_machines
 from harness.guest import guest
 from harness.host import equal, run, until
+from harness.kinds import on_machines
 from harness.machines import NODES, V4, holders, ip, on
 
 QUERY_NETWORK_INTERFACE_INFO, RSS = 0x1401FC, 1

@@ -1,4 +1,4 @@
-"""The cases of `clients` for Python's smbprotocol, which knows what smbclient does not: leases, durable handles, notifications and compounds."""
+"""The cases of `clients` for smbprotocol, which has leases, durable handles and compounds."""
 
 import contextlib
 import os
@@ -56,7 +56,10 @@ MANY = 3000
 
 
 class Breaks:
-    """smbprotocol looks for the request that a message answers. This object stands in for the request of all break notifications."""
+    """smbprotocol looks for the request that a message answers.
+
+    This object stands in for the request of all break notifications.
+    """
 
     def __init__(self, connection: Connection) -> None:
         self.session_id, self.message = None, {"reserved": IntField(size=4, default=0)}

@@ -6,9 +6,10 @@ from functools import partial
 
 from harness import mounts
 from harness.client import CREATE, OK, READ, Client, status
-from harness.cluster import WORKS, mounted
+from harness.cluster import WORKS
 from harness.guest import booted
 from harness.host import each, equal, until
+from harness.kinds import mounted
 from harness.machines import NODES
 
 from snapshots.versions import cached_writes_are_in_it, labels, old, pass_smbtorture

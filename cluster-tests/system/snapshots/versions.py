@@ -22,10 +22,11 @@ from harness.client import (
     File,
     status,
 )
-from harness.cluster import DENIED, Cluster, administered
+from harness.cluster import DENIED, Cluster
 from harness.contexts import control, create, lease
 from harness.guest import Linux, booted
 from harness.host import each, equal, folder, has, output, run, until
+from harness.kinds import administered
 
 LABEL, OLDER = "@GMT-2015.10.31-19.40.30", "@GMT-2014.01.02-03.04.05"
 ENUMERATE_SNAPSHOTS, WRITE_PROTECTED = 0x00144064, 0xC00000A2

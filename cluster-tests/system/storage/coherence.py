@@ -5,8 +5,9 @@ from functools import partial
 from pathlib import Path
 
 from harness import mounts
-from harness.cluster import UNIX, serving
+from harness.cluster import UNIX
 from harness.host import folder, until
+from harness.kinds import serving
 from harness.machines import NODES, ROOT
 from harness.options import OPTIONS, UsageError, require_known
 from harness.runner import Checks, checks_in

@@ -22,8 +22,9 @@ from harness.client import (
     Client,
     status,
 )
-from harness.cluster import Cluster, serving
+from harness.cluster import Cluster
 from harness.host import equal, until
+from harness.kinds import serving
 from harness.machines import NODES
 from harness.raw_smb import Smb
 from harness.runner import Checks, checks_in

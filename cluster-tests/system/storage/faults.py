@@ -13,8 +13,9 @@ from harness.client import (
     File,
     status,
 )
-from harness.cluster import Cluster, serving
+from harness.cluster import Cluster
 from harness.host import equal, folder, run, until
+from harness.kinds import serving
 from harness.machines import NODES
 from harness.mounts import below, gluster_volume, view
 

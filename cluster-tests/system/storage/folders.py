@@ -17,8 +17,9 @@ from harness.client import (
     Client,
     status,
 )
-from harness.cluster import Cluster, serving
+from harness.cluster import Cluster
 from harness.host import PATIENCE, equal, folder, logged, run, until
+from harness.kinds import serving
 from harness.machines import NODES
 from harness.mounts import view
 

@@ -9,9 +9,10 @@ from pathlib import Path
 from typing import Any
 
 from harness.client import ALL, CREATE, NOT_FOUND, OK, Client, connect, status
-from harness.cluster import Cluster, serving
+from harness.cluster import Cluster
 from harness.contexts import Acknowledgement
 from harness.host import PATIENCE, equal, folder, run, start, until
+from harness.kinds import serving
 from harness.machines import NODES
 from harness.mounts import habits
 from harness.persistent import block

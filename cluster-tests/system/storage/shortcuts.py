@@ -7,8 +7,9 @@ from collections.abc import Callable
 from functools import partial
 
 from harness import mounts
-from harness.cluster import Cluster, serving
+from harness.cluster import Cluster
 from harness.host import PATIENCE, equal, folder, start, until
+from harness.kinds import serving
 from harness.options import OPTIONS, require_known
 from harness.raw import outcome
 from harness.raw_smb import (

@@ -7,8 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness.client import ALL, COLLISION, CREATE, OK, OPEN, SHARING_VIOLATION, status
-from harness.cluster import Cluster, serving
+from harness.cluster import Cluster
 from harness.host import equal, until
+from harness.kinds import serving
 from harness.machines import NODES
 from smbprotocol.exceptions import SMBException
 
