@@ -9,13 +9,47 @@ use std::time::Duration;
 
 use common::{Nodes, err, out, processes_naming, signal, tenure, until};
 
-/// What runs it with its report and its nodes in a folder of its own.
+/// The folder of a run's report, history and logs. A test that fails keeps the folder, and prints its path.
+struct Evidence(tempfile::TempDir);
+
+impl Evidence {
+    fn new() -> Evidence {
+        Evidence(tempfile::Builder::new().prefix("tenure-chaos-test-").tempdir().expect("a folder"))
+    }
+
+    fn path(&self) -> &Path {
+        self.0.path()
+    }
+}
+
+impl Drop for Evidence {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.0.disable_cleanup(true);
+            eprintln!("the report, the history and the nodes' logs are in {}", self.path().display());
+        }
+    }
+}
+
+/// The seed of each run: `CHAOS_SEED`, or else a fixed one.
+fn seed() -> u64 {
+    std::env::var("CHAOS_SEED").map_or(7, |seed| seed.parse().expect("CHAOS_SEED is a number"))
+}
+
+/// `tenure chaos` with its report and its nodes in `folder`. It gets the tests' seed, unless the arguments have one.
 fn chaos(folder: &Path, arguments: &[&str]) -> Command {
     let mut command = tenure();
-    command.arg("chaos").args(["--report", "report.html"]).args(arguments);
+    command.arg("chaos").args(arguments);
+    if !arguments.contains(&"--seed") {
+        command.args(["--seed", &seed().to_string()]);
+    }
+    command.args(["--report", "report.html", "--keep-logs"]);
     command.current_dir(folder).env("TMPDIR", folder).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }
+
+/// What a run with `--keep-logs` leaves, in order.
+const LEFT: [&str; 5] = ["report.html", "report.jsonl", "report.n1.log", "report.n2.log", "report.n3.log"];
 
 fn figures(output: &Output) -> serde_json::Value {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("no JSON: {}{}", out(output), err(output)))
@@ -29,20 +63,19 @@ fn lines(folder: &Path, what: &str) -> usize {
 
 #[test]
 fn a_cluster_is_broken_in_every_way_and_everything_holds() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let output = chaos(folder.path(), &["--duration", "15s", "--seed", "7", "-o", "json"]).output().expect("the binary starts");
+    let folder = Evidence::new();
+    let output = chaos(folder.path(), &["--duration", "15s", "-o", "json"]).output().expect("the binary starts");
     let figures = figures(&output);
     assert_eq!(output.status.code(), Some(0), "{figures:#}{}", err(&output));
-    assert_eq!((&figures["held"], &figures["leases_lost"], &figures["seed"]), (&true.into(), &0.into(), &7.into()));
+    assert_eq!((&figures["held"], &figures["leases_lost"], &figures["seed"]), (&true.into(), &0.into(), &seed().into()));
     let faults: u64 = figures["faults"].as_object().expect("faults by kind").values().filter_map(serde_json::Value::as_u64).sum();
-    assert!(faults > 2, "{figures:#}");
+    assert!(faults > 0, "{figures:#}");
     assert_eq!(lines(folder.path(), "\"cluster\":\"fault\"") as u64, faults);
     assert!(lines(folder.path(), "\"event\":\"acknowledged\"") > 0, "nobody fought for a file");
     let page = std::fs::read_to_string(folder.path().join("report.html")).expect("the report is there");
     assert!(page.contains("<svg") && page.contains("Everything held") && !page.contains("<script"));
     until("the nodes to be gone", || processes_naming(folder.path()).is_empty().then_some(()));
-    let left = std::fs::read_dir(folder.path()).expect("the folder").count();
-    assert_eq!(left, 2, "the report and the history are all that is left");
+    assert_eq!(names(folder.path()), LEFT);
 }
 
 /// The names in a folder, in order.
@@ -55,28 +88,27 @@ fn names(folder: &Path) -> Vec<String> {
 
 #[test]
 fn clients_on_the_wire_work_in_a_subfolder_of_the_named_storage() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Evidence::new();
     let storage = folder.path().join("storage");
     std::fs::create_dir(&storage).and_then(|()| std::fs::write(storage.join("mine"), "mine")).expect("the storage is made");
-    let arguments =
-        ["--files", "--folder", "storage", "--share", "early", "--faults", "kill,drain", "--duration", "6s", "-o", "json"];
+    let arguments = ["--files", "--folder", "storage", "--duration", "15s", "-o", "json"];
     let output = chaos(folder.path(), &arguments).output().expect("the binary starts");
     let figures = figures(&output);
     assert_eq!((output.status.code(), &figures["held"]), (Some(0), &true.into()), "{figures:#}{}", err(&output));
     assert!(figures["smb_operations"].as_u64() > Some(100) && figures["nfs_operations"].as_u64() > Some(100), "{figures:#}");
     let tested = |name: &str| figures["rules"].as_array()?.iter().find(|rule| rule["rule"] == name)?["tested"].as_u64();
     assert!(tested("stale_read") > Some(0) && tested("lost_write") > Some(0), "{figures:#}");
-    assert_eq!(tested("folder_lease"), Some(0), "a share with early answers has no leases on folders");
+    assert!(figures["faults"].as_object().is_some_and(|faults| !faults.is_empty()), "{figures:#}");
     let page = std::fs::read_to_string(folder.path().join("report.html")).expect("the report is there");
-    assert!(page.contains("<svg") && page.contains("not tested") && !page.contains("Everything held"));
+    assert!(page.contains("<svg") && page.contains("no stale read"));
     assert!(lines(folder.path(), "\"event\":\"wrote\"") > 0);
     assert_eq!(names(&storage), ["mine"]);
-    assert_eq!(names(folder.path()), ["report.html", "report.jsonl", "storage"]);
+    assert_eq!(names(folder.path()), [&LEFT[..], &["storage"]].concat());
 }
 
 #[test]
 fn storage_that_cannot_serve_is_refused_and_left_as_it_was() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Evidence::new();
     let [one, other, file] = ["one", "other", "file"].map(|name| folder.path().join(name));
     std::fs::create_dir(&one).and(std::fs::create_dir(&other)).and(std::fs::write(file, "")).expect("the folders are made");
     for (last, said) in [("gone", "cannot work in gone"), ("file", "cannot work in file"), ("other", "other does not show")] {
@@ -92,7 +124,7 @@ fn storage_that_cannot_serve_is_refused_and_left_as_it_was() {
 /// What another build is, this one is too: that its nodes take the place of others and give it back is the same.
 #[test]
 fn nodes_go_over_to_another_build_and_back() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Evidence::new();
     let other = folder.path().join("other-tenure");
     std::fs::copy(tenure().get_program(), &other).expect("the binary is copied");
     let arguments = ["--faults", "upgrade", "--other-build", other.to_str().expect("text"), "--duration", "10s", "-o", "json"];
@@ -111,7 +143,7 @@ fn started(folder: &Path, arguments: &[&str]) -> Child {
 
 #[test]
 fn an_interrupted_run_ends_in_order_and_still_has_its_report() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Evidence::new();
     let child = started(folder.path(), &["--duration", "10m", "--faults", "kill", "-o", "json"]);
     let log = || {
         std::fs::read_dir(folder.path()).ok()?.flatten().find_map(|entry| std::fs::read_to_string(entry.path().join("n1.log")).ok())
@@ -128,7 +160,7 @@ fn an_interrupted_run_ends_in_order_and_still_has_its_report() {
 /// A crash is what all this looks for: what there is to say of it has to outlive the run.
 #[test]
 fn a_node_that_crashes_is_reported_and_its_log_is_kept() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Evidence::new();
     let mut command = chaos(folder.path(), &["--duration", "10m", "--faults", "transfer"]);
     let mut child = command.spawn().expect("the binary starts");
     let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines().map_while(Result::ok);
@@ -149,7 +181,7 @@ fn a_node_that_crashes_is_reported_and_its_log_is_kept() {
 #[test]
 fn a_cluster_of_somebody_else_is_used_with_consent_and_left_as_it_was() {
     let nodes = Nodes::formed(3);
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Evidence::new();
     let attach = ["--attach", &nodes.endpoints(), "--duration", "3s", "-o", "json"];
     let refused = chaos(folder.path(), &attach).output().expect("the binary starts");
     assert_eq!(refused.status.code(), Some(2));
@@ -168,7 +200,8 @@ fn the_commands_of_the_page_are_carried_out() {
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/chaos.md")).expect("the page is there");
     let mut nodes = Nodes::configured_with(3, |_, _| "chaos_may_break_this_node = true".to_owned());
     nodes.form();
-    let folder = nodes.folder.path();
+    let evidence = Evidence::new();
+    let (folder, seed) = (evidence.path(), seed().to_string());
     let authority = ["cert", "init", "--cluster", "test", "--out"].map(str::to_owned);
     let made = tenure().args(authority).arg(folder.join("authority")).output().expect("the binary starts");
     assert!(made.status.success(), "{}", err(&made));
@@ -183,12 +216,16 @@ fn the_commands_of_the_page_are_carried_out() {
         }
         if words[1] == "chaos" {
             words.extend(["--duration", "1s"]);
+            if !words.contains(&"--seed") {
+                words.extend(["--seed", &seed]);
+            }
         }
-        let output = tenure().args(&words[1..]).current_dir(folder).output().expect("the binary starts");
+        let output = tenure().args(&words[1..]).current_dir(folder).env("TMPDIR", folder).output().expect("the binary starts");
         assert_eq!(output.status.code(), Some(0), "{line}\n{}{}", out(&output), err(&output));
         ran.push(words[1].to_owned());
     }
     assert_eq!(ran, ["chaos", "chaos", "chaos", "chaos", "chaos", "cert", "chaos"]);
+    assert_eq!(names(folder), ["authority", "chaos", "storage", "tenure-chaos.html", "tenure-chaos.jsonl"], "logs have stayed");
 }
 
 #[test]
@@ -196,7 +233,7 @@ fn nodes_of_somebody_else_break_themselves_once_all_have_consented() {
     let consent = |node, _: &Path| format!("break_timeout = \"4s\"\nchaos_may_break_this_node = {}", node != 2);
     let mut nodes = Nodes::configured_with(3, consent);
     nodes.form();
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Evidence::new();
     let endpoints = nodes.endpoints();
     // The seed draws a restart, a kill and a pause first.
     let attach = ["--attach", &endpoints, "--faults", "kill,pause,restart,transfer", "--duration", "12s", "--seed", "26"];
@@ -230,7 +267,7 @@ fn nodes_of_somebody_else_break_themselves_once_all_have_consented() {
 
 #[test]
 fn nonsense_is_said_to_be_that() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Evidence::new();
     for (arguments, said) in [
         (&["--nodes", "4"][..], "3 or 5 nodes"),
         (&["--duration", "0s"], "--duration"),

@@ -263,7 +263,7 @@ async fn own(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> 
     if let Err(why) = testbed.strike().await {
         outcome.found.push(Violation { check: Check::Cluster, at: happenings.recorder.now(), what: why.to_string() });
     }
-    if !outcome.found.is_empty() {
+    if !outcome.found.is_empty() || chaos.keep_logs {
         outcome.run.logs = testbed.save_logs(|node| chaos.report.with_extension(format!("{node}.log")))?;
     }
     outcome.report()

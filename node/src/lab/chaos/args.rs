@@ -49,6 +49,9 @@ pub(crate) struct Chaos {
     /// Where to write the report (HTML); the history is written beside it, as JSON lines
     #[arg(long, value_name = "FILE", default_value = "tenure-chaos.html")]
     pub(crate) report: PathBuf,
+    /// Keep the nodes' logs beside the report even if all checks pass
+    #[arg(long)]
+    pub(crate) keep_logs: bool,
     /// Lines for people, or one JSON object for scripts
     #[arg(long, short, value_name = "FORMAT", default_value = "table", ignore_case = true)]
     pub(crate) output: Format,

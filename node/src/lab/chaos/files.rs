@@ -121,7 +121,7 @@ async fn run(
     let verdict = check::check(&events, &circumstances(chaos.share, &happenings));
     let recorded = Recorded { seed, ended, faults, happenings, reigns, events };
     let mut summary = Summary::of(chaos, &recorded, verdict);
-    if !summary.held {
+    if !summary.held || chaos.keep_logs {
         summary.logs = testbed.save_logs(|node| chaos.report.with_extension(format!("{node}.log")))?;
     }
     Ok((recorded, summary))
