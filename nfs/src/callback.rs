@@ -9,14 +9,12 @@ use crate::client::ClientId;
 use crate::connection::Peer;
 use crate::handle::FileHandle;
 use crate::onc::{AUTH_NONE, AUTH_SYS};
+use crate::op::CallbackOp;
 use crate::session::SessionId;
 use crate::state::StateId;
 use crate::status::{Result, Status};
 use crate::xdr::{Reader, Writer};
 
-const CB_RECALL: u32 = 4;
-const CB_SEQUENCE: u32 = 11;
-const CB_NOTIFY_LOCK: u32 = 13;
 /// A connection on which the client does not answer for so long counts as broken.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// The flags of SEQUENCE that make a client bind a connection again, and make a new session.
@@ -132,13 +130,15 @@ impl BackChannel {
         // The record mark, and a call of CB_COMPOUND without a verifier.
         [0, xid, 0, 2, program.number, 1, 1].into_iter().fold(&mut out, Writer::u32).fixed(&program.credential?).u64(0);
         out.bytes(&[]).u32(self.minor_version).u32(0).count(2);
-        out.u32(CB_SEQUENCE).fixed(&session).u32(number).u32(0).u32(0).flag(false).count(0);
+        out.u32(CallbackOp::Sequence.code()).fixed(&session).u32(number).u32(0).u32(0).flag(false).count(0);
         match callback {
             Callback::Recall(state, file) => {
-                state.encode(out.u32(CB_RECALL));
+                state.encode(out.u32(CallbackOp::Recall.code()));
                 out.flag(false).bytes(&file.encode())
             }
-            Callback::NotifyLock(file, client, owner) => out.u32(CB_NOTIFY_LOCK).bytes(&file.encode()).u64(client.0).bytes(owner),
+            Callback::NotifyLock(file, client, owner) => {
+                out.u32(CallbackOp::NotifyLock.code()).bytes(&file.encode()).u64(client.0).bytes(owner)
+            }
         };
         let Some(reply) = peer.call(xid, out, ANSWER_WITHIN).await else {
             // The next callback has the same number. If the client has got this one, it says so then.

@@ -24,15 +24,17 @@ use smb_service::budget::Memory;
 use smb_service::{Audited, Caller, NoRoom, Origin, SessionTraffic, Waiter, waits};
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::data::FILE_SYNC;
 use self::delegations::Wish;
 pub(crate) use self::listing::Listings;
 use self::places::Current;
 use crate::client::Client;
 use crate::connection::Peer;
-use crate::decode::{Claim, Head, OP_ILLEGAL, OP_SETATTR, OnFile, Operation, Place, Sequence};
+use crate::decode::{Claim, Head, OnFile, Operation, Place, Sequence};
 use crate::delegation::{Delegated, Stage};
 use crate::life::Life;
 use crate::onc::{self, Call, Credential, HEAD_BYTES};
+use crate::op::Op;
 use crate::repeats;
 use crate::session::{Session, SessionId, Turn};
 use crate::state::Part;
@@ -172,9 +174,9 @@ impl Compound {
             if status != Status::OK {
                 break;
             }
-            let code = from.u32().ok().filter(|code| Operation::is_known(*code, head.minor_version)).unwrap_or(OP_ILLEGAL);
-            let start = self.out.u32(code).u32(0).len();
-            let done = match Operation::decode(code, from) {
+            let op = from.u32().map_or(Op::Illegal, |code| Op::of(code, head.minor_version));
+            let start = self.out.u32(op.code()).u32(0).len();
+            let done = match Operation::decode(op, from) {
                 _ if is_uncached => Err(Status::RETRY_UNCACHED_REP),
                 Ok(Operation::Sequence(request)) if index == 0 => match self.sequence(request, head, length) {
                     Ok(Turn::Repeated(Some(reply))) => {
@@ -183,15 +185,15 @@ impl Compound {
                     }
                     turn => turn.map(|turn| is_uncached = turn != Turn::New),
                 },
-                Ok(operation) => self.run_one(operation, (index == 0, index + 1 == head.count)).await,
+                Ok(operation) => self.run_one(op, operation, (index == 0, index + 1 == head.count)).await,
                 Err(status) => Err(status),
             };
             status = done.and_then(|()| self.check_length(0)).err().unwrap_or(Status::OK);
             // A refused lock has the holder in its result.
             if ![Status::OK, Status::DENIED].contains(&status) {
                 self.out.truncate(start);
-                self.out.extend(if code == OP_SETATTR { &[0; 4][..] } else { &[] });
-                tracing::debug!(client = %self.peer.client, operation = code, status = status.name(), "an NFS operation has failed");
+                self.out.extend(if op == Op::SetAttr { &[0; 4][..] } else { &[] });
+                tracing::debug!(client = %self.peer.client, operation = ?op, status = status.name(), "an NFS operation has failed");
             }
             self.out.patch(start - 4, status.0);
             self.out.patch(count_at, index + 1);
@@ -251,14 +253,14 @@ impl Compound {
         self.session.as_ref().map(|(session, _)| Arc::clone(&session.client)).ok_or(Status::OP_NOT_IN_SESSION)
     }
 
-    async fn run_one(&mut self, operation: Operation, (is_first, is_last): (bool, bool)) -> Result<()> {
+    async fn run_one(&mut self, op: Op, operation: Operation, (is_first, is_last): (bool, bool)) -> Result<()> {
         if let Operation::Setup(setup) = operation {
             Status::NOT_ONLY_OP.when(is_first && !is_last)?;
             return Box::pin(self.set_up(setup, is_last)).await;
         }
         let (client, export) = (self.client()?, self.current.as_ref().and_then(|current| current.export.clone()));
         self.await_memory(&operation, is_last).await?;
-        let asked = audit::Asked::of(&operation);
+        let asked = audit::Asked::of(op, &operation);
         let token = export.as_ref().map_or_else(|| Arc::new(Token::anonymous()), |export| Arc::clone(&export.token));
         let session = client.session().ok_or(Status::BADSESSION)?;
         let request = self.identify(&client, &operation).await?;
@@ -266,11 +268,10 @@ impl Compound {
         let (peer, cancel, wish) = (Arc::clone(&self.peer), self.cancel.clone(), self.wish);
         let mut waiter = Patience { peer, cancel, audited: Vec::new(), no_room: None, client: Arc::clone(&client), request, wish };
         let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
-        let is_close = matches!(operation, Operation::File(OnFile::Close(_)));
         let mut done = match operation {
             Operation::Sequence(_) => Err(Status::SEQUENCE_POS),
             Operation::Place(place) => Box::pin(self.at_place(caller, place)).await,
-            Operation::File(operation) => Box::pin(self.on_file(caller, operation)).await,
+            Operation::File(operation) => Box::pin(self.on_file(caller, op, operation)).await,
             Operation::FreeStateId(id) => self.free_state(id).await,
             Operation::TestStateIds(ids) => self.test_states(&ids),
             Operation::ReclaimComplete { one_file_system: true } => self.current().map(drop),
@@ -287,7 +288,7 @@ impl Compound {
         }
         // A fence has caused the error, so the client can repeat the request. A failed COMMIT has changed the write verifier.
         if done == Err(Status::IO)
-            && !is_close
+            && op != Op::Close
             && export.as_ref().is_some_and(|export| self.life.service.is_cut_off_from(&export.share))
         {
             done = Err(Status::DELAY);
@@ -332,8 +333,9 @@ impl Compound {
         Ok(())
     }
 
-    async fn on_file(&mut self, caller: &mut Caller<'_>, operation: OnFile) -> Result<()> {
-        let (is_open, changing) = (matches!(operation, OnFile::Open(_)), Some(self.client()?).filter(|_| operation.may_change()));
+    async fn on_file(&mut self, caller: &mut Caller<'_>, op: Op, operation: OnFile) -> Result<()> {
+        let only_opens = matches!(&operation, OnFile::Open(open) if open.create.is_none());
+        let changing = Some(self.client()?).filter(|_| op.effect().may_change && !only_opens);
         if let Some(client) = &changing {
             client.states.lock().delegations.begin_change();
         }
@@ -369,6 +371,6 @@ impl Compound {
             client.states.lock().delegations.end_change();
         }
         // Only OPEN may return SHARE_DENIED. Linux would repeat a request that gets FILE_OPEN, and the program would hang.
-        done.map_err(|status| if status == Status::SHARE_DENIED && !is_open { Status::ACCESS } else { status })
+        done.map_err(|status| if status == Status::SHARE_DENIED && op != Op::Open { Status::ACCESS } else { status })
     }
 }

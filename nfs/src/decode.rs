@@ -8,6 +8,7 @@ use smb_service::posix::SpecialKind;
 pub(crate) use self::minor_2::{OnRange, OnXattr};
 use crate::attributes::Fattr;
 use crate::callback::Program;
+use crate::op::Op;
 use crate::session::{Channel, SessionId};
 use crate::state::StateId;
 use crate::status::{Result, Status};
@@ -17,8 +18,6 @@ use crate::xdr::Reader;
 const OPAQUE_MAX: usize = 1024;
 /// The server checks the length of a name later, so that the client gets NAMETOOLONG.
 const ANY: usize = usize::MAX;
-pub(crate) const OP_SETATTR: u32 = 34;
-pub(crate) const OP_ILLEGAL: u32 = 10_044;
 
 /// The start of a COMPOUND.
 #[derive(Debug)]
@@ -181,44 +180,41 @@ pub(crate) struct Range {
 }
 
 impl Operation {
-    pub(crate) fn is_known(code: u32, minor_version: u32) -> bool {
-        (3..=if minor_version == 1 { 58 } else { 75 }).contains(&code)
-    }
-
-    /// `code` is that of a known operation, or [`OP_ILLEGAL`].
-    pub(crate) fn decode(code: u32, from: &mut Reader) -> Result<Operation> {
-        if let Some(setup) = Setup::decode(code, from)? {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the server supports no other operation")]
+    pub(crate) fn decode(op: Op, from: &mut Reader) -> Result<Operation> {
+        if let Some(setup) = Setup::decode(op, from)? {
             return Ok(Operation::Setup(setup));
         }
-        if let Some(place) = Place::decode(code, from)? {
+        if let Some(place) = Place::decode(op, from)? {
             return Ok(Operation::Place(place));
         }
-        if let Some(on_file) = OnFile::decode(code, from)? {
+        if let Some(on_file) = OnFile::decode(op, from)? {
             return Ok(Operation::File(on_file));
         }
-        Ok(match code {
-            40 => Operation::BackChannelControl(Program::decode(from)?),
-            45 => Operation::FreeStateId(StateId::decode(from)?),
-            53 => {
+        Ok(match op {
+            Op::BackchannelCtl => Operation::BackChannelControl(Program::decode(from)?),
+            Op::FreeStateId => Operation::FreeStateId(StateId::decode(from)?),
+            Op::Sequence => {
                 let (session, number, slot, _highest, cache) = (from.fixed()?, from.u32()?, from.u32()?, from.u32()?, from.flag()?);
                 Operation::Sequence(Sequence { session, number, slot, cache })
             }
-            55 => Operation::TestStateIds(from.list(OPAQUE_MAX, StateId::decode)?),
-            58 => Operation::ReclaimComplete { one_file_system: from.flag()? },
-            _ if Operation::is_known(code, 2) => Operation::Unsupported,
-            _ => return Err(Status::OP_ILLEGAL),
+            Op::TestStateId => Operation::TestStateIds(from.list(OPAQUE_MAX, StateId::decode)?),
+            Op::ReclaimComplete => Operation::ReclaimComplete { one_file_system: from.flag()? },
+            Op::Illegal => return Err(Status::OP_ILLEGAL),
+            _ => Operation::Unsupported,
         })
     }
 }
 
 impl Setup {
-    fn decode(code: u32, from: &mut Reader) -> Result<Option<Setup>> {
-        Ok(Some(match code {
-            41 => {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the other operations are of another kind")]
+    fn decode(op: Op, from: &mut Reader) -> Result<Option<Setup>> {
+        Ok(Some(match op {
+            Op::BindConnToSession => {
                 let (session, direction, _rdma) = (from.fixed()?, from.u32()?, from.flag()?);
                 Setup::BindConnection { session, direction }
             }
-            42 => {
+            Op::ExchangeId => {
                 let (verifier, owner, flags) = (from.u64()?, from.bytes(OPAQUE_MAX)?, from.u32()?);
                 // The protection of state needs Kerberos.
                 match from.u32()? {
@@ -229,37 +225,38 @@ impl Setup {
                 from.list(1, |from| Ok((from.bytes(OPAQUE_MAX)?, from.bytes(OPAQUE_MAX)?, from.fixed::<12>()?)))?;
                 Setup::ExchangeId { verifier, owner, flags }
             }
-            43 => {
+            Op::CreateSession => {
                 let (client, number, flags) = (from.u64()?, from.u32()?, from.u32()?);
                 let (fore, back, program) = (Channel::decode(from)?, Channel::decode(from)?, Program::decode(from)?);
                 Setup::CreateSession { client, number, flags, fore, back, program }
             }
-            44 => Setup::DestroySession(from.fixed()?),
-            57 => Setup::DestroyClient(from.u64()?),
+            Op::DestroySession => Setup::DestroySession(from.fixed()?),
+            Op::DestroyClientId => Setup::DestroyClient(from.u64()?),
             _ => return Ok(None),
         }))
     }
 }
 
 impl Place {
-    fn decode(code: u32, from: &mut Reader) -> Result<Option<Place>> {
-        Ok(Some(match code {
-            3 => Place::Access(from.u32()?),
-            9 => Place::GetAttributes(from.bitmap()?),
-            10 => Place::Get,
-            15 => Place::Lookup(from.bytes(ANY)?),
-            16 => Place::LookupParent,
-            17 | 37 => Place::Verify { attributes: Fattr::decode(from)?, same: code == 37 },
-            22 => Place::Put(from.bytes(128)?),
-            23 | 24 => Place::PutRoot,
-            26 => {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the other operations are of another kind")]
+    fn decode(op: Op, from: &mut Reader) -> Result<Option<Place>> {
+        Ok(Some(match op {
+            Op::Access => Place::Access(from.u32()?),
+            Op::GetAttr => Place::GetAttributes(from.bitmap()?),
+            Op::GetFh => Place::Get,
+            Op::Lookup => Place::Lookup(from.bytes(ANY)?),
+            Op::LookupP => Place::LookupParent,
+            Op::NVerify | Op::Verify => Place::Verify { attributes: Fattr::decode(from)?, same: op == Op::Verify },
+            Op::PutFh => Place::Put(from.bytes(128)?),
+            Op::PutPubFh | Op::PutRootFh => Place::PutRoot,
+            Op::ReadDir => {
                 let (cookie, _verifier, _names_max, bytes_max) = (from.u64()?, from.u64()?, from.u32()?, from.u32()?);
                 Place::ReadDir { cookie, bytes_max, wanted: from.bitmap()? }
             }
-            31 => Place::Restore,
-            32 => Place::Save,
-            33 => Place::SecurityInfo(from.bytes(ANY)?),
-            52 => Place::SecurityInfoNoName { parent: from.flag()? },
+            Op::RestoreFh => Place::Restore,
+            Op::SaveFh => Place::Save,
+            Op::SecInfo => Place::SecurityInfo(from.bytes(ANY)?),
+            Op::SecInfoNoName => Place::SecurityInfoNoName { parent: from.flag()? },
             _ => return Ok(None),
         }))
     }
@@ -287,26 +284,12 @@ impl Range {
 }
 
 impl OnFile {
-    /// False if it surely changes no attribute of any file.
-    pub(crate) fn may_change(&self) -> bool {
-        if let OnFile::Open(open) = self {
-            return open.create.is_some();
-        }
-        !matches!(
-            self,
-            OnFile::Read { .. }
-                | OnFile::ReadLink
-                | OnFile::Close(_)
-                | OnFile::ReturnDelegation(_)
-                | OnFile::Xattr(OnXattr::Get(_))
-        )
-    }
-
-    fn decode(code: u32, from: &mut Reader) -> Result<Option<OnFile>> {
-        Ok(Some(match code {
-            4 => OnFile::Close(numbered_state(from)?),
-            5 => OnFile::Commit { offset: from.u64()?, count: from.u32()? },
-            6 => {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the other operations are of another kind")]
+    fn decode(op: Op, from: &mut Reader) -> Result<Option<OnFile>> {
+        Ok(Some(match op {
+            Op::Close => OnFile::Close(numbered_state(from)?),
+            Op::Commit => OnFile::Commit { offset: from.u64()?, count: from.u32()? },
+            Op::Create => {
                 let kind = match from.u32()? {
                     2 => None,
                     3 => Some(SpecialKind::Block(from.u32()?, from.u32()?)),
@@ -319,31 +302,33 @@ impl OnFile {
                 let target = if kind == Some(SpecialKind::Symlink) { from.bytes(ANY)? } else { Bytes::new() };
                 OnFile::Create { kind, target, name: from.bytes(ANY)?, attributes: Fattr::decode(from)? }
             }
-            8 => OnFile::ReturnDelegation(StateId::decode(from)?),
-            11 => OnFile::Link(from.bytes(ANY)?),
-            12 => {
+            Op::DelegReturn => OnFile::ReturnDelegation(StateId::decode(from)?),
+            Op::Link => OnFile::Link(from.bytes(ANY)?),
+            Op::Lock => {
                 let ((exclusive, waits), reclaim) = (lock_type(from)?, from.flag()?);
                 let (range, is_new) = (Range::decode(exclusive, from)?, from.flag()?);
                 let (state, _number) = (if is_new { numbered_state(from) } else { StateId::decode(from) }?, from.u32()?);
                 OnFile::Lock { range, reclaim, waits, state, new_owner: is_new.then(|| owner(from)).transpose()? }
             }
-            13 => OnFile::TestLock { range: Range::decode(lock_type(from)?.0, from)?, owner: owner(from)? },
-            14 => {
+            Op::LockT => OnFile::TestLock { range: Range::decode(lock_type(from)?.0, from)?, owner: owner(from)? },
+            Op::LockU => {
                 let (exclusive, state) = (lock_type(from)?.0, numbered_state(from)?);
                 OnFile::Unlock { range: Range::decode(exclusive, from)?, state }
             }
-            18 => OnFile::Open(Open::decode(from)?),
-            21 => {
+            Op::Open => OnFile::Open(Open::decode(from)?),
+            Op::OpenDowngrade => {
                 let (state, _number) = (StateId::decode(from)?, from.u32()?);
                 OnFile::Downgrade { state, access: from.u32()?, deny: from.u32()? }
             }
-            25 => OnFile::Read { state: StateId::decode(from)?, offset: from.u64()?, count: from.u32()? },
-            27 => OnFile::ReadLink,
-            28 => OnFile::Remove(from.bytes(ANY)?),
-            29 => OnFile::Rename(from.bytes(ANY)?, from.bytes(ANY)?),
-            OP_SETATTR => OnFile::SetAttributes(StateId::decode(from)?, Fattr::decode(from)?),
-            38 => OnFile::Write { state: StateId::decode(from)?, offset: from.u64()?, stable: from.u32()?, data: from.bytes(ANY)? },
-            _ => return minor_2::decode(code, from),
+            Op::Read => OnFile::Read { state: StateId::decode(from)?, offset: from.u64()?, count: from.u32()? },
+            Op::ReadLink => OnFile::ReadLink,
+            Op::Remove => OnFile::Remove(from.bytes(ANY)?),
+            Op::Rename => OnFile::Rename(from.bytes(ANY)?, from.bytes(ANY)?),
+            Op::SetAttr => OnFile::SetAttributes(StateId::decode(from)?, Fattr::decode(from)?),
+            Op::Write => {
+                OnFile::Write { state: StateId::decode(from)?, offset: from.u64()?, stable: from.u32()?, data: from.bytes(ANY)? }
+            }
+            _ => return minor_2::decode(op, from),
         }))
     }
 }

@@ -6,6 +6,8 @@ use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
+use crate::compound::FILE_SYNC;
+use crate::op::Op;
 use crate::session::{Channel, SessionId};
 use crate::state::{StateId, WRITE};
 use crate::status::Status;
@@ -30,33 +32,31 @@ impl DemoClient {
     pub async fn connect(address: SocketAddr) -> io::Result<DemoClient> {
         let mut client = DemoClient { stream: TcpStream::connect(address).await?, session: [0; 16], number: 0 };
         let mut exchange_id = Vec::new();
-        exchange_id.u32(42).u64(rand::random()).bytes(b"tenure demo").u32(0).u32(0).count(0);
+        exchange_id.u32(Op::ExchangeId.code()).u64(rand::random()).bytes(b"tenure demo").u32(0).u32(0).count(0);
         let mut registered = client.call(1, &exchange_id).await?;
         let mut create_session = Vec::new();
-        create_session.u32(43).fixed(&registered.fixed::<12>().map_err(refused)?).u32(0);
+        create_session.u32(Op::CreateSession.code()).fixed(&registered.fixed::<12>().map_err(refused)?).u32(0);
         CHANNEL.encode(&mut create_session);
         CHANNEL.encode(&mut create_session);
         client.session = client.call(1, create_session.u32(0).count(0)).await?.fixed().map_err(refused)?;
-        // RECLAIM_COMPLETE.
-        client.call_in_session(1, Vec::new().u32(58).flag(false)).await?;
+        client.call_in_session(1, Vec::new().u32(Op::ReclaimComplete.code()).flag(false)).await?;
         Ok(client)
     }
 
     /// Opens a file at the top of a share, writes to its start, and closes it.
     pub async fn write(&mut self, share: &str, name: &str, data: &[u8]) -> io::Result<()> {
         let mut operations = Vec::new();
-        // PUTROOTFH, LOOKUP and OPEN, and then WRITE with FILE_SYNC and CLOSE.
-        operations.u32(24).u32(15).bytes(share.as_bytes());
-        operations.u32(18).u32(0).u32(WRITE).u32(0).u64(0).bytes(b"owner").flag(false).u32(0).bytes(name.as_bytes());
-        StateId::CURRENT.encode(operations.u32(38));
-        StateId::CURRENT.encode(operations.u64(0).u32(2).bytes(data).u32(4).u32(0));
+        operations.u32(Op::PutRootFh.code()).u32(Op::Lookup.code()).bytes(share.as_bytes());
+        operations.u32(Op::Open.code()).u32(0).u32(WRITE).u32(0).u64(0).bytes(b"owner").flag(false).u32(0).bytes(name.as_bytes());
+        StateId::CURRENT.encode(operations.u32(Op::Write.code()));
+        StateId::CURRENT.encode(operations.u64(0).u32(FILE_SYNC).bytes(data).u32(Op::Close.code()).u32(0));
         self.call_in_session(5, &operations).await
     }
 
     async fn call_in_session(&mut self, count: u32, operations: &[u8]) -> io::Result<()> {
         self.number += 1;
         let mut all = Vec::new();
-        all.u32(53).fixed(&self.session).u32(self.number).u32(0).u32(0).flag(false).fixed(operations);
+        all.u32(Op::Sequence.code()).fixed(&self.session).u32(self.number).u32(0).u32(0).flag(false).fixed(operations);
         self.call(count + 1, &all).await.map(drop)
     }
 

@@ -21,6 +21,7 @@ mod handle;
 mod life;
 mod lock_wait;
 mod onc;
+mod op;
 mod recall;
 mod repeats;
 mod server;
@@ -38,7 +39,7 @@ pub fn fuzz(record: &[u8]) -> usize {
     let mut reader = xdr::Reader::new(bytes::Bytes::copy_from_slice(record));
     let Some(Ok(_)) = onc::Call::decode(&mut reader) else { return 0 };
     let Ok(head) = decode::Head::decode(&mut reader) else { return 0 };
-    (0..head.count).map_while(|_| reader.u32().and_then(|code| decode::Operation::decode(code, &mut reader)).ok()).count()
+    (0..head.count).map_while(|_| decode::Operation::decode(op::Op::of(reader.u32().ok()?, 2), &mut reader).ok()).count()
 }
 
 #[cfg(test)]

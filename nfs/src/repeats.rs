@@ -12,6 +12,7 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::client::ClientId;
 use crate::decode::{OnFile, Operation, Sequence};
 use crate::handle::FileHandle;
+use crate::op::Op;
 use crate::session::SessionId;
 use crate::status::Status;
 use crate::xdr::Writer;
@@ -31,17 +32,17 @@ pub(crate) fn request_of(
     let Operation::File(operation) = operation else { return None };
     let none = &Bytes::new();
     #[expect(clippy::wildcard_enum_match_arm, reason = "no other operation changes a name")]
-    let (code, saved, names) = match operation {
-        OnFile::Create { name, target, .. } => (6, None, [name, target]),
-        OnFile::Link(name) => (11, saved, [name, none]),
+    let (op, saved, names) = match operation {
+        OnFile::Create { name, target, .. } => (Op::Create, None, [name, target]),
+        OnFile::Link(name) => (Op::Link, saved, [name, none]),
         // Linux chooses a new verifier for each try.
-        OnFile::Open(open) if open.create.as_ref().is_some_and(|how| how.guarded) => (18, None, [open.name.as_ref()?, none]),
-        OnFile::Remove(name) => (28, None, [name, none]),
-        OnFile::Rename(old, new) => (29, saved, [old, new]),
+        OnFile::Open(open) if open.create.as_ref().is_some_and(|how| how.guarded) => (Op::Open, None, [open.name.as_ref()?, none]),
+        OnFile::Remove(name) => (Op::Remove, None, [name, none]),
+        OnFile::Rename(old, new) => (Op::Rename, saved, [old, new]),
         _ => return None,
     };
     let (mut head, mut hash) = (Vec::new(), Xxh3::new());
-    head.u32(code).fixed(&client.boot()).bytes(&saved.map(FileHandle::encode).unwrap_or_default()).bytes(&current.encode());
+    head.u32(op.code()).fixed(&client.boot()).bytes(&saved.map(FileHandle::encode).unwrap_or_default()).bytes(&current.encode());
     for part in [head.count(names[0].len()).as_slice(), names[0], names[1]] {
         hash.update(part);
     }

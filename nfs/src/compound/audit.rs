@@ -4,8 +4,9 @@ use bytes::Bytes;
 use smb_service::{Audited, Fault, Name, Share};
 
 use super::Compound;
-use crate::decode::{OnFile, OnRange, OnXattr, Operation, Place};
+use crate::decode::{OnFile, Operation, Place};
 use crate::handle::FileHandle;
+use crate::op::Op;
 use crate::status::Status;
 
 /// An operation as the log names it if it is refused before the file service has named it.
@@ -18,27 +19,17 @@ pub(super) struct Asked {
 }
 
 impl Asked {
-    pub(super) fn of(operation: &Operation) -> Asked {
-        let (action, name, to) = if let Operation::File(operation) = operation {
-            match operation {
-                OnFile::Create { name, .. } => ("create", Some(name), None),
-                OnFile::Link(to) => ("link", None, Some(to)),
-                OnFile::Remove(name) => ("delete", Some(name), None),
-                OnFile::Rename(name, to) => ("rename", Some(name), Some(to)),
-                OnFile::Open(open) => (Audited::OPEN, open.name.as_ref(), None),
-                OnFile::Read { .. } | OnFile::ReadLink | OnFile::Range(OnRange::Seek { .. }) => ("read", None, None),
-                OnFile::Write { .. } | OnFile::Commit { .. } | OnFile::Range(_) => ("write", None, None),
-                OnFile::SetAttributes(..) | OnFile::Xattr(OnXattr::Set { .. }) => ("set", None, None),
-                OnFile::Xattr(_) => ("query", None, None),
-                OnFile::Lock { .. } | OnFile::TestLock { .. } | OnFile::Unlock { .. } => ("lock", None, None),
-                OnFile::Downgrade { .. } | OnFile::Close(_) | OnFile::ReturnDelegation(_) => ("other", None, None),
-            }
-        } else if let Operation::Place(Place::Lookup(name) | Place::SecurityInfo(name)) = operation {
-            ("lookup", Some(name), None)
-        } else {
-            (if matches!(operation, Operation::Place(Place::ReadDir { .. })) { "list" } else { "query" }, None, None)
+    pub(super) fn of(op: Op, operation: &Operation) -> Asked {
+        #[expect(clippy::wildcard_enum_match_arm, reason = "no other operation names an entry")]
+        let (name, to) = match operation {
+            Operation::File(OnFile::Create { name, .. } | OnFile::Remove(name))
+            | Operation::Place(Place::Lookup(name) | Place::SecurityInfo(name)) => (Some(name), None),
+            Operation::File(OnFile::Open(open)) => (open.name.as_ref(), None),
+            Operation::File(OnFile::Link(to)) => (None, Some(to)),
+            Operation::File(OnFile::Rename(name, to)) => (Some(name), Some(to)),
+            _ => (None, None),
         };
-        Asked { action, name: name.cloned(), to: to.cloned() }
+        Asked { action: op.effect().action, name: name.cloned(), to: to.cloned() }
     }
 }
 

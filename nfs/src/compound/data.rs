@@ -15,7 +15,7 @@ use crate::status::{Result, Status};
 use crate::xdr::{Writer, word};
 
 const UNSTABLE: u32 = 0;
-pub(super) const FILE_SYNC: u32 = 2;
+pub(crate) const FILE_SYNC: u32 = 2;
 
 impl Compound {
     /// The open through which an owner has this access. The node opens the file of one that it has taken over.
