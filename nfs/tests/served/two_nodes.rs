@@ -1,0 +1,54 @@
+//! Two servers on one table and one folder. Both have the same IP address, as if that had moved.
+
+use crate::client::{CALLED_BACK, Client, Connection, TERMS};
+use crate::delegations::{await_recall, delegated, give_back};
+use crate::listing::{Listing, fill};
+use crate::locks::in_the_way;
+use crate::numbers::{BOTH, READ, Status, UNSTABLE, WRITE};
+use crate::ops::{close, commit, exclusive, open, put, shared, write};
+use crate::stage::{LEASE_TIME, Stage};
+
+#[test]
+fn deny_modes_locks_and_delegations_bind_the_clients_of_another_node() {
+    let mut stage = Stage::new();
+    let mut near = stage.client_with("a", CALLED_BACK);
+    let mut far = Client::register(stage.add_server(LEASE_TIME), "b", 1, TERMS).mount();
+    let made = near.open(&open("f", BOTH).guarded().denying(WRITE));
+    near.on(&made.file, exclusive(0, 1).lock(made.state, "locker")).ok();
+    assert_eq!(far.find("f"), made.file);
+    assert_eq!(far.at_top(open("f", WRITE).pack()).status, Status::ShareDenied);
+    assert_eq!(in_the_way(far.on(&made.file, shared(0, 1).test("locker"))), exclusive(0, 1));
+
+    stage.put("g", "");
+    let held = delegated(&mut near, "g", READ);
+    let request = far.in_sequence(&[put(&far.top), open("g", WRITE).pack()]);
+    far.connection.send(&request);
+    await_recall(&mut near, &held);
+    give_back(&mut near, &held);
+    far.connection.receive().ok();
+}
+
+#[test]
+fn a_client_keeps_its_open_its_lock_and_its_listing_at_the_next_node() {
+    let mut stage = Stage::new();
+    let (names, mut listing) = (fill(&stage), Listing::default());
+    let (mut client, mut other) = (stage.client("a"), stage.client("b"));
+    let (top, opened) = (client.top.clone(), client.open(&open(&names[0], BOTH)));
+    let file = &opened.file;
+    let locks = client.on(file, exclusive(0, 1).lock(opened.state, "locker")).ok().state();
+    let verifier = client.on(file, commit()).ok().u64();
+    assert!(!listing.turn(&mut client, &top));
+
+    client.connection = Connection::to(stage.add_server(LEASE_TIME));
+    assert_eq!(client.run(&[]).status, Status::BadSession);
+    (client.session, client.seqid) = (client.connection.run(&[TERMS.create_session(client.id, 2)]).ok().fixed(), 0);
+    let mut written = client.on(file, write(opened.state, 0, UNSTABLE, "data")).ok();
+    assert_eq!(written.words(), [4, UNSTABLE]);
+    assert_ne!(written.u64(), verifier, "the client has to send its uncommitted writes again");
+    assert_eq!(listing.finish(&mut client, &top), names);
+    assert_eq!(in_the_way(other.on(file, shared(0, 1).test("locker"))), exclusive(0, 1));
+    client.on(file, exclusive(0, 1).unlock(locks)).ok();
+    other.on(file, shared(0, 1).test("locker")).ok();
+    client.on(file, close(opened.state)).ok();
+    assert_eq!(other.content(file), b"data");
+}
