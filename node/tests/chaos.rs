@@ -103,6 +103,8 @@ fn clients_on_the_wire_work_in_a_subfolder_of_the_named_storage() {
     assert!(page.contains("<svg") && page.contains("no stale read"));
     assert!(lines(folder.path(), "\"event\":\"wrote\"") > 0);
     assert_eq!(names(&storage), ["mine"]);
+    let again = chaos(folder.path(), &["--files", "--check", "report.jsonl", "-o", "json"]).output().expect("the binary starts");
+    assert_eq!((again.status.code(), &self::figures(&again)["rules"]), (Some(0), &figures["rules"]), "{}", err(&again));
     assert_eq!(names(folder.path()), [&LEFT[..], &["storage"]].concat());
 }
 
@@ -219,6 +221,10 @@ fn the_commands_of_the_page_are_carried_out() {
             if !words.contains(&"--seed") {
                 words.extend(["--seed", &seed]);
             }
+            // Another test has all workloads, whose clients take long to come and go.
+            if words.contains(&"--files") {
+                words.extend(["--workloads", "appends"]);
+            }
         }
         let output = tenure().args(&words[1..]).current_dir(folder).env("TMPDIR", folder).output().expect("the binary starts");
         assert_eq!(output.status.code(), Some(0), "{line}\n{}{}", out(&output), err(&output));
@@ -276,7 +282,11 @@ fn nonsense_is_said_to_be_that() {
         (&["--faults", "meteor"], "possible values: kill"),
         (&["--report", "nowhere/report.html"], "--report nowhere/report.html"),
         (&["--yes-use-this-cluster"], "--attach"),
-        (&["--files", "--attach", "127.0.0.1:1"], "'--files' cannot be used with '--attach"),
+        (&["--files", "--attach", "127.0.0.1:1"], "as in --pool"),
+        (&["--files", "--attach", "127.0.0.1:1", "--pool", "127.0.0.2"], "needs two users"),
+        (&["--files", "--attach", "127.0.0.1:1", "--faults", "kill"], "injects no faults"),
+        (&["--files", "--workloads", "sleep"], "possible values: registers"),
+        (&["--files", "--check", "nothing.jsonl"], "--check nothing.jsonl"),
         (&["--files", "--clients", "4"], "'--files' cannot be used with '--clients"),
         (&["--files", "--duration", "3h"], "at most 2h with --files"),
         (&["--files", "--folder", ".", "--folder", "."], "2 times for 3 nodes"),

@@ -68,7 +68,7 @@ def parser(description: str) -> argparse.ArgumentParser:
     group = flags.add_argument_group("history/trial (docs/history.md)")
     group.add_argument("--seconds", type=int, metavar="N", help="how long faults strike on each storage; by default 60")
     group.add_argument("--shares", type=words, metavar="NAMES", help="only these kinds of share")
-    group.add_argument("--workloads", type=words, metavar="NAMES", help="only these workloads")
+    group.add_argument("--workloads", type=words, metavar="NAMES", help="only these workloads of `tenure chaos --files`")
     group.add_argument("--faults", type=words, metavar="NAMES", help="only these faults, or none; also for failover/fences")
     group.add_argument("--pace", type=float, metavar="FACTOR", help="multiplies the clients' pauses; 0.1 finds the races of one workload quickly")
     group.add_argument("--seed", type=int, metavar="N", help="chooses the faults, their nodes and their lengths")

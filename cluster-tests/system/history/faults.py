@@ -44,7 +44,10 @@ def change_catalog(lab: Lab, *_: float) -> None:
     lab.insist("share", "remove", name)
 
 
-TO_CLUSTER: dict[str, Callable[[Lab, int, float], None]] = {
+# The rules have to know each of these kinds too: see `KINDS` in node/src/lab/chaos/files/check/excuses.rs.
+ALL: dict[str, Callable[[Lab, int, float], None]] = {
+    # The clients carry this one out themselves when they hear of it.
+    "reset": lambda *_: None,
     "kill": partial(to_node, "kill"),
     "kill-all": kill_all,
     "stop": partial(to_node, "stop"),
@@ -56,8 +59,6 @@ TO_CLUSTER: dict[str, Callable[[Lab, int, float], None]] = {
     "pause-mount": pause_mount,
     "catalog": change_catalog,
 }
-# The clients carry out `reset` themselves.
-ALL = ["reset", *TO_CLUSTER]
 
 
 def usual(storage: str) -> list[str]:

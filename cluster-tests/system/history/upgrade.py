@@ -7,6 +7,7 @@ from typing import NamedTuple
 from harness.host import run, until
 from harness.machines import NODES
 
+from history.driver import Check
 from history.lab import Lab
 
 
@@ -43,3 +44,13 @@ def restart(lab: Lab, step: Step) -> None:
         lab.config(step.node).write_text(step.config)
     lab.insist("status", "--expect-voters", "3")
     until(f"the rule level is {step.level}", lambda: f"level {step.level}; " in lab.tenure("upgrade", "check").stdout)
+
+
+def carry_out(lab: Lab, check: Check, older: str) -> None:
+    for step in steps(lab, older):
+        with check.fault("upgrade-older" if lab.programs[step.node] == older else "upgrade", step.node):
+            drain(lab, step)
+            check.tell("rush")
+            restart(lab, step)
+            check.each_gets_through()
+    check.tell("upgraded")

@@ -239,7 +239,8 @@ fn trouble<'a>(
 async fn own(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> Result<Figures, Failure> {
     let seed = seed_of(chaos, timeline);
     let (nodes, settings, folders) = (chaos.nodes, "timeouts_until_barred = 0\n", Vec::new());
-    let scene = Scene { name: "chaos", nodes, break_timeout: BREAK_TIMEOUT, settings, smb: false, nfs: false, pool: None, folders };
+    let (break_timeout, users) = (BREAK_TIMEOUT, String::new());
+    let scene = Scene { name: "chaos", nodes, break_timeout, settings, smb: false, nfs: false, pool: None, folders, users };
     let (testbed, links, target) = form(chaos, &scene, timeline).await?;
     let happenings = Happenings::begin_with(&target);
     let until = Instant::now() + chaos.duration.0;

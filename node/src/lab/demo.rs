@@ -106,6 +106,7 @@ async fn play(demo: &Demo) -> Result<(), Failure> {
         nfs: demo.nfs,
         pool,
         folders: Vec::new(),
+        users: String::new(),
     };
     let (testbed, leader, ()) = Testbed::form(&scene, &timeline, async |_| Ok(())).await?;
     let played = if demo.nfs {
@@ -127,7 +128,17 @@ async fn copy_a_file(timeline: &Timeline, demo: &Demo) -> Result<(), Failure> {
     timeline.tell("Tenure is one file server on several machines. Watch a client copy a file while its node is killed.");
     timeline.act("Three nodes serve one folder");
     let (break_timeout, folders) = (demo.break_timeout.0, Vec::new());
-    let scene = Scene { name: "demo", nodes: 3, break_timeout, settings: "", smb: true, nfs: false, pool: None, folders };
+    let scene = Scene {
+        name: "demo",
+        nodes: 3,
+        break_timeout,
+        settings: "",
+        smb: true,
+        nfs: false,
+        pool: None,
+        folders,
+        users: String::new(),
+    };
     let (testbed, leader, ()) = Testbed::form(&scene, timeline, async |_| Ok(())).await?;
     copy::play(timeline, &testbed, leader).await.map_err(|failure| testbed.explained(failure))
 }

@@ -7,6 +7,7 @@ pub(crate) mod watch;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
@@ -55,6 +56,8 @@ pub(crate) struct Scene {
     pub(crate) pool: Option<smb::pool::PoolAddress>,
     /// For each node, the folder that it works in and that may hold its shares. Without any, the shares are in the stage's folder.
     pub(crate) folders: Vec<PathBuf>,
+    /// The lines of a file of SMB users, for nodes that serve NFS too. Without any, the nodes have no such file.
+    pub(crate) users: String,
 }
 
 /// The nodes. Dropping it ends them and removes their folder.
@@ -84,6 +87,17 @@ impl Scene {
         Ok((1..).take(self.nodes).map(|step| (Ipv4Addr::from_bits(shared.to_bits() + step), free[0].port()).into()).collect())
     }
 
+    /// Writes the file of users into a folder, and returns the line of a node's configuration that names the file.
+    fn write_users(&self, folder: &Path) -> Result<String, Failure> {
+        if self.users.is_empty() {
+            return Ok(String::new());
+        }
+        let path = folder.join("users");
+        let file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(&path);
+        file.and_then(|mut file| file.write_all(self.users.as_bytes())).map_err(|error| cannot("write the users", &error))?;
+        Ok(format!("users = {}\n", quoted(path.display())))
+    }
+
     /// The configuration of a node that serves `folder` as one share, which is open to everybody and continuously available.
     fn smb_settings(&self, listen: SocketAddr, folder: &Path) -> String {
         let pool = self.pool.as_ref().map(|pool| format!("addresses = [{}]\n", quoted(pool))).unwrap_or_default();
@@ -111,10 +125,11 @@ impl Testbed {
         let (timeout, scan) = (Period(scene.break_timeout), Period(Duration::from_secs(1).min(scene.break_timeout)));
         let common = format!("{}break_timeout = \"{timeout}\"\nscan_interval = \"{scan}\"\n{}", launcher.members(), scene.settings);
         let folders: BTreeMap<NodeId, PathBuf> = addresses.keys().copied().zip(scene.folders.clone()).collect();
+        let users = scene.write_users(launcher.folder.path())?;
         for id in addresses.keys() {
             let own = match (smb.get(id), nfs.get(id)) {
                 (Some(smb), Some(nfs)) => format!(
-                    "share_roots = [{}]\n[smb]\nlisten = \"{smb}\"\n[nfs]\nlisten = \"{nfs}\"\nprivileged_port = false\n",
+                    "share_roots = [{}]\n[smb]\nlisten = \"{smb}\"\n{users}[nfs]\nlisten = \"{nfs}\"\nprivileged_port = false\n",
                     quoted(folders.get(id).map_or(launcher.folder.path(), PathBuf::as_path).display())
                 ),
                 (smb, _) => smb.map(|listen| scene.smb_settings(*listen, &served)).unwrap_or_default(),
@@ -161,6 +176,11 @@ impl Testbed {
         let level = written.get("rule_level").and_then(toml::Value::as_integer).and_then(|level| u32::try_from(level).ok());
         self.rule_level = level.unwrap_or(1).min(lease::RULE_LEVEL);
         Ok(())
+    }
+
+    /// The newest rule level that the nodes may follow.
+    pub(crate) fn rule_level(&self) -> u32 {
+        self.rule_level
     }
 
     /// The nodes, and where each is reached.

@@ -1,31 +1,38 @@
 //! `tenure chaos --files`: SMB and NFS clients work on real files through all nodes while these fail, and their history is checked.
 //!
 //! The clients know the nodes only from the wire. `work` has what they do, `event` what they record, and `check` the rules.
+//! This file runs them on a cluster of this machine, and `attached` on somebody else's.
 
 mod actor;
+mod attached;
 mod check;
 mod client;
+mod clients;
 mod event;
+mod link;
 mod nfs;
+mod pace;
+mod recorded;
 mod smb;
 mod storage;
 mod summary;
 mod work;
+mod world;
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 
-use self::actor::{SHARE, World};
-use self::check::Circumstances;
+use self::clients::Clients;
 use self::event::Log;
-use self::storage::{SERVED, Storage};
-use self::summary::Recorded;
-use self::work::Work;
+use self::pace::Pacer;
+use self::recorded::Recorded;
+use self::storage::Storage;
+use self::world::{Cluster, Run, Users};
 use super::args::{Chaos, ShareKind};
-use super::record::{Happened, Happening, Happenings};
+use super::figures::by_kind;
+use super::record::{Happened, Happenings};
 use super::watch::Watch;
 use super::{PATIENCE, form, recovered, seed_of};
 use crate::commands::state::compare;
@@ -51,6 +58,9 @@ pub(super) fn check_arguments(chaos: &Chaos) -> Result<(), Failure> {
             chaos.duration
         )));
     }
+    if !chaos.attach.is_empty() {
+        attached::cluster(chaos)?;
+    }
     if chaos.folder.len() > 1 && chaos.folder.len() != chaos.nodes {
         return Err(Failure::Usage(format!(
             "--folder is given {} times for {} nodes: give it once for all nodes, or once for each, as in --folder /mnt/m1 --folder /mnt/m2 \
@@ -64,8 +74,18 @@ pub(super) fn check_arguments(chaos: &Chaos) -> Result<(), Failure> {
 
 /// Runs it all, and writes the report. The folder of the run stays only if there are findings.
 pub(super) async fn play(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> Result<Summary, Failure> {
-    let storage = Storage::make(&chaos.folder, chaos.nodes).await?;
-    let (recorded, mut summary) = Box::pin(run(chaos, &storage.views, timeline, enough)).await?;
+    if let Some(history) = &chaos.check {
+        let recorded = Recorded::read(history)?;
+        let summary = Summary::of(chaos, &recorded);
+        return summary.write_page(&recorded).map(|()| summary);
+    }
+    if !chaos.attach.is_empty() {
+        let recorded = Box::pin(attached::play(chaos, timeline, enough)).await?;
+        let summary = Summary::of(chaos, &recorded);
+        return summary.write(&recorded).map(|()| summary);
+    }
+    let storage = Storage::make(&chaos.folder, chaos.nodes, chaos.shares()).await?;
+    let (recorded, mut summary) = Box::pin(on_own_cluster(chaos, &storage.views, timeline, enough)).await?;
     if !summary.held {
         summary.kept = Some(storage.keep());
         return summary.write(&recorded).map(|()| summary);
@@ -75,7 +95,7 @@ pub(super) async fn play(chaos: &Chaos, timeline: &Timeline, enough: &Cancellati
 }
 
 /// The nodes have ended when this returns.
-async fn run(
+async fn on_own_cluster(
     chaos: &Chaos,
     views: &[PathBuf],
     timeline: &Timeline,
@@ -83,64 +103,56 @@ async fn run(
 ) -> Result<(Recorded, Summary), Failure> {
     let seed = seed_of(chaos, timeline);
     timeline.tell(format!("SMB and NFS clients work in {}.", views[0].display()));
-    let (nodes, folders) = (chaos.nodes, views.to_vec());
-    let scene =
-        Scene { name: "chaos", nodes, break_timeout: BREAK_TIMEOUT, settings: "", smb: true, nfs: true, pool: None, folders };
+    let users = Users { owner: "owner".to_owned(), stranger: "stranger".to_owned(), nt_hash: rand::random() };
+    let scene = Scene {
+        name: "chaos",
+        nodes: chaos.nodes,
+        break_timeout: BREAK_TIMEOUT,
+        settings: "",
+        smb: true,
+        nfs: true,
+        pool: None,
+        folders: views.to_vec(),
+        users: users.as_file(),
+    };
     let (testbed, links, target) = form(chaos, &scene, timeline).await?;
-    let key = match chaos.share {
-        ShareKind::Plain => "continuously_available=false",
-        ShareKind::Available => "continuously_available=true",
-        ShareKind::Early => "early_answers=true",
-    };
-    let (path, keys) = (Path::new(OWN_MOUNT).join(SERVED), ["permissions=windows", key]);
-    testbed.export(SHARE, &path, &keys).await.map_err(|failure| testbed.explained(failure))?;
-    let world_of = |happenings: &Happenings| {
-        let servers = testbed.smb().into_values().zip(testbed.nfs().into_values()).collect();
-        let (log, over) = (Log::new(happenings.recorder.clone()), CancellationToken::new());
-        Arc::new(World { log, servers, share: chaos.share, seed, over, numbers: 1.into() })
-    };
-    // The clock of the history starts when the nodes serve.
-    let served = work::served(&world_of(&Happenings::begin())).await;
-    served.map_err(|failure| testbed.explained(failure))?;
+    for share in chaos.shares() {
+        let (name, keys) = (share.to_string(), ["permissions=windows", key_of(share)]);
+        testbed.export(&name, &Path::new(OWN_MOUNT).join(&name), &keys).await.map_err(|failure| testbed.explained(failure))?;
+    }
+    let old_rule_level = chaos.other_build.is_some().then(|| testbed.rule_level());
+    let (smb, nfs) = (testbed.smb().into_values().collect(), testbed.nfs().into_values().collect());
+    let cluster = Cluster { smb, nfs, pool: Vec::new(), users, old_rule_level, has_late_mounts: !chaos.folder.is_empty() };
     let (happenings, over) = (Happenings::begin_with(&target), CancellationToken::new());
-    let (world, watch) = (world_of(&happenings), Watch::begin(&target, &happenings, false, &over)?);
-    work::prepare(&world).await.map_err(|failure| testbed.explained(failure))?;
+    happenings.now(Happened::Run { seed, attached: false, old_rule_level });
+    let run = Run::new(cluster, Log::new(happenings.recorder.clone()), Pacer::new(chaos.pace, false), seed);
+    let watch = Watch::begin(&target, &happenings, false, &over)?;
+    let clients = Clients::begin(&run, chaos).await.map_err(|failure| testbed.explained(failure))?;
 
-    let work = Work::begin(&world);
+    run.pacer.set_fault(true);
     let mut trouble = super::trouble(chaos, &testbed, links, (&watch, &happenings, timeline), seed);
     let whole = recovered(&testbed, trouble.make(Instant::now() + chaos.duration.0, enough).await).await;
-    world.log.recovered("all nodes are back after the faults", whole.err().map(|why| format!("no, {why}")));
-    timeline.wait("the clients finish", None, work.finish()).await;
+    run.log.recovered("all nodes are back after the faults", whole.err().map(|why| format!("no, {why}")));
+    timeline.wait("the clients finish", None, clients.finish()).await;
     let tables = compare(&target.operator(PATIENCE), &target.addresses, PATIENCE).await.verdict();
-    world.log.recovered("the nodes have equal tables", tables.err().map(|why| format!("no, {why}")));
+    run.log.recovered("the nodes have equal tables", tables.err().map(|why| format!("no, {why}")));
     over.cancel();
-    let (ended, reigns) = (world.log.now(), watch.reigns_so_far());
-    world.log.recovered("the nodes stop in order", testbed.strike().await.err().map(|why| format!("no, {why}")));
+    let (ended, reigns) = (run.log.now(), watch.reigns_so_far());
+    run.log.recovered("the nodes stop in order", testbed.strike().await.err().map(|why| format!("no, {why}")));
 
-    let (faults, happenings, events) = (trouble.faults.made, happenings.take().happenings, world.log.take());
-    let verdict = check::check(&events, &circumstances(chaos.share, &happenings));
-    let recorded = Recorded { seed, ended, faults, happenings, reigns, events };
-    let mut summary = Summary::of(chaos, &recorded, verdict);
+    let (faults, happenings, events) = (by_kind(&trouble.faults.made), happenings.take().happenings, run.log.take());
+    let recorded = Recorded { ended, faults, happenings, reigns, events };
+    let mut summary = Summary::of(chaos, &recorded);
     if !summary.held || chaos.keep_logs {
         summary.logs = testbed.save_logs(|node| chaos.report.with_extension(format!("{node}.log")))?;
     }
     Ok((recorded, summary))
 }
 
-fn circumstances(share: ShareKind, happenings: &[Happening]) -> Circumstances {
-    let mut circumstances = Circumstances { early_answers: share == ShareKind::Early, ..Circumstances::default() };
-    for begin in happenings {
-        let Happened::Fault { fault, name, .. } = &begin.what else { continue };
-        let end = happenings.iter().find(|end| end.what == Happened::Over { fault: *fault });
-        let time = (begin.at, end.map_or(tenure::history::Moment::END, |end| end.at));
-        let kind = name.split(' ').next().unwrap_or_default();
-        if kind == "full" {
-            circumstances.full_disks.push(time);
-        }
-        // A node that stops in order records its handles first.
-        if !["delay", "transfer", "drain", "restart", "upgrade"].contains(&kind) {
-            circumstances.outages.push(time);
-        }
+fn key_of(share: ShareKind) -> &'static str {
+    match share {
+        ShareKind::Plain => "continuously_available=false",
+        ShareKind::Available => "continuously_available=true",
+        ShareKind::Early => "early_answers=true",
     }
-    circumstances
 }

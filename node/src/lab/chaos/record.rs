@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tenure::history::{Event, Moment, Recorder};
 
 /// Something that happened to the cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Happening {
     /// When.
     pub(super) at: Moment,
@@ -17,9 +17,19 @@ pub(super) struct Happening {
 }
 
 /// What can happen to a cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "cluster", rename_all = "snake_case")]
 pub(super) enum Happened {
+    /// A run on files begins.
+    Run {
+        seed: u64,
+        /// The cluster is somebody else's.
+        attached: bool,
+        /// The rule level of the other build, if the nodes start as one.
+        old_rule_level: Option<u32>,
+    },
+    /// All nodes run this build, and follow its rule level.
+    Upgraded,
     /// A node is in another condition now.
     Node {
         /// The node.
@@ -55,7 +65,7 @@ pub(super) enum Happened {
 }
 
 /// How a node is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Condition {
     /// It runs.
@@ -105,6 +115,11 @@ impl Happenings {
     /// Something happens now.
     pub(super) fn now(&self, what: Happened) {
         self.add(self.recorder.now(), what);
+    }
+
+    /// A copy of what has happened to the cluster so far.
+    pub(super) fn so_far(&self) -> Vec<Happening> {
+        self.list.lock().clone()
     }
 
     /// Everything so far, with what clients saw.

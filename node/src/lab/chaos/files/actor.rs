@@ -3,44 +3,42 @@
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tenure::history::Moment;
-use tokio_util::sync::CancellationToken;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::event::{Event, Log, Outcome, What};
-use crate::lab::chaos::args::ShareKind;
+use super::check::Rule;
+use super::event::{Event, Outcome, What};
+use super::pace::Pacer;
+use super::world::World;
 
 /// How long a client waits for an answer before it tries another node. No fault lasts as long.
-pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+/// Some clients of a cluster with a pool give up so soon that their request can land after they have left.
+const HASTY_ANSWER_WITHIN: Duration = Duration::from_secs(8);
 /// How long a node may take to admit a client.
 pub(super) const ADMIT_WITHIN: Duration = Duration::from_secs(15);
 /// The pause before a client first repeats a request or a connection, and the longest pause.
 pub(super) const RETRY_AFTER: Duration = Duration::from_millis(50);
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(2);
-/// The share that the clients use.
-pub(super) const SHARE: &str = "chaos";
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(1);
 /// The status of a request that has worked, in both protocols.
 pub(super) const SUCCESS: &str = "SUCCESS";
 
 /// Statuses that a workload can cause. Those of NFS lack their prefix `NFS4ERR_`, and those of SMB their `STATUS_`.
 pub(super) type Expected = &'static [&'static str];
 
-/// What all clients of a run have in common.
-#[derive(Debug)]
-pub(super) struct World {
-    pub(super) log: Log,
-    /// Each node's SMB address and NFS address.
-    pub(super) servers: Vec<(SocketAddr, SocketAddr)>,
-    pub(super) share: ShareKind,
-    pub(super) seed: u64,
-    /// Cancelled when the cluster is whole after the last fault.
-    pub(super) over: CancellationToken,
-    pub(super) numbers: AtomicU64,
+/// How a client finds a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Route {
+    /// The client goes to the next node's address when its node fails.
+    Roams,
+    /// The client waits for its node, so that this node's caches are read.
+    Stays,
+    /// The client keeps an address of the pool, which the cluster moves.
+    Pool,
 }
 
 /// Why a request has not worked.
@@ -50,6 +48,8 @@ pub(super) enum Failed {
     Unanswered,
     /// The server has changed nothing, and has answered with this expected status.
     Refused(String),
+    /// The server has refused a repeated request with this expected status. The first try may have worked.
+    RefusedRepeat(String),
     /// The answer is final, but does not say what the server has changed.
     Unclear,
 }
@@ -61,13 +61,32 @@ pub(super) fn outcome<T>(answer: &Answer<T>) -> Outcome {
     match answer {
         Ok(_) => Outcome::Done,
         Err(Failed::Refused(_)) => Outcome::Refused,
-        Err(Failed::Unanswered | Failed::Unclear) => Outcome::Unknown,
+        Err(Failed::Unanswered | Failed::RefusedRepeat(_) | Failed::Unclear) => Outcome::Unknown,
     }
+}
+
+/// True if the server has refused the request with one of these statuses.
+pub(super) fn is_refused<T>(answer: &Answer<T>, statuses: Expected) -> bool {
+    matches!(answer, Err(Failed::Refused(status) | Failed::RefusedRepeat(status)) if statuses.contains(&status.as_str()))
 }
 
 /// True if the server has said that the name does not exist.
 pub(super) fn is_missing<T>(answer: &Answer<T>) -> bool {
-    matches!(answer, Err(Failed::Refused(status)) if status == "NOENT" || status == "OBJECT_NAME_NOT_FOUND")
+    is_refused(answer, &["NOENT", "OBJECT_NAME_NOT_FOUND"])
+}
+
+/// True if the server has said that the name exists already.
+pub(super) fn is_taken<T>(answer: &Answer<T>) -> bool {
+    is_refused(answer, &["EXIST", "OBJECT_NAME_COLLISION"])
+}
+
+/// Pauses and returns true if a step has had no answer. A busy node can drop its clients without any fault.
+pub(super) async fn again(answer: Answer) -> bool {
+    let is_unanswered = answer == Err(Failed::Unanswered);
+    if is_unanswered {
+        tokio::time::sleep(RETRY_AFTER * 4).await;
+    }
+    is_unanswered
 }
 
 /// Pauses that double, so that the clients do not swamp a cluster that is trying to recover.
@@ -91,24 +110,50 @@ pub(super) struct Actor {
     pub(super) name: String,
     pub(super) dice: StdRng,
     pub(super) expected: Expected,
-    /// The index of the node that it prefers, and of the one that it uses.
+    pub(super) route: Route,
+    /// The client logs on to SMB as the user who owns no files.
+    pub(super) is_stranger: bool,
+    /// The client's last change took more than one try.
+    pub(super) has_repeated: bool,
+    /// How long the client waits for an answer.
+    pub(super) patience: Duration,
+    /// The index of the address that it prefers, and of the one that it uses.
     home: usize,
     place: usize,
 }
 
 impl Actor {
-    pub(super) fn new(world: &Arc<World>, name: String, home: usize, expected: Expected) -> Actor {
-        let (dice, home) = (StdRng::seed_from_u64(world.seed ^ xxh3_64(name.as_bytes())), home % world.servers.len());
-        Actor { world: Arc::clone(world), name, dice, expected, home, place: home }
+    /// The client's name gets a number behind `role`.
+    pub(super) fn new(world: &Arc<World>, role: &str, home: usize, expected: Expected) -> Actor {
+        let (name, home) = (format!("{role}-{}", world.run.unique()), home % world.nodes());
+        let mut dice = StdRng::seed_from_u64(world.run.seed ^ xxh3_64(name.as_bytes()));
+        let has_pool = !world.run.cluster.pool.is_empty();
+        let route = if has_pool && dice.random() { Route::Pool } else { Route::Roams };
+        let patience = if has_pool && route == Route::Roams && dice.random() { HASTY_ANSWER_WITHIN } else { ANSWER_WITHIN };
+        let world = Arc::clone(world);
+        Actor { world, name, dice, expected, route, is_stranger: false, has_repeated: false, patience, home, place: home }
+    }
+
+    /// Fixes the client's route. Without a pool, a client that was to use one roams.
+    pub(super) fn via(mut self, route: Route) -> Actor {
+        self.route = if route == Route::Pool && self.world.run.cluster.pool.is_empty() { Route::Roams } else { route };
+        if self.route != Route::Roams {
+            self.patience = ANSWER_WITHIN;
+        }
+        self
     }
 
     pub(super) fn now(&self) -> Moment {
-        self.world.log.now()
+        self.world.run.log.now()
+    }
+
+    pub(super) fn pacer(&self) -> &Pacer {
+        &self.world.run.pacer
     }
 
     /// A number that no other client gets, for a version or a name.
     pub(super) fn unique(&self) -> u64 {
-        self.world.numbers.fetch_add(1, Ordering::Relaxed)
+        self.world.run.unique()
     }
 
     pub(super) fn one_in(&mut self, times: u32) -> bool {
@@ -122,16 +167,24 @@ impl Actor {
     /// Sleeps for some milliseconds. Returns false, at once, when the run is over.
     pub(super) async fn rest(&mut self, millis: Range<u64>) -> bool {
         let time = self.draw_millis(millis);
-        self.world.over.run_until_cancelled(tokio::time::sleep(time)).await.is_some()
+        self.pacer().over.run_until_cancelled(tokio::time::sleep(time)).await.is_some()
     }
 
-    /// The SMB address and the NFS address of the node that it uses.
-    pub(super) fn server(&self) -> (SocketAddr, SocketAddr) {
-        self.world.servers[self.place]
+    pub(super) fn smb_address(&self) -> SocketAddr {
+        let cluster = &self.world.run.cluster;
+        let addresses = if self.route == Route::Pool { &cluster.pool } else { &cluster.smb };
+        addresses[self.place % addresses.len()]
+    }
+
+    pub(super) fn nfs_address(&self) -> SocketAddr {
+        let addresses = &self.world.run.cluster.nfs;
+        addresses[self.place % addresses.len()]
     }
 
     pub(super) fn move_on(&mut self) {
-        self.place = (self.place + 1) % self.world.servers.len();
+        if self.route == Route::Roams {
+            self.place = (self.place + 1) % self.world.nodes();
+        }
     }
 
     /// Returns to its own node now and then, so that the clients stay spread. The caller has to connect anew if this is true.
@@ -149,18 +202,24 @@ impl Actor {
     }
 
     pub(super) fn note_between(&self, (begun, ended): (Moment, Moment), path: &str, what: What) {
-        let (client, node) = (self.name.clone(), self.place as u64 + 1);
-        self.world.log.add(Event { client, node, begun, ended, path: path.to_owned(), what });
+        let node = if self.route == Route::Pool { 0 } else { self.place as u64 + 1 };
+        let (client, share) = (self.name.clone(), Some(self.world.share));
+        self.world.run.log.add(Event { client, node, begun, ended, share, path: path.to_owned(), what });
+    }
+
+    /// Records a test of a rule that needs no other client's events. `problem` says how the rule is broken.
+    pub(super) fn note_test(&self, rule: Rule, path: &str, problem: Option<String>) {
+        self.note(self.now(), path, What::Tested { rule, problem });
     }
 
     pub(super) fn note_unanswered(&self, begun: Moment, request: &'static str, path: &str) {
-        self.note(begun, path, What::Request { request, status: None, expected: true });
+        self.note(begun, path, What::Request { request: request.into(), status: None, expected: true });
     }
 
     /// Records an answer, and says what it means. `also` has further statuses that this one request can cause.
     pub(super) fn judge(&self, begun: Moment, (request, path): (&'static str, &str), status: &str, also: Expected) -> Answer {
         let expected = status == SUCCESS || self.expected.contains(&status) || also.contains(&status);
-        self.note(begun, path, What::Request { request, status: Some(status.to_owned()), expected });
+        self.note(begun, path, What::Request { request: request.into(), status: Some(status.to_owned()), expected });
         match status {
             SUCCESS => Ok(()),
             _ if super::check::TRY_AGAIN.contains(&status) => Err(Failed::Unanswered),
@@ -169,11 +228,11 @@ impl Actor {
         }
     }
 
-    /// Records an answer that the client cannot decode.
+    /// Records an answer that the client cannot decode, or that makes no sense.
     pub(super) fn decoded<T>(&self, path: &str, value: Option<T>) -> Answer<T> {
         value.ok_or_else(|| {
             let status = Some("a malformed answer".to_owned());
-            self.note(self.now(), path, What::Request { request: "decode", status, expected: false });
+            self.note(self.now(), path, What::Request { request: "decode".into(), status, expected: false });
             Failed::Unclear
         })
     }

@@ -1,32 +1,33 @@
 //! Checks a history of files against the rules, and counts how often it has put each rule to the test.
 //!
+//! A new rule is a [`Rule`] with a row in [`RULES`]. The manual's exceptions to the rules are all in `excuses`.
 //! A request without an answer may or may not have been carried out. It must not undo a later one of the same client that was answered.
 
+mod excuses;
 mod names;
+mod switches;
 mod versions;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tenure::history::Moment;
 
 use super::event::{Event, What};
 
+pub(super) use self::excuses::{Circumstances, is_known_fault};
+
 /// The statuses that leave the outcome open, and ask a client to try again. Any request can get them while a node has no contact with the cluster.
 pub(super) const TRY_AGAIN: [&str; 6] =
     ["FILE_NOT_AVAILABLE", "USER_SESSION_DELETED", "NETWORK_NAME_DELETED", "CANCELLED", "DELAY", "BADSESSION"];
-/// The statuses of a write through a node whose disk is full.
-const NO_ROOM: [&str; 3] = ["DISK_FULL", "NOSPC", "FBIG"];
-/// The longest time for which a node keeps a handle that it has granted early and the log does not have.
-const UNRECORDED_MAX: Duration = Duration::from_millis(1400);
 /// The findings of one rule that are kept with their events. The others are only counted.
 const FINDINGS_PER_RULE_MAX: usize = 10;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Rule {
     StaleRead,
+    StaleMetadata,
     LostWrite,
     LostHandle,
     LostLock,
@@ -34,28 +35,37 @@ pub(super) enum Rule {
     WrongName,
     Race,
     MissingDocument,
+    SaveRefused,
     OpenFileReplaced,
+    StreamDeleted,
     FileLease,
     FolderLease,
+    OwnLease,
+    Granted,
     UnexpectedError,
     Recovery,
 }
 
 /// Each rule, what it demands, and what counts as a test of it.
-const RULES: [(Rule, &str, &str); 13] = [
+const RULES: [(Rule, &str, &str); 18] = [
     (Rule::StaleRead, "no stale read", "reads of a version that was written through another node"),
+    (Rule::StaleMetadata, "no stale metadata", "looks at a size, a time, an ACL or an extended attribute after its change"),
     (Rule::LostWrite, "no lost write", "answered writes and appends that were read back at the end"),
     (Rule::LostHandle, "no lost handle", "reconnects of durable or persistent handles, and of NFS opens"),
     (Rule::LostLock, "no lost lock", "locks that were tested after a reconnect"),
     (Rule::TwoHolders, "no two holders", "locks and unshared opens that followed those of another client"),
     (Rule::WrongName, "no lost or leftover name", "looks at a name after an answered change"),
-    (Rule::Race, "one winner for a name", "races of two clients that overlapped"),
+    (Rule::Race, "one winner for a name", "races whose requests overlapped"),
     (Rule::MissingDocument, "no gap in a save by rename", "opens during a save"),
+    (Rule::SaveRefused, "a save replaces its target", "renames over a document"),
     (Rule::OpenFileReplaced, "no open file replaced", "SMB opens during a save"),
+    (Rule::StreamDeleted, "an open stream keeps its file", "deletions beside an open stream"),
     (Rule::FileLease, "a file's lease breaks", "changes of a file under a lease"),
     (Rule::FolderLease, "a folder's lease breaks", "changes of a folder under a lease"),
+    (Rule::OwnLease, "a writer keeps its own lease", "leases of writers that have reconnected"),
+    (Rule::Granted, "a share grants what it promises", "requests for persistent handles, and counts of delegations"),
     (Rule::UnexpectedError, "no unexpected error", "answers"),
-    (Rule::Recovery, "everything recovers", "checks after the last fault"),
+    (Rule::Recovery, "everything recovers", "checks before the first fault and after the last"),
 ];
 
 /// How a rule has fared.
@@ -67,6 +77,8 @@ pub(super) struct Score {
     pub(super) tested: u64,
     pub(super) tested_by: &'static str,
     pub(super) violations: u64,
+    /// The cases that would break the rule, had the manual promised it at that time.
+    pub(super) excused: u64,
 }
 
 /// One case that breaks a rule.
@@ -79,25 +91,14 @@ pub(super) struct Finding {
     pub(super) events: Vec<Event>,
 }
 
-/// What the rules depend on besides the clients' events.
-#[derive(Debug, Default)]
-pub(super) struct Circumstances {
-    pub(super) early_answers: bool,
-    /// When a node was down, paused or cut off.
-    pub(super) outages: Vec<(Moment, Moment)>,
-    /// When a node's disk was full.
-    pub(super) full_disks: Vec<(Moment, Moment)>,
-}
-
 #[derive(Debug)]
-pub(super) struct Verdict {
+pub(super) struct Verdict<'a> {
     pub(super) scores: Vec<Score>,
     pub(super) findings: Vec<Finding>,
-    /// Handles that were lost as a share with early answers allows.
-    pub(super) allowed_losses: u64,
+    pub(super) circumstances: &'a Circumstances,
 }
 
-impl Verdict {
+impl Verdict<'_> {
     fn score(&mut self, rule: Rule) -> &mut Score {
         self.scores.iter_mut().find(|score| score.rule == rule).expect("each rule has a score")
     }
@@ -108,7 +109,12 @@ impl Verdict {
 
     /// Notes that `event` breaks a rule, given the `earlier` events.
     fn broken(&mut self, rule: Rule, earlier: &[&Event], event: &Event, why: &str) {
+        let is_excused = self.circumstances.excuses(rule, earlier, event);
         let score = self.score(rule);
+        if is_excused {
+            score.excused += 1;
+            return;
+        }
         score.violations += 1;
         score.tested = score.tested.max(score.violations);
         if score.violations <= FINDINGS_PER_RULE_MAX as u64 {
@@ -119,7 +125,7 @@ impl Verdict {
 
     /// Counts an event that tests a rule by itself.
     fn judge(&mut self, rule: Rule, event: &Event, holds: bool) {
-        self.tested(rule, true);
+        self.tested(rule, holds || !self.circumstances.excuses(rule, &[], event));
         if !holds {
             self.broken(rule, &[], event, "");
         }
@@ -127,18 +133,18 @@ impl Verdict {
 }
 
 /// Checks events that are in the order of their beginnings.
-pub(super) fn check(events: &[Event], circumstances: &Circumstances) -> Verdict {
-    let scores = RULES.map(|(rule, title, tested_by)| Score { rule, title, tested: 0, tested_by, violations: 0 });
-    let mut verdict = Verdict { scores: scores.to_vec(), findings: Vec::new(), allowed_losses: 0 };
-    let mut by_path: BTreeMap<&str, Vec<&Event>> = BTreeMap::new();
+pub(super) fn check<'a>(events: &[Event], circumstances: &'a Circumstances) -> Verdict<'a> {
+    let scores = RULES.map(|(rule, title, tested_by)| Score { rule, title, tested: 0, tested_by, violations: 0, excused: 0 });
+    let mut verdict = Verdict { scores: scores.to_vec(), findings: Vec::new(), circumstances };
+    let mut by_path: BTreeMap<_, Vec<&Event>> = BTreeMap::new();
     for event in events {
-        check_alone(event, circumstances, &mut verdict);
+        check_alone(event, &mut verdict);
         if !matches!(event.what, What::Request { .. }) {
-            by_path.entry(&event.path).or_default().push(event);
+            by_path.entry((event.share, &event.path)).or_default().push(event);
         }
     }
     for events in by_path.values() {
-        for check in [versions::check, names::check_looks, names::check_race, check_holds, check_appends] {
+        for check in [versions::check, switches::check, names::check_race, check_holds, check_appends] {
             check(events, &mut verdict);
         }
     }
@@ -146,34 +152,24 @@ pub(super) fn check(events: &[Event], circumstances: &Circumstances) -> Verdict 
     verdict
 }
 
-fn meets(times: &[(Moment, Moment)], from: Moment, until: Moment) -> bool {
-    times.iter().any(|(begun, ended)| *begun <= until && from <= *ended)
-}
-
-fn check_alone(event: &Event, circumstances: &Circumstances, verdict: &mut Verdict) {
-    if let What::Request { status: Some(status), expected, .. } = &event.what {
-        let has_no_room = NO_ROOM.contains(&status.as_str()) && meets(&circumstances.full_disks, event.begun, event.ended);
-        verdict.judge(Rule::UnexpectedError, event, *expected || TRY_AGAIN.contains(&status.as_str()) || has_no_room);
-    } else if let What::Reconnected { lost, opened, locked } = &event.what {
-        // A lock goes through the log, so the handle of a granted lock is no longer an early one.
-        let may_be_lost = circumstances.early_answers
-            && !locked
-            && !event.client.starts_with("nfs")
-            && meets(&circumstances.outages, *opened, *opened + UNRECORDED_MAX);
-        verdict.allowed_losses += u64::from(lost.is_some() && may_be_lost);
-        if lost.is_none() || !may_be_lost {
-            verdict.judge(Rule::LostHandle, event, lost.is_none());
+#[expect(clippy::wildcard_enum_match_arm, reason = "other rules check the other events")]
+fn check_alone(event: &Event, verdict: &mut Verdict<'_>) {
+    let (rule, holds) = match &event.what {
+        What::Request { status: Some(status), expected, .. } => {
+            (Rule::UnexpectedError, *expected || TRY_AGAIN.contains(&status.as_str()))
         }
-    } else if let What::LockTested { kept } = event.what {
-        verdict.judge(Rule::LostLock, event, kept);
-    } else if let What::Cached { folder, broken } = event.what {
-        verdict.judge(if folder { Rule::FolderLease } else { Rule::FileLease }, event, broken);
-    } else if let What::Recovered { problem, .. } = &event.what {
-        verdict.judge(Rule::Recovery, event, problem.is_none());
-    }
+        What::Reconnected { lost, .. } => (Rule::LostHandle, lost.is_none()),
+        What::LockTested { kept } => (Rule::LostLock, *kept),
+        What::Cached { folder, broken } => (if *folder { Rule::FolderLease } else { Rule::FileLease }, *broken),
+        What::Remains { possible, names } => (Rule::WrongName, possible.iter().any(|name| name.as_slice() == names)),
+        What::Tested { rule, problem } => (*rule, problem.is_none()),
+        What::Recovered { problem, .. } => (Rule::Recovery, problem.is_none()),
+        _ => return,
+    };
+    verdict.judge(rule, event, holds);
 }
 
-fn check_holds(events: &[&Event], verdict: &mut Verdict) {
+fn check_holds(events: &[&Event], verdict: &mut Verdict<'_>) {
     let mut longest: Option<&Event> = None;
     for hold in events.iter().copied().filter(|event| event.what == What::Held) {
         if let Some(other) = longest.filter(|other| other.client != hold.client) {
@@ -186,7 +182,7 @@ fn check_holds(events: &[&Event], verdict: &mut Verdict) {
     }
 }
 
-fn check_appends(events: &[&Event], verdict: &mut Verdict) {
+fn check_appends(events: &[&Event], verdict: &mut Verdict<'_>) {
     let contents = |event: &&Event| if let What::Contents { versions } = &event.what { Some(versions.clone()) } else { None };
     let reads: Vec<(&Event, Vec<Option<u64>>)> = events.iter().filter_map(|event| Some((*event, contents(event)?))).collect();
     for append in events {

@@ -2,12 +2,26 @@ use tenure::history::Moment;
 
 use super::super::event::Outcome::{Done, Refused, Unknown};
 use super::super::event::{Event, Outcome, What};
-use super::{Circumstances, RULES, Rule, Verdict, check};
+use super::{Circumstances, RULES, Rule, check};
+use crate::lab::chaos::args::ShareKind;
+use crate::lab::chaos::record::{Happened, Happening};
+
+fn second(second: u64) -> Moment {
+    Moment(second * 1_000_000)
+}
 
 /// An event of a client on the node with the client's number. Times are seconds.
 fn event(client: u64, begun: u64, ended: u64, what: What) -> Event {
-    let (begun, ended) = (Moment(begun * 1_000_000), Moment(ended * 1_000_000));
-    Event { client: format!("smb-{client}"), node: client, begun, ended, path: "file".to_owned(), what }
+    let (begun, ended) = (second(begun), second(ended));
+    Event {
+        client: format!("smb-{client}"),
+        node: client,
+        begun,
+        ended,
+        share: Some(ShareKind::Plain),
+        path: "file".to_owned(),
+        what,
+    }
 }
 
 fn wrote(client: u64, begun: u64, ended: u64, version: u64, outcome: Outcome) -> Event {
@@ -19,39 +33,66 @@ fn read(begun: u64, ended: u64, version: u64) -> Event {
 }
 
 fn raced(client: u64, leaves: Option<&str>, outcome: Outcome) -> Event {
-    event(client, 1, 2, What::Raced { leaves: leaves.map(str::to_owned), outcome })
+    event(client, 1, 2, What::Raced { creates: false, leaves: leaves.map(str::to_owned), outcome })
 }
 
 fn left(names: &[&str]) -> Event {
     event(3, 3, 4, What::Left { before: Some("old".to_owned()), names: names.iter().map(|name| (*name).to_owned()).collect() })
 }
 
+fn named(begun: u64, ended: u64, there: bool, outcome: Outcome) -> Event {
+    event(1, begun, ended, What::Named { there, outcome, tentative: false })
+}
+
+fn looked(begun: u64, there: bool) -> Event {
+    event(2, begun, begun + 1, What::Looked { there })
+}
+
+fn remains(possible: &[Option<&str>], names: &[&str]) -> Event {
+    let possible = possible.iter().map(|name| name.map(str::to_owned)).collect();
+    event(3, 3, 4, What::Remains { possible, names: names.iter().map(|name| (*name).to_owned()).collect() })
+}
+
+fn answered_to(request: &'static str, status: &str) -> Event {
+    event(1, 1, 2, What::Request { request: request.into(), status: Some(status.to_owned()), expected: false })
+}
+
 fn answered(status: &str) -> Event {
-    event(1, 1, 2, What::Request { request: "WRITE", status: Some(status.to_owned()), expected: false })
+    answered_to("WRITE", status)
 }
 
-fn lost_handle(opened: u64, locked: bool) -> Event {
-    event(
-        1,
-        20,
-        21,
-        What::Reconnected { lost: Some("OBJECT_NAME_NOT_FOUND".to_owned()), opened: Moment(opened * 1_000_000), locked },
-    )
+fn lost_handle(opened: u64, locked: bool, renaming: bool) -> Event {
+    let lost = Some("OBJECT_NAME_NOT_FOUND".to_owned());
+    event(1, 20, 21, What::Reconnected { lost, opened: second(opened), locked, renaming })
 }
 
-fn verdict(mut events: Vec<Event>, circumstances: &Circumstances) -> Verdict {
+/// A client finds that a rule is broken.
+fn failed(rule: Rule, at: u64) -> Event {
+    event(1, at, at, What::Tested { rule, problem: Some("wrong".to_owned()) })
+}
+
+/// A run with faults of the first node. Each has its kind, its beginning and its end.
+fn run(attached: bool, old_rule_level: Option<u32>, faults: &[(&str, u64, u64)]) -> Vec<Happening> {
+    let mut all = vec![Happening { at: second(0), what: Happened::Run { seed: 1, attached, old_rule_level } }];
+    for (fault, (kind, begun, ended)) in faults.iter().enumerate() {
+        let what = Happened::Fault { fault, name: format!("{kind} n1"), what: String::new(), nodes: vec![1] };
+        all.extend([Happening { at: second(*begun), what }, Happening { at: second(*ended), what: Happened::Over { fault } }]);
+    }
+    all
+}
+
+/// The broken rules. The history passes through JSON, as it does for `--check`.
+fn broken(mut events: Vec<Event>, happenings: &[Happening]) -> Vec<Rule> {
     events.sort_by_key(|event| event.begun);
-    check(&events, circumstances)
-}
-
-fn broken(events: Vec<Event>, circumstances: &Circumstances) -> Vec<Rule> {
-    verdict(events, circumstances).findings.iter().map(|finding| finding.check).collect()
+    let saved = serde_json::to_string(&(events, happenings)).expect("a history is JSON");
+    let (events, happenings): (Vec<Event>, Vec<Happening>) = serde_json::from_str(&saved).expect("a history can be read");
+    check(&events, &Circumstances::of(&happenings)).findings.iter().map(|finding| finding.check).collect()
 }
 
 #[test]
 fn each_rule_rejects_a_wrong_history() {
     let two = |last| vec![wrote(1, 1, 2, 1, Done), wrote(1, 3, 4, 2, Done), last];
-    let named = |there| vec![event(1, 1, 2, What::Named { there, outcome: Done }), event(2, 3, 4, What::Looked { there: !there })];
+    let permitted = |begun, open| event(1, begun, begun + 1, What::Permitted { open, outcome: Done });
     let appended = event(1, 1, 2, What::Appended { place: 0, version: 1 });
     let wrong = [
         (Rule::StaleRead, two(read(5, 6, 1))),
@@ -60,13 +101,23 @@ fn each_rule_rejects_a_wrong_history() {
         (Rule::StaleRead, vec![wrote(1, 1, 2, 1, Refused), read(3, 4, 1)]),
         (Rule::StaleRead, vec![read(1, 2, 1), wrote(1, 3, 4, 1, Done)]),
         (Rule::StaleRead, two(event(3, 5, 6, What::Read { version: None, last: false }))),
+        (Rule::StaleRead, vec![wrote(1, 1, 2, 1, Unknown), wrote(1, 3, 4, 2, Unknown), read(5, 6, 2), read(7, 8, 1)]),
+        (Rule::StaleMetadata, two(event(3, 5, 6, What::Queried { version: Some(1) }))),
+        (Rule::StaleMetadata, vec![permitted(1, true), permitted(3, false), event(2, 5, 6, What::Admitted { open: true })]),
+        (Rule::StaleMetadata, vec![permitted(1, true), event(2, 5, 6, What::Admitted { open: false })]),
+        (Rule::LostWrite, vec![appended.clone(), event(2, 3, 4, What::Contents { versions: Vec::new() })]),
         (Rule::LostWrite, two(event(3, 5, 6, What::Read { version: Some(1), last: true }))),
         (Rule::LostWrite, vec![appended, event(2, 3, 4, What::Contents { versions: vec![Some(2)] })]),
-        (Rule::LostHandle, vec![lost_handle(1, false)]),
+        (Rule::LostHandle, vec![lost_handle(1, false, false)]),
         (Rule::LostLock, vec![event(1, 1, 2, What::LockTested { kept: false })]),
         (Rule::TwoHolders, vec![event(1, 1, 3, What::Held), event(2, 2, 4, What::Held)]),
-        (Rule::WrongName, named(true)),
-        (Rule::WrongName, named(false)),
+        (Rule::WrongName, vec![named(1, 2, true, Done), looked(3, false)]),
+        (Rule::WrongName, vec![named(1, 2, true, Done), named(3, 4, false, Done), looked(5, true)]),
+        (Rule::WrongName, vec![named(1, 9, true, Done), looked(2, true), looked(4, false)]),
+        (Rule::WrongName, vec![named(1, 2, true, Refused), looked(3, true)]),
+        (Rule::WrongName, vec![remains(&[Some("a"), Some("b")], &["a", "b"])]),
+        (Rule::WrongName, vec![remains(&[Some("a"), Some("b")], &[])]),
+        (Rule::Race, vec![raced(1, Some("a"), Done), raced(2, Some("a"), Refused), raced(3, Some("a"), Done)]),
         (Rule::Race, vec![raced(1, Some("a"), Done), raced(2, None, Done), left(&[])]),
         (Rule::Race, vec![raced(1, Some("a"), Done), raced(2, None, Refused), left(&[])]),
         (Rule::Race, vec![raced(1, Some("a"), Unknown), raced(2, Some("b"), Unknown), left(&["a", "b"])]),
@@ -74,13 +125,18 @@ fn each_rule_rejects_a_wrong_history() {
         (Rule::OpenFileReplaced, two(event(2, 3, 5, What::KeptOpen { version: 1 }))),
         (Rule::FileLease, vec![event(1, 1, 2, What::Cached { folder: false, broken: false })]),
         (Rule::FolderLease, vec![event(1, 1, 2, What::Cached { folder: true, broken: false })]),
+        (Rule::SaveRefused, vec![failed(Rule::SaveRefused, 1)]),
+        (Rule::StreamDeleted, vec![failed(Rule::StreamDeleted, 1)]),
+        (Rule::OwnLease, vec![failed(Rule::OwnLease, 1)]),
+        (Rule::Granted, vec![failed(Rule::Granted, 1)]),
+        (Rule::UnexpectedError, vec![answered_to("CLOSE", "IO")]),
         (Rule::UnexpectedError, vec![answered("EXIST")]),
         (Rule::UnexpectedError, vec![answered("DISK_FULL")]),
         (Rule::Recovery, vec![event(0, 1, 1, What::Recovered { what: "free".to_owned(), problem: Some("no".to_owned()) })]),
     ];
     assert!(RULES.iter().all(|(rule, ..)| wrong.iter().any(|(tried, _)| tried == rule)));
     for (rule, events) in wrong {
-        assert_eq!(broken(events.clone(), &Circumstances::default()), [rule], "{events:#?}");
+        assert_eq!(broken(events.clone(), &run(true, None, &[])), [rule], "{events:#?}");
     }
 }
 
@@ -91,21 +147,26 @@ fn overlaps_and_unknown_outcomes_allow_either_result() {
         vec![wrote(1, 1, 2, 1, Done), wrote(1, 3, 4, 2, Unknown), read(5, 6, 1), read(7, 8, 2)],
         vec![wrote(1, 1, 4, 1, Done), wrote(2, 2, 3, 2, Done), read(5, 6, 1)],
         vec![wrote(1, 1, 2, 1, Done), wrote(1, 3, 4, 2, Refused), event(2, 3, 6, What::KeptOpen { version: 1 })],
-        vec![event(1, 1, 2, What::Named { there: true, outcome: Unknown }), event(2, 3, 4, What::Looked { there: false })],
+        vec![named(1, 2, true, Unknown), looked(3, false), looked(5, true)],
+        vec![named(1, 2, true, Done), named(3, 8, false, Done), looked(4, true), looked(6, false)],
+        vec![event(1, 1, 9, What::Named { there: true, outcome: Done, tentative: true }), looked(2, true), looked(4, false)],
+        vec![remains(&[Some("a"), None], &[]), remains(&[Some("a"), None], &["a"])],
+        vec![event(1, 1, 3, What::Held), Event { share: Some(ShareKind::Early), ..event(2, 2, 4, What::Held) }],
         vec![event(1, 1, 2, What::Held), event(2, 3, 4, What::Held)],
         vec![raced(1, Some("a"), Unknown), raced(2, None, Refused), left(&["old"])],
         vec![raced(1, Some("a"), Refused), raced(2, None, Done), left(&[])],
         vec![answered("FILE_NOT_AVAILABLE"), answered("DELAY")],
     ];
     for events in right {
-        assert_eq!(broken(events.clone(), &Circumstances::default()), [], "{events:#?}");
+        assert_eq!(broken(events.clone(), &run(true, None, &[])), [], "{events:#?}");
     }
 }
 
 #[test]
 fn a_rule_counts_only_the_cases_that_could_have_broken_it() {
-    let tested = |events| -> Vec<(Rule, u64)> {
-        let scores = verdict(events, &Circumstances::default()).scores;
+    let tested = |mut events: Vec<Event>| -> Vec<(Rule, u64)> {
+        events.sort_by_key(|event| event.begun);
+        let scores = check(&events, &Circumstances::default()).scores;
         scores.iter().filter(|score| score.tested > 0).map(|score| (score.rule, score.tested)).collect()
     };
     let (sought, held) = (|at| event(2, at, at + 1, What::Sought { found: true }), |at| event(1, at, at + 1, What::Held));
@@ -116,19 +177,69 @@ fn a_rule_counts_only_the_cases_that_could_have_broken_it() {
 
 #[test]
 fn an_early_share_may_lose_only_a_handle_from_just_before_a_fault() {
-    let times = vec![(Moment(10_000_000), Moment(12_000_000))];
-    let early = Circumstances { early_answers: true, outages: times.clone(), ..Circumstances::default() };
-    let allowed = verdict(vec![lost_handle(10, false)], &early);
-    assert_eq!((allowed.findings, allowed.allowed_losses), (Vec::new(), 1));
-    assert_eq!(broken(vec![lost_handle(5, false), lost_handle(10, true)], &early), [Rule::LostHandle; 2]);
-    assert_eq!(
-        broken(vec![lost_handle(10, false)], &Circumstances { outages: times, ..Circumstances::default() }),
-        [Rule::LostHandle]
-    );
+    let early = |event| Event { share: Some(ShareKind::Early), ..event };
+    let killed = run(false, None, &[("kill", 10, 12)]);
+    let circumstances = Circumstances::of(&killed);
+    let allowed = check(&[early(lost_handle(10, false, false))], &circumstances);
+    assert_eq!((allowed.findings, allowed.scores.iter().map(|score| score.excused).sum()), (Vec::new(), 1_u64));
+    let wrong = vec![early(lost_handle(5, false, false)), early(lost_handle(10, true, false)), lost_handle(10, false, false)];
+    assert_eq!(broken(wrong, &killed), [Rule::LostHandle; 3]);
+    assert_eq!(broken(vec![early(lost_handle(10, false, false))], &run(true, None, &[("stop", 10, 12)])), [Rule::LostHandle]);
 }
 
 #[test]
 fn a_full_disk_may_refuse_a_write() {
-    let full = Circumstances { full_disks: vec![(Moment(0), Moment(5_000_000))], ..Circumstances::default() };
-    assert_eq!(broken(vec![answered("DISK_FULL"), answered("IO")], &full), [Rule::UnexpectedError]);
+    assert_eq!(broken(vec![answered("DISK_FULL"), answered("IO")], &run(false, None, &[("full", 0, 5)])), [Rule::UnexpectedError]);
+}
+
+#[test]
+fn only_a_node_that_is_cut_off_may_fail_a_close() {
+    let close = || vec![answered_to("CLOSE", "UNEXPECTED_IO_ERROR")];
+    assert_eq!(broken(close(), &run(true, None, &[("cable", 0, 1)])), []);
+    assert_eq!(broken(vec![answered("IO")], &run(true, None, &[("cable", 0, 1)])), [Rule::UnexpectedError]);
+    for happenings in [run(true, None, &[("kill", 0, 1)]), run(false, None, &[("pause", 0, 1)])] {
+        assert_eq!(broken(close(), &happenings), [Rule::UnexpectedError]);
+    }
+}
+
+#[test]
+fn an_orderly_fault_may_not_break_a_writers_own_lease() {
+    let is_broken = |attached, old, faults: &[_]| !broken(vec![failed(Rule::OwnLease, 10)], &run(attached, old, faults)).is_empty();
+    assert!(!is_broken(true, None, &[("pause", 8, 9)]));
+    assert!(!is_broken(true, Some(11), &[("upgrade-older", 8, 9)]));
+    assert!(is_broken(true, Some(18), &[("upgrade-older", 8, 9)]));
+    assert!(is_broken(true, Some(11), &[("upgrade", 8, 9)]));
+    assert!(is_broken(true, None, &[("pause", 1, 2)]));
+    assert!(is_broken(true, None, &[("pause", 6, 7), ("stop", 8, 9)]));
+    assert!(!is_broken(false, None, &[("pause", 6, 7), ("restart", 8, 9)]));
+    assert!(is_broken(false, None, &[("restart", 8, 9)]));
+}
+
+#[test]
+fn changes_of_names_may_race_only_until_the_upgrade_to_transactions() {
+    let upgraded = |old| [run(true, Some(old), &[]), vec![Happening { at: second(5), what: Happened::Upgraded }]].concat();
+    let missing = |at| event(2, at, at, What::Sought { found: false });
+    let races =
+        vec![missing(1), failed(Rule::StreamDeleted, 1), lost_handle(1, true, true), raced(1, None, Done), raced(2, None, Done)];
+    assert_eq!(broken(races.clone(), &upgraded(11)), []);
+    assert_eq!(broken(races, &upgraded(12)).len(), 4);
+    let claim = |client| event(client, 1, 2, What::Raced { creates: true, leaves: Some("a".to_owned()), outcome: Done });
+    let others = vec![
+        claim(1),
+        claim(2),
+        wrote(1, 1, 2, 1, Done),
+        wrote(1, 3, 4, 2, Done),
+        read(5, 6, 1),
+        lost_handle(1, true, false),
+        missing(30),
+    ];
+    assert_eq!(broken(others, &upgraded(11)), [Rule::Race, Rule::StaleRead, Rule::LostHandle, Rule::MissingDocument]);
+}
+
+#[test]
+fn refusals_of_healthy_nodes_are_counted_by_the_latest_fault() {
+    let refused = |node, at| Event { node, ended: second(at), ..answered("FILE_NOT_AVAILABLE") };
+    let events = [refused(1, 2), refused(2, 2), refused(0, 2), refused(1, 30)];
+    let counts = Circumstances::of(&run(true, None, &[("kill", 1, 3)])).not_available(&events);
+    assert_eq!(Vec::from_iter(counts), [("kill".to_owned(), 1), ("no fault".to_owned(), 1)]);
 }

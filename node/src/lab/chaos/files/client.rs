@@ -1,14 +1,15 @@
 //! A client of either protocol, so that one workload runs with both.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use smb::wire::create::CreateOptions;
 
-use super::actor::{Actor, Answer, Expected, Failed, World, outcome};
+use super::actor::{Actor, Answer, Expected, Failed, Route, is_missing, outcome};
 use super::event::What;
 use super::nfs::Nfs;
 use super::smb::{Opening, Smb};
+use super::world::World;
 
 /// The length of a record: a version, and its complement.
 pub(super) const RECORD_BYTES: u32 = 16;
@@ -47,11 +48,19 @@ pub(super) enum Client {
 impl Client {
     /// A client that prefers the node with the index `home`. Its name has its protocol, its role and a number.
     pub(super) fn new(world: &Arc<World>, protocol: Protocol, role: &str, home: usize, expected: Expected) -> Client {
-        let number = world.numbers.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-        let actor = |protocol: &str| Actor::new(world, format!("{protocol}-{role}-{number}"), home, expected);
         match protocol {
-            Protocol::Smb => Client::Smb(Box::new(Smb::new(actor("smb")))),
-            Protocol::Nfs => Client::Nfs(Box::new(Nfs::new(actor("nfs")))),
+            Protocol::Smb => Client::Smb(Box::new(Smb::new(Actor::new(world, &format!("smb-{role}"), home, expected)))),
+            Protocol::Nfs => Client::Nfs(Box::new(Nfs::new(Actor::new(world, &format!("nfs-{role}"), home, expected)))),
+        }
+    }
+
+    /// A client that looks at what others change. One of SMB stays with its node, so that each node's caches are read.
+    pub(super) fn watcher(world: &Arc<World>, protocol: Protocol, role: &str, home: usize, expected: Expected) -> Client {
+        match protocol {
+            Protocol::Smb => {
+                Client::Smb(Box::new(Smb::new(Actor::new(world, &format!("smb-{role}"), home, expected).via(Route::Stays))))
+            }
+            Protocol::Nfs => Client::new(world, protocol, role, home, expected),
         }
     }
 
@@ -86,28 +95,32 @@ impl Client {
         }
     }
 
-    /// Pauses between two steps of a workload. Returns false when the run is over.
-    pub(super) async fn rest(&mut self, millis: Range<u64>) -> bool {
-        self.drift_home();
-        self.actor().rest(millis).await
+    /// Waits until the client has a connection.
+    pub(super) fn connect(&mut self) -> BoxFuture<'_, ()> {
+        match self {
+            Client::Smb(smb) => Box::pin(smb.connect()),
+            Client::Nfs(nfs) => Box::pin(nfs.connect()),
+        }
     }
 
-    /// Opens a file, after closing the one before. NFS has no leases or share modes here, and keeps each open through a failover.
+    /// Opens a file, after closing the one before. NFS keeps each open through a failover.
     pub(super) fn open<'a>(&'a mut self, path: &'a str, opening: Opening) -> BoxFuture<'a, Answer> {
         match self {
             Client::Smb(smb) => Box::pin(smb.open(path, opening)),
-            Client::Nfs(nfs) => Box::pin(nfs.open(path, opening.access != Opening::READ.access, opening.creates)),
+            Client::Nfs(nfs) => Box::pin(nfs.open(path, opening)),
         }
     }
 
     /// Closes the file, if one is open. The history has any error.
-    pub(super) fn close(&mut self) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let _recorded = match self {
-                Client::Smb(smb) => smb.close().await,
-                Client::Nfs(nfs) => nfs.close().await,
-            };
-        })
+    pub(super) async fn close(&mut self) {
+        let _recorded = self.try_close().await;
+    }
+
+    pub(super) fn try_close(&mut self) -> BoxFuture<'_, Answer> {
+        match self {
+            Client::Smb(smb) => Box::pin(smb.close()),
+            Client::Nfs(nfs) => Box::pin(nfs.close()),
+        }
     }
 
     pub(super) fn read(&mut self, offset: u64, length: u32) -> BoxFuture<'_, Answer<Vec<u8>>> {
@@ -153,11 +166,14 @@ impl Client {
         }
     }
 
+    /// Deletes a file. After SMB it goes with its last open, which may be another client's.
     pub(super) fn remove<'a>(&'a mut self, path: &'a str) -> BoxFuture<'a, Answer> {
         match self {
             Client::Smb(smb) => Box::pin(async move {
-                smb.open(path, Opening::DELETE).await?;
-                let marked = smb.mark_for_deletion().await;
+                let on_close = smb.actor.one_in(2);
+                let options = if on_close { CreateOptions::DELETE_ON_CLOSE } else { Opening::DELETE.options };
+                smb.open(path, Opening { options, ..Opening::DELETE }).await?;
+                let marked = if on_close { Ok(()) } else { smb.mark_for_deletion().await };
                 let closed = smb.close().await;
                 marked.and(closed.map_err(|_| Failed::Unclear))
             }),
@@ -165,17 +181,45 @@ impl Client {
         }
     }
 
-    /// The names in a folder.
-    pub(super) fn list<'a>(&'a mut self, folder: &'a str) -> BoxFuture<'a, Answer<Vec<String>>> {
-        match self {
-            Client::Smb(smb) => Box::pin(async move {
-                smb.open(folder, Opening::FOLDER).await?;
-                let names = smb.entries().await;
-                smb.close().await.ok();
-                names
-            }),
-            Client::Nfs(nfs) => Box::pin(nfs.list(folder)),
+    /// Renames or deletes a file whose name no other client changes. SMB sends every second such change as Linux does.
+    pub(super) async fn change_own_name(&mut self, from: &str, to: Option<&str>, replaces: bool) -> Answer {
+        if self.actor().one_in(2)
+            && let Client::Smb(smb) = self
+        {
+            return Box::pin(smb.change_name_at_once(from, to)).await;
         }
+        match to {
+            Some(to) => self.rename(from, to, replaces).await,
+            None => self.remove(from).await,
+        }
+    }
+
+    /// Looks a name up. SMB opens the file for that, which delays its deletion.
+    pub(super) fn exists<'a>(&'a mut self, path: &'a str) -> BoxFuture<'a, Answer<bool>> {
+        Box::pin(async move {
+            let found = match self {
+                Client::Smb(smb) => smb.open(path, Opening::LOOK).await,
+                Client::Nfs(nfs) => nfs.look_up(path).await,
+            };
+            self.close().await;
+            if is_missing(&found) { Ok(false) } else { found.map(|()| true) }
+        })
+    }
+
+    /// The paths of the files in a folder.
+    pub(super) fn list<'a>(&'a mut self, folder: &'a str) -> BoxFuture<'a, Answer<Vec<String>>> {
+        Box::pin(async move {
+            let names = match self {
+                Client::Smb(smb) => {
+                    smb.open(folder, Opening::FOLDER).await?;
+                    let entries = smb.entries().await;
+                    smb.close().await.ok();
+                    entries?.into_iter().map(|(name, _)| name).collect()
+                }
+                Client::Nfs(nfs) => nfs.list(folder).await?,
+            };
+            Ok(names.iter().map(|name| format!("{folder}/{name}")).collect())
+        })
     }
 
     /// Makes an empty file, and closes it.
@@ -191,6 +235,14 @@ impl Client {
         let written = self.write(0, version).await;
         self.actor().note(begun, path, What::Wrote { version, outcome: outcome(&written) });
         written
+    }
+
+    /// Opens a file, reads and records the version at its start, and closes it.
+    pub(super) async fn fetch_version(&mut self, path: &str, last: bool) -> Answer {
+        self.open(path, Opening::READ).await?;
+        let read = self.read_version(path, last).await;
+        self.close().await;
+        read
     }
 
     /// Reads the version at the start of the open file, and records that under `path`.

@@ -1,28 +1,34 @@
 //! The history of a run on files: each request, and what its client concludes from the answer.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tenure::history::{Moment, Recorder};
 
+use super::check::Rule;
+use crate::lab::chaos::args::ShareKind;
+
 /// Something that one client did or saw between two moments.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Event {
     pub(super) client: String,
-    /// The node that the client used last.
+    /// The node that the client used last, or 0 for an address of the pool.
     pub(super) node: u64,
     pub(super) begun: Moment,
     pub(super) ended: Moment,
-    /// A path in the share, or the common beginning of the names that one file has in its life.
+    /// None for a check of the whole cluster.
+    pub(super) share: Option<ShareKind>,
+    /// A path in the run's folder, or the common beginning of the names that one file has in its life.
     pub(super) path: String,
     #[serde(flatten)]
     pub(super) what: What,
 }
 
 /// What a client knows about a change that it has asked for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Outcome {
     Done,
@@ -33,27 +39,36 @@ pub(super) enum Outcome {
 }
 
 /// The kinds of events.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub(super) enum What {
     /// A request on the wire. It has no status if no answer came. `expected` says that the workload can cause this status.
-    Request { request: &'static str, status: Option<String>, expected: bool },
+    Request { request: Cow<'static, str>, status: Option<String>, expected: bool },
     /// The server has sent a lease break.
     Break,
-    /// The client has given the file a version that no other write has, by a write or by a rename over it.
+    /// The client has given the file a version that no other write has, by a write, a rename over it or a new attribute.
     Wrote { version: u64, outcome: Outcome },
     /// A read has shown this version, or bytes that are none. A `last` read follows all writes of the file.
     Read { version: Option<u64>, last: bool },
+    /// A size, a time, an ACL or an extended attribute has shown this version, or none.
+    Queried { version: Option<u64> },
+    /// The only client that changes this ACL has let strangers in, or has shut them out.
+    Permitted { open: bool, outcome: Outcome },
+    /// A stranger was let in, or was not.
+    Admitted { open: bool },
     /// The client has opened a document that others save by rename.
     Sought { found: bool },
     /// An SMB client had this version of a document open during the whole event.
     KeptOpen { version: u64 },
     /// The only client that changes this name has made it or taken it away.
-    Named { there: bool, outcome: Outcome },
+    /// A `tentative` name is that of a new file whose first try may have failed, so it can come and go.
+    Named { there: bool, outcome: Outcome, tentative: bool },
     /// A listing or a lookup has shown the name, or has not.
     Looked { there: bool },
-    /// The client has raced another for one name. If it wins, the file has the name `leaves`, or none.
-    Raced { leaves: Option<String>, outcome: Outcome },
+    /// The names that a file has in the end, and those that its owner's answers allow. None is for no name.
+    Remains { possible: Vec<Option<String>>, names: Vec<String> },
+    /// The client has raced others for one name. If it wins, the file has the name `leaves`, or none.
+    Raced { creates: bool, leaves: Option<String>, outcome: Outcome },
     /// The names of a race's file before the race and after it.
     Left { before: Option<String>, names: Vec<String> },
     /// The client had an exclusive lock, or an open that shares nothing, during the whole event.
@@ -63,11 +78,13 @@ pub(super) enum What {
     /// The records of a file after all appends.
     Contents { versions: Vec<Option<u64>> },
     /// The client has asked for its handle on a new connection. It had sent the open at `opened`.
-    Reconnected { lost: Option<String>, opened: Moment, locked: bool },
+    Reconnected { lost: Option<String>, opened: Moment, locked: bool, renaming: bool },
     /// The client has tested a lock that it took on an earlier connection.
     LockTested { kept: bool },
     /// A file or folder has changed while the client had a lease on it.
     Cached { folder: bool, broken: bool },
+    /// The client has tested a rule that needs no other client's events.
+    Tested { rule: Rule, problem: Option<String> },
     /// Something has to work again after the last fault.
     Recovered { what: String, problem: Option<String> },
 }
@@ -91,12 +108,18 @@ impl fmt::Display for What {
             What::Wrote { version, outcome } => write!(f, "writes version {version}: {outcome}"),
             What::Read { version: Some(version), .. } => write!(f, "reads version {version}"),
             What::Read { version: None, .. } => write!(f, "reads bytes that nobody wrote"),
+            What::Queried { version: Some(version) } => write!(f, "sees version {version}"),
+            What::Queried { version: None } => write!(f, "sees a value that nobody set"),
+            What::Permitted { open, outcome } => write!(f, "{}: {outcome}", either(open, "lets others in", "shuts others out")),
+            What::Admitted { open } => write!(f, "is {}", either(open, "let in", "shut out")),
+            What::Remains { names, .. } => write!(f, "lists [{}] in the end", names.join(", ")),
+            What::Tested { problem, .. } => f.write_str(problem.as_deref().unwrap_or("finds nothing wrong")),
             What::Sought { found } => write!(f, "{} the document", either(found, "finds", "does not find")),
             What::KeptOpen { version } => write!(f, "has version {version} open"),
-            What::Named { there, outcome } => write!(f, "{} the name: {outcome}", either(there, "makes", "takes away")),
+            What::Named { there, outcome, .. } => write!(f, "{} the name: {outcome}", either(there, "makes", "takes away")),
             What::Looked { there } => write!(f, "{} the name", either(there, "sees", "does not see")),
-            What::Raced { leaves: Some(name), outcome } => write!(f, "races to make {name}: {outcome}"),
-            What::Raced { leaves: None, outcome } => write!(f, "races to delete the file: {outcome}"),
+            What::Raced { leaves: Some(name), outcome, .. } => write!(f, "races to make {name}: {outcome}"),
+            What::Raced { leaves: None, outcome, .. } => write!(f, "races to delete the file: {outcome}"),
             What::Left { names, .. } => write!(f, "lists [{}] after the race", names.join(", ")),
             What::Held => write!(f, "is the only holder"),
             What::Appended { place, version } => write!(f, "appends version {version} as record {place}"),
@@ -114,10 +137,12 @@ impl fmt::Display for What {
 
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.path.is_empty() {
-            return write!(f, "{}", self.what);
+        let Event { client, path, what, .. } = self;
+        match (self.share, self.node) {
+            (None, _) => write!(f, "{what}"),
+            (Some(share), 0) => write!(f, "{share}/{path}: {client} on the pool {what}"),
+            (Some(share), node) => write!(f, "{share}/{path}: {client} on n{node} {what}"),
         }
-        write!(f, "{}: {} on n{} {}", self.path, self.client, self.node, self.what)
     }
 }
 
@@ -144,7 +169,15 @@ impl Log {
     /// Records a check of the whole cluster after the last fault.
     pub(super) fn recovered(&self, what: &str, problem: Option<String>) {
         let (now, what) = (self.now(), What::Recovered { what: what.to_owned(), problem });
-        self.add(Event { client: String::new(), node: 0, begun: now, ended: now, path: String::new(), what });
+        self.add(Event { client: String::new(), node: 0, begun: now, ended: now, share: None, path: String::new(), what });
+    }
+
+    /// Copies the events that can break a rule, in the order in which they began.
+    pub(super) fn so_far(&self) -> Vec<Event> {
+        let matters = |event: &&Event| !matches!(event.what, What::Request { expected: true, .. });
+        let mut events: Vec<Event> = self.events.lock().iter().filter(matters).cloned().collect();
+        events.sort_by_key(|event| event.begun);
+        events
     }
 
     /// Takes the events out, in the order in which they began.

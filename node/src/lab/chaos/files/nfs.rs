@@ -1,69 +1,84 @@
 //! An NFSv4.1 client that behaves as a hard mount of an address that moves. It repeats each request until some node answers it.
 //!
-//! All nodes of the run listen on one IP address, so they take the client for the same one. It has one open file and one request at a time.
+//! Without a pool the client goes from node to node itself. All nodes then listen on one IP address, so they take it for the same client.
+//! It has one open file, one delegation and one request at a time.
 
+mod requests;
+mod session;
 mod wire;
 
 use std::collections::BTreeMap;
-use std::io;
 
+use smb::wire::create::{AccessMask, CreateDisposition};
 use tenure::history::Moment;
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use self::wire::{Operations, Results, status_name};
-use super::actor::{ADMIT_WITHIN, ANSWER_WITHIN, Actor, Answer, Backoff, Expected, Failed, SHARE};
-use super::client::LOCKED_BYTES;
+use self::session::{Registration, Session};
+use self::wire::{Opened, Operations, Results, status_name};
+use super::actor::{Actor, Answer, Backoff, Expected, Failed, Route, is_refused};
 use super::event::What;
+use super::link::Link;
+use super::smb::Opening;
+use super::world::REPEATS_SINCE;
 
-const WRITE_LOCK: u32 = 2;
-const FILE_SYNC: u32 = 2;
-const SIZE_ATTRIBUTE: u32 = 1 << 4;
-
-#[derive(Debug)]
-struct Session {
-    stream: TcpStream,
-    id: [u8; 16],
-    sequence: u32,
-}
-
-impl Session {
-    /// Returns the status, and the results behind that of SEQUENCE. There are none if SEQUENCE has failed.
-    async fn call(&mut self, operations: &Operations) -> io::Result<(u32, Option<Results>)> {
-        self.sequence += 1;
-        let all = Operations::default().then(wire::SEQUENCE).fixed(&self.id).words(&[self.sequence, 0, 0, 0]);
-        let (status, mut results) = all.followed_by(operations).call(&mut self.stream).await?;
-        let has_session = results.skip(4).and_then(Results::word) == Some(0) && results.skip(36).is_some();
-        Ok((status, has_session.then_some(results)))
-    }
-}
+/// The values of `share_access` and `share_deny`.
+const READS: u32 = 1;
+const BOTH: u32 = 3;
+/// The values of `createmode4`.
+const GUARDED: u32 = 1;
+const EXCLUSIVE: u32 = 3;
+/// The next node lacks the replies of a lost one. So a repeated request that ends a state fails if the first try has worked.
+const ENDED_BEFORE: Expected = &["BAD_STATEID"];
 
 #[derive(Debug, Clone)]
 struct File {
     path: String,
     handle: Vec<u8>,
     state: [u8; 16],
+    /// Each open has an owner of its own, so that a later one does not end an open that was left behind.
+    owner: [u8; 8],
     lock: Option<[u8; 16]>,
     opened: Moment,
     reconnects: u32,
 }
 
+#[derive(Debug, Clone)]
+struct Delegation {
+    path: String,
+    handle: Vec<u8>,
+    state: [u8; 16],
+    is_recalled: bool,
+}
+
 #[derive(Debug)]
 pub(super) struct Nfs {
     pub(super) actor: Actor,
+    pub(super) minor_version: u32,
+    /// Only a client that takes callbacks gets delegations.
+    pub(super) takes_callbacks: bool,
     verifier: u64,
+    link: Option<Link>,
+    registration: Option<Registration>,
     session: Option<Session>,
     folders: BTreeMap<String, Vec<u8>>,
     file: Option<File>,
-}
-
-fn refused(what: &str, status: u32) -> io::Error {
-    io::Error::other(format!("{what} was answered {}", status_name(status)))
+    delegation: Option<Delegation>,
 }
 
 impl Nfs {
     pub(super) fn new(actor: Actor) -> Nfs {
-        Nfs { actor, verifier: rand::random(), session: None, folders: BTreeMap::new(), file: None }
+        Nfs {
+            actor: actor.via(Route::Pool),
+            minor_version: 1,
+            takes_callbacks: false,
+            verifier: rand::random(),
+            link: None,
+            registration: None,
+            session: None,
+            folders: BTreeMap::new(),
+            file: None,
+            delegation: None,
+        }
     }
 
     pub(super) fn is_open(&self) -> bool {
@@ -74,47 +89,19 @@ impl Nfs {
         self.file.as_ref().is_some_and(|file| file.reconnects > 0)
     }
 
-    /// Goes to the next node, as after a move of the address.
-    pub(super) fn leave_node(&mut self) {
-        self.session = None;
-        self.actor.move_on();
-    }
-
-    /// Starts again as after a reboot, so that the next node ends the client's old sessions.
-    pub(super) fn reboot(&mut self) {
-        (self.session, self.file, self.verifier) = (None, None, rand::random());
-    }
-
-    /// Tries once to make a session at the client's present node.
-    pub(super) async fn try_connect(&mut self) -> io::Result<()> {
-        let made = async {
-            let mut stream = TcpStream::connect(self.actor.server().1).await?;
-            stream.set_nodelay(true)?;
-            let register = Operations::default().then(wire::EXCHANGE_ID).long(self.verifier).opaque(self.actor.name.as_bytes());
-            let (status, mut results) = register.words(&[0, 0, 0]).call(&mut stream).await?;
-            let client =
-                results.of(wire::EXCHANGE_ID).and_then(Results::fixed::<12>).ok_or_else(|| refused("EXCHANGE_ID", status))?;
-            let channel = [0, wire::MESSAGE_BYTES_MAX, wire::MESSAGE_BYTES_MAX, 4096, 16, 1, 0];
-            let create = Operations::default().then(wire::CREATE_SESSION).fixed(&client).words(&[0]);
-            let (status, mut results) = create.words(&channel).words(&channel).words(&[0, 0]).call(&mut stream).await?;
-            let id = results.of(wire::CREATE_SESSION).and_then(Results::fixed).ok_or_else(|| refused("CREATE_SESSION", status))?;
-            let mut session = Session { stream, id, sequence: 0 };
-            match session.call(&Operations::default().then(wire::RECLAIM_COMPLETE).words(&[0])).await? {
-                (status, Some(_)) if status == 0 || status_name(status) == "COMPLETE_ALREADY" => Ok(session),
-                (status, _) => Err(refused("RECLAIM_COMPLETE", status)),
-            }
-        };
-        self.session = Some(timeout(ADMIT_WITHIN, made).await??);
-        Ok(())
-    }
-
-    async fn connect(&mut self) {
+    pub(super) async fn connect(&mut self) {
         let mut backoff = Backoff::new();
-        while self.session.is_none() {
-            if Box::pin(self.try_connect()).await.is_err() || Box::pin(self.test_open()).await == Err(Failed::Unanswered) {
-                self.leave_node();
-                backoff.wait().await;
+        while self.link.is_none() || self.session.is_none() {
+            let is_new = self.session.is_none();
+            if Box::pin(self.try_connect()).await.is_ok()
+                && !(is_new && Box::pin(self.test_open()).await == Err(Failed::Unanswered))
+            {
+                continue;
             }
+            // The slot of a new session may still wait for a reply to another request than the caller's.
+            self.session.take_if(|_| is_new);
+            self.leave_node();
+            backoff.wait().await;
         }
     }
 
@@ -125,7 +112,7 @@ impl Nfs {
         let mut results = self.exchange(("TEST_STATEID", &path), &[], &test).await?;
         let status = self.actor.decoded(&path, results.of(wire::TEST_STATEID).and_then(|results| results.skip(4)?.word()))?;
         let lost = (status != 0).then(|| status_name(status));
-        self.actor.note(begun, &path, What::Reconnected { lost, opened, locked: lock.is_some() });
+        self.actor.note(begun, &path, What::Reconnected { lost, opened, locked: lock.is_some(), renaming: false });
         self.file.take_if(|_| status != 0);
         self.file.iter_mut().for_each(|file| file.reconnects += 1);
         Ok(())
@@ -133,15 +120,20 @@ impl Nfs {
 
     /// Sends one request in the present session, and records it.
     async fn exchange(&mut self, request: (&'static str, &str), also: Expected, operations: &Operations) -> Answer<Results> {
-        let (begun, session) = (self.actor.now(), self.session.as_mut().ok_or(Failed::Unanswered)?);
-        let Ok(Ok((status, results))) = timeout(ANSWER_WITHIN, Box::pin(session.call(operations))).await else {
+        let (begun, patience) = (self.actor.now(), self.actor.patience);
+        let Ok(Ok((status, results))) = timeout(patience, Box::pin(self.in_sequence(operations))).await else {
             self.actor.note_unanswered(begun, request.0, request.1);
             self.leave_node();
             return Err(Failed::Unanswered);
         };
-        let judged = self.actor.judge(begun, request, &status_name(status), also);
+        let status = status_name(status);
+        let judged = self.actor.judge(begun, request, &status, also);
         let Some(results) = results else {
-            self.leave_node();
+            // A node that still works on the first try answers SEQUENCE with DELAY.
+            self.session.take_if(|_| status != "DELAY");
+            if self.actor.route != Route::Pool {
+                self.leave_node();
+            }
             return Err(Failed::Unanswered);
         };
         judged.map(|()| results)
@@ -153,140 +145,124 @@ impl Nfs {
         loop {
             self.connect().await;
             match self.exchange(request, if is_repeated { repeated } else { &[] }, operations).await {
-                Err(Failed::Unanswered) => is_repeated = true,
-                Err(Failed::Refused(_)) if is_repeated && !repeated.is_empty() => return Err(Failed::Unclear),
+                Err(Failed::Unanswered) => (is_repeated, self.actor.has_repeated) = (true, true),
+                answer if is_repeated && is_refused(&answer, repeated) => return Err(Failed::Unclear),
+                Err(Failed::Refused(status)) if is_repeated => return Err(Failed::RefusedRepeat(status)),
                 answer => return answer,
             }
             backoff.wait().await;
         }
     }
 
-    /// The handle of a folder at the top of the share.
-    async fn folder(&mut self, name: &str) -> Answer<Vec<u8>> {
-        if let Some(handle) = self.folders.get(name) {
+    /// The statuses of a repeated change of names that has worked before. Only an older cluster may answer with one.
+    fn changed_before(&self, statuses: Expected) -> Expected {
+        if self.actor.world.run.cluster.starts_below(REPEATS_SINCE) { statuses } else { &[] }
+    }
+
+    /// The handle of a folder. The client keeps it, because no workload moves a folder.
+    async fn folder(&mut self, path: &str) -> Answer<Vec<u8>> {
+        if let Some(handle) = self.folders.get(path) {
             return Ok(handle.clone());
         }
-        let share = Operations::default().then(wire::PUTROOTFH).then(wire::LOOKUP).opaque(SHARE.as_bytes());
-        let mut results =
-            self.call(("LOOKUP", name), &[], &share.then(wire::LOOKUP).opaque(name.as_bytes()).then(wire::GETFH)).await?;
-        let handle = self.actor.decoded(name, results.of(wire::GETFH).and_then(Results::opaque))?;
-        self.folders.insert(name.to_owned(), handle.clone());
+        let whole = format!("{}/{}/{path}", self.actor.world.share, self.actor.world.run.top);
+        let root = Operations::default().then(wire::PUTROOTFH);
+        let walk = whole.split('/').fold(root, |walk, name| walk.then(wire::LOOKUP).opaque(name.as_bytes()));
+        let mut results = self.call(("LOOKUP", path), &[], &walk.then(wire::GETFH)).await?;
+        let handle = self.actor.decoded(path, results.of(wire::GETFH).and_then(Results::opaque))?;
+        self.folders.insert(path.to_owned(), handle.clone());
         Ok(handle)
     }
 
     /// The operation that goes to a path's folder, and the path's last name.
     async fn place<'a>(&mut self, path: &'a str) -> Answer<(Operations, &'a [u8])> {
-        let (folder, name) = path.split_once('/').expect("each file is in a folder");
+        let (folder, name) = path.rsplit_once('/').expect("each file is in a folder");
         Ok((Operations::at(&Box::pin(self.folder(folder)).await?), name.as_bytes()))
     }
 
-    pub(super) async fn open(&mut self, path: &str, writes: bool, creates: bool) -> Answer {
+    /// NFS has no leases, and an open shares either everything or nothing.
+    pub(super) async fn open(&mut self, path: &str, opening: Opening) -> Answer {
         self.close().await.ok();
-        let ((at, name), opened) = (self.place(path).await?, self.actor.now());
-        // A creation is GUARDED4 without attributes.
-        let (how, repeated): (&[u32], Expected) = if creates { (&[1, 1, 0, 0], &["EXIST"]) } else { (&[0], &[]) };
-        let open = at.then(wire::OPEN).words(&[0, if writes { 3 } else { 1 }, 0]).long(0).opaque(b"open").words(how);
-        let mut results = self.call(("OPEN", path), repeated, &open.words(&[0]).opaque(name).then(wire::GETFH)).await?;
-        let mut decode = || {
-            let state = results.of(wire::OPEN)?.state()?;
-            // The folder's change, the flags, the attributes that were set, and the kind of delegation.
-            Some((state, results.skip(24)?.skip_bitmap()?.skip(4)?.of(wire::GETFH)?.opaque()?))
+        let ((at, name), opened, owner) = (self.place(path).await?, self.actor.now(), self.actor.unique().to_be_bytes());
+        let access = if opening.access.contains(AccessMask::WRITE_DATA) { BOTH } else { READS };
+        let open =
+            at.then(wire::OPEN).words(&[0, access, if opening.sharing.is_empty() { BOTH } else { 0 }]).long(0).opaque(&owner);
+        // A creation sets no attributes. The owner serves as the verifier of an exclusive one.
+        let creates = opening.disposition == CreateDisposition::Create;
+        let open = match (creates, self.actor.one_in(2)) {
+            (true, true) => open.words(&[1, GUARDED, 0, 0]),
+            (true, false) => open.words(&[1, EXCLUSIVE]).fixed(&owner).words(&[0, 0]),
+            (false, _) => open.words(&[0]),
         };
-        let (state, handle) = self.actor.decoded(path, decode())?;
-        self.file = Some(File { path: path.to_owned(), handle, state, lock: None, opened, reconnects: 0 });
-        Ok(())
-    }
-
-    fn file(&self) -> Answer<File> {
-        self.file.clone().ok_or(Failed::Unanswered)
-    }
-
-    /// Closes the file, if one is open.
-    pub(super) async fn close(&mut self) -> Answer {
-        let Some(File { path, handle, state, .. }) = self.file.take() else { return Ok(()) };
-        let close = Operations::at(&handle).then(wire::CLOSE).words(&[0]).fixed(&state);
-        self.call(("CLOSE", &path), &["BAD_STATEID"], &close).await.map(drop)
-    }
-
-    pub(super) async fn read(&mut self, offset: u64, length: u32) -> Answer<Vec<u8>> {
-        let File { path, handle, state, .. } = self.file()?;
-        let read = Operations::at(&handle).then(wire::READ).fixed(&state).long(offset).words(&[length]);
-        let mut results = self.call(("READ", &path), &[], &read).await?;
-        self.actor.decoded(&path, results.of(wire::READ).and_then(|results| results.skip(4)?.opaque()))
-    }
-
-    pub(super) async fn write(&mut self, offset: u64, data: &[u8]) -> Answer {
-        let File { path, handle, state, .. } = self.file()?;
-        let write = Operations::at(&handle).then(wire::WRITE).fixed(&state).long(offset).words(&[FILE_SYNC]).opaque(data);
-        let mut results = self.call(("WRITE", &path), &[], &write).await?;
-        let count = self.actor.decoded(&path, results.of(wire::WRITE).and_then(Results::word))?;
-        if count as usize == data.len() { Ok(()) } else { Err(Failed::Unclear) }
-    }
-
-    pub(super) async fn size(&mut self) -> Answer<u64> {
-        let File { path, handle, .. } = self.file()?;
-        let ask = Operations::at(&handle).then(wire::GETATTR).words(&[1, SIZE_ATTRIBUTE]);
-        let mut results = self.call(("GETATTR", &path), &[], &ask).await?;
-        self.actor.decoded(&path, results.of(wire::GETATTR).and_then(|results| results.skip_bitmap()?.skip(4)?.long()))
-    }
-
-    /// Takes or releases the exclusive lock.
-    pub(super) async fn set_lock(&mut self, locked: bool) -> Answer {
-        let File { path, handle, state, lock, .. } = self.file()?;
-        let lock = if locked {
-            let range = Operations::at(&handle).then(wire::LOCK).words(&[WRITE_LOCK, 0]).long(0).long(LOCKED_BYTES);
-            let lock = range.words(&[1, 0]).fixed(&state).words(&[0]).long(0).opaque(b"lock");
-            let mut results = self.call(("LOCK", &path), &[], &lock).await?;
-            Some(self.actor.decoded(&path, results.of(wire::LOCK).and_then(Results::state))?)
-        } else {
-            let unlock = Operations::at(&handle).then(wire::LOCKU).words(&[WRITE_LOCK, 0]).fixed(&lock.ok_or(Failed::Unclear)?);
-            self.call(("LOCKU", &path), &[], &unlock.long(0).long(LOCKED_BYTES)).await?;
-            None
-        };
-        self.file.iter_mut().for_each(|file| file.lock = lock);
-        Ok(())
-    }
-
-    /// Asks if another lock owner could take the lock. The server refuses with DENIED while the lock is taken.
-    pub(super) async fn test_lock(&mut self) -> Answer {
-        let File { path, handle, .. } = self.file()?;
-        let test = Operations::at(&handle).then(wire::LOCKT).words(&[WRITE_LOCK]).long(0).long(LOCKED_BYTES);
-        self.call(("LOCKT", &path), &[], &test.long(0).opaque(b"other")).await.map(drop)
-    }
-
-    pub(super) async fn rename(&mut self, from: &str, to: &str) -> Answer {
-        let ((source, old), (target, new)) = (self.place(from).await?, self.place(to).await?);
-        let rename = source.then(wire::SAVEFH).followed_by(&target).then(wire::RENAME).opaque(old).opaque(new);
-        self.call(("RENAME", from), &["NOENT"], &rename).await.map(drop)
-    }
-
-    pub(super) async fn remove(&mut self, path: &str) -> Answer {
-        let (at, name) = self.place(path).await?;
-        self.call(("REMOVE", path), &["NOENT"], &at.then(wire::REMOVE).opaque(name)).await.map(drop)
-    }
-
-    pub(super) async fn look_up(&mut self, path: &str) -> Answer {
-        let (at, name) = self.place(path).await?;
-        self.call(("LOOKUP", path), &[], &at.then(wire::LOOKUP).opaque(name)).await.map(drop)
-    }
-
-    pub(super) async fn list(&mut self, folder: &str) -> Answer<Vec<String>> {
-        let (handle, mut names, mut cookie, mut verifier) = (self.folder(folder).await?, Vec::new(), 0, [0; 8]);
-        loop {
-            let list = Operations::at(&handle).then(wire::READDIR).long(cookie).fixed(&verifier).words(&[32_768, 32_768, 0]);
-            let mut results = self.call(("READDIR", folder), &[], &list).await?;
-            let mut is_last_page = || {
-                verifier = results.of(wire::READDIR)?.fixed()?;
-                while results.word()? == 1 {
-                    cookie = results.long()?;
-                    names.push(String::from_utf8(results.opaque()?).ok()?);
-                    results.skip_bitmap()?.opaque()?;
-                }
-                Some(results.word()? == 1)
-            };
-            if self.actor.decoded(folder, is_last_page())? {
-                return Ok(names);
-            }
+        let repeated = if creates { self.changed_before(&["EXIST"]) } else { &[] };
+        let answer = self.call(("OPEN", path), repeated, &open.words(&[0]).opaque(name).then(wire::GETFH)).await;
+        if matches!(&answer, Err(Failed::RefusedRepeat(status)) if status == "ACCESS") {
+            // The ACL may have changed after the first try had succeeded. That open stays (docs/nfs.md).
+            self.actor.world.unclosable.lock().insert(path.to_owned());
         }
+        let Opened { state, delegation, handle } = self.actor.decoded(path, Opened::decode(&mut answer?))?;
+        if let Some(state) = delegation {
+            self.delegation = Some(Delegation { path: path.to_owned(), handle: handle.clone(), state, is_recalled: false });
+        }
+        self.file = Some(File { path: path.to_owned(), handle, state, owner, lock: None, opened, reconnects: 0 });
+        Ok(())
+    }
+
+    /// True while the client has a delegation that the server has not recalled.
+    pub(super) fn may_cache(&self) -> bool {
+        self.delegation.as_ref().is_some_and(|delegation| !delegation.is_recalled)
+    }
+
+    pub(super) fn has_delegation(&self) -> bool {
+        self.delegation.is_some()
+    }
+
+    /// Renews the client's lease. With that it hears of a recall, and finds its next node.
+    pub(super) async fn renew(&mut self, path: &str) -> Answer {
+        self.call(("SEQUENCE", path), &[], &Operations::default()).await.map(drop)
+    }
+
+    /// Writes the client's cache to the start of the file, under the delegation and without an open.
+    pub(super) async fn write_back(&mut self, data: &[u8]) -> Answer {
+        let Delegation { path, handle, state, .. } = self.delegation.clone().ok_or(Failed::Unanswered)?;
+        self.write_with(&path, Operations::at(&handle).then(wire::WRITE).fixed(&state).long(0), data).await
+    }
+
+    /// Returns the delegation, if the client has one.
+    pub(super) async fn return_delegation(&mut self) -> Answer {
+        let Some(Delegation { path, handle, state, .. }) = self.delegation.clone() else { return Ok(()) };
+        let give = Operations::at(&handle).then(wire::DELEGRETURN).fixed(&state);
+        let returned = self.call(("DELEGRETURN", &path), ENDED_BEFORE, &give).await;
+        self.delegation = None;
+        returned.map(drop)
+    }
+
+    /// Has the server copy the start of the open file over that of another, which the client opens for that time.
+    pub(super) async fn copy_to(&mut self, path: &str, bytes: u64) -> Answer {
+        let source = self.file.take().ok_or(Failed::Unanswered)?;
+        let copied = async {
+            self.open(path, Opening::WRITE).await?;
+            let target = self.file()?;
+            let both = Operations::at(&source.handle).then(wire::SAVEFH).followed_by(&Operations::at(&target.handle));
+            let copy = both.then(wire::COPY).fixed(&source.state).fixed(&target.state).long(0).long(0).long(bytes);
+            // The copy is consecutive and synchronous, and names no other server.
+            self.call(("COPY", path), &[], &copy.words(&[1, 1, 0])).await.map(drop)
+        }
+        .await;
+        self.close().await.ok();
+        self.file = Some(source);
+        copied
+    }
+
+    pub(super) async fn set_xattr(&mut self, path: &str, key: &str, value: &[u8]) -> Answer {
+        let (at, name) = self.place(path).await?;
+        let set = at.then(wire::LOOKUP).opaque(name).then(wire::SETXATTR).words(&[0]).opaque(key.as_bytes()).opaque(value);
+        self.call(("SETXATTR", path), &[], &set).await.map(drop)
+    }
+
+    pub(super) async fn xattr(&mut self, path: &str, key: &str) -> Answer<Vec<u8>> {
+        let (at, name) = self.place(path).await?;
+        let get = at.then(wire::LOOKUP).opaque(name).then(wire::GETXATTR).opaque(key.as_bytes());
+        let mut results = self.call(("GETXATTR", path), &[], &get).await?;
+        self.actor.decoded(path, results.of(wire::GETXATTR).and_then(Results::opaque))
     }
 }

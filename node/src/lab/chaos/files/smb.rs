@@ -3,133 +3,35 @@
 //! It has one open file and one request at a time. It hears of lease breaks while it waits for an answer, and in [`Smb::wait_for_break`].
 
 mod connection;
+mod file;
+mod logon;
 mod requests;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
-use lease::{Caching, ClientGuid, CreateGuid, Epoch, LeaseKey};
-use smb::wire::create::contexts::{DurableFlags, DurableReconnectV2, DurableRequestV2};
-use smb::wire::create::{
-    AccessMask, CreateContexts, CreateDisposition, CreateOptions, CreateRequest, CreateResponse, FileAttributes, ShareAccess,
-};
+use lease::{Caching, ClientGuid, LeaseKey};
+use smb::wire::create::CreateResponse;
 use smb::wire::header::UNSOLICITED;
-use smb::wire::lease_context::{LeaseContext, LeaseContextV2, LeaseFlags};
 use smb::wire::oplock_break::{BreakNotification, LeaseAck, LeaseBreakFlags};
 use smb::wire::{Command, FileId, Header, NtStatus};
-use tenure::history::Moment;
 use tokio::time::timeout;
 
-use self::connection::{Body, Connection};
-use super::actor::{ADMIT_WITHIN, ANSWER_WITHIN, Actor, Answer, Backoff, Expected, Failed};
+use self::connection::{Connection, Request};
+use self::file::{File, Phase};
+use super::actor::{ADMIT_WITHIN, Actor, Answer, Backoff, Expected, Failed, is_taken};
 use super::event::What;
-use crate::lab::chaos::args::ShareKind;
 
-/// How long the cluster is asked to keep a handle for its absent client.
-const KEEP_MILLIS: u32 = 120_000;
-
-/// How a client opens a file.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Opening {
-    pub(super) access: AccessMask,
-    pub(super) sharing: ShareAccess,
-    /// The name must not exist yet.
-    pub(super) creates: bool,
-    pub(super) folder: bool,
-    pub(super) lease: Caching,
-    /// Asks for a durable handle, which is persistent on a continuously available share.
-    pub(super) durable: bool,
-}
-
-impl Opening {
-    pub(super) const READ: Opening = Opening {
-        access: AccessMask::READ_DATA.union(AccessMask::READ_ATTRIBUTES),
-        sharing: ShareAccess::READ.union(ShareAccess::WRITE).union(ShareAccess::DELETE),
-        creates: false,
-        folder: false,
-        lease: Caching::None,
-        durable: false,
-    };
-    pub(super) const WRITE: Opening = Opening { access: Opening::READ.access.union(AccessMask::WRITE_DATA), ..Opening::READ };
-    pub(super) const CREATE: Opening = Opening { creates: true, ..Opening::WRITE };
-    pub(super) const FOLDER: Opening = Opening { folder: true, ..Opening::READ };
-    /// For a rename or a deletion. No other client can rename or delete the file beside this open.
-    pub(super) const DELETE: Opening =
-        Opening { access: AccessMask::DELETE, sharing: ShareAccess::READ.union(ShareAccess::WRITE), ..Opening::READ };
-}
-
-/// How far the client is with its file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Phase {
-    Opening,
-    Open,
-    /// The open outlives its connection.
-    Durable,
-    /// The client has sent the CLOSE of a durable open, so a reconnect may fail.
-    Closing,
-}
-
-#[derive(Debug)]
-struct File {
-    path: String,
-    opening: Opening,
-    phase: Phase,
-    id: FileId,
-    /// Its CreateGuid and its lease key.
-    guid: u128,
-    opened: Moment,
-    /// The bits of the lease that the server has granted, and those that its breaks have left. A break can overtake the grant.
-    granted: u32,
-    left: Option<u32>,
-    epoch: Epoch,
-    locked: bool,
-    lock_requests: u32,
-    reconnects: u32,
-}
-
-impl File {
-    fn lease(&self) -> Caching {
-        Caching::from_bits(self.granted & self.left.unwrap_or(u32::MAX)).unwrap_or_default()
-    }
-
-    /// The CREATE that opens the file, or that reconnects it.
-    fn request(&self, share: ShareKind) -> CreateRequest<'static> {
-        let Opening { access, sharing, creates, folder, lease, durable } = self.opening;
-        let (key, create_guid) = (LeaseKey::from_u128(self.guid), CreateGuid::from_u128(self.guid));
-        let v2 = Some(LeaseContextV2 { epoch: self.epoch, ..LeaseContextV2::default() });
-        let lease = (lease != Caching::None).then(|| LeaseContext { key, state: lease.bits(), flags: LeaseFlags::empty(), v2 });
-        let flags = if share == ShareKind::Available { DurableFlags::PERSISTENT } else { DurableFlags::empty() };
-        let is_first = self.phase == Phase::Opening;
-        let durable_v2 = (durable && is_first).then_some(DurableRequestV2 { timeout: KEEP_MILLIS, flags, create_guid });
-        let durable_reconnect_v2 = (!is_first).then_some(DurableReconnectV2 { file_id: self.id, create_guid, flags });
-        CreateRequest {
-            oplock_level: if lease.is_some() { lease::OPLOCK_LEVEL_LEASE } else { 0 },
-            impersonation_level: 2,
-            desired_access: access,
-            attributes: FileAttributes::empty(),
-            share_access: sharing,
-            disposition: Some(if creates && is_first { CreateDisposition::Create } else { CreateDisposition::Open }),
-            options: if folder { CreateOptions::DIRECTORY_FILE } else { CreateOptions::NON_DIRECTORY_FILE },
-            name: self.path.replace('/', "\\"),
-            contexts: CreateContexts { lease, durable_v2, durable_reconnect_v2, ..CreateContexts::default() },
-        }
-    }
-
-    fn take(&mut self, response: &CreateResponse) {
-        let lease = response.contexts.lease.as_ref();
-        (self.id, self.granted) = (response.file_id, lease.map_or(0, |lease| lease.state));
-        self.epoch = lease.and_then(|lease| lease.v2.as_ref()).map_or(self.epoch, |v2| v2.epoch);
-        if self.phase == Phase::Opening {
-            self.phase = if response.contexts.durable_v2.is_some() { Phase::Durable } else { Phase::Open };
-        }
-    }
-}
+pub(super) use self::file::{Facts, Opening};
 
 #[derive(Debug)]
 pub(super) struct Smb {
     pub(super) actor: Actor,
-    /// The client has a write in its cache, so it answers a break with a WRITE and a CLOSE, and with no acknowledgement.
+    /// The client has a write in its cache, so it acknowledges no break by itself.
     pub(super) is_dirty: bool,
+    /// The acknowledgement that waits for the write in the cache.
+    owed: Option<LeaseAck>,
     /// The connection ends so long after the next request was sent, unless the answer is there by then.
     pub(super) cut_after: Option<Duration>,
     guid: ClientGuid,
@@ -141,7 +43,7 @@ pub(super) struct Smb {
 impl Smb {
     pub(super) fn new(actor: Actor) -> Smb {
         let guid = ClientGuid::from_u128(rand::random());
-        Smb { actor, is_dirty: false, cut_after: None, guid, session: 0, connection: None, file: None }
+        Smb { actor, is_dirty: false, owed: None, cut_after: None, guid, session: 0, connection: None, file: None }
     }
 
     pub(super) fn is_open(&self) -> bool {
@@ -154,6 +56,15 @@ impl Smb {
 
     pub(super) fn has_reconnected(&self) -> bool {
         self.file.as_ref().is_some_and(|file| file.reconnects > 0)
+    }
+
+    pub(super) fn is_persistent(&self) -> bool {
+        self.file.as_ref().is_some_and(|file| file.is_persistent)
+    }
+
+    /// What the server has said of the open file in its answer to the CREATE.
+    pub(super) fn facts(&self) -> Facts {
+        self.file.as_ref().map(|file| file.facts).unwrap_or_default()
     }
 
     fn is_durable(&self) -> bool {
@@ -173,13 +84,16 @@ impl Smb {
 
     /// Tries once to connect to the client's present node.
     pub(super) async fn try_connect(&mut self) -> io::Result<()> {
-        let opened = timeout(ADMIT_WITHIN, Connection::open(self.actor.server().0, self.guid, &mut self.session)).await;
+        let opened = timeout(ADMIT_WITHIN, Connection::open(&self.actor, self.guid, &mut self.session)).await;
         self.connection = Some(opened??);
         Ok(())
     }
 
     /// Tries the nodes in turn until the client has a connection, and has reconnected or lost its handle.
     pub(super) async fn connect(&mut self) {
+        if self.connection.as_mut().is_some_and(Connection::has_ended) {
+            self.leave_node();
+        }
         let mut backoff = Backoff::new();
         while self.connection.is_none() {
             if Box::pin(self.try_connect()).await.is_err() || Box::pin(self.reconnect()).await == Err(Failed::Unanswered) {
@@ -191,23 +105,26 @@ impl Smb {
 
     async fn reconnect(&mut self) -> Answer {
         let Some(file) = self.file.as_ref().filter(|_| self.is_durable()) else { return Ok(()) };
-        let (request, had, begun) = (file.request(self.actor.world.share), file.lease(), self.actor.now());
+        let (request, granted, begun) = (file.request(&self.actor.world), file.granted, self.actor.now());
+        let path = file.path.clone();
         let body = |message: &mut Vec<u8>| request.encode(message);
-        let answer = self.exchange(("reconnect", Command::Create), false, &["OBJECT_NAME_NOT_FOUND"], &body).await;
+        let answer = self.exchange(("reconnect", &path), false, &["OBJECT_NAME_NOT_FOUND"], &[(Command::Create, &body)]).await;
         let Some(file) = &mut self.file else { return Ok(()) };
         let lost = match answer.and_then(|message| self.actor.decoded(&file.path, CreateResponse::decode(&message).ok())) {
             Ok(response) => {
+                let had = Caching::from_bits(granted & file.left.unwrap_or(u32::MAX)).unwrap_or_default();
                 file.take(&response);
                 file.reconnects += 1;
-                (had.writes() && file.left.is_none() && !file.lease().writes()).then(|| "its lease has lost W".to_owned())
+                (had.writes() && !file.lease().writes()).then(|| "its lease has lost W".to_owned())
             }
             Err(Failed::Unanswered) => return Err(Failed::Unanswered),
-            Err(Failed::Refused(status)) => Some(status),
+            Err(Failed::Refused(status) | Failed::RefusedRepeat(status)) => Some(status),
             Err(Failed::Unclear) => Some("an unexpected error".to_owned()),
         };
         let is_lost = lost.is_some();
         if file.phase != Phase::Closing {
-            self.actor.note(begun, &file.path, What::Reconnected { lost, opened: file.opened, locked: file.locked });
+            let (opened, locked, renaming) = (file.opened, file.locked, file.is_renaming);
+            self.actor.note(begun, &path, What::Reconnected { lost, opened, locked, renaming });
         }
         self.file.take_if(|_| is_lost);
         Ok(())
@@ -216,27 +133,17 @@ impl Smb {
     /// Opens a file. The client replays the CREATE of a persistent handle until it has an answer.
     pub(super) async fn open(&mut self, path: &str, opening: Opening) -> Answer {
         self.close().await.ok();
-        let share = self.actor.world.share;
-        let file = File {
-            path: path.to_owned(),
-            opening,
-            phase: Phase::Opening,
-            id: FileId::default(),
-            guid: rand::random(),
-            opened: self.actor.now(),
-            granted: 0,
-            left: None,
-            epoch: Epoch::default(),
-            locked: false,
-            lock_requests: 0,
-            reconnects: 0,
-        };
-        let (request, mut is_replay, mut backoff) = (file.request(share), false, Backoff::new());
+        let file = File::new(path, opening, self.actor.now());
+        let (request, mut is_replay, mut backoff) = (file.request(&self.actor.world), false, Backoff::new());
+        let body = |message: &mut Vec<u8>| request.encode(message);
         self.file = Some(file);
         let answer = loop {
             self.connect().await;
-            match self.exchange(("CREATE", Command::Create), is_replay, &[], &|message| request.encode(message)).await {
-                Err(Failed::Unanswered) if opening.durable && share == ShareKind::Available => is_replay = true,
+            // A node can die between making a file and marking it as this request's (docs/names.md).
+            let also: Expected = if is_replay { &["OBJECT_NAME_COLLISION"] } else { &[] };
+            match self.exchange(("CREATE", path), is_replay, also, &[(Command::Create, &body)]).await {
+                Err(Failed::Unanswered) if opening.durable && self.actor.world.is_available() => is_replay = true,
+                answer if is_replay && is_taken(&answer) => break Err(Failed::Unclear),
                 answer => break answer,
             }
             backoff.wait().await;
@@ -252,7 +159,7 @@ impl Smb {
     /// Sends a request about the open file. The client replays that of a durable handle until it has an answer or has lost the handle.
     async fn on_file(
         &mut self,
-        request: (&'static str, Command),
+        (request, command): (&'static str, Command),
         also: Expected,
         body: &(dyn Fn(FileId, &mut Vec<u8>) + Sync),
     ) -> Answer<Vec<u8>> {
@@ -261,47 +168,49 @@ impl Smb {
             if self.is_durable() {
                 self.connect().await;
             }
-            let id = self.file.as_ref().ok_or(Failed::Unanswered)?.id;
-            let also: Expected = if is_replay && request.1 == Command::Close { &["FILE_CLOSED"] } else { also };
-            match self.exchange(request, is_replay, also, &|message| body(id, message)).await {
+            let (id, path) = self.file.as_ref().map(|file| (file.id, file.path.clone())).ok_or(Failed::Unanswered)?;
+            let also: Expected = if is_replay && command == Command::Close { &["FILE_CLOSED"] } else { also };
+            match self.exchange((request, &path), is_replay, also, &[(command, &|message| body(id, message))]).await {
                 Err(Failed::Unanswered) if self.is_durable() => is_replay = true,
                 Err(Failed::Unanswered) => {
                     // Only the end of the connection is sure to end the open.
                     self.hang_up();
                     return Err(Failed::Unanswered);
                 }
-                Err(Failed::Refused(_)) if is_replay => return Err(Failed::Unclear),
+                Err(Failed::Refused(status)) if is_replay => return Err(Failed::RefusedRepeat(status)),
                 answer => return answer,
             }
             backoff.wait().await;
         }
     }
 
-    /// Sends one request on the present connection, and records it.
+    /// Sends one request or a compound on the present connection, and records it.
+    /// The result is that of the first request that fails, or else that of the last.
     async fn exchange(
         &mut self,
-        (request, command): (&'static str, Command),
+        (request, path): (&'static str, &str),
         is_replay: bool,
         also: Expected,
-        body: Body<'_>,
+        requests: &[Request<'_>],
     ) -> Answer<Vec<u8>> {
-        let (begun, patience) = (self.actor.now(), self.cut_after.take().unwrap_or(ANSWER_WITHIN));
-        let path = self.file.as_ref().map(|file| file.path.clone()).unwrap_or_default();
+        let (begun, patience) = (self.actor.now(), self.cut_after.take().unwrap_or(self.actor.patience));
         let answered = async {
-            let id = self.connection.as_mut().ok_or(io::ErrorKind::NotConnected)?.send(command, is_replay, body).await?;
-            loop {
+            let ids = self.connection.as_mut().ok_or(io::ErrorKind::NotConnected)?.send(requests, is_replay).await?;
+            let mut answers = BTreeMap::new();
+            while answers.len() < requests.len() {
                 let (header, message) = self.hear().await?;
-                if header.message_id == id && header.status != NtStatus::PENDING {
-                    return io::Result::Ok((header.status, message));
+                if ids.contains(&header.message_id) && header.status != NtStatus::PENDING {
+                    answers.insert(header.message_id, (header.status, message));
                 }
             }
+            io::Result::Ok(answers.into_values().reduce(|first, next| if first.0 == NtStatus::SUCCESS { next } else { first }))
         };
-        let Ok(Ok((status, message))) = timeout(patience, Box::pin(answered)).await else {
-            self.actor.note_unanswered(begun, request, &path);
+        let Ok(Ok(Some((status, message)))) = timeout(patience, Box::pin(answered)).await else {
+            self.actor.note_unanswered(begun, request, path);
             self.leave_node();
             return Err(Failed::Unanswered);
         };
-        let judged = self.actor.judge(begun, (request, &path), &status.to_string(), also);
+        let judged = self.actor.judge(begun, (request, path), &status.to_string(), also);
         if matches!(status, NtStatus::USER_SESSION_DELETED | NtStatus::NETWORK_NAME_DELETED) {
             self.leave_node();
         }
@@ -310,20 +219,47 @@ impl Smb {
 
     /// Receives a message. If it is a break, the client acknowledges it, and does not wait for the answer to that.
     async fn hear(&mut self) -> io::Result<(Header, Vec<u8>)> {
-        let connection = self.connection.as_mut().ok_or(io::ErrorKind::NotConnected)?;
-        let (header, message) = connection.receive().await?;
+        let (header, message) = self.connection.as_mut().ok_or(io::ErrorKind::NotConnected)?.receive().await?;
         if header.message_id == UNSOLICITED
             && let Ok(BreakNotification::Lease(notice)) = BreakNotification::decode(&message)
             && let Some(file) = self.file.as_mut().filter(|file| LeaseKey::from_u128(file.guid) == notice.key)
         {
             file.left = Some(file.left.unwrap_or(u32::MAX) & notice.new);
             self.actor.note(self.actor.now(), &file.path, What::Break);
-            if notice.flags.contains(LeaseBreakFlags::ACK_REQUIRED) && !self.is_dirty {
-                let ack = LeaseAck { key: notice.key, state: notice.new };
-                connection.send(Command::OplockBreak, false, &|message| ack.encode(message)).await?;
+            if notice.flags.contains(LeaseBreakFlags::ACK_REQUIRED) {
+                self.owed = Some(LeaseAck { key: notice.key, state: notice.new });
+            }
+            if !self.is_dirty {
+                self.acknowledge().await?;
             }
         }
         Ok((header, message))
+    }
+
+    async fn acknowledge(&mut self) -> io::Result<()> {
+        let Some((ack, connection)) = self.owed.take().zip(self.connection.as_mut()) else { return Ok(()) };
+        connection.send(&[(Command::OplockBreak, &|message| ack.encode(message))], false).await.map(drop)
+    }
+
+    /// Acknowledges the break for which the client has written its cache back.
+    pub(super) async fn end_write_back(&mut self) {
+        self.is_dirty = false;
+        if self.acknowledge().await.is_err() {
+            self.leave_node();
+        }
+    }
+
+    /// Answers breaks until something else has ended.
+    pub(super) async fn hear_until<T>(&mut self, other: impl Future<Output = T>) -> T {
+        let hear = async {
+            while self.hear().await.is_ok() {}
+            self.leave_node();
+            std::future::pending().await
+        };
+        tokio::select! {
+            ended = other => ended,
+            never = hear => never,
+        }
     }
 
     /// Listens until the lease is no longer `held`, the connection ends, or the time is over.

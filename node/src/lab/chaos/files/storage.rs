@@ -9,9 +9,8 @@ use std::time::{Duration, Instant};
 use rustix::fs::Access;
 
 use crate::exit::Failure;
+use crate::lab::chaos::args::ShareKind;
 
-/// The folder of the share, in that of the run.
-pub(super) const SERVED: &str = "share";
 /// How long a mount may take to show what another one has written.
 const SHOWN_WITHIN: Duration = Duration::from_secs(3);
 /// How long the storage may take for all checks, and for the removal.
@@ -32,23 +31,26 @@ async fn patiently<T: Send + 'static>(within: Duration, work: impl FnOnce() -> T
 
 impl Storage {
     /// Makes the folder in `folders`, which are one for all nodes or one for each. With none it is a temporary folder.
-    pub(super) async fn make(folders: &[PathBuf], nodes: usize) -> Result<Storage, Failure> {
+    /// It gets a subfolder for each share.
+    pub(super) async fn make(folders: &[PathBuf], nodes: usize, shares: Vec<ShareKind>) -> Result<Storage, Failure> {
         let folders = if folders.is_empty() { vec![std::env::temp_dir()] } else { folders.to_vec() };
         let named = folders.iter().map(|folder| folder.display().to_string()).collect::<Vec<_>>().join(", ");
-        let made = patiently(ANSWER_WITHIN, move || Storage::make_now(&folders, nodes)).await;
+        let made = patiently(ANSWER_WITHIN, move || Storage::make_now(&folders, nodes, &shares)).await;
         made.ok_or_else(|| Failure::Refused(format!("the storage of {named} does not answer: repair its mounts")))?
     }
 
-    fn make_now(folders: &[PathBuf], nodes: usize) -> Result<Storage, Failure> {
+    fn make_now(folders: &[PathBuf], nodes: usize, shares: &[ShareKind]) -> Result<Storage, Failure> {
         let real = folders.iter().map(|folder| usable(folder).map_err(|error| unusable(folder, &error)));
         let real = real.collect::<Result<Vec<_>, _>>()?;
         let name = format!("tenure-chaos-files-{:012x}", rand::random::<u64>() >> 16);
         let views: Vec<PathBuf> = real.iter().cycle().take(nodes).map(|folder| folder.join(&name)).collect();
         fs::DirBuilder::new().mode(0o700).create(&views[0]).map_err(|error| unusable(&folders[0], &error))?;
         let storage = Storage { views };
-        fs::create_dir(storage.views[0].join(SERVED)).map_err(|error| unusable(&folders[0], &error))?;
+        for share in shares {
+            fs::create_dir(storage.views[0].join(share.to_string())).map_err(|error| unusable(&folders[0], &error))?;
+        }
         for (folder, view) in folders.iter().zip(&storage.views).skip(1) {
-            if repeated(|| fs::metadata(view.join(SERVED)).map(drop)).is_err() {
+            if repeated(|| shares.iter().try_for_each(|share| fs::metadata(view.join(share.to_string())).map(drop))).is_err() {
                 return Err(Failure::Usage(format!(
                     "--folder {} does not show what was made in {}: name one folder of one file system through each node's mount, \
                      as in --folder /mnt/m1/test --folder /mnt/m2/test --folder /mnt/m3/test",

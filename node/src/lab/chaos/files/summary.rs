@@ -1,6 +1,6 @@
 //! The result of a run on files: for the terminal, for scripts, and for the page.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,13 +8,13 @@ use std::time::Duration;
 use serde::Serialize;
 use tenure::history::Moment;
 
-use super::check::{Finding, Score, Verdict};
+use super::check::{self, Circumstances, Finding, Rule, Score};
 use super::event::{Event, What};
+use super::recorded::Recorded;
 use crate::exit::Failure;
-use crate::lab::chaos::args::{Chaos, Fault, ShareKind};
-use crate::lab::chaos::figures::{SHOWN_MAX, Spread, by_kind, millis};
-use crate::lab::chaos::record::Happening;
-use crate::lab::chaos::reigns::{Reign, interregna};
+use crate::lab::chaos::args::{Chaos, ShareKind};
+use crate::lab::chaos::figures::{SHOWN_MAX, Spread, millis};
+use crate::lab::chaos::reigns::interregna;
 use crate::lab::chaos::report::{self, Marks, Page};
 use crate::lab::timeline::spoken;
 use crate::output::html::escaped;
@@ -34,11 +34,13 @@ pub(in super::super) struct Summary {
     rules: Vec<Score>,
     /// The first findings of each rule.
     violations: Vec<Finding>,
-    /// Handles that were lost as a share with early answers allows.
+    /// Handles that were lost as the manual allows.
     allowed_losses: u64,
     seed: u64,
     nodes: usize,
-    share: ShareKind,
+    /// The first of `shares`.
+    share: Option<ShareKind>,
+    shares: Vec<ShareKind>,
     /// The storage that the operator has named.
     folders: Vec<PathBuf>,
     duration_ms: u64,
@@ -50,6 +52,9 @@ pub(in super::super) struct Summary {
     unanswered: usize,
     breaks: usize,
     faults: BTreeMap<String, usize>,
+    /// The answers `FILE_NOT_AVAILABLE` of nodes that no fault has hit, by the latest fault.
+    not_available: BTreeMap<String, usize>,
+    /// Nobody watches who leads a cluster of `--attach`, so these two are zero then.
     leader_changes: usize,
     leaderless_ms: Spread,
     longest_wait_ms: u64,
@@ -58,16 +63,6 @@ pub(in super::super) struct Summary {
     pub(in super::super) logs: Vec<PathBuf>,
     report: PathBuf,
     history: PathBuf,
-}
-
-/// Everything that a run has recorded.
-pub(super) struct Recorded {
-    pub(super) seed: u64,
-    pub(super) ended: Moment,
-    pub(super) faults: Vec<Fault>,
-    pub(super) happenings: Vec<Happening>,
-    pub(super) reigns: Vec<Reign>,
-    pub(super) events: Vec<Event>,
 }
 
 fn requests(events: &[Event]) -> impl Iterator<Item = &Event> {
@@ -83,18 +78,22 @@ fn result(score: &Score) -> String {
 }
 
 impl Summary {
-    pub(super) fn of(chaos: &Chaos, recorded: &Recorded, verdict: Verdict) -> Summary {
-        let Recorded { events, reigns, .. } = recorded;
+    pub(super) fn of(chaos: &Chaos, recorded: &Recorded) -> Summary {
+        let Recorded { events, reigns, happenings, .. } = recorded;
+        let circumstances = Circumstances::of(happenings);
+        let verdict = check::check(events, &circumstances);
+        let shares = Vec::from_iter(events.iter().filter_map(|event| event.share).collect::<BTreeSet<_>>());
         let answered = || requests(events).filter(|event| matches!(event.what, What::Request { status: Some(_), .. }));
         let (operations, nfs_operations) = (answered().count(), answered().filter(|event| event.client.starts_with("nfs")).count());
         Summary {
             held: verdict.findings.is_empty(),
+            allowed_losses: verdict.scores.iter().filter(|score| score.rule == Rule::LostHandle).map(|score| score.excused).sum(),
             rules: verdict.scores,
             violations: verdict.findings,
-            allowed_losses: verdict.allowed_losses,
-            seed: recorded.seed,
-            nodes: chaos.nodes,
-            share: chaos.share,
+            seed: recorded.seed(),
+            nodes: recorded.nodes(),
+            share: shares.first().copied(),
+            shares,
             folders: chaos.folder.clone(),
             duration_ms: millis(recorded.ended.since(Moment::default())),
             operations,
@@ -102,14 +101,15 @@ impl Summary {
             nfs_operations,
             unanswered: requests(events).count() - operations,
             breaks: events.iter().filter(|event| event.what == What::Break).count(),
-            faults: by_kind(&recorded.faults),
+            faults: recorded.faults.clone(),
+            not_available: circumstances.not_available(events),
             leader_changes: interregna(reigns).count(),
             leaderless_ms: Spread::leaderless(reigns),
             longest_wait_ms: requests(events).map(|event| millis(event.ended.since(event.begun))).max().unwrap_or_default(),
             kept: None,
             logs: Vec::new(),
             report: chaos.report.clone(),
-            history: chaos.report.with_extension("jsonl"),
+            history: chaos.check.clone().unwrap_or_else(|| chaos.report.with_extension("jsonl")),
         }
     }
 
@@ -137,29 +137,40 @@ impl Summary {
     fn named(&self) -> Vec<(&'static str, String)> {
         let time = |millis| spoken(Duration::from_millis(millis));
         let listed = |items: Vec<String>, none: &str| if items.is_empty() { none.to_owned() } else { items.join(", ") };
-        let share = match self.share {
-            ShareKind::Plain => "plain".to_owned(),
-            ShareKind::Available => "continuously available".to_owned(),
-            ShareKind::Early => format!("early answers; {} lost as these allow", count(self.allowed_losses, "handle")),
+        let counted = |counts: &BTreeMap<String, usize>| {
+            listed(counts.iter().map(|(name, number)| format!("{number} {name}")).collect(), "none")
         };
+        let excused =
+            self.rules.iter().filter(|score| score.excused > 0).map(|score| format!("{} of \"{}\"", score.excused, score.title));
         let Spread { median, longest } = self.leaderless_ms;
-        vec![
-            ("share", share),
-            ("storage", listed(self.folders.iter().map(|folder| folder.display().to_string()).collect(), "a temporary folder")),
+        let mut named = vec![
+            ("shares", listed(self.shares.iter().map(ToString::to_string).collect(), "none")),
             ("requests answered", format!("{} of SMB, {} of NFS", self.smb_operations, self.nfs_operations)),
             ("requests without an answer", self.unanswered.to_string()),
             ("lease breaks", self.breaks.to_string()),
-            ("faults", listed(self.faults.iter().map(|(name, number)| format!("{number} {name}")).collect(), "none")),
-            ("leader changes", self.leader_changes.to_string()),
-            ("time without a leader", format!("median {}, longest {}", time(median), time(longest))),
+            ("faults", counted(&self.faults)),
+            ("not promised at the time", listed(excused.collect(), "nothing")),
+            ("healthy nodes not available", counted(&self.not_available)),
             ("longest wait for an answer", time(self.longest_wait_ms)),
-        ]
+        ];
+        if !self.folders.is_empty() {
+            named.push(("storage", listed(self.folders.iter().map(|folder| folder.display().to_string()).collect(), "")));
+        }
+        if self.leader_changes > 0 {
+            named.push(("leader changes", self.leader_changes.to_string()));
+            named.push(("time without a leader", format!("median {}, longest {}", time(median), time(longest))));
+        }
+        named
     }
 
     /// Writes the page, and the history beside it.
     pub(super) fn write(&self, recorded: &Recorded) -> Result<(), Failure> {
+        report::write_history(&self.history, &recorded.happenings, &recorded.reigns, &recorded.events)?;
+        self.write_page(recorded)
+    }
+
+    pub(super) fn write_page(&self, recorded: &Recorded) -> Result<(), Failure> {
         let Recorded { happenings, reigns, events, .. } = recorded;
-        report::write_history(&self.history, happenings, reigns, events)?;
         let slow = requests(events).filter(|event| event.ended.since(event.begun) > SLOW);
         let marks = Marks {
             waits: slow.map(|event| (event.client.clone(), event.begun, event.ended)).collect(),
@@ -236,7 +247,8 @@ fn show(html: &mut String, finding: &Finding, events: &[Event], is_open: bool) -
     let stem = |event: &Event| event.path.split('.').next().unwrap_or_default().to_owned();
     let is_near = |event: &&Event| {
         let is_recent = |own: &Event| own.client == event.client || own.begun <= event.ended + LEAD_IN;
-        let meets = |own: &Event| event.begun <= own.ended && is_recent(own) && stem(own) == stem(event);
+        let meets =
+            |own: &Event| event.begun <= own.ended && is_recent(own) && own.share == event.share && stem(own) == stem(event);
         matches!(event.what, What::Request { .. } | What::Break)
             && !finding.events.contains(event)
             && finding.events.iter().any(meets)
@@ -260,7 +272,8 @@ impl Report for Summary {
         // Each broken rule gets its share of the lines.
         let broken: Vec<&Score> = self.rules.iter().filter(|score| score.violations > 0).collect();
         for score in &broken {
-            let findings = self.violations.iter().filter(|finding| finding.check == score.rule).take(SHOWN_MAX / broken.len());
+            let findings =
+                self.violations.iter().filter(|finding| finding.check == score.rule).take((SHOWN_MAX / broken.len()).max(1));
             lines.extend(findings.map(|finding| format!("  {} {}", finding.at, finding.what)));
         }
         lines.extend((!self.held).then(String::new));

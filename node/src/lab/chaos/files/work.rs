@@ -1,151 +1,153 @@
-//! The clients of a run: they prepare their folders, work until the faults are over, and then look at what is left.
+//! The workloads. Each prepares its files on a share, and adds the loops of its clients.
 
+mod cached;
 mod data;
+mod delegations;
 mod handles;
 mod leases;
 mod locks;
+mod metadata;
 mod names;
+mod nfs_4_2;
 mod races;
 mod saves;
+mod streams;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
-use futures::FutureExt as _;
-use futures::future::{BoxFuture, join_all};
-use smb::wire::create::ShareAccess;
-use tokio::task::{Id, JoinSet};
-use tokio::time::{sleep, timeout};
+use futures::future::BoxFuture;
+use smb::wire::create::CreateDisposition;
 
-use super::actor::{Actor, Answer, Failed, RETRY_AFTER, World};
-use super::client::{Client, Protocol};
-use super::nfs::Nfs;
+use super::actor::{Actor, Answer, Expected, Failed, RETRY_AFTER, again};
+use super::client::{Client, Protocol, record};
+use super::event::{Outcome, What};
+use super::pace::{Poke, Steps, WATCHFUL};
 use super::smb::{Opening, Smb};
-use crate::exit::Failure;
+use super::world::World;
+use crate::lab::chaos::args::Workload;
 
-/// How long the nodes may take to serve the share, and the clients to prepare it.
-const READY_WITHIN: Duration = Duration::from_secs(60);
-/// How long the clients may take for their last steps, and then for the last reads.
-const FINISH_WITHIN: Duration = Duration::from_secs(60);
-const ARRIVE_EVERY: Duration = Duration::from_millis(20);
-
-const FOLDERS: [&str; 10] = ["data", "cached", "logs", "saves", "names", "moved", "races", "leased", "watched", "kept"];
-
-/// Waits until each node admits clients of both protocols.
-pub(super) async fn served(world: &Arc<World>) -> Result<(), Failure> {
-    let until = Instant::now() + READY_WITHIN;
-    for node in 0..world.servers.len() {
-        let actor = || Actor::new(world, format!("probe-{node}"), node, &[]);
-        let (mut smb, mut nfs) = (Smb::new(actor()), Nfs::new(actor()));
-        while let Err(why) = async { smb.try_connect().await.and(nfs.try_connect().await) }.await {
-            if Instant::now() > until {
-                return Err(Failure::Refused(format!("n{} does not serve the share: {why}", node + 1)));
-            }
-            sleep(RETRY_AFTER * 4).await;
-        }
-    }
-    Ok(())
-}
-
-/// Makes the folders, and the files that several clients share.
-pub(super) async fn prepare(world: &Arc<World>) -> Result<(), Failure> {
-    let mut client = Client::new(world, Protocol::Smb, "setup", 0, &[]);
-    let prepared = async {
-        for folder in FOLDERS {
-            make(&mut client, folder, Opening { creates: true, ..Opening::FOLDER }).await?;
-        }
-        for path in data::FILES.into_iter().chain(saves::DOCUMENTS).chain(locks::LOGS).chain([leases::FILE]) {
-            make(&mut client, path, Opening::CREATE).await?;
-            client.write_version(path).await?;
-        }
-        client.close().await;
-        Answer::Ok(())
-    };
-    if timeout(READY_WITHIN, prepared).await == Ok(Ok(())) {
-        return Ok(());
-    }
-    let last = world.log.take().pop().map_or_else(|| "no request was answered".to_owned(), |event| event.to_string());
-    Err(Failure::Refused(format!("a client cannot prepare the share: {last}")))
-}
-
-/// Creates a file or a folder. A new cluster on a busy machine can change its leader, so the client repeats an unanswered request.
-async fn make(client: &mut Client, path: &str, opening: Opening) -> Answer {
-    loop {
-        match client.open(path, opening).await {
-            Err(Failed::Unanswered) if client.open(path, Opening { creates: false, ..opening }).await.is_err() => {}
-            Err(Failed::Unanswered) => return Ok(()),
-            made => return made,
-        }
-    }
-}
-
-/// The running workloads.
+/// The workloads of one share, before they begin.
 pub(super) struct Work {
-    world: Arc<World>,
-    tasks: JoinSet<()>,
-    names: BTreeMap<Id, &'static str>,
+    pub(super) world: Arc<World>,
+    /// The loops of the clients. Each ends with its last looks, if it has any.
+    pub(super) loops: Vec<BoxFuture<'static, ()>>,
+    /// The files that nobody may block in the end.
+    pub(super) files: Vec<String>,
+    setup: Smb,
 }
+
+/// How a watcher looks at something that others change.
+trait Probe: Clone + Send + Sync + 'static {
+    /// Looks once, and records what the client has seen. The `last` look follows all changes.
+    fn look(&self, client: &mut Client, last: bool) -> impl Future<Output = Answer> + Send;
+}
+
+/// Repeats a request that prepares the share until it has an answer.
+macro_rules! surely {
+    ($request:expr) => {
+        loop {
+            match $request.await {
+                Err(Failed::Unanswered) => tokio::time::sleep(RETRY_AFTER).await,
+                answer => break answer,
+            }
+        }
+    };
+}
+use surely;
 
 impl Work {
-    pub(super) fn begin(world: &Arc<World>) -> Work {
-        let mut work = Work { world: Arc::clone(world), tasks: JoinSet::new(), names: BTreeMap::new() };
-        for begin in [data::begin, locks::begin, saves::begin, names::begin, races::begin, leases::begin, handles::begin] {
-            begin(&mut work, world);
+    /// Makes the folders and files of these workloads.
+    pub(super) async fn prepare(world: Arc<World>, workloads: &[Workload]) -> Answer<Work> {
+        let setup = Smb::new(Actor::new(&world, "smb-setup", 0, &[]));
+        let mut work = Work { world, loops: Vec::new(), files: Vec::new(), setup };
+        work.make_folders(&[""]).await?;
+        for workload in workloads {
+            let work = &mut work;
+            let added: BoxFuture<'_, Answer> = match workload {
+                Workload::Registers => Box::pin(data::add(work)),
+                Workload::CachedWrites => Box::pin(cached::add(work)),
+                Workload::Delegations => Box::pin(delegations::add(work)),
+                Workload::Nfs42 => Box::pin(nfs_4_2::add(work)),
+                Workload::Appends => Box::pin(locks::add(work)),
+                Workload::Saves => Box::pin(saves::add(work)),
+                Workload::Names => Box::pin(names::add(work)),
+                Workload::Claims => Box::pin(races::add_claims(work)),
+                Workload::Jobs => Box::pin(races::add_jobs(work)),
+                Workload::Streams => Box::pin(streams::add(work)),
+                Workload::Leases => Box::pin(leases::add(work)),
+                Workload::Metadata => Box::pin(metadata::add(work)),
+                Workload::Handles => Box::pin(handles::add_keepers(work)),
+                Workload::LeasedWrites => Box::pin(handles::add_writers(work)),
+            };
+            added.await?;
         }
-        work
+        Ok(work)
     }
 
-    fn spawn(&mut self, name: &'static str, task: BoxFuture<'static, ()>) {
-        // The clients arrive one after the other.
-        let delay = ARRIVE_EVERY * u32::try_from(self.tasks.len()).unwrap_or_default();
-        self.names.insert(self.tasks.spawn(sleep(delay).then(|()| task)).id(), name);
+    async fn make_folders(&mut self, paths: &[&str]) -> Answer {
+        for path in paths {
+            surely!(make_folder(&mut self.setup, path))?;
+        }
+        Ok(())
     }
 
-    /// Ends the workloads, and reads the shared files through each node.
-    pub(super) async fn finish(mut self) {
-        let (world, seconds) = (self.world, FINISH_WITHIN.as_secs());
-        world.over.cancel();
-        let ended = async {
-            while let Some(ended) = self.tasks.join_next_with_id().await {
-                self.names.remove(&ended.expect("no client panics").0);
-            }
-        };
-        let stuck = timeout(FINISH_WITHIN, ended).await.is_err();
-        self.tasks.shutdown().await;
-        let names = Vec::from_iter(self.names.into_values().collect::<BTreeSet<_>>());
-        let problem = stuck.then(|| format!("no, these still wait after {seconds} s: {}", names.join(", ")));
-        world.log.recovered("the clients finish their work", problem);
-        // A stuck client may have a change under way, so no read would be the last.
-        if !stuck {
-            let paths = data::FILES.into_iter().chain(saves::DOCUMENTS).chain(locks::LOGS);
-            join_all(paths.map(|path| read_last(&world, path).boxed())).await;
+    /// Makes a file with so many records of a first version, and returns that version.
+    async fn make_file(&mut self, path: &str, records: usize) -> Answer<u64> {
+        let smb = &mut self.setup;
+        let (version, begun) = (smb.actor.unique(), smb.actor.now());
+        surely!(async {
+            smb.open(path, Opening { disposition: CreateDisposition::OpenIf, ..Opening::WRITE }).await?;
+            smb.write(0, &record(version).repeat(records)).await?;
+            smb.close().await
+        })?;
+        smb.actor.note(begun, path, What::Wrote { version, outcome: Outcome::Done });
+        self.files.push(path.to_owned());
+        Ok(version)
+    }
+
+    fn client(&self, protocol: Protocol, role: &str, home: usize, expected: Expected) -> Client {
+        Client::new(&self.world, protocol, role, home, expected)
+    }
+
+    /// A watcher on each node. Their protocols alternate, and `shift` chooses that of the first.
+    fn watchers(&self, role: &str, shift: usize, expected: Expected) -> Vec<Client> {
+        let watcher = |node| Client::watcher(&self.world, Protocol::alternating(node + shift), role, node, expected);
+        (0..self.world.nodes()).map(watcher).collect()
+    }
+
+    /// A watcher of each protocol on each node.
+    fn all_watchers(&self, role: &str, expected: Expected) -> Vec<Client> {
+        (0..2).flat_map(|shift| self.watchers(role, shift, expected)).collect()
+    }
+
+    /// Adds a loop. The report has `name` if the loop gets stuck.
+    fn spawn<F: Future<Output = ()> + Send + 'static>(&mut self, name: &str, run: impl FnOnce(Steps) -> F) {
+        let steps = self.world.run.pacer.steps(format!("{name} on the share {}", self.world.share));
+        self.loops.push(Box::pin(run(steps)));
+    }
+
+    /// Has the clients look again and again, so that their nodes cache, and once more in the end.
+    fn observe(&mut self, name: &str, clients: Vec<Client>, probe: &impl Probe) -> Poke {
+        let poke = Poke::default();
+        for client in clients {
+            self.spawn(name, |steps| watch(steps, client, probe.clone(), poke.clone()));
         }
+        poke
     }
 }
 
-async fn read_last(world: &Arc<World>, path: &str) {
-    let mut problem = "it stays blocked".to_owned();
-    let read = async {
-        let mut alone = Client::new(world, Protocol::Smb, "last", 0, &["SHARING_VIOLATION"]);
-        while alone.open(path, Opening { sharing: ShareAccess::empty(), ..Opening::WRITE }).await.is_err() {
-            sleep(RETRY_AFTER).await;
-        }
-        alone.close().await;
-        for node in 0..world.servers.len() {
-            problem = format!("n{} cannot read it", node + 1);
-            let mut reader = Client::new(world, Protocol::alternating(node + 1), "last", node, &[]);
-            while read_once(&mut reader, path).await.is_err() {
-                sleep(RETRY_AFTER).await;
-            }
-            reader.close().await;
-        }
-    };
-    let is_late = timeout(FINISH_WITHIN, read).await.is_err();
-    world.log.recovered(&format!("{path} is free, and each node reads it"), is_late.then(|| format!("no, {problem}")));
+async fn make_folder(smb: &mut Smb, path: &str) -> Answer {
+    smb.open(path, Opening { disposition: CreateDisposition::OpenIf, ..Opening::FOLDER }).await?;
+    smb.close().await
 }
 
-async fn read_once(reader: &mut Client, path: &str) -> Answer {
-    reader.open(path, Opening::READ).await?;
-    if locks::LOGS.contains(&path) { locks::read_all(reader, path).await } else { reader.read_version(path, true).await }
+async fn watch(mut steps: Steps, mut client: Client, probe: impl Probe, poke: Poke) {
+    while steps.next_or(WATCHFUL, &poke).await {
+        client.drift_home();
+        steps.ended(&probe.look(&mut client, false).await);
+    }
+    client.close().await;
+    steps.settled().await;
+    while again(probe.look(&mut client, true).await).await {}
+    client.close().await;
 }

@@ -1,4 +1,4 @@
-//! Checks the versions that reads of one file have shown.
+//! Checks the versions that reads of one file, record or attribute have shown.
 //!
 //! Each version is written once. It is surely *in place* when its write is answered or a read has shown it. It is surely *gone* when a write that
 //! began after that is in place. A read that begins later still must not show it.
@@ -54,14 +54,13 @@ impl<'a> Writes<'a> {
         let own = &self.all[index];
         let later = self.all.partition_point(|write| write.event.begun <= own.in_place);
         let of_any_client = self.first_from.get(later).map(|first| &self.all[*first]);
-        let is_answered = |write: &&Write<'_>| matches!(write.event.what, What::Wrote { outcome: Outcome::Done, .. });
-        let of_same_client = self.all[index + 1..later.max(index + 1)].iter().filter(is_answered);
-        let of_same_client = of_same_client.filter(|write| write.event.client == own.event.client).take(1);
+        let of_same_client =
+            self.all[index + 1..later.max(index + 1)].iter().filter(|write| write.event.client == own.event.client);
         of_same_client.chain(of_any_client).min_by_key(|write| write.in_place)
     }
 }
 
-pub(super) fn check(events: &[&Event], verdict: &mut Verdict) {
+pub(super) fn check(events: &[&Event], verdict: &mut Verdict<'_>) {
     let writes = Writes::of(events);
     // The beginning of each attempt to write, with the latest end of all attempts so far.
     let mut attempts: Vec<(Moment, Moment)> = Vec::new();
@@ -75,6 +74,8 @@ pub(super) fn check(events: &[&Event], verdict: &mut Verdict) {
     for event in events {
         if let What::Read { version, last } = event.what {
             check_read(&writes, event, version, if last { Rule::LostWrite } else { Rule::StaleRead }, verdict);
+        } else if let What::Queried { version } = event.what {
+            check_read(&writes, event, version, Rule::StaleMetadata, verdict);
         } else if let What::Sought { found } = event.what {
             verdict.tested(Rule::MissingDocument, meets_attempt(event));
             if !found {
@@ -93,13 +94,15 @@ pub(super) fn check(events: &[&Event], verdict: &mut Verdict) {
     }
 }
 
-fn check_read(writes: &Writes<'_>, read: &Event, version: Option<u64>, rule: Rule, verdict: &mut Verdict) {
+fn check_read(writes: &Writes<'_>, read: &Event, version: Option<u64>, rule: Rule, verdict: &mut Verdict<'_>) {
     let index = version.and_then(|version| writes.by_version.get(&version).copied());
     let Some(index) = index.filter(|index| writes.all[*index].event.begun <= read.ended) else {
         return verdict.broken(rule, &[], read, if version.is_some() { ", whose write was refused or had not begun" } else { "" });
     };
     let own = writes.all[index].event;
-    verdict.tested(rule, rule == Rule::LostWrite || (index > 0 && own.node != read.node));
+    // An address of the pool does not tell its node.
+    let is_elsewhere = own.node != read.node && own.node.min(read.node) > 0;
+    verdict.tested(rule, rule == Rule::LostWrite || (index > 0 && (is_elsewhere || rule == Rule::StaleMetadata)));
     if let Some(newer) = writes.successor(index).filter(|newer| newer.in_place < read.begun) {
         let why = format!(", {} ms after a newer one was answered or read", read.begun.since(newer.in_place).as_millis());
         verdict.broken(rule, &[own, newer.event], read, &why);

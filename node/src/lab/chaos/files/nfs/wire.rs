@@ -1,13 +1,9 @@
-//! The COMPOUND of NFSv4.1 (RFC 8881) in XDR, as far as the client needs it. It shares no code with the server that it tests.
-
-use std::io;
-
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+//! The COMPOUND of NFSv4.1 and 4.2 (RFC 8881, 7862) in XDR, as far as the client needs it. It shares no code with the server that it tests.
 
 use super::super::actor::SUCCESS;
 
 pub(super) const CLOSE: u32 = 4;
+pub(super) const DELEGRETURN: u32 = 8;
 pub(super) const GETATTR: u32 = 9;
 pub(super) const GETFH: u32 = 10;
 pub(super) const LOCK: u32 = 12;
@@ -23,18 +19,28 @@ pub(super) const REMOVE: u32 = 28;
 pub(super) const RENAME: u32 = 29;
 pub(super) const SAVEFH: u32 = 32;
 pub(super) const WRITE: u32 = 38;
+pub(super) const BIND_CONN_TO_SESSION: u32 = 41;
 pub(super) const EXCHANGE_ID: u32 = 42;
 pub(super) const CREATE_SESSION: u32 = 43;
 pub(super) const SEQUENCE: u32 = 53;
 pub(super) const TEST_STATEID: u32 = 55;
 pub(super) const RECLAIM_COMPLETE: u32 = 58;
+pub(super) const COPY: u32 = 60;
+pub(super) const GETXATTR: u32 = 72;
+pub(super) const SETXATTR: u32 = 73;
+pub(super) const CB_RECALL: u32 = 4;
+pub(super) const CB_SEQUENCE: u32 = 11;
+
+pub(super) const BAD_STATEID: u32 = 10_025;
 
 /// The longest request and the longest reply of a session.
 pub(super) const MESSAGE_BYTES_MAX: u32 = 128 * 1024;
 /// The bit of a record mark that ends a record.
-const LAST_FRAGMENT: u32 = 1 << 31;
+pub(super) const LAST_FRAGMENT: u32 = 1 << 31;
+/// The user and the group of the client. No SMB user has this id, so an ACL takes the client for a stranger.
+const UID: u32 = 1000;
 
-const STATUSES: [(u32, &str); 20] = [
+const STATUSES: [(u32, &str); 22] = [
     (0, SUCCESS),
     (1, "PERM"),
     (2, "NOENT"),
@@ -52,9 +58,11 @@ const STATUSES: [(u32, &str); 20] = [
     (10_015, "SHARE_DENIED"),
     (10_022, "STALE_CLIENTID"),
     (10_024, "OLD_STATEID"),
-    (10_025, "BAD_STATEID"),
+    (BAD_STATEID, "BAD_STATEID"),
     (10_052, "BADSESSION"),
     (10_054, "COMPLETE_ALREADY"),
+    (10_063, "SEQ_MISORDERED"),
+    (10_068, "RETRY_UNCACHED_REP"),
 ];
 
 pub(super) fn status_name(code: u32) -> String {
@@ -104,17 +112,15 @@ impl Operations {
         self.fixed(&others.bytes)
     }
 
-    /// Sends the request with AUTH_NONE. Returns the status of the COMPOUND, and its results.
-    pub(super) async fn call(&self, stream: &mut TcpStream) -> io::Result<(u32, Results)> {
-        let head = [rand::random(), 0, 2, 100_003, 4, 1, 0, 0, 0, 0, 0, 1, self.count];
-        let record = Operations::default().words(&head).fixed(&self.bytes).bytes;
-        stream.write_all(&[&(LAST_FRAGMENT | length(&record)).to_be_bytes()[..], &record].concat()).await?;
-        let mut bytes = vec![0; (stream.read_u32().await? & !LAST_FRAGMENT).min(MESSAGE_BYTES_MAX) as usize];
-        stream.read_exact(&mut bytes).await?;
-        let mut results = Results { bytes, at: 0 };
-        // The header of the reply precedes the status. The empty tag and the number of results follow it.
-        let status = results.skip(24).and_then(Results::word).filter(|_| results.skip(8).is_some());
-        Ok((status.ok_or_else(|| io::Error::other("the server has rejected the call"))?, results))
+    /// The call of ONC RPC that carries the request, with `AUTH_SYS`.
+    pub(super) fn call(&self, xid: u32, minor_version: u32) -> Vec<u8> {
+        let credential = Operations::default().words(&[0]).opaque(b"chaos").words(&[UID, UID, 0]);
+        let head = Operations::default().words(&[xid, 0, 2, 100_003, 4, 1, 1]).opaque(&credential.bytes);
+        head.words(&[0, 0, 0, minor_version, self.count]).fixed(&self.bytes).bytes
+    }
+
+    pub(super) fn into_bytes(self) -> Vec<u8> {
+        self.bytes
     }
 }
 
@@ -130,6 +136,10 @@ pub(super) struct Results {
 }
 
 impl Results {
+    pub(super) fn new(bytes: Vec<u8>) -> Results {
+        Results { bytes, at: 0 }
+    }
+
     pub(super) fn skip(&mut self, bytes: usize) -> Option<&mut Results> {
         self.at += bytes;
         (self.at <= self.bytes.len()).then_some(self)
@@ -170,5 +180,30 @@ impl Results {
         let mut state = self.fixed::<16>()?;
         state[..4].fill(0);
         Some(state)
+    }
+}
+
+/// The results of an OPEN and a GETFH.
+pub(super) struct Opened {
+    pub(super) state: [u8; 16],
+    pub(super) delegation: Option<[u8; 16]>,
+    pub(super) handle: Vec<u8>,
+}
+
+impl Opened {
+    pub(super) fn decode(results: &mut Results) -> Option<Opened> {
+        let state = results.of(OPEN)?.state()?;
+        // The folder's change, the flags and the attributes that were set precede the kind of delegation.
+        let delegation = match results.skip(24)?.skip_bitmap()?.word()? {
+            0 => None,
+            kind @ (1 | 2) => {
+                let state = results.fixed()?;
+                // The flag for a recall, the limit of a writer's cache, and an ACE.
+                results.skip(if kind == 1 { 16 } else { 28 })?.opaque()?;
+                Some(state)
+            }
+            _ => return None,
+        };
+        Some(Opened { state, delegation, handle: results.of(GETFH)?.opaque()? })
     }
 }

@@ -1,34 +1,36 @@
-//! One connection of SMB 3.0.2 with an anonymous session on the share.
+//! One connection of SMB 3.0.2 with a session on one share.
 
+use std::collections::VecDeque;
 use std::io;
-use std::net::SocketAddr;
+use std::ops::Range;
 
 use lease::ClientGuid;
-use smb::wire::frame::{MESSAGE_LENGTH_MAX, PREFIX_LENGTH, message_length, prefix};
 use smb::wire::negotiate::{Capabilities, Dialect, NegotiateRequest, SecurityMode};
-use smb::wire::session_setup::{SessionSetupFlags, SessionSetupRequest};
+use smb::wire::session_setup::{SessionSetupFlags, SessionSetupRequest, SessionSetupResponse};
 use smb::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
 use smb::wire::{Command, Header, HeaderFlags, NtStatus, Target};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
 
-use super::super::actor::SHARE;
+use super::super::actor::Actor;
+use super::super::link::Link;
+use super::logon;
 
 const CAPABILITIES: Capabilities = Capabilities::LEASING
     .union(Capabilities::LARGE_MTU)
     .union(Capabilities::DIRECTORY_LEASING)
     .union(Capabilities::PERSISTENT_HANDLES);
-/// The first message of an NTLM logon (MS-NLMP 2.2.1.1).
-const NTLM_NEGOTIATE: &[u8] = b"NTLMSSP\0\x01\0\0\0\x05\x02\x08\xa0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0";
+/// Each request of a compound begins at a multiple of this.
+const ALIGNMENT: usize = 8;
+/// Where a header has the distance to the next request of its compound.
+const NEXT_COMMAND: Range<usize> = 20..24;
 
-/// Appends the body of a request to its header.
-pub(super) type Body<'a> = &'a (dyn Fn(&mut Vec<u8>) + Sync);
+/// A command, and a function that appends the body of the request to its header.
+pub(super) type Request<'a> = (Command, &'a (dyn Fn(&mut Vec<u8>) + Sync));
 
 #[derive(Debug)]
 pub(super) struct Connection {
-    stream: TcpStream,
-    /// Received bytes that are no whole message yet.
-    inbox: Vec<u8>,
+    link: Link,
+    /// The answers of a compound that no caller has taken yet.
+    answers: VecDeque<(Header, Vec<u8>)>,
     message_id: u64,
     session_id: u64,
     tree_id: u32,
@@ -36,76 +38,95 @@ pub(super) struct Connection {
 
 impl Connection {
     /// Logs on, and connects to the share. The new session replaces `session`, and its id is stored there.
-    pub(super) async fn open(address: SocketAddr, client_guid: ClientGuid, session: &mut u64) -> io::Result<Connection> {
-        let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
-        let mut connection = Connection { stream, inbox: Vec::new(), message_id: 0, session_id: 0, tree_id: 0 };
+    pub(super) async fn open(actor: &Actor, client_guid: ClientGuid, session: &mut u64) -> io::Result<Connection> {
+        let (address, run) = (actor.smb_address(), &actor.world.run);
+        let link = run.links.connect(address).await?;
+        let mut connection = Connection { link, answers: VecDeque::new(), message_id: 0, session_id: 0, tree_id: 0 };
         let (security_mode, capabilities, dialects) = (SecurityMode::SIGNING_ENABLED, CAPABILITIES, vec![Dialect::SMB_3_0_2]);
         let negotiate = NegotiateRequest { security_mode, capabilities, client_guid, dialects, contexts: Vec::new() };
-        connection.set_up(Command::Negotiate, &|message| negotiate.encode(message)).await?;
-        // An anonymous AUTHENTICATE_MESSAGE has six empty fields, and then its flags (MS-NLMP 2.2.1.3).
-        let anonymous = [&b"NTLMSSP\0\x03\0\0\0"[..], &[0, 0, 0, 0, 64, 0, 0, 0].repeat(6), &[1, 0x0a, 0, 0]].concat();
-        for security_buffer in [NTLM_NEGOTIATE, &anonymous] {
-            let (flags, previous_session_id) = (SessionSetupFlags::empty(), *session);
-            let setup = SessionSetupRequest { flags, security_mode, capabilities, previous_session_id, security_buffer };
-            connection.session_id = connection.set_up(Command::SessionSetup, &|message| setup.encode(message)).await?.session_id;
-        }
+        connection.set_up((Command::Negotiate, &|message| negotiate.encode(message))).await?;
+        let answer = connection.set_up_session(logon::NEGOTIATE, *session).await?;
+        let challenge = SessionSetupResponse::decode(&answer).map_err(io::Error::other)?.security_buffer;
+        let users = &run.cluster.users;
+        let user = if actor.is_stranger { &users.stranger } else { &users.owner };
+        let proof = logon::authenticate(user, &users.nt_hash, challenge).ok_or(io::ErrorKind::InvalidData)?;
+        connection.set_up_session(&proof, *session).await?;
         *session = connection.session_id;
-        let tree = TreeConnectRequest { flags: TreeConnectFlags::empty(), path: format!(r"\\{}\{SHARE}", address.ip()) };
-        let header = connection.set_up(Command::TreeConnect, &|message| tree.encode(message)).await?;
+        let path = format!(r"\\{}\{}", address.ip(), actor.world.share);
+        let tree = TreeConnectRequest { flags: TreeConnectFlags::empty(), path };
+        let (header, _) = connection.set_up((Command::TreeConnect, &|message| tree.encode(message))).await?;
         connection.tree_id = header.target.tree_id().unwrap_or_default();
         Ok(connection)
     }
 
-    async fn set_up(&mut self, command: Command, body: Body<'_>) -> io::Result<Header> {
-        let id = self.send(command, false, body).await?;
+    async fn set_up_session(&mut self, security_buffer: &[u8], previous_session_id: u64) -> io::Result<Vec<u8>> {
+        let (flags, security_mode, capabilities) = (SessionSetupFlags::empty(), SecurityMode::SIGNING_ENABLED, CAPABILITIES);
+        let setup = SessionSetupRequest { flags, security_mode, capabilities, previous_session_id, security_buffer };
+        let (header, answer) = self.set_up((Command::SessionSetup, &|message| setup.encode(message))).await?;
+        self.session_id = header.session_id;
+        Ok(answer)
+    }
+
+    async fn set_up(&mut self, request: Request<'_>) -> io::Result<(Header, Vec<u8>)> {
+        let id = self.send(&[request], false).await?.start;
         loop {
-            let (header, _) = self.receive().await?;
+            let (header, message) = self.receive().await?;
             match header.status {
                 status if header.message_id != id || status == NtStatus::PENDING => {}
-                NtStatus::SUCCESS | NtStatus::MORE_PROCESSING_REQUIRED => return Ok(header),
-                status => return Err(io::Error::other(format!("{command:?} was answered {status}"))),
+                NtStatus::SUCCESS | NtStatus::MORE_PROCESSING_REQUIRED => return Ok((header, message)),
+                status => return Err(io::Error::other(format!("{:?} was answered {status}", request.0))),
             }
         }
     }
 
-    /// Sends a request, and returns its message id.
-    pub(super) async fn send(&mut self, command: Command, is_replay: bool, body: Body<'_>) -> io::Result<u64> {
-        let header = Header {
-            credit_charge: 1,
-            status: NtStatus::SUCCESS,
-            command,
-            credits: 8,
-            flags: if is_replay { HeaderFlags::REPLAY } else { HeaderFlags::empty() },
-            next_command: 0,
-            message_id: self.message_id,
-            target: Target::Sync { process_id: 0, tree_id: self.tree_id },
-            session_id: self.session_id,
-            signature: [0; 16],
-        };
-        self.message_id += 1;
-        let mut message = Vec::new();
-        header.encode(&mut message);
-        body(&mut message);
-        let frame = [&prefix(message.len()).map_err(io::Error::other)?, message.as_slice()].concat();
-        self.stream.write_all(&frame).await?;
-        Ok(header.message_id)
+    pub(super) fn has_ended(&mut self) -> bool {
+        self.link.has_ended()
+    }
+
+    /// Sends one request, or several as a related compound. Returns their message ids.
+    pub(super) async fn send(&mut self, requests: &[Request<'_>], is_replay: bool) -> io::Result<Range<u64>> {
+        let (first, mut frame) = (self.message_id, Vec::new());
+        for (place, (command, body)) in requests.iter().enumerate() {
+            let replay = if is_replay { HeaderFlags::REPLAY } else { HeaderFlags::empty() };
+            let header = Header {
+                credit_charge: 1,
+                status: NtStatus::SUCCESS,
+                command: *command,
+                credits: 8,
+                flags: if place > 0 { replay | HeaderFlags::RELATED } else { replay },
+                next_command: 0,
+                message_id: self.message_id,
+                target: Target::Sync { process_id: 0, tree_id: self.tree_id },
+                session_id: self.session_id,
+                signature: [0; 16],
+            };
+            self.message_id += 1;
+            let mut message = Vec::new();
+            header.encode(&mut message);
+            body(&mut message);
+            if place + 1 < requests.len() {
+                message.resize(message.len().next_multiple_of(ALIGNMENT), 0);
+                let length = u32::try_from(message.len()).map_err(io::Error::other)?;
+                message[NEXT_COMMAND].copy_from_slice(&length.to_le_bytes());
+            }
+            frame.append(&mut message);
+        }
+        self.link.send(0, &frame).await?;
+        Ok(first..self.message_id)
     }
 
     /// The next message of the server. A caller that stops waiting loses no bytes.
     pub(super) async fn receive(&mut self) -> io::Result<(Header, Vec<u8>)> {
         loop {
-            if let Some(head) = self.inbox.first_chunk() {
-                let end = PREFIX_LENGTH + message_length(*head, MESSAGE_LENGTH_MAX).map_err(io::Error::other)?;
-                if self.inbox.len() >= end {
-                    let message = self.inbox[PREFIX_LENGTH..end].to_vec();
-                    self.inbox.drain(..end);
-                    return Ok((Header::decode(&message).map_err(io::Error::other)?, message));
-                }
+            if let Some(answer) = self.answers.pop_front() {
+                return Ok(answer);
             }
-            self.inbox.reserve(4096);
-            if self.stream.read_buf(&mut self.inbox).await? == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
+            let mut frame = self.link.receive().await?;
+            while !frame.is_empty() {
+                let header = Header::decode(&frame).map_err(io::Error::other)?;
+                let length = Some(header.next_command as usize).filter(|next| (1..frame.len()).contains(next));
+                let rest = frame.split_off(length.unwrap_or(frame.len()));
+                self.answers.push_back((header, std::mem::replace(&mut frame, rest)));
             }
         }
     }

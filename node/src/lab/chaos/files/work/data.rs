@@ -1,94 +1,105 @@
-//! Each file has one writer, and a reader on each node. Another client writes into its cache under a write lease.
+//! The workload `registers`: each writer has a record of a file, and watchers on all nodes read these records.
 
 use std::ops::Range;
-use std::sync::Arc;
-use std::time::Duration;
 
 use lease::Caching;
 
-use super::Work;
-use crate::lab::chaos::args::ShareKind;
-use crate::lab::chaos::files::actor::{Answer, Failed, World, outcome};
-use crate::lab::chaos::files::client::{Client, Protocol};
-use crate::lab::chaos::files::event::What;
-use crate::lab::chaos::files::smb::Opening;
+use super::super::actor::{Answer, outcome};
+use super::super::client::{Client, Protocol, RECORD_BYTES, version_in};
+use super::super::event::{Outcome, What};
+use super::super::pace::{LONG, MEDIUM, Poke, Steps};
+use super::super::smb::Opening;
+use super::{Probe, Work};
 
-pub(super) const FILES: [&str; 3] = ["data/smb", "data/nfs", "data/rare"];
+/// A file is so long that a node can read ahead in it.
+const RECORDS: usize = 512;
 
-pub(super) fn begin(work: &mut Work, world: &Arc<World>) {
-    // The third writer comes so rarely that the readers' nodes cache the file in between.
-    for (number, (path, pause)) in FILES.into_iter().zip([50..300, 50..300, 2300..4000]).enumerate() {
-        work.spawn(
-            "a writer",
-            Box::pin(write(Client::new(world, Protocol::alternating(number), "writer", number, &[]), path, pause)),
-        );
-        for node in 0..world.servers.len() {
-            let reader = Client::new(world, Protocol::alternating(number + node), "reader", node, &[]);
-            work.spawn("a reader", Box::pin(read(reader, path)));
-        }
-    }
-    let readers = [Protocol::Smb, Protocol::Nfs].map(|protocol| Client::new(world, protocol, "cache-reader", 2, &[]));
-    work.spawn("a caching writer", Box::pin(cache(Client::new(world, Protocol::Smb, "cacher", 1, &[]), readers)));
+/// A file whose writers have the records behind the first one.
+#[derive(Clone)]
+struct Register {
+    path: &'static str,
+    /// The protocol and the node of each writer.
+    writers: &'static [(Protocol, usize)],
+    pause: Range<u64>,
 }
 
-async fn write(mut client: Client, path: &'static str, pause: Range<u64>) {
-    let durable = client.actor().world.share == ShareKind::Available;
-    while client.rest(pause.clone()).await {
-        if client.is_open() || client.open(path, Opening { durable, lease: Caching::R, ..Opening::WRITE }).await.is_ok() {
-            let written = client.write_version(path).await;
-            if written.is_err() || pause.start > 1000 || client.actor().one_in(30) {
+/// The rare writers let the watchers' nodes cache the file in between.
+const REGISTERS: [Register; 5] = [
+    Register { path: "data/all", writers: &[(Protocol::Smb, 0), (Protocol::Smb, 1), (Protocol::Nfs, 2)], pause: MEDIUM },
+    Register { path: "data/smb", writers: &[(Protocol::Smb, 0)], pause: MEDIUM },
+    Register { path: "data/nfs", writers: &[(Protocol::Nfs, 1)], pause: MEDIUM },
+    Register { path: "data/rare-smb", writers: &[(Protocol::Smb, 2)], pause: LONG },
+    Register { path: "data/rare-nfs", writers: &[(Protocol::Nfs, 0)], pause: LONG },
+];
+
+pub(super) async fn add(work: &mut Work) -> Answer {
+    work.make_folders(&["data"]).await?;
+    for (number, register) in REGISTERS.into_iter().enumerate() {
+        let begun = work.setup.actor.now();
+        let version = work.make_file(register.path, RECORDS).await?;
+        let readers =
+            if register.writers.len() > 1 { work.all_watchers("reader", &[]) } else { work.watchers("reader", number, &[]) };
+        let poke = work.observe("a reader", readers, &register);
+        for (slot, (protocol, node)) in register.writers.iter().enumerate() {
+            work.setup.actor.note(begun, &register.key(slot), What::Wrote { version, outcome: Outcome::Done });
+            let client = work.client(*protocol, "writer", *node, &[]);
+            work.spawn("a writer", |steps| register.clone().write(steps, client, slot, poke.clone()));
+        }
+    }
+    Ok(())
+}
+
+impl Register {
+    /// What the history calls a writer's record.
+    fn key(&self, slot: usize) -> String {
+        format!("{}.#{slot}", self.path)
+    }
+
+    async fn write(self, mut steps: Steps, mut client: Client, slot: usize, poke: Poke) {
+        while steps.next(self.pause.clone()).await {
+            client.drift_home();
+            let written = self.write_some(&mut client, slot, &poke).await;
+            if written.is_err() || self.pause == LONG || client.actor().one_in(30) {
                 client.close().await;
             }
+            steps.ended(&written);
         }
+        client.close().await;
     }
-    client.close().await;
-}
 
-async fn read(mut client: Client, path: &'static str) {
-    while client.rest(100..400).await {
-        if client.is_open() || client.open(path, Opening::READ).await.is_ok() {
-            let read = client.read_version(path, false).await;
-            if read.is_err() || client.actor().one_in(8) {
-                client.close().await;
-            }
+    async fn write_some(&self, client: &mut Client, slot: usize, poke: &Poke) -> Answer {
+        if !client.is_open() {
+            let durable = client.actor().world.is_available();
+            let lease = if durable && client.actor().one_in(2) { Caching::RH } else { Caching::R };
+            let lease = if !durable && client.actor().one_in(2) { Caching::None } else { lease };
+            client.open(self.path, Opening { lease, durable, ..Opening::WRITE }).await?;
         }
-    }
-    client.close().await;
-}
-
-/// Each round has a new file, because the table grants no write caching for a while on one that NFS has used.
-async fn cache(mut writer: Client, mut readers: [Client; 2]) {
-    while writer.rest(200..800).await {
-        let (path, reader) =
-            (format!("cached/{}.txt", writer.actor().unique()), &mut readers[usize::from(writer.actor().one_in(2))]);
-        reader.drift_home();
-        let _recorded = cache_once(&mut writer, reader, &path).await;
-        writer.close().await;
-        writer.actor().expected = &["OBJECT_NAME_NOT_FOUND", "SHARING_VIOLATION"];
-        let _recorded = writer.remove(&path).await;
-        writer.actor().expected = &[];
+        for _ in 0..if client.actor().one_in(3) { 3 } else { 1 } {
+            let (version, begun) = (client.actor().unique(), client.actor().now());
+            let written = client.write((slot as u64 + 1) * u64::from(RECORD_BYTES), version).await;
+            client.actor().note(begun, &self.key(slot), What::Wrote { version, outcome: outcome(&written) });
+            written?;
+            poke.send();
+        }
+        Ok(())
     }
 }
 
-/// A write into the cache counts from that moment on, if the client can write it back through the same handle.
-async fn cache_once(writer: &mut Client, reader: &mut Client, path: &str) -> Answer {
-    let durable = writer.actor().world.share == ShareKind::Available;
-    writer.open(path, Opening { durable, lease: Caching::RWH, ..Opening::CREATE }).await?;
-    writer.write_version(path).await?;
-    let (version, cached) = (writer.actor().unique(), writer.actor().now());
-    writer.as_smb().filter(|smb| smb.lease().writes()).ok_or(Failed::Unclear)?.is_dirty = true;
-    let write_back = async {
-        if let Some(smb) = writer.as_smb() {
-            smb.wait_for_break(Caching::writes, Duration::from_secs(2)).await;
+impl Probe for Register {
+    async fn look(&self, client: &mut Client, last: bool) -> Answer {
+        if !client.is_open() || client.actor().one_in(5) {
+            client.open(self.path, Opening::READ).await?;
         }
-        let written = writer.write(0, version).await;
-        writer.actor().note_between((cached, cached), path, What::Wrote { version, outcome: outcome(&written) });
-        writer.close().await;
-    };
-    let read = async {
-        let read = async { reader.open(path, Opening::READ).await.and(reader.read_version(path, false).await) }.await;
-        reader.close().await;
-        read
-    };
-    tokio::join!(write_back, read).1
+        // Small reads in a row make the node read ahead.
+        if client.actor().one_in(2) {
+            client.read(0, RECORD_BYTES).await?;
+        }
+        let (begun, length) = (client.actor().now(), RECORD_BYTES * u32::try_from(self.writers.len()).unwrap_or_default());
+        let bytes = client.read(RECORD_BYTES.into(), length).await?;
+        let mut records = bytes.chunks(RECORD_BYTES as usize);
+        for slot in 0..self.writers.len() {
+            client.actor().note(begun, &self.key(slot), What::Read { version: records.next().and_then(version_in), last });
+        }
+        Ok(())
+    }
 }

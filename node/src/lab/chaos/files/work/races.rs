@@ -1,92 +1,173 @@
-//! Two clients race for one name: both rename it, one renames it while the other deletes it, both delete it, or both make it.
+//! Clients of different nodes race for one name. In the workload `claims` three make it. In `jobs` two rename or delete it.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
 
-use rand::RngExt as _;
+use futures::future::join_all;
+use rand::seq::SliceRandom as _;
 
-use super::super::actor::{Answer, Expected, World, outcome};
+use super::super::actor::{Answer, Expected, Failed, again, outcome};
 use super::super::client::{Client, Protocol};
 use super::super::event::{Outcome, What};
-use super::Work;
+use super::super::pace::{MEDIUM, SHORT, Steps};
+use super::{Work, make_folder};
 
-const FOLDER: &str = "races";
-/// The statuses of the loser.
-const LOST: Expected =
-    &["OBJECT_NAME_NOT_FOUND", "OBJECT_NAME_COLLISION", "SHARING_VIOLATION", "DELETE_PENDING", "NOENT", "EXIST", "ACCESS"];
+const SPOOL: &str = "jobs/spool";
+const TAKEN: &str = "jobs/taken";
+/// The statuses of a loser.
+const NAME_LOST: Expected = &["OBJECT_NAME_COLLISION", "EXIST"];
+const JOB_LOST: Expected = &["OBJECT_NAME_NOT_FOUND", "SHARING_VIOLATION", "DELETE_PENDING", "NOENT", "ACCESS"];
+/// The claims whose names share a folder.
+const CLAIMS_PER_FOLDER: usize = 50;
 
-/// The names of a race all begin with `prefix`, which has the folder.
 struct Race {
-    prefix: String,
+    /// What the history calls the race.
+    key: String,
+    /// The name of the file before the race.
     before: Option<String>,
+    /// The name that each rival's change leaves.
+    leaves: Vec<Option<String>>,
 }
 
-/// The protocol and the node of each rival.
-const CAST: [(Protocol, usize); 5] =
-    [(Protocol::Nfs, 0), (Protocol::Nfs, 1), (Protocol::Nfs, 2), (Protocol::Smb, 0), (Protocol::Smb, 1)];
-
-pub(super) fn begin(work: &mut Work, world: &Arc<World>) {
-    let rivals = CAST.map(|(protocol, node)| Client::new(world, protocol, "rival", node, LOST));
-    work.spawn("a race for a name", Box::pin(referee(Client::new(world, Protocol::Smb, "referee", 2, LOST), rivals)));
+/// The rivals of each node, and a referee who prepares their races and looks at the results.
+struct Field {
+    nodes: Vec<[Client; 2]>,
+    referee: Client,
+    /// The races whose names count only in the end.
+    undecided: Vec<Race>,
 }
 
-async fn referee(mut referee: Client, mut rivals: [Client; 5]) {
-    // A request without an answer may still be under way, so the names of its race count only at the end.
-    let mut undecided = Vec::new();
-    while referee.rest(20..200).await {
-        let prefix = format!("{FOLDER}/{}.", referee.actor().unique());
-        let name = |end: &str| Some(format!("{prefix}{end}"));
-        let dice = &mut referee.actor().dice;
-        let (first, step) = (dice.random_range(0..rivals.len()), dice.random_range(1..rivals.len()));
-        let chosen = [first, (first + step) % rivals.len()];
-        // For an NFS client, another spelling is another name.
-        let ignore_case = chosen.iter().all(|rival| CAST[*rival].0 == Protocol::Smb);
-        let (before, leaves) = match dice.random_range(0..6) {
-            0 | 1 => (name("old"), [name("a"), name("b")]),
-            2 | 3 => (name("old"), [name("a"), None]),
-            4 => (name("old"), [None, None]),
-            _ => (None, [name("new"), name(if ignore_case { "NEW" } else { "new" })]),
-        };
-        let [one, other] = rivals.get_disjoint_mut(chosen).expect("the rivals differ");
-        if let Some(old) = &before
-            && referee.create(old).await.is_err()
-        {
-            continue;
-        }
-        let race = Race { prefix, before };
-        let outcomes: [Outcome; 2] =
-            tokio::join!(run(one, &race, leaves[0].as_deref()), run(other, &race, leaves[1].as_deref())).into();
-        if outcomes.contains(&Outcome::Unknown) {
-            undecided.push(race);
-        } else {
-            for name in decide(&mut referee, &[race]).await.unwrap_or_default() {
-                let _recorded = referee.remove(&name).await;
-            }
+pub(super) async fn add_claims(work: &mut Work) -> Answer {
+    work.make_folders(&["claims"]).await?;
+    let field = Field::new(work, NAME_LOST, &[]);
+    work.spawn("a race to make a name", |steps| field.claim(steps));
+    Ok(())
+}
+
+pub(super) async fn add_jobs(work: &mut Work) -> Answer {
+    work.make_folders(&["jobs", SPOOL, TAKEN]).await?;
+    let field = Field::new(work, JOB_LOST, JOB_LOST);
+    work.spawn("a race for a job", |steps| field.take_jobs(steps));
+    Ok(())
+}
+
+impl Field {
+    fn new(work: &Work, of_rivals: Expected, of_referee: Expected) -> Field {
+        let pair = |node| [Protocol::Smb, Protocol::Nfs].map(|protocol| work.client(protocol, "rival", node, of_rivals));
+        Field {
+            nodes: (0..3).map(pair).collect(),
+            referee: work.client(Protocol::Smb, "referee", 2, of_referee),
+            undecided: Vec::new(),
         }
     }
-    let _recorded = decide(&mut referee, &undecided).await;
+
+    /// The names stay until the end, through all further faults.
+    async fn claim(mut self, mut steps: Steps) {
+        while steps.next(MEDIUM).await {
+            let folder = format!("claims/{}", self.undecided.len() / CLAIMS_PER_FOLDER);
+            let referee = self.referee.as_smb().expect("the referee speaks SMB");
+            if self.undecided.len().is_multiple_of(CLAIMS_PER_FOLDER) && make_folder(referee, &folder).await.is_err() {
+                continue;
+            }
+            // For an NFS client another spelling is another name, so only SMB clients race with several.
+            let (key, only_smb) = (format!("{folder}/{}.", referee.actor.unique()), referee.actor.one_in(3));
+            let spellings = if only_smb { ["new", "New", "NEW"] } else { ["new"; 3] };
+            let race = Race { before: None, leaves: spellings.map(|end| Some(format!("{key}{end}"))).to_vec(), key };
+            let outcomes = self.run(&race, only_smb).await;
+            steps.ended(&sure(&outcomes));
+            self.undecided.push(race);
+        }
+        self.decide_the_rest(steps).await;
+    }
+
+    async fn take_jobs(mut self, mut steps: Steps) {
+        while steps.next(SHORT).await {
+            self.referee.drift_home();
+            steps.ended(&Box::pin(self.take_job()).await);
+        }
+        self.decide_the_rest(steps).await;
+    }
+
+    async fn take_job(&mut self) -> Answer {
+        let number = self.referee.actor().unique();
+        let (old, folder) = (format!("{SPOOL}/{number}.old"), if rand::random() { SPOOL } else { TAKEN });
+        let name = |end: &str| Some(format!("{folder}/{number}.{end}"));
+        let leaves = match rand::random_range(0..5) {
+            0 | 1 => vec![name("a"), name("b")],
+            2 | 3 => vec![name("a"), None],
+            _ => vec![None, None],
+        };
+        self.referee.create(&old).await?;
+        let race = Race { key: format!("{SPOOL}/{number}."), before: Some(old), leaves };
+        let begun = self.referee.actor().now();
+        let outcomes = self.run(&race, false).await;
+        // A request without an answer may still be under way.
+        if sure(&outcomes).is_err() {
+            self.undecided.push(race);
+            return Err(Failed::Unanswered);
+        }
+        if let ([Outcome::Done, Outcome::Refused], Some(won)) = (&outcomes[..], &race.leaves[0]) {
+            // The loser's node has just seen the old name.
+            self.referee.actor().note(begun, won, What::Named { there: true, outcome: Outcome::Done, tentative: false });
+            let (looking, loser) = (self.referee.actor().now(), &mut self.nodes[1][usize::from(rand::random::<bool>())]);
+            let there = loser.exists(won).await?;
+            loser.actor().note(looking, won, What::Looked { there });
+        }
+        for name in decide(&mut self.referee, &[race]).await? {
+            self.referee.remove(&name).await?;
+        }
+        Ok(())
+    }
+
+    /// Starts a rival of another node for each change. NFS has the larger share, because its requests act on names.
+    async fn run(&mut self, race: &Race, only_smb: bool) -> Vec<Outcome> {
+        self.nodes.shuffle(&mut rand::rng());
+        let rivals = self.nodes.iter_mut().map(|pair| &mut pair[usize::from(!only_smb && rand::random_ratio(2, 3))]);
+        let mut rivals: Vec<&mut Client> = rivals.take(race.leaves.len()).collect();
+        // The rivals connect first, so that their requests leave at the same moment.
+        for rival in &mut rivals {
+            rival.drift_home();
+            rival.connect().await;
+        }
+        let attempts: Vec<_> =
+            rivals.into_iter().zip(&race.leaves).map(|(rival, leaves)| attempt(rival, race, leaves.as_deref())).collect();
+        join_all(attempts).await
+    }
+
+    async fn decide_the_rest(mut self, steps: Steps) {
+        steps.settled().await;
+        while again(decide(&mut self.referee, &self.undecided).await.map(drop)).await {}
+    }
 }
 
-async fn run(client: &mut Client, race: &Race, leaves: Option<&str>) -> Outcome {
-    client.drift_home();
-    let begun = client.actor().now();
+fn sure(outcomes: &[Outcome]) -> Answer {
+    if outcomes.contains(&Outcome::Unknown) { Err(Failed::Unanswered) } else { Ok(()) }
+}
+
+async fn attempt(client: &mut Client, race: &Race, leaves: Option<&str>) -> Outcome {
+    let (begun, creates) = (client.actor().now(), race.before.is_none());
     let outcome = outcome(&match (&race.before, leaves) {
         (Some(old), Some(new)) => client.rename(old, new, false).await,
         (Some(old), None) => client.remove(old).await,
         (None, new) => client.create(new.expect("a race without a file makes one")).await,
     });
-    client.actor().note(begun, &race.prefix, What::Raced { leaves: leaves.map(str::to_owned), outcome });
+    client.actor().note(begun, &race.key, What::Raced { creates, leaves: leaves.map(str::to_owned), outcome });
     outcome
 }
 
 /// Records the names that the races have left, and returns them.
 async fn decide(referee: &mut Client, races: &[Race]) -> Answer<Vec<String>> {
-    let begun = referee.actor().now();
-    let listed: Vec<String> = referee.list(FOLDER).await?.iter().map(|name| format!("{FOLDER}/{name}")).collect();
-    let mut left = Vec::new();
-    for Race { prefix, before } in races {
-        let names: Vec<String> = listed.iter().filter(|name| name.starts_with(prefix)).cloned().collect();
+    fn names_of(race: &Race) -> BTreeSet<&String> {
+        race.leaves.iter().chain([&race.before]).flatten().collect()
+    }
+    let (begun, mut listed, mut left) = (referee.actor().now(), BTreeSet::new(), Vec::new());
+    let folders: BTreeSet<&str> = races.iter().flat_map(names_of).filter_map(|path| Some(path.rsplit_once('/')?.0)).collect();
+    for folder in folders {
+        listed.extend(referee.list(folder).await?);
+    }
+    for race in races {
+        let names: Vec<String> = names_of(race).into_iter().filter(|name| listed.contains(*name)).cloned().collect();
         left.extend(names.clone());
-        referee.actor().note(begun, prefix, What::Left { before: before.clone(), names });
+        referee.actor().note(begun, &race.key, What::Left { before: race.before.clone(), names });
     }
     Ok(left)
 }
