@@ -188,12 +188,12 @@ impl Nfs {
             at.then(wire::OPEN).words(&[0, access, if opening.sharing.is_empty() { BOTH } else { 0 }]).long(0).opaque(&owner);
         // A creation sets no attributes. The owner serves as the verifier of an exclusive one.
         let creates = opening.disposition == CreateDisposition::Create;
-        let open = match (creates, self.actor.one_in(2)) {
-            (true, true) => open.words(&[1, GUARDED, 0, 0]),
-            (true, false) => open.words(&[1, EXCLUSIVE]).fixed(&owner).words(&[0, 0]),
-            (false, _) => open.words(&[0]),
+        let (open, repeated): (_, Expected) = match (creates, self.actor.one_in(2)) {
+            // A guarded creation has no verifier, so its repeat can find the file of its first try.
+            (true, true) => (open.words(&[1, GUARDED, 0, 0]), &["EXIST"]),
+            (true, false) => (open.words(&[1, EXCLUSIVE]).fixed(&owner).words(&[0, 0]), self.changed_before(&["EXIST"])),
+            (false, _) => (open.words(&[0]), &[]),
         };
-        let repeated = if creates { self.changed_before(&["EXIST"]) } else { &[] };
         let answer = self.call(("OPEN", path), repeated, &open.words(&[0]).opaque(name).then(wire::GETFH)).await;
         if matches!(&answer, Err(Failed::RefusedRepeat(status)) if status == "ACCESS") {
             // The ACL may have changed after the first try had succeeded. That open stays (docs/nfs.md).
