@@ -42,7 +42,7 @@ class Check(contextlib.AbstractContextManager["Check"]):
                 return str(line[2:].strip())
             print(f"        {line}".rstrip(), flush=True)
             if blocked := re.search(r"(\S+) is free: no", line):
-                print(self.holders(blocked[1]), flush=True)
+                print(self.holders(f"//cluster/{blocked[1]}"), flush=True)
         return ""
 
     def tell(self, *words: object) -> bool:
