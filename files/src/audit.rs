@@ -1,6 +1,6 @@
 //! The audit log of a share. The service tells the front end what a request does, and the front end logs it with the result that the client gets.
 
-use smb_files::SmbPath;
+use storage::SmbPath;
 
 use crate::caller::Caller;
 use crate::open::Open;

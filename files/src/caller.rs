@@ -5,9 +5,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use identity::Token;
 use lease::{CreateGuid, Delegation, FileKey, Limit, NfsRequest, OpenId, Rejection, SessionId};
-use smb_files::NoRoom;
-use smb_logon::Token;
+use storage::NoRoom;
 use tenure_sdk::PendingRequest;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -162,7 +162,7 @@ impl Caller<'_> {
     /// Fails unless the share's present keys let this request in.
     pub(crate) fn enter(&self, share: &Share) -> Result<()> {
         let is_let_in = self.waiter.origin().is_none_or(|origin| share.config().lets_in(&self.token, origin));
-        if is_let_in { Ok(()) } else { Err(smb_files::Error::AccessDenied.into()) }
+        if is_let_in { Ok(()) } else { Err(storage::Error::AccessDenied.into()) }
     }
 
     /// The machine whose part of the budgets the request uses.
@@ -192,8 +192,8 @@ impl Caller<'_> {
         &mut self,
         share: &Share,
         cost: Cost,
-        work: impl FnOnce() -> smb_files::Result<T> + Send + 'static,
-    ) -> smb_files::Result<T> {
+        work: impl FnOnce() -> storage::Result<T> + Send + 'static,
+    ) -> storage::Result<T> {
         let work = move || Ok(NoRoom::during(work));
         let (done, cause) = self.wait_for_storage(share.run_for(Some(self.session), cost, work)).await?;
         if let Some(cause) = cause {
@@ -232,7 +232,7 @@ impl Caller<'_> {
         };
         descriptors.ok_or_else(|| {
             budget::note_refusal(&self.waiter.client().unwrap_or("unknown"));
-            smb_files::Error::Exhausted.into()
+            storage::Error::Exhausted.into()
         })
     }
 

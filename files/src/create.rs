@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{Durable, Folder, Grant, Operation, OplockLevel, Rejection};
-use smb_files::{self as files, Attributes, Extra, Handle, Kind, SmbPath, Stat};
+use storage::{Attributes, Extra, Handle, Kind, SmbPath, Stat};
 use tenure_sdk::Opened;
 use tokio_util::sync::CancellationToken;
 
@@ -74,7 +74,7 @@ impl Share {
             self.open_file(caller, wanted).await
         };
         let opened = match (opened, of_link) {
-            (Err(Error::File(files::Error::AccessDenied)), Some(wanted)) => Box::pin(link::open(caller, self, wanted)).await,
+            (Err(Error::File(storage::Error::AccessDenied)), Some(wanted)) => Box::pin(link::open(caller, self, wanted)).await,
             (opened, _) => opened,
         };
         let opened = opened.inspect(|created| caller.hold(&created.open));
@@ -295,14 +295,14 @@ async fn prepare(
     open.recall_promises(caller).await.and(stat)
 }
 
-fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool) -> files::Result<Option<Stat>> {
+fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool) -> storage::Result<Option<Stat>> {
     let (overwrite, persistent) = (!made && wanted.overwrites(), wanted.persistent().is_some());
     if (made || overwrite) && handle.stream_name().is_some() {
         // The answer shows the attributes of the stream's file (MS-FSA 2.1.5.1.2).
-        handle.set_archive().or_else(|error| if error == files::Error::NotFound { Ok(()) } else { Err(error) })?;
+        handle.set_archive().or_else(|error| if error == storage::Error::NotFound { Ok(()) } else { Err(error) })?;
     }
     let stat = match handle.stat() {
-        Ok(Stat { links: 0, .. }) | Err(files::Error::NotFound) => return Ok(None),
+        Ok(Stat { links: 0, .. }) | Err(storage::Error::NotFound) => return Ok(None),
         stat => stat?,
     };
     if !overwrite && (!made || !persistent && wanted.extended.is_empty() && wanted.allocation.is_none()) {

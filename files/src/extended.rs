@@ -2,18 +2,17 @@
 
 mod kept;
 
-use smb_files as files;
-use smb_files::{Extra, Handle};
+use storage::{Extra, Handle};
 
 use crate::terms::FullEa;
 
 /// The attributes that SMB clients see. An empty value means a deletion to them.
-pub(crate) fn of(handle: &Handle) -> files::Result<Vec<FullEa>> {
+pub(crate) fn of(handle: &Handle) -> storage::Result<Vec<FullEa>> {
     Ok(with_empty(handle)?.into_iter().filter(|attribute| !attribute.value.is_empty()).collect())
 }
 
 /// All attributes of a file. Only NFS clients set empty ones.
-pub(crate) fn with_empty(handle: &Handle) -> files::Result<Vec<FullEa>> {
+pub(crate) fn with_empty(handle: &Handle) -> storage::Result<Vec<FullEa>> {
     Ok(kept::decode(&handle.extra(Extra::ExtendedAttributes)?))
 }
 
@@ -22,27 +21,27 @@ pub(crate) fn set_exactly(
     handle: &Handle,
     (name, value): (Vec<u8>, Option<Vec<u8>>),
     must_exist: Option<bool>,
-) -> files::Result<()> {
+) -> storage::Result<()> {
     if !(1..=u8::MAX.into()).contains(&name.len()) {
-        return Err(files::Error::InvalidName);
+        return Err(storage::Error::InvalidName);
     } else if value.as_ref().is_some_and(|value| value.len() > u16::MAX.into()) {
-        return Err(files::Error::AttributesTooLarge);
+        return Err(storage::Error::AttributesTooLarge);
     }
     handle.change_extra(Extra::ExtendedAttributes, |bytes| {
         let mut all = kept::decode(&bytes);
         match (all.extract_if(.., |other| other.name == name).count() > 0, must_exist) {
-            (true, Some(false)) => return Err(files::Error::Exists),
-            (false, Some(true)) => return Err(files::Error::NotFound),
+            (true, Some(false)) => return Err(storage::Error::Exists),
+            (false, Some(true)) => return Err(storage::Error::NotFound),
             (true | false, _) => all.extend(value.map(|value| FullEa { flags: 0, name, value })),
         }
         // A record that is nearly full would drop the case of the names.
-        kept::encode(&all).filter(|bytes| kept::decode(bytes) == all).ok_or(files::Error::AttributesTooLarge)
+        kept::encode(&all).filter(|bytes| kept::decode(bytes) == all).ok_or(storage::Error::AttributesTooLarge)
     })
 }
 
 /// Sets attributes beside those that are there; one without a value goes. Names that differ in case only are the same, and the first stays, as with
 /// Samba. One that is all in capitals may have lost its case: it gets that of the new one.
-pub(crate) fn set(handle: &Handle, attributes: Vec<FullEa>) -> files::Result<()> {
+pub(crate) fn set(handle: &Handle, attributes: Vec<FullEa>) -> storage::Result<()> {
     handle.change_extra(Extra::ExtendedAttributes, |bytes| {
         let mut all = kept::decode(&bytes);
         for mut attribute in attributes {
@@ -56,13 +55,13 @@ pub(crate) fn set(handle: &Handle, attributes: Vec<FullEa>) -> files::Result<()>
                 all.push(attribute);
             }
         }
-        kept::encode(&all).ok_or(files::Error::AttributesTooLarge)
+        kept::encode(&all).ok_or(storage::Error::AttributesTooLarge)
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use smb_files::{Attributes, Kind, SmbPath, Volume};
+    use storage::{Attributes, Kind, SmbPath, Volume};
 
     use super::*;
     use crate::terms::EXTRA_BYTES_MAX;

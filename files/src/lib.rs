@@ -35,6 +35,7 @@ mod shares;
 mod terms;
 mod traffic;
 
+pub use self::terms::*;
 pub use audit::{AUDIT_TARGET, Audited};
 #[doc(hidden)]
 pub use caller::Purpose;
@@ -53,10 +54,9 @@ pub use share::{Connecting, NotConnected, Share};
 pub use shares::{Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, is_wanted, means_user};
 pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
 #[doc(hidden)]
-pub use smb_files::NoRoom;
+pub use storage::NoRoom;
 #[doc(hidden)]
 pub use tenure_sdk::waits;
-pub use terms::*;
 #[doc(hidden)]
 pub use traffic::SessionTraffic;
 pub use traffic::{Fault, LATENCY_BOUNDS_MICROS, Traffic, TrafficTotals};

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{FileKey, Folder, Intent, NameChange, NewName, OpenId, Rejection};
-use smb_files::{self as files, ChangedFolders, Handle, Kind, Link, Named, Permit, Relocation, Special};
+use storage::{ChangedFolders, Handle, Kind, Link, Named, Permit, Relocation, Special};
 
 use crate::caller::Caller;
 use crate::error::{Error, Result};
@@ -47,7 +47,7 @@ pub(crate) enum By {
 
 /// True if a change [without an open](By::Unopened) has changed nothing, and the request has to be tried with one.
 pub(crate) fn is_for_open(error: &Error) -> bool {
-    let has_moved = matches!(error, Error::File(files::Error::NotFound | files::Error::PathNotFound | files::Error::Exists));
+    let has_moved = matches!(error, Error::File(storage::Error::NotFound | storage::Error::PathNotFound | storage::Error::Exists));
     has_moved || matches!(error, Error::Rejected(rejection) if *rejection != Rejection::Cancelled)
 }
 
@@ -75,7 +75,7 @@ impl<P: PartialEq> Retry<P> {
     /// The result of the request, or none if it has to start again.
     pub(crate) async fn finish<T>(&mut self, found: P, result: Result<T>) -> Option<Result<T>> {
         match result {
-            Err(Error::File(files::Error::NotFound | files::Error::PathNotFound | files::Error::Exists)) => {
+            Err(Error::File(storage::Error::NotFound | storage::Error::PathNotFound | storage::Error::Exists)) => {
                 let tries = 1 + self.last.take().filter(|(last, _)| *last == found).map_or(0, |(_, tries)| tries);
                 self.last = Some((found, tries));
                 if tries >= SAME_TRIES_MAX {
@@ -183,8 +183,8 @@ impl Share {
 fn relocate(
     entry: &Entry,
     planned: &Relocation,
-    change: impl FnOnce(Named<'_>) -> files::Result<ChangedFolders>,
-) -> files::Result<ChangedFolders> {
+    change: impl FnOnce(Named<'_>) -> storage::Result<ChangedFolders>,
+) -> storage::Result<ChangedFolders> {
     let Entry::File(handle) = entry else { return change(entry.named()) };
     if planned.from.folder != planned.to.folder {
         security::take_along(handle)?;

@@ -19,7 +19,7 @@ use lease::FileId;
 use message::Message;
 use relay::Relay;
 pub(crate) use signals::Signals;
-use smb_files::SmbPath;
+use storage::SmbPath;
 pub use watch::{Notification, Watch};
 use watches::Watches;
 

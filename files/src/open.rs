@@ -24,7 +24,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use lease::{CreateGuid, FileKey, LeaseKey, OpenId, Operation};
-use smb_files::{self as files, Handle, Kind, Listing, SmbPath};
+use storage::{Handle, Kind, Listing, SmbPath};
 use tokio::sync::{Mutex, OnceCell, OwnedSemaphorePermit};
 use tokio_util::sync::CancellationToken;
 
@@ -183,7 +183,7 @@ impl Open {
     }
 
     /// The room that the user has in its folder, and the attributes of the share's top folder.
-    pub async fn space(&self, caller: &mut Caller<'_>) -> Result<(files::Space, files::Stat)> {
+    pub async fn space(&self, caller: &mut Caller<'_>) -> Result<(storage::Space, storage::Stat)> {
         self.share.space_at(caller, Some(&self.handle)).await
     }
 
@@ -215,8 +215,8 @@ impl Open {
         &'a self,
         caller: &'a mut Caller<'_>,
         cost: Cost,
-        work: impl FnOnce(&Handle) -> files::Result<T> + Send + 'static,
-    ) -> impl Future<Output = files::Result<T>> {
+        work: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
+    ) -> impl Future<Output = storage::Result<T>> {
         let handle = Arc::clone(&self.handle);
         caller.run(&self.share, cost, move || work(&handle))
     }

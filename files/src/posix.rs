@@ -18,9 +18,9 @@ mod search;
 
 use std::sync::Arc;
 
+use identity::Token;
 use lease::{FileId, FileKey, OpenId};
-use smb_files::{self as files, Handle, Object};
-use smb_logon::Token;
+use storage::{Handle, Object};
 
 pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
 #[doc(hidden)]
@@ -35,7 +35,7 @@ pub use crate::security::Ace;
 use crate::service::Service;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateOptions, FileError, Kind, Name, SmbPath};
-pub use smb_files::SpecialKind;
+pub use storage::SpecialKind;
 
 /// A file, folder or special file of a share, for the time of one request.
 #[derive(Debug, Clone)]
@@ -82,7 +82,7 @@ impl Share {
     async fn find_inode(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
-        find: impl FnOnce(&Share) -> files::Result<Object> + Send + 'static,
+        find: impl FnOnce(&Share) -> storage::Result<Object> + Send + 'static,
     ) -> Result<Inode> {
         caller.enter(self)?;
         self.follow_exports(&caller.service);
@@ -103,7 +103,7 @@ impl Open {
 }
 
 impl Inode {
-    fn of(share: &Arc<Share>, object: Object) -> files::Result<Inode> {
+    fn of(share: &Arc<Share>, object: Object) -> storage::Result<Inode> {
         let entry = match object {
             Object::File(handle) => Entry::File(handle.into()),
             Object::Special(link) => Entry::Special(link.into()),
@@ -158,12 +158,12 @@ impl Inode {
         self.path().seen_from(&self.share.view.top).unwrap_or_default()
     }
 
-    fn handle(&self) -> files::Result<&Arc<Handle>> {
+    fn handle(&self) -> storage::Result<&Arc<Handle>> {
         if let Entry::File(handle) = &self.entry { Ok(handle) } else { Err(FileError::InvalidParameter) }
     }
 
     /// The security descriptors of the folders above it. It blocks, because the handle of an open has forgotten them.
-    fn above(&self) -> files::Result<Vec<Vec<u8>>> {
+    fn above(&self) -> storage::Result<Vec<Vec<u8>>> {
         match &self.entry {
             Entry::File(handle) if handle.above().is_empty() => handle.above_now(),
             Entry::File(handle) => Ok(handle.above().to_vec()),
@@ -184,7 +184,7 @@ impl Inode {
     }
 
     /// All that a user may do with it. It blocks.
-    fn allowed(&self, token: &Token) -> files::Result<AccessMask> {
+    fn allowed(&self, token: &Token) -> storage::Result<AccessMask> {
         let own = match &self.entry {
             Entry::File(handle) => self.share.allowed(token, handle, &self.above()?)?,
             // The data of a pipe, socket or device never passes through the server, so its mode decides.
@@ -194,7 +194,7 @@ impl Inode {
     }
 
     /// The room that the caller has in this folder, or beside this file.
-    pub async fn space(&self, caller: &mut Caller<'_>) -> Result<files::Space> {
+    pub async fn space(&self, caller: &mut Caller<'_>) -> Result<storage::Space> {
         Ok(self.share.space_at(caller, self.handle().ok()).await?.0)
     }
 
@@ -219,7 +219,7 @@ impl Inode {
     }
 
     /// The entry of this folder with exactly this name. It blocks.
-    fn child(&self, token: &Token, name: &Name) -> files::Result<Inode> {
+    fn child(&self, token: &Token, name: &Name) -> storage::Result<Inode> {
         if self.share.volume.is_unix() && !self.allowed(token)?.contains(AccessMask::EXECUTE) {
             return Err(FileError::AccessDenied);
         }
@@ -227,7 +227,7 @@ impl Inode {
     }
 
     /// Records its place, so that every node can find it by its id. It blocks.
-    fn recorded(self) -> files::Result<Inode> {
+    fn recorded(self) -> storage::Result<Inode> {
         match &self.entry {
             Entry::File(handle) => handle.record_place()?,
             Entry::Special(link) => self.share.volume.record_special(link)?,

@@ -5,8 +5,8 @@ mod expiry;
 use std::sync::Arc;
 use std::time::Duration;
 
-use smb_files::{self as files, ChangedFolders, Handle, Kind, Link, Name, Pattern, Permit, SmbPath, numbered};
-use smb_logon::Token;
+use identity::Token;
+use storage::{ChangedFolders, Handle, Kind, Link, Name, Pattern, Permit, SmbPath, numbered};
 
 use crate::caller::Caller;
 use crate::error::{Error, Result};
@@ -40,7 +40,7 @@ fn is_of_bins(name: &Name) -> bool {
 }
 
 /// The name of a user's bin: `alice`, `alice@example` for a user of a domain, `guests`, or `uid-1000` for NFS.
-fn bin_name(token: &Token, user: Option<&str>) -> files::Result<Name> {
+fn bin_name(token: &Token, user: Option<&str>) -> storage::Result<Name> {
     let text = match (user, token.uid()) {
         _ if token.is_anonymous() => "guests".to_owned(),
         (Some(user), _) => {
@@ -60,13 +60,13 @@ impl Share {
         }
         match Box::pin(self.mark_for_bin(caller, handle)).await {
             // Users have to be able to make room.
-            Err(Error::File(files::Error::DiskFull)) => {
+            Err(Error::File(storage::Error::DiskFull)) => {
                 tracing::warn!(share = self.config().name, path = %handle.path(), "a deletion is final, because there is no room for the recycle bin");
                 let handle = Arc::clone(handle);
                 Ok(caller.run(self, Cost::Long, move || handle.mark_for_bin(None)).await?)
             }
             // Another client has deleted the file meanwhile.
-            Ok(()) | Err(Error::File(files::Error::NotFound)) => Ok(()),
+            Ok(()) | Err(Error::File(storage::Error::NotFound)) => Ok(()),
             Err(error) => {
                 tracing::warn!(share = self.config().name, path = %handle.path(), %error, "a deletion is refused, because the file cannot go to the recycle bin");
                 Err(error)
@@ -104,7 +104,7 @@ impl Share {
         caller: &mut Caller<'_>,
         (parent, name): (SmbPath, Name),
         purpose: OwnFolder,
-        is_usable: fn(&Share, &Token, &Handle) -> files::Result<bool>,
+        is_usable: fn(&Share, &Token, &Handle) -> storage::Result<bool>,
     ) -> Result<Handle> {
         let (service, token) = (Arc::clone(&caller.service), Arc::clone(&caller.token));
         for number in 1..=NAMES_MAX {
@@ -119,12 +119,12 @@ impl Share {
                 return Ok(folder);
             }
         }
-        Err(files::Error::AccessDenied.into())
+        Err(storage::Error::AccessDenied.into())
     }
 }
 
 /// Takes the name from a file, a folder or a stream that has lost its last open, and tells the watchers. It blocks.
-pub(crate) fn delete(changes: &Changes, handle: &Handle, recycles: bool, permit: Permit<'_>) -> files::Result<ChangedFolders> {
+pub(crate) fn delete(changes: &Changes, handle: &Handle, recycles: bool, permit: Permit<'_>) -> storage::Result<ChangedFolders> {
     if recycles && let Some(changed) = move_to_bin(changes, handle, None, permit)? {
         return Ok(changed);
     }
@@ -139,11 +139,11 @@ pub(crate) fn move_to_bin(
     handle: &Handle,
     link: Option<&Link>,
     permit: Permit<'_>,
-) -> files::Result<Option<ChangedFolders>> {
+) -> storage::Result<Option<ChangedFolders>> {
     let Some(bin) = handle.marked_bin()? else { return Ok(None) };
     let from = link.map_or_else(|| handle.present_link(), |link| Ok(link.clone()))?;
     let (folders, to) = match security::take_along(handle).and_then(|()| handle.move_to_bin(&from, &bin, permit)) {
-        Err(files::Error::DiskFull) => {
+        Err(storage::Error::DiskFull) => {
             tracing::warn!(path = %from.path, "a deletion is final, because there is no room for the recycle bin");
             return Ok(None);
         }

@@ -6,10 +6,10 @@ mod unix;
 use std::net::IpAddr;
 use std::ops::Deref;
 
+use identity::{Sid, Token};
 use ipnet::IpNet;
 use lease::ShareId;
-use smb_files::{HostView, Name, Pattern, SnapshotFolder};
-use smb_logon::{Sid, Token};
+use storage::{HostView, Name, Pattern, SnapshotFolder};
 
 pub use self::origin::{Origin, Protocol};
 pub use self::unix::{Permissions, UnixRules};

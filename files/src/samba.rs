@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-pub use smb_files::samba::Formats;
-use smb_files::samba::{ClientAttribute, ForSamba, Visited};
-use smb_files::{self as files, Abilities, Handle, History, Name, Setting, SmbPath, Volume};
+pub use storage::samba::Formats;
+use storage::samba::{ClientAttribute, ForSamba, Visited};
+use storage::{Abilities, Handle, History, Name, Setting, SmbPath, Volume};
 
 use crate::rules::{ShareSpec, is_variable};
 use crate::terms::FullEa;
@@ -29,9 +29,9 @@ pub fn convert(
     share: &ShareSpec,
     formats: Formats,
     direction: Direction,
-    note: &mut dyn FnMut(&Path, files::Result<bool>),
+    note: &mut dyn FnMut(&Path, storage::Result<bool>),
 ) -> Result<(), String> {
-    let unusable = |error: files::Error| format!("its folder {} cannot be used: {error}", share.path.display());
+    let unusable = |error: storage::Error| format!("its folder {} cannot be used: {error}", share.path.display());
     if !History::of(&share.path).map_err(unusable)?.is_established() {
         return Err(format!("no node has served {} yet: run tenure doctor", share.path.display()));
     }
@@ -39,7 +39,7 @@ pub fn convert(
         Setting { mount: Arc::new(Abilities::of(&share.path).map_err(unusable)?.mount()), cluster: None, follow_symlinks: false };
     let volume = Volume::open_as(&share.path, share.volume, setting, share.host_view()).map_err(unusable)?;
     volume.set_acl_attribute(share.acl_attribute.as_deref());
-    let top: files::Result<Vec<Name>> =
+    let top: storage::Result<Vec<Name>> =
         share.top.iter().take_while(|name| !is_variable(name)).map(|name| Name::file(name)).collect();
     let one = |visited: &Visited<'_>| match direction {
         Direction::FromSamba => visited.convert(formats, add_attributes),
@@ -58,7 +58,7 @@ pub fn convert(
 }
 
 /// An attribute that a client has set since the move stays.
-fn add_attributes(handle: &Handle, attributes: Vec<ClientAttribute>) -> files::Result<()> {
+fn add_attributes(handle: &Handle, attributes: Vec<ClientAttribute>) -> storage::Result<()> {
     let known = extended::of(handle)?;
     let new = attributes.into_iter().filter(|(name, _)| !known.iter().any(|known| known.name.eq_ignore_ascii_case(name)));
     extended::set(handle, new.map(|(name, value)| FullEa { flags: 0, name, value }).collect())

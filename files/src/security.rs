@@ -29,8 +29,8 @@ pub(crate) use descriptor::Descriptor;
 pub(crate) use file::take_along;
 #[cfg(test)]
 use file::{allowed, keeps, of_new};
+pub(crate) use identity::Token;
 pub(crate) use ids::{Ids, OfHost};
 pub(crate) use mode::OwnerChange;
 pub use nfs_acl::Ace;
 pub(crate) use private::OwnFolder;
-pub(crate) use smb_logon::Token;

@@ -10,10 +10,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use identity::Token;
 use lease::SessionId;
 use parking_lot::RwLock;
-use smb_files::{self as files, Abilities, InlineCall, Journal, Setting, SmbPath, Volume};
-use smb_logon::Token;
+use storage::{Abilities, InlineCall, Journal, Setting, SmbPath, Volume};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
@@ -85,7 +85,7 @@ impl Share {
     pub const HANGS_AFTER: Duration = Duration::from_secs(10);
 
     /// Opens a share that only processes of this machine serve.
-    pub(crate) fn open_alone(registration: Arc<Registration>) -> files::Result<Share> {
+    pub(crate) fn open_alone(registration: Arc<Registration>) -> storage::Result<Share> {
         let config = Arc::clone(&registration.spec.read());
         let mount = Arc::new(Abilities::of(&config.path)?.mount());
         let setting = Setting { mount, cluster: None, follow_symlinks: config.follow_symlinks };
@@ -95,7 +95,7 @@ impl Share {
     }
 
     /// The journal through which nodes tell each other of changes. A read-only mount has none. It blocks.
-    pub(crate) fn journal_of(volume: &Volume) -> Option<files::Result<Journal>> {
+    pub(crate) fn journal_of(volume: &Volume) -> Option<storage::Result<Journal>> {
         (!volume.is_read_only()).then(|| volume.journal())
     }
 
@@ -103,7 +103,7 @@ impl Share {
     pub(crate) fn new(
         registration: Arc<Registration>,
         volume: Volume,
-        journal: Option<files::Result<Journal>>,
+        journal: Option<storage::Result<Journal>>,
         signals: Option<Arc<Signals>>,
     ) -> Share {
         let config = Arc::clone(&registration.spec.read());
@@ -156,8 +156,8 @@ impl Share {
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         cost: Cost,
-        work: impl FnOnce() -> files::Result<T> + Send + 'static,
-    ) -> files::Result<T> {
+        work: impl FnOnce() -> storage::Result<T> + Send + 'static,
+    ) -> storage::Result<T> {
         self.run_for(None, cost, work).await
     }
 
@@ -166,8 +166,8 @@ impl Share {
         &self,
         session: Option<SessionId>,
         cost: Cost,
-        work: impl FnOnce() -> files::Result<T> + Send + 'static,
-    ) -> files::Result<T> {
+        work: impl FnOnce() -> storage::Result<T> + Send + 'static,
+    ) -> storage::Result<T> {
         let _wait = tenure_sdk::waits::Wait::for_storage();
         if cost == Cost::Long {
             return self.volume.threads().run_for(session, work).await;

@@ -27,13 +27,13 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use identity::Token;
+use identity::auth::Users;
 use lease::{ShareId, VolumeId};
 use parking_lot::Mutex;
 use rpc::proto::v1 as pb;
 use rpc::{NearShares, NearTable};
-use smb_files::{self as files, Threads};
-use smb_logon::Token;
-use smb_logon::auth::Users;
+use storage::Threads;
 use tenure_sdk::Admin;
 use tokio::sync::{Notify, watch};
 
@@ -100,7 +100,7 @@ pub struct Slot {
     state: watch::Sender<State>,
     probes: Threads,
     findings: Arc<Mutex<answer::Findings>>,
-    storage: Mutex<Option<files::Storage>>,
+    storage: Mutex<Option<storage::Storage>>,
 }
 
 /// See [`pb::ShareStatus`].
@@ -144,7 +144,7 @@ impl Shares {
     }
 
     /// Serves all shares without asking any other node. The error has the name of the share that cannot be opened.
-    pub fn serve_alone(&self) -> Result<(), (String, files::Error)> {
+    pub fn serve_alone(&self) -> Result<(), (String, storage::Error)> {
         for slot in self.iter() {
             let share = Share::open_alone(Arc::clone(&slot.registration)).map_err(|error| (slot.config().name.clone(), error))?;
             slot.state.send_replace(State { served: Some(Arc::new(share)), established: true, ..State::default() });

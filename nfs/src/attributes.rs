@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use smb_service::posix::{Ace, FileType, InodeAttributes, NewAttributes, NewTime, SpecialKind};
-use smb_service::{FILE_BYTES_MAX, Space, index_number};
+use files::posix::{Ace, FileType, InodeAttributes, NewAttributes, NewTime, SpecialKind};
+use files::{FILE_BYTES_MAX, Space, index_number};
 
 use crate::handle::FileHandle;
 use crate::session::DATA_BYTES_MAX;

@@ -6,10 +6,10 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
+use files::{Error, Service, SessionTraffic};
 use futures::{StreamExt, TryStreamExt, stream};
 use lease::{ByteRange, ConnectionId, CreateGuid, NfsClient, NfsOwner, NfsOwnerId, Rejection, SessionId};
 use parking_lot::Mutex;
-use smb_service::{Error, Service, SessionTraffic};
 use tokio_util::sync::CancellationToken;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -197,7 +197,7 @@ impl Client {
     }
 
     /// Frees the locks that its former node has reserved for it.
-    async fn release_stand_ins(&self, service: &Service) -> smb_service::Result<()> {
+    async fn release_stand_ins(&self, service: &Service) -> files::Result<()> {
         if self.states.lock().opens.is_empty() || !service.has_delegations() {
             return Ok(());
         }

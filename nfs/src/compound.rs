@@ -18,10 +18,10 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use files::budget::Memory;
+use files::{Audited, Caller, NoRoom, Origin, SessionTraffic, Waiter, waits};
+use identity::Token;
 use lease::{CreateGuid, Delegation, FileKey, NfsRequest, OpenId};
-use smb_logon::Token;
-use smb_service::budget::Memory;
-use smb_service::{Audited, Caller, NoRoom, Origin, SessionTraffic, Waiter, waits};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::data::FILE_SYNC;

@@ -7,8 +7,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use smb_service::budget::MemoryAccount;
-use smb_service::{Origin, Protocol};
+use files::budget::MemoryAccount;
+use files::{Origin, Protocol};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};

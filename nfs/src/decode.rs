@@ -3,7 +3,7 @@
 mod minor_2;
 
 use bytes::Bytes;
-use smb_service::posix::SpecialKind;
+use files::posix::SpecialKind;
 
 pub(crate) use self::minor_2::{OnRange, OnXattr};
 use crate::attributes::Fattr;

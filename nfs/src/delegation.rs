@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
+use files::posix::InodeAttributes;
 use lease::{Delegation, FileKey, OpenId};
-use smb_service::posix::InodeAttributes;
 
 use crate::decode::Sequence;
 use crate::state::{Other, Part, StateId};

@@ -5,11 +5,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use files::{Caller, Error, Service, Share, ShareSpec, SilentWaiter, Waiter};
 use futures::{StreamExt, stream};
+use identity::Token;
 use lease::{OpenId, Rejection, VolumeId};
 use parking_lot::Mutex;
-use smb_logon::Token;
-use smb_service::{Caller, Error, Service, Share, ShareSpec, SilentWaiter, Waiter};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -220,7 +220,7 @@ fn shares_of(service: &Service) -> BTreeMap<u64, Arc<ShareSpec>> {
 }
 
 /// Closes one open in the table.
-pub(crate) async fn close(caller: &mut Caller<'_>, part: Part) -> smb_service::Result<()> {
+pub(crate) async fn close(caller: &mut Caller<'_>, part: Part) -> files::Result<()> {
     match part.open {
         Some(open) => open.close(caller).await,
         None => caller.service.close_unused(caller.session, part.id).await,

@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use files::posix::Inode;
+use files::{Origin, Protocol, Waiter};
+use identity::Token;
 use lease::{ByteRange, FileKey, NfsOwner, RangeLock};
-use smb_logon::Token;
-use smb_service::posix::Inode;
-use smb_service::{Origin, Protocol, Waiter};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -203,7 +203,7 @@ impl Life {
         client: &Client,
         refused: &Refused,
         (stand_in, cancel): (NfsOwner, &CancellationToken),
-    ) -> smb_service::Result<bool> {
+    ) -> files::Result<bool> {
         let (file, owner) = (refused.inode.key(), client.owner(refused.owner.0));
         // The owner's own lock would keep its stand-in waiting for ever.
         if self.service.has_locks_in(file.clone(), owner, refused.lock.range).await? {
@@ -213,7 +213,7 @@ impl Life {
             return Ok(false);
         }
         let waiter = &mut Waiting { origin: Origin::new(Protocol::Nfs, client.principal.address), cancel: cancel.clone() };
-        let mut caller = self.caller_for(client, waiter).ok_or(smb_service::Error::Unavailable)?;
+        let mut caller = self.caller_for(client, waiter).ok_or(files::Error::Unavailable)?;
         caller.token = Arc::clone(&refused.user);
         refused.inode.ask_for_lock(&mut caller, (stand_in, refused.lock), true).await.map(|()| true)
     }

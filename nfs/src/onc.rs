@@ -1,6 +1,6 @@
 //! The headers of ONC RPC (RFC 5531), and the credentials of AUTH_SYS.
 
-use smb_logon::unix::NOBODY;
+use identity::unix::NOBODY;
 
 use crate::status::Result;
 use crate::xdr::{Reader, Writer};

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use files::SilentWaiter;
+use files::posix::{NfsListener, NfsNotice};
 use lease::{ConnectionId, OpenId, SessionId};
-use smb_service::SilentWaiter;
-use smb_service::posix::{NfsListener, NfsNotice};
 use tokio::time::sleep;
 
 use crate::callback::Callback;

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use files::Service;
+use files::budget::Descriptors;
+use identity::auth::{ServerNames, Users};
 use lease::OpenId;
 use parking_lot::Mutex;
+use pool::Pool;
 use rpc::proto::v1 as pb;
-use smb_logon::auth::{ServerNames, Users};
-use smb_pool::Pool;
-use smb_service::Service;
-use smb_service::budget::Descriptors;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -69,7 +69,7 @@ impl Port {
     fn open(self: &Arc<Self>) -> io::Result<()> {
         let mut is_open = self.is_open.lock();
         if !*is_open {
-            let listener = smb_pool::listen(self.address)?;
+            let listener = pool::listen(self.address)?;
             tracing::info!(address = %listener.local_addr()?, "serving NFS");
             tokio::spawn(self.stop.clone().run_until_cancelled_owned(accept(listener, Arc::clone(self))));
             *is_open = true;

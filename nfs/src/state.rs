@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use files::{AccessMask, Open, index_number};
 use lease::{Delegation, FileKey, LastingOpen, OpenId};
-use smb_service::{AccessMask, Open, index_number};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::client::ClientId;

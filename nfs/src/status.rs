@@ -1,7 +1,7 @@
 //! The results of operations (RFC 8881, 15.1), and the result for each error of the file service.
 
+use files::{Error, Fault, FileError, NoRoom};
 use lease::Rejection;
-use smb_service::{Error, Fault, FileError, NoRoom};
 
 /// An nfsstat4.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

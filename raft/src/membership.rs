@@ -1,12 +1,6 @@
 //! Who belongs to the cluster, and who leads it.
 //!
-//! Two majorities of the members must never decide without each other. That needs two things of every change of the members, and this
-//! release of openraft sees to neither, so [`Membership::change`] does:
-//!
-//! * *One voter changes at a time.* Then every majority of the voters before shares a voter with every majority of those after.
-//! * *The leader has committed an entry of its own term before.* Otherwise an earlier leader may still have a change of its own under way that this
-//!   one does not know of, from the same members as before. Each of the two changes alone is of one voter, but the two results differ by two
-//!   voters: both could be committed, and one of them be lost.
+//! openraft changes the voters in two steps, between which the old and the new majority both have to agree.
 
 mod handover;
 
@@ -59,7 +53,9 @@ impl Membership<'_> {
         match self.raft.initialize(members).await {
             Ok(()) => Ok(()),
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Err(MembershipError::AlreadyFormed),
-            Err(RaftError::APIError(error @ InitializeError::NotInMembers(_))) => Err(MembershipError::Refused(error.to_string())),
+            Err(RaftError::APIError(error @ (InitializeError::NotInMembers(_) | InitializeError::InvalidMembership(_)))) => {
+                Err(MembershipError::Refused(error.to_string()))
+            }
             Err(RaftError::Fatal(_)) => Err(MembershipError::Stopping),
         }
     }
@@ -168,12 +164,8 @@ impl Membership<'_> {
         }
     }
 
-    /// Changes the members, of whom at most one gets or loses a vote (see the top of this file).
     async fn change(&self, change: Change, retain: bool) -> Result<(), MembershipError> {
         let (term, metrics) = self.wait_until_settled().await?;
-        if voters_changed(&change, &voters(&metrics)).is_none_or(|changed| changed > 1) {
-            return Err(MembershipError::Refused("only one voter can be added or removed at a time".to_owned()));
-        }
         // openraft would add a node that another operator has just removed.
         if let ChangeMembers::SetNodes(nodes) = &change
             && !nodes.keys().all(|node| members(&metrics).contains_key(node))
@@ -192,7 +184,8 @@ impl Membership<'_> {
         }
     }
 
-    /// Waits until this node has committed an entry of the term that it leads in. That term, and how things stand then.
+    /// Waits until this leader has committed an entry of its own term, because openraft refuses a
+    /// change before that. Returns the term, and the metrics of that moment.
     async fn wait_until_settled(&self) -> Result<(Term, Metrics), MembershipError> {
         let deadline = Instant::now() + self.timeout;
         loop {
@@ -267,19 +260,6 @@ fn is_settled(metrics: &Metrics, term: &Term) -> bool {
 fn unchanged_since(term: Term, metrics: &Metrics) -> [Precondition<TypeConfig>; 2] {
     let last_membership_log_id = *metrics.membership_config.log_id();
     [Precondition::CommittedLeaderId { committed_leader_id: term }, Precondition::LastMembershipLogId { last_membership_log_id }]
-}
-
-/// How many nodes a change gives a vote or takes it from; `None` for kinds of changes that this crate does not make.
-fn voters_changed(change: &Change, voters: &BTreeSet<NodeId>) -> Option<usize> {
-    match change {
-        ChangeMembers::AddNodes(_) | ChangeMembers::SetNodes(_) | ChangeMembers::RemoveNodes(_) => Some(0),
-        ChangeMembers::AddVoterIds(nodes) => Some(nodes.difference(voters).count()),
-        ChangeMembers::RemoveVoters(nodes) => Some(nodes.intersection(voters).count()),
-        ChangeMembers::AddVoters(_)
-        | ChangeMembers::ReplaceAllVoters(_)
-        | ChangeMembers::ReplaceAllNodes(_)
-        | ChangeMembers::Batch(_) => None,
-    }
 }
 
 fn members(metrics: &Metrics) -> BTreeMap<NodeId, Member> {

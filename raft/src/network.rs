@@ -15,8 +15,7 @@ use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError
 use openraft::metrics::RaftServerMetrics;
 use openraft::network::{Backoff, RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias::WatchReceiverOf;
 use tokio::sync::oneshot;
@@ -182,7 +181,7 @@ impl Link {
         sent: &AtomicU64,
         answered: u64,
         began_at: u64,
-    ) -> Option<Result<StreamAppendResult<TypeConfig>, RpcError>> {
+    ) -> Option<Result<AppendResult<TypeConfig>, RpcError>> {
         let is_waiting = || sent.load(Ordering::Acquire) > answered;
         let failed = |error| self.failed(error, RPCTypes::AppendEntries, self.append_timeout);
         loop {
@@ -204,7 +203,7 @@ impl Link {
 
     /// Passes on what a follower has got by a stream that began at this entry, unless that is so little that he is to get a snapshot: after an
     /// error, consensus looks what he needs. Who has got nothing may be getting one already.
-    fn keeps_up(&self, result: StreamAppendResult<TypeConfig>, began_at: u64) -> Result<StreamAppendResult<TypeConfig>, RpcError> {
+    fn keeps_up(&self, result: AppendResult<TypeConfig>, began_at: u64) -> Result<AppendResult<TypeConfig>, RpcError> {
         let has = result.as_ref().ok().and_then(|matched| matched.map(|id| id.index));
         has.inspect(|has| self.pace.answered(self.target, *has));
         match has.filter(|has| *has > began_at && *has < self.left_behind.load(Ordering::Relaxed)) {
@@ -224,26 +223,20 @@ impl RaftNetworkV2<TypeConfig> for Link {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
-        let last = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
+    ) -> Result<AppendResult<TypeConfig>, RpcError> {
         let (interval, begun) = (option.hard_ttl(), tokio::time::Instant::now());
         let calling = self.call(Verb::Heartbeat, RPCTypes::AppendEntries, &rpc, interval * self.heartbeat_intervals);
-        let result: Result<StreamAppendResult<TypeConfig>, _> = unhurried(calling).await;
+        let result = unhurried(calling).await;
         self.heartbeat_intervals =
             if begun.elapsed() < interval { 1 } else { (self.heartbeat_intervals * 2).min(HEARTBEAT_INTERVALS_MAX) };
-        Ok(match result? {
-            Ok(matched) if matched == last => AppendEntriesResponse::Success,
-            Ok(matched) => AppendEntriesResponse::PartialSuccess(matched),
-            Err(StreamAppendError::Conflict(_)) => AppendEntriesResponse::Conflict,
-            Err(StreamAppendError::HigherVote(vote)) => AppendEntriesResponse::HigherVote(vote),
-        })
+        result
     }
 
     fn stream_append<S>(
         &mut self,
         mut input: S,
         option: RPCOption,
-    ) -> BoxFuture<'_, Result<BoxStream<'_, Result<StreamAppendResult<TypeConfig>, RpcError>>, RpcError>>
+    ) -> BoxFuture<'_, Result<BoxStream<'_, Result<AppendResult<TypeConfig>, RpcError>>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     {
@@ -251,8 +244,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
             return stream_append_sequential(self, input, option);
         }
         Box::pin(async move {
-            // openraft pauses after an error while it is asked for the next request, and only there: a stream that was opened, and
-            // failed, without asking would be tried again and again without a pause.
+            // The first request tells where the stream begins.
             let Some(first) = input.next().await else { return Ok(futures::stream::empty().boxed()) };
             let began_at = first.prev_log_id.map_or(0, |id| id.index);
             // It waits for its answer from here on, whatever becomes of the connection.

@@ -84,7 +84,7 @@ impl Pace {
             let stored = Arc::clone(&metrics.borrow_and_update().membership_config);
             let membership = stored.membership();
             let is_changing = membership.get_joint_config().len() > 1;
-            self.set_members(own, membership.voter_ids().collect(), membership.learner_ids(), is_changing);
+            self.set_members(own, membership.voter_ids().collect(), membership.non_write_voter_ids(), is_changing);
             if metrics.changed().await.is_err() {
                 return;
             }

@@ -6,8 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{FutureExt, Stream, StreamExt};
+use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest};
 use openraft::type_config::alias::InstantOf;
 use openraft::{Instant as _, RaftState, ReadPolicy};
 use parking_lot::Mutex;
@@ -15,7 +16,7 @@ use tokio::sync::{oneshot, watch};
 
 use crate::codec::CodecError;
 use crate::codec::entry::decode_actions;
-use crate::codec::peer::{DescriptionRecord, PeerMessage, ReadIndexRecord};
+use crate::codec::peer::{DescriptionRecord, PeerMessage, ReadIndexRecord, decode_vote_request};
 use crate::error::PeerError;
 use crate::leadership::{Heard, Leadership};
 use crate::machine::Raft;
@@ -56,7 +57,8 @@ impl PeerEndpoint {
         match verb {
             Verb::Heartbeat => self.heartbeat(message).await,
             Verb::Vote => {
-                let request = decode::<VoteRequest<TypeConfig>>(message)?;
+                let followed = self.raft.server_metrics().borrow_watched().vote;
+                let request = decode_vote_request(message, Some(followed)).map_err(|error| malformed(&error))?;
                 self.raft.vote(request).await.map(|response| response.encode()).map_err(stopping)
             }
             Verb::PreVote => {
@@ -117,25 +119,20 @@ impl PeerEndpoint {
         let vote = decode::<Vote>(head)?;
         let file = receive(self.snapshots.clone(), chunks).await?;
         tracing::info!(%from, meta = %file.meta(), bytes = file.size(), "installing a snapshot of the leader");
-        let (meta, prev_log_id) = (file.meta().clone(), file.meta().last_log_id);
+        let meta = file.meta().clone();
         let response = self.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: file }).await.map_err(stopping)?;
-        // Consensus skips a snapshot whose entries are in the node's log, even if they are not on its disk yet. The leader would count them as durable, and
-        // after a crash of this node never send them again. An append without entries is answered when the log is on the disk.
-        let no_entries = AppendEntriesRequest { vote, prev_log_id, entries: Vec::new(), leader_commit: None };
-        self.raft.append_entries(no_entries).await.map_err(stopping)?;
         Ok(response.vote.encode())
     }
 
     async fn heartbeat(&self, message: Bytes) -> Result<Bytes, PeerError> {
         let request = decode::<AppendEntriesRequest<TypeConfig>>(message)?;
         let previous = request.prev_log_id;
-        let last = request.entries.last().map(|entry| entry.log_id).or(previous);
         let (vote, has_entries) = (request.vote, !request.entries.is_empty());
         // Consensus answers only when all that came before is on disk, also when there is nothing new. But a leader that hears nothing while the disks are
         // busy takes itself for cut off, and refuses everything.
-        let result: StreamAppendResult<TypeConfig> = tokio::select! {
+        let result: AppendResult<TypeConfig> = tokio::select! {
             biased;
-            response = self.raft.append_entries(request) => response.map_err(stopping)?.into_stream_result(previous, last),
+            response = self.raft.append_entries(request) => response.map_err(stopping)?,
             true = self.follows(vote), if !has_entries => Ok(previous),
         };
         if accepted(&result) {
@@ -219,8 +216,8 @@ pub(crate) async fn read_index(raft: &Raft, leadership: &watch::Receiver<Leaders
 }
 
 /// Whether the sender of an append was taken for the leader.
-fn accepted(result: &StreamAppendResult<TypeConfig>) -> bool {
-    !matches!(result, Err(StreamAppendError::HigherVote(_)))
+fn accepted(result: &AppendResult<TypeConfig>) -> bool {
+    !matches!(result, Err(AppendError::HigherVote(_)))
 }
 
 fn decode<M: PeerMessage>(message: Bytes) -> Result<M, PeerError> {

@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use smb_pool::Pool;
-use smb_service::budget::Descriptors;
+use files::budget::Descriptors;
+use pool::Pool;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use files::budget::host;
 use parking_lot::Mutex;
-use smb_service::budget::host;
 
 use crate::limits::{Limits, Refusal};
 

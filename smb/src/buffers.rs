@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use files::budget::Memory;
 use parking_lot::{Mutex, MutexGuard};
-use smb_service::budget::Memory;
 
 /// Smaller buffers than this come from the allocator, which has memory for them at hand. In bytes.
 const LARGE: usize = 64 << 10;

@@ -84,7 +84,7 @@ impl Clients {
             path: format!("{}\\{}", open.share.config().name, open.path()),
             access: open.access.bits(),
         });
-        files.filter(|file| smb_service::is_wanted(wanted, file)).take(wanted.page_size as usize).collect()
+        files.filter(|file| files::is_wanted(wanted, file)).take(wanted.page_size as usize).collect()
     }
 
     /// Ends sessions, and closes their files.

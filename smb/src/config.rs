@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use files::ShareConfig;
+use identity::auth::{ServerNames, Users};
+use identity::domain::Domain;
 use rpc::NearTable;
-use smb_logon::auth::{ServerNames, Users};
-use smb_logon::domain::Domain;
-use smb_service::ShareConfig;
 
 use crate::limits::Limits;
 
@@ -42,8 +42,8 @@ pub struct Config {
 }
 
 impl Config {
-    pub(crate) fn accounts(&self) -> smb_logon::Accounts<'_> {
-        smb_logon::Accounts { names: &self.names, users: &self.users, domain: self.domain.as_ref() }
+    pub(crate) fn accounts(&self) -> identity::Accounts<'_> {
+        identity::Accounts { names: &self.names, users: &self.users, domain: self.domain.as_ref() }
     }
 
     /// A domain that only the catalog has requires signatures too. Without them, a ticket that was copied from the network would work on another node.
@@ -55,7 +55,7 @@ impl Config {
     pub fn new(listen: SocketAddr) -> Config {
         Config {
             listen,
-            guid: crate::identity::DEFAULT_GUID,
+            guid: crate::server_identity::DEFAULT_GUID,
             names: ServerNames::new("tenure"),
             users: Users::default(),
             domain: None,

@@ -10,11 +10,11 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use files::budget::{Memory, MemoryAccount};
+use files::{Origin, Protocol};
+use identity::auth::Acceptor;
 use lease::{ClientGuid, ConnectionId, SessionId};
 use parking_lot::{Mutex, MutexGuard};
-use smb_logon::auth::Acceptor;
-use smb_service::budget::{Memory, MemoryAccount};
-use smb_service::{Origin, Protocol};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};

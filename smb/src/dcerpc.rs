@@ -65,7 +65,7 @@ enum Fault {
     UnknownInterface = 0x1c01_0003,
 }
 
-type Answer = Result<smb_logon::ndr::Writer, Fault>;
+type Answer = Result<identity::ndr::Writer, Fault>;
 
 /// The results of calls (MS-ERREF 2.2).
 mod win32 {

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
+use files::{Purpose, Share, waits};
 use futures::future::BoxFuture;
-use smb_service::{Purpose, Share, waits};
 use tenure_sdk::TRACE_TARGET;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;

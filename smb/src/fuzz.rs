@@ -1,6 +1,6 @@
 //! The fuzz targets for the parsers that run before a logon. Those parsers are private. This is no stable API.
 
-pub use smb_logon::fuzz::{kerberos, spnego};
+pub use identity::fuzz::{kerberos, spnego};
 
 pub use crate::dcerpc::fuzz::dcerpc;
 

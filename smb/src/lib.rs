@@ -26,48 +26,48 @@ mod dispatch;
 #[doc(hidden)]
 pub mod fuzz;
 mod handler;
-mod identity;
 mod life;
 mod limits;
 mod ntstatus;
 mod open;
 mod request;
 mod server;
+mod server_identity;
 mod session;
 mod tcp;
 
-pub use clients::{Clients, DIALECT_NAMES};
-pub use config::Config;
-pub use limits::{Limits, Refusal, UNREACHABLE_MAX, UNREACHABLE_MIN};
-pub use server::{Figures, Served, SmbServer, StartError};
-pub use smb_logon::{Accounts, Sid, Token, auth, domain, unix};
-pub use smb_service::budget::descriptor_refusals;
-pub use smb_service::{
+pub use ::files::budget::descriptor_refusals;
+pub use ::files::{
     AUDIT_TARGET, Fault, Homes, LATENCY_BOUNDS_MICROS, LateClient, Permissions, Recycling, ServerRules, ShareConfig, ShareSource,
     ShareSpec, Shares, Snapshotting, TrafficTotals, UnixRules, samba,
 };
 #[doc(hidden)]
-pub use smb_service::{
+pub use ::files::{
     Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Rates, budget::memory_in_use, budget::memory_waits,
     is_wanted,
 };
+pub use clients::{Clients, DIALECT_NAMES};
+pub use config::Config;
+pub use identity::{Accounts, Sid, Token, auth, domain, unix};
+pub use limits::{Limits, Refusal, UNREACHABLE_MAX, UNREACHABLE_MIN};
+pub use server::{Figures, Served, SmbServer, StartError};
 pub use smb_wire::{crypto, inbound, wire};
 
 /// Files of a folder of the host, as SMB sees them.
 pub mod files {
-    pub use smb_files::{
+    pub use storage::{
         Abilities, Attributes, Defect, EXTRA_BYTES_MAX, Entry, Error, Extra, Follower, Found, Handle, History, Journal, Kind,
         LISTING_NAMES_MAX, Listing, Lookup, NAME_BYTES_MAX, Name, PATH_BYTES_MAX, PATTERN_CHARS_MAX, Pattern, RECORD_BYTES_MAX,
         Result, STREAMS_PER_FILE_MAX, SmbPath, Snapshot, SnapshotFolder, Space, Stat, StreamInfo, StreamPart, Times, Volume, fold,
         index_number, is_on_ceph, short_name,
     };
     #[doc(hidden)]
-    pub use smb_files::{CephMount, MountTable, Storage, Threads};
+    pub use storage::{CephMount, MountTable, Storage, Threads};
 }
 
 /// The address pool: addresses that go to another node with their clients.
 pub mod pool {
     #[doc(hidden)]
-    pub use smb_pool::Selector;
-    pub use smb_pool::{Client, Holdings, Pool, PoolAddress, RESET_AFTER, RESET_WITHIN, check, interface_for, remove, reset};
+    pub use pool::Selector;
+    pub use pool::{Client, Holdings, Pool, PoolAddress, RESET_AFTER, RESET_WITHIN, check, interface_for, remove, reset};
 }

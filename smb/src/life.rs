@@ -10,18 +10,18 @@ mod sessions;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use files::{Open, Service};
 use lease::{ClientGuid, ConnectionId, CreateGuid, Generation, LeaseKey, OpenId, SessionId};
 use parking_lot::{Mutex, MutexGuard};
-use smb_pool::Pool;
-use smb_service::{Open, Service};
+use pool::Pool;
 
 use self::channels::Subject;
 pub(crate) use self::opening::OpeningGuard;
 use crate::buffers::Buffers;
 use crate::config::Config;
 use crate::connection::Connection;
-use crate::identity::Identity;
 use crate::limits::Refusals;
+use crate::server_identity::Identity;
 use crate::session::{Channel, Session};
 use crate::tcp::SendQueues;
 use crate::wire::NtStatus;

@@ -1,7 +1,7 @@
 //! The errors of the file service, as NTSTATUS. Exhaustive: a new error has to be given its place here.
 
+use files::{Error as ServiceError, FileError as Error};
 use lease::Rejection;
-use smb_service::{Error as ServiceError, FileError as Error};
 
 use crate::wire::NtStatus;
 

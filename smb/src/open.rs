@@ -23,7 +23,7 @@ pub(crate) const MODE_SETTABLE: CreateOptions = CreateOptions::WRITE_THROUGH.uni
 pub(crate) struct Open {
     /// The id that the client knows. It is that of `file`, unless a rename has moved the open to another stream.
     pub(crate) id: OpenId,
-    pub(crate) file: Arc<smb_service::Open>,
+    pub(crate) file: Arc<files::Open>,
     /// The tree connect that it was opened on.
     pub(crate) tree: u32,
     /// The break of its oplock that was sent last, to be named by its acknowledgement.
@@ -44,20 +44,20 @@ pub(crate) struct SentBreak {
 
 impl Open {
     /// `sequence` is the channel sequence of the CREATE.
-    pub(crate) fn new(file: Arc<smb_service::Open>, tree: u32, sequence: u16) -> Open {
+    pub(crate) fn new(file: Arc<files::Open>, tree: u32, sequence: u16) -> Open {
         let (mode, channel) = (AtomicU32::new(file.options.bits() & MODE), Arc::<ChannelSequence>::default());
         channel.begin(sequence);
         Open { id: file.id, file, tree, last_break: Mutex::default(), mode, channel }
     }
 
     /// This open after a rename from or to the unnamed stream.
-    pub(crate) fn moved_to(&self, file: Arc<smb_service::Open>) -> Open {
+    pub(crate) fn moved_to(&self, file: Arc<files::Open>) -> Open {
         let (mode, channel) = (self.mode().bits().into(), Arc::clone(&self.channel));
         Open { id: self.id, file, tree: self.tree, last_break: Mutex::default(), mode, channel }
     }
 
     /// The service's open. Without other references to it, its close also waits for the host's descriptor.
-    pub(crate) fn into_file(self: Arc<Self>) -> Arc<smb_service::Open> {
+    pub(crate) fn into_file(self: Arc<Self>) -> Arc<files::Open> {
         Arc::clone(&self.file)
     }
 
@@ -76,9 +76,9 @@ impl Open {
 }
 
 impl Deref for Open {
-    type Target = smb_service::Open;
+    type Target = files::Open;
 
-    fn deref(&self) -> &smb_service::Open {
+    fn deref(&self) -> &files::Open {
         &self.file
     }
 }

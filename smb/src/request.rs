@@ -8,8 +8,8 @@ mod waiting;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use files::{Audited, Caller, Purpose};
 use lease::{LeaseKey, OpenId};
-use smb_service::{Audited, Caller, Purpose};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::find::{check_signature, sealing_session, session_of};
@@ -133,7 +133,7 @@ impl Context {
     }
 
     /// The numbers by which clients know this cluster.
-    pub(crate) fn identity(&self) -> crate::identity::Identity {
+    pub(crate) fn identity(&self) -> crate::server_identity::Identity {
         self.life.identity
     }
 

@@ -6,9 +6,9 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use files::{CONTENDED_PAUSE, OwnNode, Service, ShareSource, Shares};
+use pool::{Listeners, Pool};
 use rpc::{NearPool as _, NearTable, Ready};
-use smb_pool::{Listeners, Pool};
-use smb_service::{CONTENDED_PAUSE, OwnNode, Service, ShareSource, Shares};
 use tenure_sdk::{Admin, ServerOptions};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -122,7 +122,7 @@ impl SmbServer {
             .unwrap_or_else(|| config.names.dns().to_owned());
         let witness = Arc::new(Witness::new(own.ip(), name));
         for address in [MAPPER_PORT, own.port()].map(|port| SocketAddr::new(ip, port)) {
-            let listener = smb_pool::listen(address).map_err(|error| StartError::Listen { address, error })?;
+            let listener = pool::listen(address).map_err(|error| StartError::Listen { address, error })?;
             self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(dcerpc::serve(
                 listener,
                 Arc::clone(config),
@@ -149,7 +149,7 @@ impl SmbServer {
     fn listen(config: Config, options: ServerOptions, served: Served) -> Result<SmbServer, StartError> {
         let address = config.listen;
         let listen = |error| StartError::Listen { address, error };
-        let listener = smb_pool::listen(address).map_err(listen)?;
+        let listener = pool::listen(address).map_err(listen)?;
         let address = listener.local_addr().map_err(listen)?;
         tracing::info!(%address, "serving SMB");
         // From here on, `served` has the only list of shares.
@@ -225,7 +225,7 @@ async fn register(
     config: &Config,
     options: &ServerOptions,
     pause: Duration,
-) -> Result<(Arc<Service>, smb_service::Notices), tenure_sdk::ClientError> {
+) -> Result<(Arc<Service>, files::Notices), tenure_sdk::ClientError> {
     let catch_up = || futures::future::OptionFuture::from(shares.source().map(ShareSource::catch_up));
     catch_up().await;
     let begun = Service::start(Arc::clone(shares), config.near.clone(), options.clone(), pause).await?;

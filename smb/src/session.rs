@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
+use files::Share;
+use identity::Token;
+use identity::auth::Acceptor;
 use lease::{ClientGuid, ConnectionId, CreateGuid, LeaseKey, OpenId, SessionId};
 use parking_lot::Mutex;
-use smb_logon::Token;
-use smb_logon::auth::Acceptor;
-use smb_service::Share;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::usage::Usage;
@@ -195,7 +195,7 @@ impl Session {
 
     /// True if the client has to log on again with a new ticket.
     pub(crate) fn has_expired(&self) -> bool {
-        self.is_of_domain() && self.expires.load(Ordering::Relaxed) <= smb_logon::domain::now()
+        self.is_of_domain() && self.expires.load(Ordering::Relaxed) <= identity::domain::now()
     }
 
     /// The session as this connection has it.

@@ -1,6 +1,6 @@
 //! The parts of NDR that the calls and the PAC use, little-endian (C706, chapter 14).
 
-use smb_wire::wire::text;
+use terms::text;
 
 use crate::Sid;
 

@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 
 use lease::FileId;
 use parking_lot::Mutex;
-use smb_files::{Handle, Kind, SharedFile, Stat};
+use storage::{Handle, Kind, SharedFile, Stat};
 
 use super::Descriptors;
 use crate::terms::AccessMask;

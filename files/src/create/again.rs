@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use lease::{CreateGuid, Durable, FileKey, Grant, LeaseRequest, OpenId, OpenedAs, OplockLevel, Reconnect, Rejection};
-use smb_files::Error::{AccessDenied, Busy, Exhausted, InvalidName, Io, NotDirectory, NotFound, PathNotFound, Unavailable};
-use smb_files::{Handle, SmbPath, fold};
+use storage::Error::{AccessDenied, Busy, Exhausted, InvalidName, Io, NotDirectory, NotFound, PathNotFound, Unavailable};
+use storage::{Handle, SmbPath, fold};
 use tenure_sdk::{CallError, Opened, Reconnected};
 
 use super::rights::maximal;

@@ -6,7 +6,7 @@ use lease::{
     Access, CreateGuid, Delegation, Disposition, FileId, FileKey, Folder, LeaseRequest, NfsCommand, Open, Rejection,
     Share as ShareMode, Subject,
 };
-use smb_files::Kind;
+use storage::Kind;
 use tenure_sdk::{CallError, Opened};
 
 use super::Wanted;

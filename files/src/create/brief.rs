@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use smb_files::Kind;
+use storage::Kind;
 
 use super::target::Target;
 use super::{Created, Wanted, look};

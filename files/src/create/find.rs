@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use identity::Token;
 use lease::{FileKey, Rejection};
-use smb_files::{self as files, Attributes, Case, Error, Extra, Handle, Kind, Object, SmbPath};
-use smb_logon::Token;
+use storage::{Attributes, Case, Error, Extra, Handle, Kind, Object, SmbPath};
 
 use super::target::Target;
 use super::{Wanted, look, rights};
@@ -118,13 +118,13 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
 }
 
 /// Whether this very request has made the file, and was not granted.
-fn is_made_by(handle: &Handle, wanted: &Wanted) -> files::Result<bool> {
+fn is_made_by(handle: &Handle, wanted: &Wanted) -> storage::Result<bool> {
     let Some(guid) = wanted.persistent().filter(|_| handle.stream_name().is_none()) else { return Ok(false) };
     Ok(handle.extra(Extra::Maker)? == guid.to_bytes())
 }
 
 /// True if an earlier try of this exclusive creation has made the file.
-fn has_verifier(handle: &Handle, wanted: &Wanted) -> files::Result<bool> {
+fn has_verifier(handle: &Handle, wanted: &Wanted) -> storage::Result<bool> {
     let Some(verifier) = wanted.posix.and_then(|posix| posix.verifier) else { return Ok(false) };
     Ok(handle.extra(Extra::Maker)? == verifier)
 }

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use smb_files::Error::AccessDenied;
+use storage::Error::AccessDenied;
 
 use super::{Created, Wanted};
 use crate::caller::Caller;

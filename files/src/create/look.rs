@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use lease::{Access, Operation, OplockLevel};
-use smb_files::Stat;
+use storage::Stat;
 
 use super::target::Target;
 use super::{Created, Wanted};

@@ -1,6 +1,6 @@
 //! What an open is granted, by the security descriptors of the file and its folder (MS-FSA 2.1.5.1.1, 2.1.5.1.2.1).
 
-use smb_files::{self as files, Attributes, Error, Handle, Kind, NewFile, Stat};
+use storage::{Attributes, Error, Handle, Kind, NewFile, Stat};
 
 use super::Wanted;
 use crate::error::Result;
@@ -23,7 +23,7 @@ pub(super) struct Rights {
 }
 
 /// All that somebody may do with a file below these folders, of what its share allows.
-pub(super) fn maximal(share: &Share, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> files::Result<AccessMask> {
+pub(super) fn maximal(share: &Share, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> storage::Result<AccessMask> {
     Ok(share.allowed(token, handle, above)? & share.config().allows(token))
 }
 
@@ -93,7 +93,7 @@ pub(super) fn permissions_of_new(
     token: &Token,
     wanted: &Wanted,
     (folders, kind): (&[Vec<u8>], Kind),
-) -> files::Result<NewFile> {
+) -> storage::Result<NewFile> {
     match kind {
         Kind::File if wanted.path.has_trailing_separator() => return Err(Error::InvalidName),
         Kind::Directory if wanted.attributes.contains(Attributes::TEMPORARY) => return Err(Error::InvalidParameter),

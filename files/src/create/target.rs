@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use lease::{Access, Operation, Share as ShareMode};
-use smb_files::{Handle, Kind, Stat};
+use storage::{Handle, Kind, Stat};
 
 use super::rights::Rights;
 use crate::budget::Reader;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use identity::Token;
 use lease::OplockLevel;
-use smb_files::Error::{Exists, NotFound, WriteProtected};
-use smb_files::{Handle, Resolve, Stat};
-use smb_logon::Token;
+use storage::Error::{Exists, NotFound, WriteProtected};
+use storage::{Handle, Resolve, Stat};
 
 use super::rights::{self, Rights};
 use super::{Created, Wanted};

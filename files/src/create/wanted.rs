@@ -1,9 +1,9 @@
 //! What a client asks for when it opens a file, and the checks that need no lease table (MS-FSA 2.1.5.1).
 
+use identity::Token;
 use lease::{AppInstance, CreateGuid, DurableRequest, LeaseRequest, OplockLevel};
-use smb_files::Error::{AccessDenied, Exists, InvalidName, InvalidParameter, IsDirectory, NotDirectory};
-use smb_files::{Attributes, Kind, SmbPath, Stat};
-use smb_logon::Token;
+use storage::Error::{AccessDenied, Exists, InvalidName, InvalidParameter, IsDirectory, NotDirectory};
+use storage::{Attributes, Kind, SmbPath, Stat};
 
 use crate::error::{Error, Result};
 use crate::rules::ShareSpec;

@@ -3,7 +3,7 @@
 //! They are FileFullEaInformation with names in capitals: nodes of older versions serve the same files, know no other names, and find an attribute by
 //! just these bytes. Which letters a client has written small stands behind each attribute, where such a node does not look.
 
-use smb_files::EXTRA_BYTES_MAX;
+use storage::EXTRA_BYTES_MAX;
 
 use crate::terms::ea_format::{FullEa, decode_followed, encode_attributes, encode_followed};
 

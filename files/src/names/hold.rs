@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use lease::{Intent, OpenId, Rejection, Settlement};
-use smb_files::{self as files, ChangedFolders, Permit};
+use storage::{ChangedFolders, Permit};
 use tenure_sdk::StandingIntent;
 
 use super::{By, unheld};
@@ -14,7 +14,7 @@ use crate::service::{EARLY_ANSWER_HOLDS, Service};
 use crate::share::{Cost, Share};
 
 /// Changes the storage and tells the watchers. It runs on a thread of the share.
-pub(super) type Change = Box<dyn FnOnce(&Share, Permit<'_>) -> files::Result<ChangedFolders> + Send>;
+pub(super) type Change = Box<dyn FnOnce(&Share, Permit<'_>) -> storage::Result<ChangedFolders> + Send>;
 
 /// The reason for which no other client gets at the files of a change.
 pub(super) enum Hold {
@@ -43,11 +43,13 @@ impl Hold {
         !matches!(self, Hold::Early(early) if early.until <= Instant::now())
     }
 
-    fn end(self, changed: &files::Result<ChangedFolders>) {
+    fn end(self, changed: &storage::Result<ChangedFolders>) {
         let settlement = match changed {
             Ok(_) => Settlement::Done,
             // A network file system may have made the change, or a part of it, before it failed.
-            Err(files::Error::Io(_) | files::Error::Busy | files::Error::DiskFull | files::Error::Exhausted) => Settlement::Unknown,
+            Err(storage::Error::Io(_) | storage::Error::Busy | storage::Error::DiskFull | storage::Error::Exhausted) => {
+                Settlement::Unknown
+            }
             Err(_) => Settlement::NotDone,
         };
         match self {
@@ -106,7 +108,7 @@ impl Share {
         let (service, share, underway) = (Arc::clone(&caller.service), Arc::clone(self), caller.service.changes.token());
         let work = move || {
             let (permit, begun) = (|| service.allows() && hold.holds(), Instant::now());
-            let changed = if permit() { change(&share, &permit) } else { Err(files::Error::Unavailable) };
+            let changed = if permit() { change(&share, &permit) } else { Err(storage::Error::Unavailable) };
             if changed.is_ok() && service.is_lost() && share.volume.mount().is_remote() {
                 service.shares.fencing.calls.report_late(&share.config(), &path, None, begun.elapsed());
             }
@@ -115,7 +117,7 @@ impl Share {
             changed.and_then(|folders| if syncs { folders.sync() } else { Ok(()) })
         };
         match caller.run(self, cost, work).await {
-            Err(files::Error::Unavailable) => Err(Error::Unavailable),
+            Err(storage::Error::Unavailable) => Err(Error::Unavailable),
             changed => Ok(changed?),
         }
     }

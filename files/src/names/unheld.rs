@@ -18,7 +18,7 @@ pub(super) async fn change_names(
 ) -> Result<()> {
     if matches!(&intent.change, NameChange::Link(name) if name.replaces.is_some()) {
         // Only an intent can ask the clients that have the other file open.
-        return Err(smb_files::Error::AccessDenied.into());
+        return Err(storage::Error::AccessDenied.into());
     }
     let (service, asked) = (Arc::clone(&caller.service), intent.without_hold());
     caller.answer_to(service.table.begin_call(&asked)?).await?;

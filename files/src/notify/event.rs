@@ -1,6 +1,6 @@
 //! One thing that happened to one name.
 
-use smb_files::{Handle, Kind, Name, SmbPath};
+use storage::{Handle, Kind, Name, SmbPath};
 
 use crate::terms::{ChangeAction, CompletionFilter};
 

@@ -6,7 +6,7 @@ use std::io::Cursor;
 
 use binrw::{BinRead, BinWrite};
 use lease::FileId;
-use smb_files::SmbPath;
+use storage::SmbPath;
 
 use super::event::Event;
 use crate::terms::{ChangeAction, CompletionFilter};

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use lease::VolumeId;
-use smb_files::{DropOnThreads, Follower, Journal, Threads};
+use storage::{DropOnThreads, Follower, Journal, Threads};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
 

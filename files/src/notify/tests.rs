@@ -1,6 +1,6 @@
 //! What a watch hears, and what not.
 
-use smb_files::{Attributes, Handle, Kind, Volume};
+use storage::{Attributes, Handle, Kind, Volume};
 
 use super::*;
 use crate::terms::{Change, ChangeAction};

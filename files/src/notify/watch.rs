@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
-use smb_files::{Name, SmbPath};
+use storage::{Name, SmbPath};
 use tokio::sync::{Mutex as Turn, Notify};
 
 use super::event::{Event, begins_with};

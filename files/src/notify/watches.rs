@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 
 use lease::FileId;
 use parking_lot::Mutex;
-use smb_files::{Name, SmbPath, fold};
+use storage::{Name, SmbPath, fold};
 
 use super::event::Event;
 use super::message::Message;

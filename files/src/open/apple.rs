@@ -1,7 +1,7 @@
 //! The named streams of a Mac's server: Finder info of a fixed length, resource forks, and empty streams that count as none.
 
 use bytes::Bytes;
-use smb_files::Handle;
+use storage::Handle;
 
 use super::{Open, WriteAt};
 use crate::caller::Caller;

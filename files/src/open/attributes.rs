@@ -1,7 +1,7 @@
 //! Sets times, attributes and extended attributes (MS-FSA 2.1.5.15.2, 2.1.5.15.6, 2.1.5.10.36).
 
 use lease::Operation;
-use smb_files::{self as files, Attributes, Handle, Kind, Times};
+use storage::{Attributes, Handle, Kind, Times};
 
 use super::Open;
 use crate::caller::Caller;
@@ -77,7 +77,7 @@ impl Open {
         &self,
         caller: &mut Caller<'_>,
         filter: CompletionFilter,
-        change: impl FnOnce(&Handle) -> files::Result<()> + Send + 'static,
+        change: impl FnOnce(&Handle) -> storage::Result<()> + Send + 'static,
     ) -> Result<()> {
         self.change(caller, (&Operation::SetAttributes, Cost::Long), |handle| handle.change_metadata(change)).await?;
         self.share.changes.tell(&[Event::modified(&self.handle, filter)]);
@@ -86,7 +86,7 @@ impl Open {
 }
 
 /// A client cannot change whether the root of a volume is hidden or a system folder.
-fn settable_on(handle: &Handle, asked: Attributes) -> files::Result<Attributes> {
+fn settable_on(handle: &Handle, asked: Attributes) -> storage::Result<Attributes> {
     if !handle.path().is_root() {
         return Ok(asked);
     }

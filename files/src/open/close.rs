@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use lease::{FileKey, Operation};
-use smb_files::{self as files, ChangedFolders, Handle};
+use storage::{ChangedFolders, Handle};
 
 use super::Open;
 use crate::caller::Caller;
@@ -108,7 +108,7 @@ impl Open {
             // The open that asked for the deletion is older than this setting, so the file stays.
             caller.audit_open(self, "undelete", None);
             caller.service.table.report_deleted(self.key.clone()).await?;
-            return if self.deletes() { Err(files::Error::AccessDenied.into()) } else { Ok(()) };
+            return if self.deletes() { Err(storage::Error::AccessDenied.into()) } else { Ok(()) };
         }
         self.delete_file(caller, early_until).await
     }
@@ -123,15 +123,15 @@ impl Open {
             let permit = || fence.allows() && early_until.is_none_or(|until| Instant::now() < until);
             let unlink = || unlink_last(handle, meant, || recycle::delete(&share.changes, handle, recycles, &permit));
             let folders = match unlink() {
-                Err(files::Error::NotEmpty) if meant && super::hidden::clear_vetoed(&share, &token, handle, true)? => unlink(),
+                Err(storage::Error::NotEmpty) if meant && super::hidden::clear_vetoed(&share, &token, handle, true)? => unlink(),
                 unlinked => unlinked,
             };
             Ok(folders?.map(|folders| if syncs { folders.sync() } else { Ok(()) }))
         };
         match self.run(caller, Cost::short_if(!syncs && !recycles), unlink).await {
             // An incarnation that has ended owes nothing any more. The table tells another node to delete the file.
-            Err(files::Error::Unavailable) if !service.allows() => return Err(Error::Unavailable),
-            Ok(None) | Err(files::Error::Unavailable) if early_until.is_some() => {
+            Err(storage::Error::Unavailable) if !service.allows() => return Err(Error::Unavailable),
+            Ok(None) | Err(storage::Error::Unavailable) if early_until.is_some() => {
                 // The table orders the deletion only if it has recorded the close. The service does not know that, so the close fails.
                 service.confirm(caller.session, self.id).await.ok();
                 service.table.fetch_owed();
@@ -146,8 +146,8 @@ impl Open {
                 return Ok(synced?);
             }
             // A directory in which something was made meanwhile stays, and who wanted it gone is not told (MS-FSA 2.1.5.5).
-            Err(files::Error::NotEmpty) => caller.audit_open(self, "undelete", None),
-            Err(files::Error::NotFound) => {}
+            Err(storage::Error::NotEmpty) => caller.audit_open(self, "undelete", None),
+            Err(storage::Error::NotFound) => {}
             Err(error) => {
                 caller.audit_open(self, "delete", None);
                 tracing::warn!(file = %self.key, %error, "cannot delete a file at its last close; the file remains");
@@ -176,7 +176,7 @@ impl Open {
         };
         match deleted {
             Ok(()) => Ok(true),
-            Err(Error::File(files::Error::NotFound)) => Ok(false),
+            Err(Error::File(storage::Error::NotFound)) => Ok(false),
             Err(error) => {
                 tracing::warn!(file = %self.key, %error, "cannot delete a hard link on close; the link remains");
                 Err(error)
@@ -189,14 +189,14 @@ impl Open {
 fn unlink_last(
     handle: &Handle,
     meant: bool,
-    delete: impl FnOnce() -> files::Result<ChangedFolders>,
-) -> files::Result<Option<ChangedFolders>> {
+    delete: impl FnOnce() -> storage::Result<ChangedFolders>,
+) -> storage::Result<Option<ChangedFolders>> {
     if !meant && handle.has_other_names()? {
         // Who wanted one name of several gone is not here any more to say which.
-        return Err(files::Error::NotFound);
+        return Err(storage::Error::NotFound);
     }
     match delete() {
-        Err(files::Error::NotFound) if handle.stream_name().is_none() && handle.stat()?.links > 0 => Ok(None),
+        Err(storage::Error::NotFound) if handle.stream_name().is_none() && handle.stat()?.links > 0 => Ok(None),
         unlinked => unlinked.map(Some),
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use lease::{ByteRange, Operation};
-use smb_files::{Handle, Kind};
+use storage::{Handle, Kind};
 
 use super::Open;
 use super::write::{FILE_BYTES_MAX, check_room};

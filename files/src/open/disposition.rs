@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use lease::Operation;
-use smb_files::{Attributes, Kind};
+use storage::{Attributes, Kind};
 
 use super::Open;
 use crate::caller::Caller;

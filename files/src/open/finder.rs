@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use smb_files::{self as files, Entry, Handle, Kind, Name, Object, SmbPath};
-use smb_logon::Token;
+use identity::Token;
+use storage::{Entry, Handle, Kind, Name, Object, SmbPath};
 
 use super::apple::{FINDER_INFO, FORK_STREAM, INFO_BYTES, INFO_STREAM};
 use super::{ListRequest, Open};
@@ -32,11 +32,11 @@ impl Open {
             let Some(name) = name else { return Ok(push(page, entry, &FinderEntry::default())) };
             let folders = match &mut folders {
                 Some(folders) => folders,
-                None => folders.insert([folder.above_now()?, vec![folder.extra(files::Extra::SecurityDescriptor)?]].concat()),
+                None => folders.insert([folder.above_now()?, vec![folder.extra(storage::Extra::SecurityDescriptor)?]].concat()),
             };
             let finder = match look_at((&share, &token), (folder, folders), name) {
                 // The file has gone meanwhile, or the node may not open it.
-                Err(files::Error::NotFound | files::Error::AccessDenied) => FinderEntry::default(),
+                Err(storage::Error::NotFound | storage::Error::AccessDenied) => FinderEntry::default(),
                 finder => finder?,
             };
             // A further spelling of a name keeps the short name that the listing has given it.
@@ -50,7 +50,11 @@ impl Open {
 }
 
 /// `folders` has the security descriptors of the folder and of those above it.
-fn look_at((share, token): (&Share, &Token), (folder, folders): (&Handle, &[Vec<u8>]), name: &Name) -> files::Result<FinderEntry> {
+fn look_at(
+    (share, token): (&Share, &Token),
+    (folder, folders): (&Handle, &[Vec<u8>]),
+    name: &Name,
+) -> storage::Result<FinderEntry> {
     let (file, linked);
     let (file, above): (&Handle, _) = if let Object::File(found) = folder.entry(name)? {
         file = found;
@@ -77,7 +81,7 @@ fn look_at((share, token): (&Share, &Token), (folder, folders): (&Handle, &[Vec<
     Ok(finder)
 }
 
-fn info_of(share: &Share, file: &SmbPath) -> files::Result<[u8; INFO_BYTES]> {
+fn info_of(share: &Share, file: &SmbPath) -> storage::Result<[u8; INFO_BYTES]> {
     let mut stream = [0; INFO_BYTES];
     share.volume.open_existing(&file.with_stream(&Name::stream(INFO_STREAM)?))?.read_at(&mut stream, 0)?;
     Ok(stream)

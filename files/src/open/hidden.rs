@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use smb_files::{self as files, Handle, Kind, Listing, Name, Pattern, SmbPath};
-use smb_logon::Token;
+use identity::Token;
+use storage::{Handle, Kind, Listing, Name, Pattern, SmbPath};
 
 use super::Open;
 use crate::caller::Caller;
@@ -16,7 +16,7 @@ use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, ChangeAction};
 
 /// The host's name for an entry of a listing. A short name must not get a file past a veto.
-fn on_host<'a>(share: &Share, folder: &Handle, name: &'a str) -> files::Result<Cow<'a, str>> {
+fn on_host<'a>(share: &Share, folder: &Handle, name: &'a str) -> storage::Result<Cow<'a, str>> {
     if !name.contains('~') || share.config().veto.is_empty() {
         return Ok(name.into());
     }
@@ -25,7 +25,7 @@ fn on_host<'a>(share: &Share, folder: &Handle, name: &'a str) -> files::Result<C
 }
 
 /// True if a listing of this folder shows the entry.
-pub(super) fn is_listed(share: &Share, token: &Token, folder: &Handle, name: &str) -> files::Result<bool> {
+pub(super) fn is_listed(share: &Share, token: &Token, folder: &Handle, name: &str) -> storage::Result<bool> {
     let config = share.config();
     let checks_links = config.follow_symlinks && (share.volume.is_unix() || !config.top.is_empty());
     if matches!(name, "." | "..") || !config.hide_unreadable && !checks_links && config.veto.is_empty() {
@@ -41,7 +41,7 @@ pub(super) fn is_listed(share: &Share, token: &Token, folder: &Handle, name: &st
 }
 
 /// True if a folder has no entry but vetoed files that go with it. With `really` it deletes those.
-pub(crate) fn clear_vetoed(share: &Share, token: &Token, folder: &Handle, really: bool) -> files::Result<bool> {
+pub(crate) fn clear_vetoed(share: &Share, token: &Token, folder: &Handle, really: bool) -> storage::Result<bool> {
     let (config, mut listing, mut paths) = (share.config(), Listing::new(Pattern::parse("*")?), Vec::new());
     while let Some(entry) = listing.next_entry(folder)?.filter(|_| !config.veto.is_empty()) {
         // Samba's resource forks stay behind when a client deletes their files.
@@ -80,7 +80,7 @@ impl Open {
                 let path = SmbPath::parse(&change.name)?.below(watched.path().names());
                 let may_list = match share.volume.open_existing(&path.parent().unwrap_or_default()) {
                     // Nobody can tell any more who could see it, so the client has to list the folder.
-                    Err(files::Error::NotFound | files::Error::PathNotFound) => return Ok(Some(Notification::TooMany)),
+                    Err(storage::Error::NotFound | storage::Error::PathNotFound) => return Ok(Some(Notification::TooMany)),
                     folder => {
                         folder.and_then(|folder| share.allowed(&token, &folder, folder.above()))?.contains(AccessMask::READ_DATA)
                     }
@@ -108,7 +108,7 @@ impl Open {
         let find = move || {
             let link = volume.open_symlink(&path)?;
             let is_allowed = actor.is_some_and(|actor| actor.may_unlink(&link.above, link.owners.0));
-            if is_allowed { Ok(link) } else { Err(files::Error::AccessDenied) }
+            if is_allowed { Ok(link) } else { Err(storage::Error::AccessDenied) }
         };
         let entry = Entry::Special(Arc::new(caller.run(&self.share, Cost::Long, find).await?));
         let name = entry.named().link();

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use smb_files::{Entry, Handle, Kind, Listing, Name, Pattern};
-use smb_logon::Token;
+use identity::Token;
+use storage::{Entry, Handle, Kind, Listing, Name, Pattern};
 
 use super::Open;
 use crate::budget::ListingTurn;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use lease::{ForeignAccess, Operation, Rejection};
 use rustix::io::Errno;
-use smb_files::{self as files, Handle, Kind};
+use storage::{Handle, Kind};
 
 use super::Open;
 use crate::caller::Caller;
@@ -31,7 +31,7 @@ impl Open {
         }
         if self.is_version() {
             let only_reads = matches!(operation, Operation::Read { .. } | Operation::Use { .. });
-            return if only_reads { Ok(Instant::now()) } else { Err(files::Error::WriteProtected.into()) };
+            return if only_reads { Ok(Instant::now()) } else { Err(storage::Error::WriteProtected.into()) };
         }
         let free = caller.service.table.uses_freely(self.id, operation).or_else(|| self.counts_as_write(caller, operation));
         if let Some(since) = free.or_else(|| self.changes_alone(caller, operation)) {
@@ -87,7 +87,7 @@ impl Open {
         &self,
         caller: &mut Caller<'_>,
         (operation, cost): (&Operation, Cost),
-        change: impl FnOnce(&Handle) -> files::Result<T> + Send + 'static,
+        change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
         // No client caches the right to attributes. Only the folder hears of them, when they are set.
         let is_free = *operation == Operation::SetAttributes && !caller.service.shares.has_quarantine();
@@ -101,7 +101,7 @@ impl Open {
         caller: &mut Caller<'_>,
         (operation, cost): (&Operation, Cost),
         asked: Instant,
-        change: impl FnOnce(&Handle) -> files::Result<T> + Send + 'static,
+        change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
         let _underway = caller.service.changes.token();
         let changed = self.attempt(caller, (operation, cost), asked, change).await?;
@@ -117,7 +117,7 @@ impl Open {
         caller: &mut Caller<'_>,
         (operation, cost): (&Operation, Cost),
         asked: Instant,
-        change: impl FnOnce(&Handle) -> files::Result<T> + Send + 'static,
+        change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
         let _underway = caller.service.changes.token();
         self.attempt(caller, (operation, cost), asked, change).await?
@@ -129,7 +129,7 @@ impl Open {
         caller: &mut Caller<'_>,
         (operation, cost): (&Operation, Cost),
         mut asked: Instant,
-        mut change: impl FnOnce(&Handle) -> files::Result<T> + Send + 'static,
+        mut change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<Result<T>> {
         self.require_writable(caller)?;
         if matches!(operation, Operation::Write { .. } | Operation::Resize { .. })
@@ -280,7 +280,7 @@ impl Archive {
     }
 
     /// Sets the attribute after a change with this result. The error of the change comes first.
-    fn set<T>(self, handle: &Handle, changed: files::Result<T>) -> files::Result<T> {
+    fn set<T>(self, handle: &Handle, changed: storage::Result<T>) -> storage::Result<T> {
         let set = match (self, &changed) {
             (Archive::Written, _) | (Archive::Changed, Ok(_)) => handle.set_archive(),
             (Archive::Unchanged, _) | (_, Err(_)) => Ok(()),

@@ -1,6 +1,6 @@
 //! Reads the attributes of an open file (MS-FSA 2.1.5.12).
 
-use smb_files::{Handle, Stat, StreamInfo};
+use storage::{Handle, Stat, StreamInfo};
 
 use super::{AppleStream, Open};
 use crate::caller::Caller;

@@ -1,7 +1,7 @@
 //! The operations on ranges of NFS 4.2 (RFC 7862): seek, allocate and copy. Unlike those of SMB, they hold for a file that is not marked sparse.
 
 use lease::{ByteRange, Operation};
-use smb_files::Handle;
+use storage::Handle;
 
 use super::{Extent, Open};
 use crate::caller::Caller;

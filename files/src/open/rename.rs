@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use identity::Token;
 use lease::FileKey;
-use smb_files::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmpty};
-use smb_files::{self as files, Attributes, Handle, Kind, Link, Relocation, SmbPath};
-use smb_logon::Token;
+use storage::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmpty};
+use storage::{Attributes, Handle, Kind, Link, Relocation, SmbPath};
 
 use super::Open;
 use crate::caller::Caller;
@@ -55,7 +55,7 @@ impl Open {
                     let by = self.by(caller).await?;
                     self.share.rename_entry(caller, by, entry, planned).await
                 }
-                (None, _) => Err(files::Error::NotFound.into()),
+                (None, _) => Err(storage::Error::NotFound.into()),
             };
             if let Some(result) = retry.finish(planned, result).await {
                 return result;
@@ -91,7 +91,7 @@ impl Open {
             return Err(IsDirectory.into());
         }
         if self.is_version() {
-            return Err(files::Error::WriteProtected.into());
+            return Err(storage::Error::WriteProtected.into());
         }
         if self.share.is_read_only_for(token) { Err(AccessDenied.into()) } else { Ok(()) }
     }
@@ -128,7 +128,7 @@ impl Open {
             Ok((from, looked))
         });
         let (from, looked) = match looked.await {
-            Err(files::Error::NotFound) => return Ok(None),
+            Err(storage::Error::NotFound) => return Ok(None),
             looked => looked?,
         };
         let replaces = match looked.found {
@@ -153,9 +153,9 @@ fn may_put(
     share: &Share,
     token: &Token,
     file: &Handle,
-    (path, looked): (&SmbPath, &files::Lookup),
+    (path, looked): (&SmbPath, &storage::Lookup),
     replace: bool,
-) -> files::Result<()> {
+) -> storage::Result<()> {
     if !share.may_add(token, &looked.folders, file.kind())? {
         return Err(AccessDenied);
     }

@@ -6,8 +6,8 @@ mod copy;
 use std::sync::Arc;
 
 use lease::Operation;
-use smb_files::Error::{Exists, InvalidParameter, NotFound};
-use smb_files::{Handle, Kind, Name};
+use storage::Error::{Exists, InvalidParameter, NotFound};
+use storage::{Handle, Kind, Name};
 
 use self::claim::IN_USE;
 use super::Open;

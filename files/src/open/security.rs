@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use lease::Operation;
-use smb_files::{self as files, Extra, Handle};
+use storage::{Extra, Handle};
 
 use super::Open;
 use crate::caller::Caller;
@@ -64,7 +64,7 @@ impl Open {
             return Ok(false);
         }
         // A Mac cannot set the other bits, and a folder's setgid bit must stay.
-        let kept = if self.handle.file_kind() == files::Kind::Directory { before & !0o777 } else { 0 };
+        let kept = if self.handle.file_kind() == storage::Kind::Directory { before & !0o777 } else { 0 };
         let change = OwnerChange { mode: Some(kept | mode), ..OwnerChange::default() };
         self.change(caller, (&Operation::SetSecurity, Cost::Long), move |handle| share.change_owners(&token, handle, change))
             .await?;
@@ -102,9 +102,9 @@ impl Open {
                 let mut kept = Descriptor::kept(&kept);
                 if stays.is_some_and(|owner| !kept.is_owned_by(&owner)) {
                     // Another user has become the owner meanwhile.
-                    return Err(files::Error::AccessDenied);
+                    return Err(storage::Error::AccessDenied);
                 }
-                kept.set(parts, new).ok_or(files::Error::DescriptorTooLarge)?;
+                kept.set(parts, new).ok_or(storage::Error::DescriptorTooLarge)?;
                 Ok(kept.to_keep())
             })
         };
@@ -115,7 +115,7 @@ impl Open {
 
     /// Sets the owner, the group and the POSIX ACLs that come nearest to the descriptor, and stores its list beside them.
     async fn set_unix_rights(&self, caller: &mut Caller<'_>, parts: SecurityInformation, new: Descriptor) -> Result<()> {
-        let (share, actor) = (Arc::clone(&self.share), self.share.actor(&caller.token)?.ok_or(files::Error::AccessDenied)?);
+        let (share, actor) = (Arc::clone(&self.share), self.share.actor(&caller.token)?.ok_or(storage::Error::AccessDenied)?);
         if parts.contains(SecurityInformation::OWNER) && new.owner().is_none() {
             return Err(Error::InvalidOwner);
         }

@@ -1,7 +1,7 @@
 //! Sets the end and the allocation size of a file (MS-FSA 2.1.5.15.5, 2.1.5.15.1).
 
 use lease::Operation;
-use smb_files::{self as files, Handle, Kind};
+use storage::{Handle, Kind};
 
 use super::Open;
 use super::write::{FILE_BYTES_MAX, check_room};
@@ -38,12 +38,12 @@ impl Open {
         &self,
         caller: &mut Caller<'_>,
         bytes: u64,
-        change: fn(&Handle, u64) -> files::Result<()>,
+        change: fn(&Handle, u64) -> storage::Result<()>,
     ) -> Result<()> {
         self.require(AccessMask::WRITE_DATA)?;
         self.require_kind(Kind::File)?;
         if bytes > FILE_BYTES_MAX {
-            return Err(files::Error::InvalidParameter.into());
+            return Err(storage::Error::InvalidParameter.into());
         }
         let operation = Operation::Resize { allocation: Some(bytes.next_multiple_of(UNIT_BYTES)) };
         self.change(caller, (&operation, Cost::Long), move |handle| change(handle, bytes)).await?;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use lease::{ByteRange, Operation};
-use smb_files::{self as files, Attributes, Handle, Kind, Stat, SyncMark};
+use storage::{Attributes, Handle, Kind, Stat, SyncMark};
 
 use super::{Open, SHORT_BYTES_MAX};
 use crate::caller::Caller;
@@ -85,7 +85,7 @@ impl Open {
             WriteAt::End => !self.access.contains(AccessMask::WRITE_DATA),
             WriteAt::Offset(offset) => offset.checked_add(length).is_some_and(|end| end <= end_max),
         };
-        if valid { Ok(()) } else { Err(files::Error::InvalidParameter.into()) }
+        if valid { Ok(()) } else { Err(storage::Error::InvalidParameter.into()) }
     }
 
     /// True if each write has to be on disk before its answer: the open says so, or its share is to survive its node (LS-186).
@@ -108,7 +108,7 @@ impl Open {
         self.require_kind(Kind::File)?;
         self.require(AccessMask::WRITE_DATA)?;
         if from > to {
-            return Err(files::Error::InvalidParameter.into());
+            return Err(storage::Error::InvalidParameter.into());
         }
         let mut at = from;
         while at < to {
@@ -162,7 +162,7 @@ impl Open {
 
 /// Checks whether there is room for data behind the end of a file, and for what would lie in between. The host would leave a hole there; clients
 /// know files that take the room that they say they have, unless they are sparse.
-pub(super) fn check_room(handle: &Handle, offset: u64, length: u64) -> files::Result<()> {
+pub(super) fn check_room(handle: &Handle, offset: u64, length: u64) -> storage::Result<()> {
     if offset == 0 || offset <= handle.size()? {
         return Ok(());
     }
@@ -170,9 +170,9 @@ pub(super) fn check_room(handle: &Handle, offset: u64, length: u64) -> files::Re
     if attributes.contains(Attributes::SPARSE) {
         return Ok(());
     }
-    let end = offset.checked_add(length).ok_or(files::Error::InvalidParameter)?;
+    let end = offset.checked_add(length).ok_or(storage::Error::InvalidParameter)?;
     let space = handle.volume().space()?;
     let available = space.available_units.saturating_mul(space.unit_bytes);
     // Another node may have made the file longer than this node's mount knew.
-    if end.saturating_sub(size) > available { Err(files::Error::DiskFull) } else { Ok(()) }
+    if end.saturating_sub(size) > available { Err(storage::Error::DiskFull) } else { Ok(()) }
 }

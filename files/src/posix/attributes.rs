@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use identity::Token;
+use identity::unix::NOBODY;
 use lease::{FileId, Operation};
-use smb_files::{self as files, Handle, Stat, Times};
-use smb_logon::Token;
-use smb_logon::unix::NOBODY;
+use storage::{Handle, Stat, Times};
 
 use super::{Entry, Inode};
 use crate::caller::Caller;
@@ -24,7 +24,7 @@ pub enum FileType {
     /// A folder.
     Folder,
     /// A symbolic link, pipe, socket or device.
-    Special(files::SpecialKind),
+    Special(storage::SpecialKind),
 }
 
 /// The attributes that an NFS client shows in stat(2).
@@ -86,7 +86,7 @@ impl Inode {
         self.run(caller, Cost::Short, |inode, _| Ok(inode.attributes_now()?)).await
     }
 
-    pub(super) fn attributes_now(&self) -> files::Result<InodeAttributes> {
+    pub(super) fn attributes_now(&self) -> storage::Result<InodeAttributes> {
         let is_unix = self.share.volume.is_unix();
         let (stat, (uid, gid, mode)) = match &self.entry {
             Entry::File(handle) => {
@@ -113,7 +113,7 @@ impl Inode {
         if let Entry::Special(link) = &self.entry {
             let (volume, changed) = (self.share.volume.clone(), Arc::clone(link));
             // With Windows permissions a special file has neither owner nor mode.
-            let mut change = files::UnixChange::default();
+            let mut change = storage::UnixChange::default();
             if volume.is_unix() {
                 (change.uid, change.gid, change.mode) = (new.uid, new.gid, new.mode);
             }

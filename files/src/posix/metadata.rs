@@ -1,6 +1,6 @@
 //! The ACL and the extended attributes of a file, which NFS clients share with SMB clients.
 
-use smb_files::Handle;
+use storage::Handle;
 
 use super::{FileType, Inode};
 use crate::caller::Caller;

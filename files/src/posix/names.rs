@@ -1,7 +1,7 @@
 //! Removes, links and renames entries, as POSIX does. An NFS client names a folder and a name, so a change never follows its file to another name.
 
-use smb_files::{self as files, Attributes, Link, Relocation};
-use smb_logon::Token;
+use identity::Token;
+use storage::{Attributes, Link, Relocation};
 
 use super::{FileType, Inode};
 use crate::caller::Caller;
@@ -174,7 +174,7 @@ impl Inode {
     fn check_entering(&self, token: &Token, (folder, name): (&Inode, &Name), is_link: bool) -> Result<()> {
         let path = folder.path().join(name);
         folder.check_adding(token, name, self.entry.named().kind())?;
-        let checked: files::Result<()> = match &self.entry {
+        let checked: storage::Result<()> = match &self.entry {
             Entry::File(handle) if is_link => {
                 self.share.check_link(token, (handle, AccessMask::empty()), folder.id()).and_then(|()| handle.check_move(&path))
             }

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
+use identity::Token;
 use lease::{FileId, Folder, ForeignAccess};
-use smb_files as files;
-use smb_logon::Token;
 
 use super::Inode;
 use crate::caller::Caller;
@@ -32,13 +31,13 @@ impl Inode {
         &self,
         caller: &mut Caller<'_>,
         name: Name,
-        kind: files::SpecialKind,
+        kind: storage::SpecialKind,
         target: Vec<u8>,
     ) -> Result<Inode> {
         caller.audit(&self.share, "create", || self.path_in_share().join(&name), None);
         self.check_writable(&caller.token)?;
         // A device would give its owner the hardware of every machine that mounts the file system.
-        let is_device = matches!(kind, files::SpecialKind::Character(..) | files::SpecialKind::Block(..));
+        let is_device = matches!(kind, storage::SpecialKind::Character(..) | storage::SpecialKind::Block(..));
         if is_device && self.share.acts_as_owner(&caller.token, 0)? != Some(true) {
             return Err(Error::NotPrivileged);
         }
@@ -64,7 +63,7 @@ impl Inode {
     }
 
     /// Fails unless a user may give this name to an entry. Returns the descriptors of this folder and of those above. It blocks.
-    pub(super) fn check_adding(&self, token: &Token, name: &Name, kind: Kind) -> files::Result<Vec<Vec<u8>>> {
+    pub(super) fn check_adding(&self, token: &Token, name: &Name, kind: Kind) -> storage::Result<Vec<Vec<u8>>> {
         self.share.check_new_name(&self.path().join(name))?;
         let folders = self.handle()?.with_above()?;
         if self.share.may_add(token, &folders, kind)? { Ok(folders) } else { Err(FileError::AccessDenied) }
@@ -75,7 +74,7 @@ impl Inode {
         &self,
         caller: &mut Caller<'_>,
         folders: &[FileId],
-        change: impl FnOnce() -> files::Result<T> + Send + 'static,
+        change: impl FnOnce() -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
         let (service, _underway) = (Arc::clone(&caller.service), caller.service.changes.token());
         let changed = caller.run(&self.share, Cost::Long, move || service.allows().then(change).transpose()).await;

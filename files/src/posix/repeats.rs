@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use lease::{AskedChange, FileId, Folder, Intent, NameChange, NfsCommand, NfsRequest};
-use smb_files::Extra;
+use storage::Extra;
 use tenure_sdk::StandingIntent;
 
 use super::{FileType, Inode};

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use identity::Token;
 use lease::Rejection;
-use smb_files::{self as files, Kind, Name, Object, SmbPath, Volume};
-use smb_logon::Token;
+use storage::{Kind, Name, Object, SmbPath, Volume};
 
 use super::is_of_bins;
 use crate::caller::{Caller, SilentWaiter};
@@ -70,7 +70,7 @@ impl Share {
 /// An entry that its user has open, or has changed meanwhile, waits for the next round.
 fn unless_in_use(removed: Result<()>) -> Result<()> {
     use Rejection::{AccessDenied, BeingDeleted, DeletePending, SharingViolation};
-    use files::Error::{NotEmpty, NotFound, PathNotFound};
+    use storage::Error::{NotEmpty, NotFound, PathNotFound};
     match removed {
         Err(
             Error::File(NotFound | PathNotFound | NotEmpty)
@@ -81,18 +81,21 @@ fn unless_in_use(removed: Result<()>) -> Result<()> {
 }
 
 /// The paths at which a share with this top may have bins. It blocks.
-fn possible_bins(volume: &Volume, top: &[String]) -> files::Result<Vec<SmbPath>> {
+fn possible_bins(volume: &Volume, top: &[String]) -> storage::Result<Vec<SmbPath>> {
     let below = |folders: Vec<SmbPath>, is_meant: &dyn Fn(&Name) -> bool| {
         let mut found = Vec::new();
         for folder in folders {
             match volume.open_existing(&folder).and_then(|folder| folder.entry_names()) {
                 Err(
-                    files::Error::NotFound | files::Error::PathNotFound | files::Error::NotDirectory | files::Error::AccessDenied,
+                    storage::Error::NotFound
+                    | storage::Error::PathNotFound
+                    | storage::Error::NotDirectory
+                    | storage::Error::AccessDenied,
                 ) => {}
                 names => found.extend(names?.iter().filter(|name| is_meant(name)).map(|name| folder.join(name))),
             }
         }
-        files::Result::Ok(found)
+        storage::Result::Ok(found)
     };
     let tops =
         top.iter().try_fold(vec![SmbPath::default()], |folders, own| below(folders, &|name| is_variable(own) || name.same(own)))?;

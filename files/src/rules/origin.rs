@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use smb_logon::Token;
+use identity::Token;
 
 use super::ShareSpec;
 use crate::budget::Client;

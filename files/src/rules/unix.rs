@@ -1,7 +1,7 @@
 //! The settings of a share with Unix permissions, and the identity with which a user acts on it.
 
-use smb_logon::unix::UnixId;
-use smb_logon::{Sid, Token};
+use identity::unix::UnixId;
+use identity::{Sid, Token};
 
 /// Which permissions count on a share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! The access check (MS-DTYP 2.5.3.2).
 
-use smb_logon::sid::OWNER_RIGHTS;
+use identity::sid::OWNER_RIGHTS;
 
 use super::Token;
 use super::descriptor::Descriptor;

@@ -1,9 +1,9 @@
 //! The access checks of a share, by the permissions that count on it. Each blocks.
 
+use identity::Token;
 use lease::FileId;
-use smb_files::Error::AccessDenied;
-use smb_files::{self as files, Extra, Handle, Kind, NewFile, SmbPath, UnixRights};
-use smb_logon::Token;
+use storage::Error::AccessDenied;
+use storage::{Extra, Handle, Kind, NewFile, SmbPath, UnixRights};
 
 use super::{Descriptor, file};
 use crate::share::Share;
@@ -12,17 +12,17 @@ use crate::terms::AccessMask;
 /// The rights without which `hide_unreadable` hides a file.
 const READABLE: AccessMask = AccessMask::READ_DATA.union(AccessMask::READ_EA).union(AccessMask::READ_ATTRIBUTES);
 
-pub(super) fn unix_rights(handle: &Handle) -> files::Result<UnixRights> {
+pub(super) fn unix_rights(handle: &Handle) -> storage::Result<UnixRights> {
     Ok(UnixRights::decode(&handle.extra(Extra::SecurityDescriptor)?))
 }
 
-fn require(is_allowed: bool) -> files::Result<()> {
+fn require(is_allowed: bool) -> storage::Result<()> {
     if is_allowed { Ok(()) } else { Err(AccessDenied) }
 }
 
 impl Share {
     /// All that a user may do with an open file below these folders.
-    pub(crate) fn allowed(&self, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> files::Result<AccessMask> {
+    pub(crate) fn allowed(&self, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> storage::Result<AccessMask> {
         let allowed = match self.actor(token)? {
             _ if self.is_in_others_bin(token, above)? => AccessMask::empty(),
             Some(actor) => {
@@ -39,7 +39,7 @@ impl Share {
     }
 
     /// The rights to a previous version count only as far as the user has them today.
-    fn bounded_by_today(&self, token: &Token, handle: &Handle, allowed: AccessMask) -> files::Result<AccessMask> {
+    fn bounded_by_today(&self, token: &Token, handle: &Handle, allowed: AccessMask) -> storage::Result<AccessMask> {
         self.view.version.as_ref().map_or(Ok(allowed), |version| Ok(allowed & version.allowed_today(token, &handle.path())?))
     }
 
@@ -52,7 +52,7 @@ impl Share {
     }
 
     /// True if a user may put such a file into the last of these folders.
-    pub(crate) fn may_add(&self, token: &Token, folders: &[Vec<u8>], kind: Kind) -> files::Result<bool> {
+    pub(crate) fn may_add(&self, token: &Token, folders: &[Vec<u8>], kind: Kind) -> storage::Result<bool> {
         if self.is_in_others_bin(token, folders)? {
             return Ok(false);
         }
@@ -68,7 +68,7 @@ impl Share {
         folders: &[Vec<u8>],
         kind: Kind,
         asked: Option<Descriptor>,
-    ) -> files::Result<NewFile> {
+    ) -> storage::Result<NewFile> {
         Ok(match self.actor(token)? {
             Some(actor) => self.unix_new(&actor, &UnixRights::decode(folders.last().ok_or(AccessDenied)?), kind, asked),
             None => NewFile::with_descriptor(kind, file::of_new(token, folders, kind, asked.as_ref()).to_keep()),
@@ -76,7 +76,7 @@ impl Share {
     }
 
     /// The whole descriptor of an open file.
-    pub(crate) fn descriptor(&self, token: &Token, handle: &Handle) -> files::Result<Descriptor> {
+    pub(crate) fn descriptor(&self, token: &Token, handle: &Handle) -> storage::Result<Descriptor> {
         match self.actor(token)? {
             Some(actor) => Ok(self.unix_descriptor(&actor, &unix_rights(handle)?)),
             None => file::keeps(&self.config(), handle),
@@ -84,7 +84,7 @@ impl Share {
     }
 
     /// Fails if the host's permissions keep a user from taking a file's name. An open with DELETE is not enough for that.
-    pub(crate) fn check_unlink(&self, token: &Token, handle: &Handle) -> files::Result<()> {
+    pub(crate) fn check_unlink(&self, token: &Token, handle: &Handle) -> storage::Result<()> {
         let Some(actor) = self.actor(token)? else { return Ok(()) };
         let rights = unix_rights(handle)?;
         if handle.stream_name().is_some() {
@@ -95,13 +95,13 @@ impl Share {
     }
 
     /// Fails if the host's permissions keep a user from moving a file to another folder.
-    pub(crate) fn check_move(&self, token: &Token, handle: &Handle) -> files::Result<()> {
+    pub(crate) fn check_move(&self, token: &Token, handle: &Handle) -> storage::Result<()> {
         let Some(actor) = self.actor(token)? else { return Ok(()) };
         require(actor.may_move(&unix_rights(handle)?))
     }
 
     /// Fails unless a user may make a hard link to a file, in the folder with this id. `opened` has the rights of the client's open.
-    pub(crate) fn check_link(&self, token: &Token, (handle, opened): (&Handle, AccessMask), folder: FileId) -> files::Result<()> {
+    pub(crate) fn check_link(&self, token: &Token, (handle, opened): (&Handle, AccessMask), folder: FileId) -> storage::Result<()> {
         require(match self.actor(token)? {
             Some(actor) => actor.passes(&handle.above_now()?) && actor.may_link(&unix_rights(handle)?),
             None => file::may_link(&self.config(), token, (handle, opened), handle.parent() != folder)?,
@@ -109,13 +109,13 @@ impl Share {
     }
 
     /// Fails if a user may not pass the folders on the way to a path, as far as they exist. That user must not learn which names are there.
-    pub(crate) fn check_passing(&self, token: &Token, path: &SmbPath) -> files::Result<()> {
+    pub(crate) fn check_passing(&self, token: &Token, path: &SmbPath) -> storage::Result<()> {
         let Some(actor) = self.actor(token)? else { return Ok(()) };
         require(self.volume.descriptors_toward(path).map(|folders| actor.passes(&folders))?)
     }
 
     /// True if a listing or a notification may show this path of the volume to a user who may list its folder.
-    pub(crate) fn shows(&self, token: &Token, path: &SmbPath, must_be_readable: bool) -> files::Result<bool> {
+    pub(crate) fn shows(&self, token: &Token, path: &SmbPath, must_be_readable: bool) -> storage::Result<bool> {
         let shows = || {
             let handle = self.volume.open_existing(&path.base())?;
             let (passes, own) = match self.actor(token)? {
@@ -127,14 +127,14 @@ impl Share {
             Ok(passes && self.reaches(&handle.path()) && (!must_be_readable || own.contains(READABLE)))
         };
         match shows() {
-            Err(files::Error::NotFound | files::Error::PathNotFound | AccessDenied) => Ok(false),
+            Err(storage::Error::NotFound | storage::Error::PathNotFound | AccessDenied) => Ok(false),
             shows => shows,
         }
     }
 }
 
 /// The descriptor for `tenure export samba`. Empty for a file with Unix permissions and without a list that counts.
-pub(crate) fn for_samba(share: &crate::rules::ShareSpec, handle: &Handle) -> files::Result<Vec<u8>> {
+pub(crate) fn for_samba(share: &crate::rules::ShareSpec, handle: &Handle) -> storage::Result<Vec<u8>> {
     if handle.volume().is_unix() {
         return Ok(super::unix::stored(&unix_rights(handle)?, share.unix.lists_only)
             .map(|list| list.to_keep())

@@ -1,6 +1,6 @@
 //! Security descriptors as they are sent and kept (MS-DTYP 2.4.6).
 
-use smb_logon::sid::{self, ADMINISTRATORS};
+use identity::sid::{self, ADMINISTRATORS};
 
 use super::list::{self, Entry, INHERIT_ONLY, LABEL, entries};
 use crate::terms::SecurityInformation;

@@ -1,8 +1,8 @@
 //! Which descriptor holds for a file, and what it comes to together with that of its folder (MS-FSA 2.1.5.1.2.1).
 
-use smb_files::{self as files, Extra, Handle, Kind};
-use smb_logon::Token;
-use smb_logon::sid::{ADMINISTRATORS, ANONYMOUS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, USERS};
+use identity::Token;
+use identity::sid::{ADMINISTRATORS, ANONYMOUS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, USERS};
+use storage::{Extra, Handle, Kind};
 
 use super::descriptor::{DACL_PRESENT, Descriptor};
 use super::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT};
@@ -10,7 +10,7 @@ use crate::config::ShareConfig;
 use crate::terms::AccessMask;
 
 /// All that he may do with an open file below these folders.
-pub(crate) fn allowed(share: &ShareConfig, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> files::Result<AccessMask> {
+pub(crate) fn allowed(share: &ShareConfig, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> storage::Result<AccessMask> {
     let own = Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?);
     let mut allowed = own.completed(share, above, handle.file_kind()).allows(token);
     if !above.is_empty() && !allowed.contains(AccessMask::DELETE | AccessMask::READ_ATTRIBUTES) {
@@ -24,7 +24,7 @@ pub(crate) fn allowed(share: &ShareConfig, token: &Token, handle: &Handle, above
 }
 
 /// The rights that a file which was just opened gives by itself.
-pub(super) fn own(share: &ShareConfig, token: &Token, handle: &Handle) -> files::Result<AccessMask> {
+pub(super) fn own(share: &ShareConfig, token: &Token, handle: &Handle) -> storage::Result<AccessMask> {
     Ok(Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?)
         .completed(share, handle.above(), handle.file_kind())
         .allows(token))
@@ -53,7 +53,7 @@ pub(super) fn may_link(
     token: &Token,
     (handle, opened): (&Handle, AccessMask),
     leaves_folder: bool,
-) -> files::Result<bool> {
+) -> storage::Result<bool> {
     if opened.contains(AccessMask::READ_DATA | AccessMask::DELETE) {
         return Ok(true);
     }
@@ -66,7 +66,7 @@ pub(super) fn may_link(
 }
 
 /// The whole descriptor that holds for an open file.
-pub(crate) fn keeps(share: &ShareConfig, handle: &Handle) -> files::Result<Descriptor> {
+pub(crate) fn keeps(share: &ShareConfig, handle: &Handle) -> storage::Result<Descriptor> {
     let own = Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?);
     // The folders may have been told something else since it was opened, and it may lie in others.
     let above = if own.has_list() { Vec::new() } else { handle.above_now()? };
@@ -75,7 +75,7 @@ pub(crate) fn keeps(share: &ShareConfig, handle: &Handle) -> files::Result<Descr
 
 /// Has a file without a list of its own keep what its folders hand down to it, before it gets a name in another folder: as on Windows, who may do
 /// what with it does not depend on where it is put.
-pub(crate) fn take_along(handle: &Handle) -> files::Result<()> {
+pub(crate) fn take_along(handle: &Handle) -> storage::Result<()> {
     if handle.volume().is_unix() || Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?).has_list() {
         return Ok(());
     }

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
+use identity::domain::{Domain, Named, Query, SidType, winbind};
+use identity::unix::{self, HostError, UnixId};
+use identity::{Sid, Token};
 use parking_lot::Mutex;
-use smb_files::Threads;
-use smb_logon::domain::{Domain, Named, Query, SidType, winbind};
-use smb_logon::unix::{self, HostError, UnixId};
-use smb_logon::{Sid, Token};
+use storage::Threads;
 
 /// How long winbind or sssd may take.
 const HOST_WITHIN: Duration = Duration::from_secs(10);
@@ -47,7 +47,7 @@ impl<K: Ord + Clone, V: Clone + Default> Cache<K, V> {
 }
 
 pub(super) async fn ask_host<T: Send + 'static>(ask: impl FnOnce() -> Result<T, HostError> + Send + 'static) -> Result<T, String> {
-    let answer = tokio::time::timeout(HOST_WITHIN, THREADS.run(move || smb_files::Result::Ok(ask()))).await;
+    let answer = tokio::time::timeout(HOST_WITHIN, THREADS.run(move || storage::Result::Ok(ask()))).await;
     let answer = answer.map_err(|_| "no answer in time".to_owned()).and_then(|answer| answer.map_err(|error| error.to_string()));
     answer
         .and_then(|answer| answer.map_err(|error| error.to_string()))

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use smb_logon::auth::{ServerNames, Users};
-use smb_logon::domain::{Domain, Query, SidType, look_up};
-use smb_logon::unix::{self, UnixId};
-use smb_logon::{Accounts, Sid, Token};
+use identity::auth::{ServerNames, Users};
+use identity::domain::{Domain, Query, SidType, look_up};
+use identity::unix::{self, UnixId};
+use identity::{Accounts, Sid, Token};
 
 use super::host::{self, ask_host};
 

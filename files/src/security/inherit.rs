@@ -1,7 +1,7 @@
 //! What a list hands down to what is made below it (MS-DTYP 2.5.3.4.3, 2.5.3.4.4).
 
-use smb_files::Kind;
-use smb_logon::sid::{CREATOR_GROUP, CREATOR_OWNER};
+use identity::sid::{CREATOR_GROUP, CREATOR_OWNER};
+use storage::Kind;
 
 use super::descriptor::{DACL_AUTO_INHERITED, DACL_PRESENT, Descriptor};
 use super::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, INHERITED, NO_PROPAGATE_INHERIT, OBJECT_INHERIT, entries};

@@ -1,6 +1,6 @@
 //! Access lists and their entries (MS-DTYP 2.4.4, 2.4.5), as bytes: they are read on the way and seldom changed.
 
-use smb_logon::sid;
+use identity::sid;
 
 use crate::terms::AccessMask;
 

@@ -1,9 +1,9 @@
 //! The owner, group and mode that an NFS client sees and sets. With Windows permissions, the mode is computed from the access list.
 
-use smb_files::{self as files, Extra, Handle, Kind, NewFile, UnixChange, UnixRights};
-use smb_logon::sid::{ADMINISTRATORS, ANONYMOUS, AUTHENTICATED_USERS, CREATOR_OWNER, EVERYONE, NETWORK, USERS};
-use smb_logon::unix::{NOBODY, UnixId};
-use smb_logon::{Sid, Token};
+use identity::sid::{ADMINISTRATORS, ANONYMOUS, AUTHENTICATED_USERS, CREATOR_OWNER, EVERYONE, NETWORK, USERS};
+use identity::unix::{NOBODY, UnixId};
+use identity::{Sid, Token};
+use storage::{Extra, Handle, Kind, NewFile, UnixChange, UnixRights};
 
 use super::check::unix_rights;
 use super::descriptor::{DACL_PRESENT, DACL_PROTECTED, Descriptor};
@@ -44,7 +44,7 @@ pub(crate) struct OwnerChange {
 
 impl Share {
     /// The uid, gid and mode of a file below these folders.
-    pub(crate) fn owners_and_mode(&self, handle: &Handle, above: &[Vec<u8>]) -> files::Result<(u32, u32, u32)> {
+    pub(crate) fn owners_and_mode(&self, handle: &Handle, above: &[Vec<u8>]) -> storage::Result<(u32, u32, u32)> {
         if self.volume.is_unix() {
             return unix_rights(handle).map(|rights| (rights.uid, rights.gid, rights.mode & 0o7777));
         }
@@ -82,13 +82,13 @@ impl Share {
         folders: &[Vec<u8>],
         kind: Kind,
         mode: Option<u32>,
-    ) -> files::Result<NewFile> {
+    ) -> storage::Result<NewFile> {
         let Some(actor) = self.actor(token)? else {
             let group = token.gids().first().map(|gid| self.sid_for(UnixId::Group(*gid))).unwrap_or_default();
             let mut new = super::file::of_new(token, folders, kind, Some(&Descriptor { group, ..Descriptor::default() }));
             if let Some(mode) = mode.filter(|mode| is_private(*mode)) {
                 new = new.completed(&self.config(), folders, kind);
-                new.list = new.list_within_mode(mode, kind).ok_or(files::Error::DescriptorTooLarge)?;
+                new.list = new.list_within_mode(mode, kind).ok_or(storage::Error::DescriptorTooLarge)?;
                 new.control |= DACL_PRESENT | DACL_PROTECTED;
             }
             return Ok(NewFile::with_descriptor(kind, new.to_keep()));
@@ -103,19 +103,19 @@ impl Share {
     }
 
     /// The owners of a special file that a user makes in the last of these folders. None with Windows permissions.
-    pub(crate) fn new_special_owners(&self, token: &Token, folders: &[Vec<u8>]) -> files::Result<Option<(u32, u32)>> {
+    pub(crate) fn new_special_owners(&self, token: &Token, folders: &[Vec<u8>]) -> storage::Result<Option<(u32, u32)>> {
         let rights = self.new_file(token, folders, Kind::File, None)?.rights;
         Ok(rights.uid.zip(rights.gid))
     }
 
     /// The rights that the mode of a special file gives. With Windows permissions it has no owner, and is open to all.
-    pub(crate) fn allowed_by_mode(&self, token: &Token, special: &files::Special) -> files::Result<AccessMask> {
+    pub(crate) fn allowed_by_mode(&self, token: &Token, special: &storage::Special) -> storage::Result<AccessMask> {
         let rights = UnixRights { uid: special.owners.0, gid: special.owners.1, mode: special.mode, ..UnixRights::default() };
         Ok(self.actor(token)?.map_or(AccessMask::FILE_ALL, |actor| actor.allowed(&rights, &special.above)))
     }
 
     /// True if a user may do what Unix leaves to the owner of a file. None with Windows permissions.
-    pub(crate) fn acts_as_owner(&self, token: &Token, uid: u32) -> files::Result<Option<bool>> {
+    pub(crate) fn acts_as_owner(&self, token: &Token, uid: u32) -> storage::Result<Option<bool>> {
         Ok(self.actor(token)?.map(|actor| [0, uid].contains(&actor.uid)))
     }
 
@@ -147,12 +147,12 @@ impl Share {
     }
 
     /// Makes a change that has been checked. It blocks.
-    pub(crate) fn change_owners(&self, token: &Token, handle: &Handle, change: OwnerChange) -> files::Result<()> {
+    pub(crate) fn change_owners(&self, token: &Token, handle: &Handle, change: OwnerChange) -> storage::Result<()> {
         let OwnerChange { uid, gid, mode } = change;
         if let Some(actor) = self.actor(token)? {
             return handle.change_mode_and_owners(|rights: UnixRights| {
                 // The file may have been given away since the check.
-                self.check_unix_change(token, (rights.uid, rights.gid), change).map_err(|_| files::Error::AccessDenied)?;
+                self.check_unix_change(token, (rights.uid, rights.gid), change).map_err(|_| storage::Error::AccessDenied)?;
                 let is_member = actor.uid == 0 || actor.token.gids().contains(&gid.unwrap_or(rights.gid));
                 let mode = mode.map(|mode| if is_member { mode } else { mode & !SETGID });
                 Ok(UnixChange { uid, gid, mode, is_exact: true, ..UnixChange::default() })
@@ -165,7 +165,7 @@ impl Share {
             own.group = gid.map_or(own.group, |gid| self.sid_for(UnixId::Group(gid)));
             if let Some(mode) = mode {
                 own = own.completed(&self.config(), &above, handle.kind());
-                own.list = own.list_with_mode(mode, handle.kind()).ok_or(files::Error::DescriptorTooLarge)?;
+                own.list = own.list_with_mode(mode, handle.kind()).ok_or(storage::Error::DescriptorTooLarge)?;
                 own.control |= DACL_PRESENT;
             }
             Ok(own.to_keep())

@@ -1,8 +1,8 @@
 //! Translates between a file's DACL and the ACL that an NFS client reads and sets (RFC 8881, 6.2.1). Both have the same rights.
 
-use smb_logon::Sid;
-use smb_logon::sid::{ANONYMOUS, AUTHENTICATED_USERS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, NETWORK};
-use smb_logon::unix::UnixId;
+use identity::Sid;
+use identity::sid::{ANONYMOUS, AUTHENTICATED_USERS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, NETWORK};
+use identity::unix::UnixId;
 
 use super::descriptor::{DACL_PRESENT, Descriptor};
 use super::ids::Ids;

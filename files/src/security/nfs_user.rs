@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use identity::domain::Query;
+use identity::sid::ADMINISTRATORS;
+use identity::unix::{self, UnixId};
+use identity::{Sid, Token};
 use parking_lot::Mutex;
-use smb_logon::domain::Query;
-use smb_logon::sid::ADMINISTRATORS;
-use smb_logon::unix::{self, UnixId};
-use smb_logon::{Sid, Token};
 
 use super::host::ask_host;
 use super::ids::{Ids, Mapped, own_ids};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use smb_files::{self as files, Acl, AclTag, Kind, NewFile, UnixChange, UnixRights};
-use smb_logon::sid::{CREATOR_GROUP, CREATOR_OWNER, EVERYONE};
-use smb_logon::unix::{NOBODY, UnixId};
-use smb_logon::{Sid, Token};
+use identity::sid::{CREATOR_GROUP, CREATOR_OWNER, EVERYONE};
+use identity::unix::{NOBODY, UnixId};
+use identity::{Sid, Token};
+use storage::{Acl, AclTag, Kind, NewFile, UnixChange, UnixRights};
 
 use super::descriptor::{DACL_PRESENT, Descriptor};
 use super::ids::{Mapped, own_ids};
@@ -79,10 +79,10 @@ impl Share {
         rights: &UnixRights,
         (parts, new): (SecurityInformation, Descriptor),
         mut mapped: Mapped,
-    ) -> files::Result<UnixChange> {
+    ) -> storage::Result<UnixChange> {
         let before = self.unix_descriptor(actor, rights);
         let mut after = before.clone();
-        after.set(parts, new).ok_or(files::Error::DescriptorTooLarge)?;
+        after.set(parts, new).ok_or(storage::Error::DescriptorTooLarge)?;
         mapped.extend(self.known_ids(actor, &after).into_iter().filter(|(_, ids)| !ids.is_empty()));
         let number = |sid: &Vec<u8>, old: &Vec<u8>, as_user: bool| {
             let ids = mapped.get(&Sid::decode(sid).filter(|_| sid != old)?)?;
@@ -94,7 +94,7 @@ impl Share {
         let mut change = UnixChange { uid, gid, ..UnixChange::default() };
         let may_own = after.owner == before.owner || actor.token.is(&after.owner);
         if actor.uid != 0 && (!may_own || change.gid.is_some_and(|gid| gid != rights.gid && !actor.token.gids().contains(&gid))) {
-            return Err(files::Error::AccessDenied);
+            return Err(storage::Error::AccessDenied);
         }
         // A client that sends back the list that it was shown leaves the Unix permissions alone.
         if stored(rights, actor.lists_only).is_some() || (&after.list, &after.system) != (&before.list, &before.system) {

@@ -1,8 +1,8 @@
 //! The permissions of the folders that a node makes by itself: users' folders and recycle bins. Each function blocks.
 
-use smb_files::{self as files, Acl, BIN_GROUP, Extra, Handle, Kind, NewFile, UnixChange, UnixRights};
-use smb_logon::Token;
-use smb_logon::sid::{ADMINISTRATORS, NETWORK};
+use identity::Token;
+use identity::sid::{ADMINISTRATORS, NETWORK};
+use storage::{Acl, BIN_GROUP, Extra, Handle, Kind, NewFile, UnixChange, UnixRights};
 
 use super::descriptor::{DACL_PRESENT, DACL_PROTECTED, Descriptor};
 use super::list::{self, CONTAINER_INHERIT, Entry, OBJECT_INHERIT};
@@ -22,7 +22,7 @@ pub(crate) enum OwnFolder {
 
 impl Share {
     /// The permissions of such a folder, which the node makes for this user.
-    pub(crate) fn permissions_of(&self, purpose: OwnFolder, token: &Token) -> files::Result<NewFile> {
+    pub(crate) fn permissions_of(&self, purpose: OwnFolder, token: &Token) -> storage::Result<NewFile> {
         let user = token.user().as_bytes();
         let mut descriptor = Descriptor { owner: user.to_vec(), ..Descriptor::default() };
         if purpose == OwnFolder::Bin {
@@ -55,7 +55,7 @@ impl Share {
     /// True if one of these folders is the recycle bin of another user.
     ///
     /// A file keeps its own permissions there. Windows checks none of the folders above a file, and users may act under one uid, so those are not enough.
-    pub(super) fn is_in_others_bin(&self, token: &Token, folders: &[Vec<u8>]) -> files::Result<bool> {
+    pub(super) fn is_in_others_bin(&self, token: &Token, folders: &[Vec<u8>]) -> storage::Result<bool> {
         if folders.iter().filter_map(|folder| self.volume.bin_owner(folder)).all(|owner| token.is(owner)) {
             return Ok(false);
         }
@@ -63,7 +63,7 @@ impl Share {
     }
 
     /// True if this folder is the user's bin. A folder that the user owns alone becomes that, such as the one that Samba has made.
-    pub(crate) fn claims_bin(&self, token: &Token, folder: &Handle) -> files::Result<bool> {
+    pub(crate) fn claims_bin(&self, token: &Token, folder: &Handle) -> storage::Result<bool> {
         let permissions = folder.extra(Extra::SecurityDescriptor)?;
         let (owner, user) = (self.volume.bin_owner(&permissions), token.user().as_bytes());
         let Some(actor) = self.actor(token)? else { return Ok(owner == Some(user)) };

@@ -1,10 +1,10 @@
 //! The access check, inheritance, and descriptors that nobody should send.
 
 use hex_literal::hex;
+use identity::Sid;
+use identity::sid::{ANONYMOUS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, OWNER_RIGHTS, USERS};
 use proptest::prelude::*;
-use smb_files::{Attributes, Extra, Handle, Kind, SmbPath, Volume};
-use smb_logon::Sid;
-use smb_logon::sid::{ANONYMOUS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, OWNER_RIGHTS, USERS};
+use storage::{Attributes, Extra, Handle, Kind, SmbPath, Volume};
 
 use super::file::allowed_in;
 use super::list::{self, CONTAINER_INHERIT, DENIED, Entry, INHERIT_ONLY, INHERITED, NO_PROPAGATE_INHERIT, OBJECT_INHERIT, entries};

@@ -3,9 +3,9 @@
 //! smbd checks a Windows list, and then acts as the user, so that the kernel checks too. The node runs as root, and makes both checks itself.
 //! So a stored list can only take away from what the host's permissions give.
 
-use smb_files::{self as files, Kind, UnixRights};
-use smb_logon::unix::UnixId;
-use smb_logon::{Sid, Token};
+use identity::unix::UnixId;
+use identity::{Sid, Token};
+use storage::{Kind, UnixRights};
 
 use super::Descriptor;
 use crate::rules::names;
@@ -35,14 +35,14 @@ pub(crate) struct Actor {
 
 impl Share {
     /// None on a share with Windows permissions. Fails for a user who has lost the uid since the tree connect.
-    pub(crate) fn actor(&self, user: &Token) -> files::Result<Option<Actor>> {
+    pub(crate) fn actor(&self, user: &Token) -> storage::Result<Option<Actor>> {
         if !self.volume.is_unix() {
             return Ok(None);
         }
         let counts = |(sid, _): &&(Sid, UnixId)| user.uid().is_none() && user.is(sid.as_bytes());
         let of_host: Vec<UnixId> = self.view.of_host.lock().iter().filter(counts).map(|(_, id)| *id).collect();
         let (config, token) = (self.config(), self.config().unix.acting(user, &of_host));
-        let uid = token.uid().filter(|_| config.unix.missing_account.is_none()).ok_or(files::Error::AccessDenied)?;
+        let uid = token.uid().filter(|_| config.unix.missing_account.is_none()).ok_or(storage::Error::AccessDenied)?;
         let (uid, lists_only) = (if names(&config.unix.admins, user) { 0 } else { uid }, config.unix.lists_only);
         Ok(Some(Actor { token, uid, lists_only, folders_above_share: self.view.uses_handles.then_some(self.view.top.len()) }))
     }
@@ -68,7 +68,7 @@ impl Actor {
 
     /// The uid and the primary gid.
     pub(crate) fn owners(&self) -> (u32, u32) {
-        (self.uid, self.token.gids().first().copied().unwrap_or(smb_logon::unix::NOBODY))
+        (self.uid, self.token.gids().first().copied().unwrap_or(identity::unix::NOBODY))
     }
 
     /// True if the user may traverse these folders, which begin at the root of the volume.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use lease::{FileId, FileKey, Folder, Intent, VolumeId};
 use parking_lot::Mutex;
-use smb_files::SmbPath;
+use storage::SmbPath;
 use tokio::sync::watch;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 

@@ -6,7 +6,7 @@ use lease::{
     CUSTODY_SINCE, Command, CustodyCommand, FileId, FileKey, Folder, FolderStatus, ForeignAccess, OpenId, Outcome, SessionId,
     VolumeId,
 };
-use smb_files::Kind;
+use storage::Kind;
 use tenure_sdk::{CallError, Opened};
 
 use super::Service;

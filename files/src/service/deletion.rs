@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{Command, FileKey};
-use smb_files as files;
 use tenure_sdk::Deletion;
 
 use super::Service;
@@ -46,10 +45,10 @@ impl Service {
     pub(crate) async fn delete(self: &Arc<Self>, share: &Share, file: FileKey, name: &str) -> Result<()> {
         let deleted = loop {
             match self.unlink_known(share, &file, name).await {
-                Ok(()) | Err(files::Error::NotFound | files::Error::PathNotFound) => break Ok(()),
+                Ok(()) | Err(storage::Error::NotFound | storage::Error::PathNotFound) => break Ok(()),
                 // The table tells another node to delete it.
-                Err(files::Error::Unavailable) if !self.allows() => return Err(Error::Unavailable),
-                Err(files::Error::Unavailable) => tokio::time::sleep(UNSERVED_RETRY).await,
+                Err(storage::Error::Unavailable) if !self.allows() => return Err(Error::Unavailable),
+                Err(storage::Error::Unavailable) => tokio::time::sleep(UNSERVED_RETRY).await,
                 Err(error) => {
                     tracing::warn!(%file, name, %error, "cannot delete a file that has lost its last open; the file remains");
                     break Err(error.into());
@@ -60,10 +59,10 @@ impl Service {
         deleted
     }
 
-    async fn unlink_known(self: &Arc<Self>, share: &Share, file: &FileKey, name: &str) -> files::Result<()> {
+    async fn unlink_known(self: &Arc<Self>, share: &Share, file: &FileKey, name: &str) -> storage::Result<()> {
         if share.is_read_only() {
             // The open that asked for the deletion is older than this setting.
-            return Err(files::Error::WriteProtected);
+            return Err(storage::Error::WriteProtected);
         }
         // Another file that has the name now is not meant.
         let handle = self.open_known(share, file, vec![name.into()]).await?;
@@ -71,7 +70,7 @@ impl Service {
         let unlink = move || {
             if handle.has_other_names()? {
                 // The table does not know which of its names was meant.
-                return Err(files::Error::NotFound);
+                return Err(storage::Error::NotFound);
             }
             let folders = recycle::delete(&changes, &handle, service.shares.recycles(handle.volume().id()), &|| service.allows())?;
             if syncs { folders.sync() } else { Ok(()) }

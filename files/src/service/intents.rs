@@ -5,8 +5,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use lease::{FileKey, INTENTS_SINCE, Intent, IntentCommand, IntentCounts, NameChange, OpenId, RequestId, SessionId, VolumeId};
-use smb_files::Error::{AccessDenied, InvalidName, NotDirectory, NotFound, PathNotFound};
-use smb_files::{self as files, Handle, SmbPath, Volume};
+use storage::Error::{AccessDenied, InvalidName, NotDirectory, NotFound, PathNotFound};
+use storage::{Handle, SmbPath, Volume};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -75,20 +75,20 @@ impl Service {
     }
 
     /// Opens a file that the table knows: at one of these paths, or else at one that the table has for it now.
-    pub(crate) async fn open_known(&self, share: &Share, file: &FileKey, mut paths: Vec<Arc<str>>) -> files::Result<Handle> {
+    pub(crate) async fn open_known(&self, share: &Share, file: &FileKey, mut paths: Vec<Arc<str>>) -> storage::Result<Handle> {
         for _ in 0..SEARCHES_MAX {
             let (volume, wanted, tried) = (share.volume.clone(), file.clone(), paths.clone());
             let open = move || tried.iter().find_map(|path| open_at(&volume, path, &wanted).transpose()).transpose();
             if let Some(handle) = share.run(Cost::Long, open).await? {
                 return Ok(handle);
             }
-            let newer = self.paths_of(file).await.ok_or(files::Error::Unavailable)?;
+            let newer = self.paths_of(file).await.ok_or(storage::Error::Unavailable)?;
             if newer.iter().all(|path| paths.contains(path)) {
                 return Err(NotFound);
             }
             paths = newer;
         }
-        Err(files::Error::Unavailable)
+        Err(storage::Error::Unavailable)
     }
 
     /// Accepts intents once the cluster has them, and resolves the doubts. It ends with the incarnation.
@@ -156,7 +156,7 @@ impl Service {
 }
 
 /// None if the path does not lead to this file.
-fn open_at(volume: &Volume, path: &str, file: &FileKey) -> files::Result<Option<Handle>> {
+fn open_at(volume: &Volume, path: &str, file: &FileKey) -> storage::Result<Option<Handle>> {
     match SmbPath::parse(path).and_then(|path| volume.open_known(&path, file)) {
         Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied) => Ok(None),
         opened => opened.map(Some),
@@ -164,7 +164,7 @@ fn open_at(volume: &Volume, path: &str, file: &FileKey) -> files::Result<Option<
 }
 
 /// True if the storage has the change. The table keeps nothing of a removal or a link, unless an NFS client may repeat it.
-fn is_done(share: &Share, intent: &Intent) -> files::Result<bool> {
+fn is_done(share: &Share, intent: &Intent) -> storage::Result<bool> {
     let leads_to_it = |path: &str| match SmbPath::parse(path).and_then(|path| share.volume.open_exact(&path)) {
         Ok(found) => Ok(found.id() == intent.file.file),
         // The path has a short name for one that SMB cannot say.
@@ -183,7 +183,7 @@ fn is_done(share: &Share, intent: &Intent) -> files::Result<bool> {
 }
 
 /// True if the storage has the file under its new name.
-fn is_renamed(share: &Share, intent: &Intent) -> files::Result<bool> {
+fn is_renamed(share: &Share, intent: &Intent) -> storage::Result<bool> {
     let NameChange::Rename(name) = &intent.change else { return Ok(false) };
     // After a change of case both paths lead to the file.
     let Some(handle) = open_at(&share.volume, &name.path, &intent.file)?.filter(|handle| handle.table_path() != intent.path) else {

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use lease::{Access, FileKey, OpenId, SessionId, Share as ShareMode, VolumeId};
 use parking_lot::{Mutex, MutexGuard};
-use smb_files::Kind;
+use storage::Kind;
 use tenure_sdk::CallError;
 
 use super::Service;

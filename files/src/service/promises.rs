@@ -1,7 +1,7 @@
 //! The promises under which the service caches, and the requests that it answers before the table has them (docs/caching.md).
 
 use lease::{Command, FileKey, Folder, PROMISES_BESIDE_CUSTODY_SINCE, PROMISES_SINCE, Subject, VolumeId};
-use smb_files::Term;
+use storage::Term;
 
 use super::Service;
 use crate::open::Open;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use identity::Token;
 use lease::{Folder, ForeignAccess};
-use smb_files::{self as files, Attributes, Handle, Kind, SmbPath};
-use smb_logon::Token;
+use storage::{Attributes, Handle, Kind, SmbPath};
 
 use super::{Cost, Share};
 use crate::error::Result;
@@ -24,7 +24,7 @@ impl Share {
         loop {
             let (share, token, path, of_request) = (Arc::clone(self), Arc::clone(token), path.clone(), Arc::clone(&maker));
             match self.run(Cost::Long, move || share.open_or_make(&token, (&path, purpose), &of_request)).await {
-                Err(files::Error::Unavailable) if maker.wait().await? => {}
+                Err(storage::Error::Unavailable) if maker.wait().await? => {}
                 Err(error) => return Err(error.into()),
                 Ok((Some(made), true)) => {
                     self.changes.tell(&[Event::added(&made)]);
@@ -45,16 +45,16 @@ impl Share {
         token: &Token,
         (path, purpose): (&SmbPath, OwnFolder),
         maker: &Maker,
-    ) -> files::Result<(Option<Handle>, bool)> {
+    ) -> storage::Result<(Option<Handle>, bool)> {
         let open = || match self.volume.open_existing(path) {
             // A special file has the name, or a link that leads nowhere.
-            Err(files::Error::AccessDenied) => Ok(None),
+            Err(storage::Error::AccessDenied) => Ok(None),
             opened => {
                 opened.map(|found| Some(found).filter(|found| found.kind() == Kind::Directory && !found.is_through_symlink()))
             }
         };
         match open() {
-            Err(files::Error::NotFound) => {}
+            Err(storage::Error::NotFound) => {}
             found => return Ok((found?, false)),
         }
         let is_hidden = path.file_name().is_some_and(|name| name.as_str().starts_with('.'));
@@ -62,7 +62,7 @@ impl Share {
             (if is_hidden { Attributes::HIDDEN } else { Attributes::default() }, self.permissions_of(purpose, token)?);
         match self.volume.create_whole_folder(path, (attributes, &new), &|folder| maker.announce(folder, path)) {
             // Another node was quicker.
-            Err(files::Error::Exists) => Ok((open()?, false)),
+            Err(storage::Error::Exists) => Ok((open()?, false)),
             made => Ok((made.and_then(|()| open())?, true)),
         }
     }
@@ -78,7 +78,7 @@ impl Share {
         for depth in variable..self.view.top.len() {
             let purpose = if depth < of_user { OwnFolder::Common } else { OwnFolder::Home };
             let path = SmbPath::default().below(&self.view.top[..=depth]);
-            self.provide_folder((service, &token), &path, purpose).await?.ok_or(files::Error::NotDirectory)?;
+            self.provide_folder((service, &token), &path, purpose).await?.ok_or(storage::Error::NotDirectory)?;
         }
         Ok(())
     }

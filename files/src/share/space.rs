@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use identity::Token;
+use identity::unix::NOBODY;
 use lease::FileId;
 use parking_lot::Mutex;
-use smb_files::{self as files, Handle, Quota, SmbPath, Space, Stat};
-use smb_logon::Token;
-use smb_logon::unix::NOBODY;
+use storage::{Handle, Quota, SmbPath, Space, Stat};
 
 use super::{Concern, Cost, Share};
 use crate::caller::Caller;
@@ -25,7 +25,7 @@ const COUNT_SERVES: u32 = 20;
 pub(super) struct Bundles(Mutex<BTreeMap<FileId, (Instant, u64)>>);
 
 impl Bundles {
-    fn bytes(&self, top: &Handle) -> files::Result<u64> {
+    fn bytes(&self, top: &Handle) -> storage::Result<u64> {
         let begun = Instant::now();
         self.0.lock().retain(|_, (until, _)| *until > begun);
         let known = self.0.lock().get(&top.id()).copied();
@@ -88,7 +88,7 @@ impl Share {
         }
     }
 
-    fn warn_of_quotas(&self, error: Option<files::Error>) {
+    fn warn_of_quotas(&self, error: Option<storage::Error>) {
         let remedy = "copy /usr/share/tenure/quotas.conf to /etc/systemd/system/tenure.service.d";
         let warning =
             |error| format!("clients do not see their disk quotas, because the node cannot read them ({error}): {remedy}");
@@ -128,7 +128,7 @@ impl Share {
     }
 
     /// The uid and gid that a new file of this user is charged to.
-    fn new_owners(&self, token: &Token) -> files::Result<(u32, u32)> {
+    fn new_owners(&self, token: &Token) -> storage::Result<(u32, u32)> {
         Ok(self.actor(token)?.map_or_else(own_ids, |actor| actor.owners()))
     }
 }

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use identity::Token;
 use lease::FileId;
-use smb_files::{self as files, Name, Resolve, SmbPath};
-use smb_logon::Token;
+use storage::{Name, Resolve, SmbPath};
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::{Share, View};
@@ -37,12 +37,12 @@ impl Version {
     /// All that today's permissions let a user do with a path of the snapshot. It blocks.
     ///
     /// The user has to be able to pass its folders, as far as they exist. A file that is gone needs the right to list the last of them.
-    pub(crate) fn allowed_today(&self, token: &Token, path: &SmbPath) -> files::Result<AccessMask> {
+    pub(crate) fn allowed_today(&self, token: &Token, path: &SmbPath) -> storage::Result<AccessMask> {
         let live = &self.live;
         for (gone, path) in std::iter::successors(Some(self.live_path(path.base())), SmbPath::parent).enumerate() {
             let found = match live.volume.open_existing(&path) {
-                Err(files::Error::NotFound | files::Error::PathNotFound) => continue,
-                Err(files::Error::AccessDenied) => break,
+                Err(storage::Error::NotFound | storage::Error::PathNotFound) => continue,
+                Err(storage::Error::AccessDenied) => break,
                 found => found?,
             };
             let allowed = live.allowed(token, &found, found.above())?;
@@ -63,9 +63,9 @@ impl Share {
     }
 
     /// The share in the snapshot of this second, and the path there for one of the live volume. It blocks.
-    pub(crate) fn as_of(self: &Arc<Self>, seconds: i64, path: &SmbPath, resolve: Resolve<'_>) -> files::Result<(Share, SmbPath)> {
+    pub(crate) fn as_of(self: &Arc<Self>, seconds: i64, path: &SmbPath, resolve: Resolve<'_>) -> storage::Result<(Share, SmbPath)> {
         let (volume, folder) = self.volume.version(seconds, path, resolve)?;
-        let path = path.seen_from(&folder).ok_or(files::Error::NotFound)?;
+        let path = path.seen_from(&folder).ok_or(storage::Error::NotFound)?;
         let top = self.view.top.get(folder.len()..).unwrap_or_default().to_vec();
         let version = Some(Version { live: Arc::clone(self), seconds, folder });
         let view =

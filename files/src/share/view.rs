@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use smb_files::{self as files, Kind, Name, SmbPath};
-use smb_logon::{Accounts, Token};
+use identity::{Accounts, Token};
+use storage::{Kind, Name, SmbPath};
 
 use super::{Cost, Registration, Share};
 use crate::budget::Descriptors;
@@ -179,7 +179,7 @@ impl Share {
     }
 
     /// The path in the volume for one that this client has named, in the host's spelling if the client is a Mac.
-    pub(crate) async fn spelled(&self, caller: &mut Caller<'_>, path: SmbPath) -> files::Result<SmbPath> {
+    pub(crate) async fn spelled(&self, caller: &mut Caller<'_>, path: SmbPath) -> storage::Result<SmbPath> {
         let (path, volume) = (self.in_volume(path), self.volume.clone());
         if !caller.waiter.is_mac() || path.names().iter().all(|name| name.as_str().is_ascii()) {
             return Ok(path);
@@ -202,14 +202,14 @@ impl Share {
     }
 
     /// Fails unless a client may give a file this path. The folder counts where it really is, behind links and short names. It blocks.
-    pub(crate) fn check_new_name(&self, path: &SmbPath) -> files::Result<()> {
+    pub(crate) fn check_new_name(&self, path: &SmbPath) -> storage::Result<()> {
         let Some(folder) = path.parent().filter(|_| self.is_limited()) else { return Ok(()) };
         let folder = self
             .volume
             .open_existing(&folder)
-            .map_err(|error| if error == files::Error::NotFound { files::Error::PathNotFound } else { error })?;
+            .map_err(|error| if error == storage::Error::NotFound { storage::Error::PathNotFound } else { error })?;
         let is_vetoed = path.file_name().is_some_and(|name| self.vetoes(name.as_str()));
-        if self.is_top(path) || self.reaches(&folder.path()) && !is_vetoed { Ok(()) } else { Err(files::Error::AccessDenied) }
+        if self.is_top(path) || self.reaches(&folder.path()) && !is_vetoed { Ok(()) } else { Err(storage::Error::AccessDenied) }
     }
 }
 

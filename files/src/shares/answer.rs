@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::MutexGuard;
 use rpc::proto::v1 as pb;
-use smb_files::{self as files, Changed, Declared, Defect, Mount, Probe, ProbeTurns, TURNS};
+use storage::{Changed, Declared, Defect, Mount, Probe, ProbeTurns, TURNS};
 
 use super::{PROBES_MAX, Slot};
 
@@ -14,8 +14,8 @@ use super::{PROBES_MAX, Slot};
 const OUTAGE_MIN: Duration = Duration::from_secs(2);
 
 /// The defects that a step of a probe has found. Fails if they may come from an outage, so that the next probe decides.
-pub(super) fn without_outage(defects: Vec<Defect>, begun: Instant) -> files::Result<Vec<Defect>> {
-    if defects.is_empty() || begun.elapsed() < OUTAGE_MIN { Ok(defects) } else { Err(files::Error::Unavailable) }
+pub(super) fn without_outage(defects: Vec<Defect>, begun: Instant) -> storage::Result<Vec<Defect>> {
+    if defects.is_empty() || begun.elapsed() < OUTAGE_MIN { Ok(defects) } else { Err(storage::Error::Unavailable) }
 }
 
 /// The results of all probes of the mount that a share's path leads to, whichever node began them.
@@ -87,7 +87,7 @@ impl Slot {
         .await
     }
 
-    async fn for_probe<T: Send + 'static>(&self, work: impl FnOnce() -> files::Result<T> + Send + 'static) -> Result<T, String> {
+    async fn for_probe<T: Send + 'static>(&self, work: impl FnOnce() -> storage::Result<T> + Send + 'static) -> Result<T, String> {
         if self.probes.are_all_busy() {
             return Err("the node's file system does not answer".to_owned());
         }
@@ -104,7 +104,7 @@ mod tests {
         let (now, stale) = (Instant::now(), vec![Defect::StaleData]);
         let long_ago = now.checked_sub(OUTAGE_MIN).expect("the machine has run for that long");
         assert_eq!(without_outage(stale.clone(), now + OUTAGE_MIN), Ok(stale.clone()));
-        assert_eq!(without_outage(stale, long_ago), Err(files::Error::Unavailable));
+        assert_eq!(without_outage(stale, long_ago), Err(storage::Error::Unavailable));
         assert_eq!(without_outage(Vec::new(), long_ago), Ok(Vec::new()));
     }
 }

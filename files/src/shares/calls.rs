@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use lease::{ByteRange, FileKey, SessionId, VolumeId};
 use parking_lot::Mutex;
-use smb_files::Threads;
+use storage::Threads;
 
 use crate::config::ShareConfig;
 

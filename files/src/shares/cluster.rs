@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use lease::{FileKey, Folder, PROMISES_SINCE, STORED_IDS_SINCE, Subject};
 use rpc::NearTable;
-use smb_files::{self as files, Cluster, ClusterLock, Term};
+use storage::{Cluster, ClusterLock, Term};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
@@ -46,16 +46,16 @@ impl NodeCluster {
 }
 
 impl Cluster for NodeCluster {
-    fn lock(&self, key: FileKey, frequent: bool) -> files::Result<Box<dyn ClusterLock>> {
-        let service = self.service().ok_or(files::Error::Unavailable)?;
+    fn lock(&self, key: FileKey, frequent: bool) -> storage::Result<Box<dyn ClusterLock>> {
+        let service = self.service().ok_or(storage::Error::Unavailable)?;
         let (kept, asking) = (service.take_kept_lock(&key), Arc::clone(&service));
         match kept.map(Ok).or_else(|| wait_for(&self.runtime, async move { asking.lock(key, frequent).await })) {
             Some(Ok(lock)) => Ok(Box::new(TableLock { service, lock, runtime: self.runtime.clone() })),
             Some(Err(error)) => {
                 tracing::warn!(%error, "a client's change is refused, since the lease table has not granted the lock for it");
-                Err(files::Error::Unavailable)
+                Err(storage::Error::Unavailable)
             }
-            None => Err(files::Error::Unavailable),
+            None => Err(storage::Error::Unavailable),
         }
     }
 

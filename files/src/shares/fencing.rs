@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use lease::{ConnectionId, FileKey, Incarnation, VolumeId};
-use smb_files::{CephMount, Storage};
+use storage::{CephMount, Storage};
 use tokio::sync::watch;
 
 use super::calls::{Calls, LateChange};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use lease::{FileKey, case};
 use rpc::proto::v1 as pb;
-use smb_files::{self as files, Error, SmbPath, Threads};
+use storage::{Error, SmbPath, Threads};
 use tokio::time::timeout;
 
 use super::{Shares, Slot};
@@ -94,7 +94,7 @@ async fn look_up(slot: &Slot, path: String) -> Result<Option<FileKey>, String> {
 }
 
 /// The error is for operators.
-async fn in_time<T>(working: impl Future<Output = files::Result<T>>) -> Result<T, String> {
+async fn in_time<T>(working: impl Future<Output = storage::Result<T>>) -> Result<T, String> {
     timeout(ANSWER_WITHIN, working).await.map_err(|_| "the file system does not answer")?.map_err(|error| error.to_string())
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rpc::proto::v1 as pb;
-use smb_files::{Abilities, Cache, Caches, Defect, History, Mount};
+use storage::{Abilities, Cache, Caches, Defect, History, Mount};
 
 use super::State;
 use super::verdict::{self, Relation};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use lease::VolumeId;
-use smb_files::{Name, fold};
+use storage::{Name, fold};
 
 use super::{Shares, Slot};
 use crate::rules::{ServerRules, ShareSpec};
@@ -115,13 +115,13 @@ impl Shares {
     }
 
     /// Checks a folder of snapshots that lies outside its share.
-    pub(crate) fn resolver(&self) -> impl Fn(&Path) -> smb_files::Result<PathBuf> + Send + use<> {
+    pub(crate) fn resolver(&self) -> impl Fn(&Path) -> storage::Result<PathBuf> + Send + use<> {
         let source = self.source.get().cloned();
         move |path| {
             let real = path.canonicalize()?;
             source.as_ref().map_or(Ok(real), |source| source.snapshot_folder(path)).map_err(|why| {
                 tracing::warn!(why, "clients get no previous versions from a share's folder of snapshots");
-                smb_files::Error::AccessDenied
+                storage::Error::AccessDenied
             })
         }
     }

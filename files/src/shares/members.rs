@@ -8,7 +8,7 @@ use futures::future::join_all;
 use lease::ShareId;
 use rpc::NearTable;
 use rpc::proto::v1 as pb;
-use smb_files::fold;
+use storage::fold;
 use tenure_sdk::Admin;
 
 use super::Shares;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use rustix::thread::CapabilitySet;
-use smb_files::samba::{SURVEY_ENTRIES_MAX, Survey};
-use smb_files::{self as files, Volume};
+use storage::Volume;
+use storage::samba::{SURVEY_ENTRIES_MAX, Survey};
 
 use crate::rules::{Permissions, ShareSpec};
 
@@ -14,7 +14,7 @@ const SURVEY_WITHIN: Duration = Duration::from_secs(3);
 const QUICK_SURVEY_WITHIN: Duration = Duration::from_millis(200);
 
 /// The inner error says why the node must not serve a share, and the inner value is a warning. It blocks.
-pub(super) fn check(share: &ShareSpec, established: bool) -> files::Result<Result<Option<String>, String>> {
+pub(super) fn check(share: &ShareSpec, established: bool) -> storage::Result<Result<Option<String>, String>> {
     match share.permissions {
         Some(Permissions::Windows) => Ok(Ok(None)),
         Some(Permissions::Unix) => match lacking_privilege() {
@@ -30,8 +30,8 @@ pub(super) fn check(share: &ShareSpec, established: bool) -> files::Result<Resul
 }
 
 /// Says which permissions of a folder a share without the key `permissions` would ignore. It blocks.
-fn ignored(share: &ShareSpec, established: bool) -> files::Result<Option<String>> {
-    let (path, snapshots) = (&share.path, share.snapshots.as_ref().map(files::SnapshotFolder::path));
+fn ignored(share: &ShareSpec, established: bool) -> storage::Result<Option<String>> {
+    let (path, snapshots) = (&share.path, share.snapshots.as_ref().map(storage::SnapshotFolder::path));
     let example = match Survey::without(path, snapshots, if established { QUICK_SURVEY_WITHIN } else { SURVEY_WITHIN })? {
         Survey::Nothing => return Ok(None),
         Survey::Unfinished => {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use lease::{CachedWrites, ClientGuid, ForeignAccess, Operation};
-use smb_files::{self as files, Snapshot, Volume};
+use storage::{Snapshot, Volume};
 use tokio::time::timeout;
 
 use super::Shares;
@@ -95,11 +95,11 @@ impl Snapshotting {
 
     async fn on_volume<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Volume) -> files::Result<T> + Send + 'static,
+        work: impl FnOnce(&Volume) -> storage::Result<T> + Send + 'static,
     ) -> Result<T, String> {
         let volume = self.share.volume.clone();
         match timeout(STORAGE_WITHIN, self.share.run(Cost::Long, move || work(&volume))).await {
-            Ok(Err(files::Error::TooManyLinks)) => {
+            Ok(Err(storage::Error::TooManyLinks)) => {
                 Err("the folder has as many snapshots as mds_max_snaps_per_dir allows".to_owned())
             }
             Ok(done) => done.map_err(|error| error.to_string()),
@@ -121,7 +121,7 @@ impl Snapshotting {
     /// Takes a snapshot of CephFS.
     pub async fn take_of_ceph(&self, name: String) -> Result<(), String> {
         let take = move |volume: &Volume| match volume.take_ceph_snapshot(&name) {
-            Err(files::Error::AccessDenied) => Ok(false),
+            Err(storage::Error::AccessDenied) => Ok(false),
             taken => taken.map(|()| true),
         };
         let refusal = "CephFS refuses it: the node's Ceph user needs the flag s, the mount has to show the top of a subvolume, and the \

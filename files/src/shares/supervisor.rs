@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use rpc::proto::v1 as pb;
-use smb_files::{self as files, Abilities, Caches, History, Setting, Threads, Volume};
+use storage::{Abilities, Caches, History, Setting, Threads, Volume};
 use tenure_sdk::Admin;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -124,13 +124,13 @@ async fn in_turn<F: Future>(turns: &Semaphore, look: impl FnOnce() -> F) -> F::O
 
 impl Supervisor<'_> {
     /// Opens the share if the node may serve it. Otherwise it reports why not.
-    async fn begin(&mut self, members: Members) -> files::Result<Option<(Folder, Arc<Share>)>> {
+    async fn begin(&mut self, members: Members) -> storage::Result<Option<(Folder, Arc<Share>)>> {
         if let Err(refusal) = self.check_folder().await? {
             self.report(State { problems: vec![refusal], ..State::default() });
             return Ok(None);
         }
         let looked = self.on_path(look_at).await;
-        if looked.map_or_else(|error| error == files::Error::NotFound, |(identity, _)| !self.slot.findings().are_of(identity)) {
+        if looked.map_or_else(|error| error == storage::Error::NotFound, |(identity, _)| !self.slot.findings().are_of(identity)) {
             // The file system is unmounted, so the next mount may have other options.
             self.slot.findings().cause = None;
         }
@@ -194,7 +194,7 @@ impl Supervisor<'_> {
     }
 
     /// Opens a share on a read-only mount. No probe can be written there, so the node cannot compare its folder with those of the others.
-    async fn begin_read_only(&mut self, identity: (u64, u64), history: History) -> files::Result<Option<(Folder, Arc<Share>)>> {
+    async fn begin_read_only(&mut self, identity: (u64, u64), history: History) -> storage::Result<Option<(Folder, Arc<Share>)>> {
         let refusal = match (self.slot.config().read_only, history) {
             (false, _) => "its file system is mounted read-only, or is a snapshot; set read_only = true, or make it writable",
             (true, History::Empty) => "its folder is empty and read-only; is the file system mounted?",
@@ -210,14 +210,14 @@ impl Supervisor<'_> {
     }
 
     /// The inner error says why the node's configuration forbids the folder of a share in the catalog.
-    async fn check_folder(&self) -> files::Result<Result<(), String>> {
+    async fn check_folder(&self) -> storage::Result<Result<(), String>> {
         let spec = self.slot.config();
         let Some(source) = self.shares.source.get().filter(|_| spec.of_catalog).cloned() else { return Ok(Ok(())) };
         self.on_file_system(move || Ok(source.check_folder(&spec))).await
     }
 
     /// Says why the node must not serve the folder with the share's permissions. A folder that has been a share only gets a warning.
-    async fn check_permissions(&mut self, established: bool) -> files::Result<Option<String>> {
+    async fn check_permissions(&mut self, established: bool) -> storage::Result<Option<String>> {
         let config = self.slot.config();
         let findings = self.on_path(move |_| permissions::check(&config, established)).await?;
         self.ignored = findings.clone().ok().flatten();
@@ -240,7 +240,7 @@ impl Supervisor<'_> {
     }
 
     /// The defects that keep the node from serving the folder, as sentences for operators.
-    async fn refusals(&self, folder: &Folder) -> files::Result<Vec<String>> {
+    async fn refusals(&self, folder: &Folder) -> storage::Result<Vec<String>> {
         let mut refusals = Vec::new();
         for &defect in &folder.defects {
             let (history, abilities) = (folder.history, folder.abilities.clone());
@@ -252,7 +252,7 @@ impl Supervisor<'_> {
     }
 
     /// Tries the file system again if it was full before, or if the settings of its mount have changed.
-    async fn try_again(&self, folder: &mut Folder) -> files::Result<()> {
+    async fn try_again(&self, folder: &mut Folder) -> storage::Result<()> {
         let changed = folder.abilities.remote && self.on_path(Abilities::declared_at).await? != folder.abilities.declared;
         if changed || !folder.abilities.tried {
             folder.abilities = self.on_path(Abilities::of).await?;
@@ -276,7 +276,7 @@ impl Supervisor<'_> {
         Some(pb::ShareSpace { free_bytes: bytes(all.f_bavail), size_bytes: bytes(all.f_blocks), free_inodes: all.f_ffree, inodes })
     }
 
-    async fn open(&self, folder: &Folder) -> files::Result<Arc<Share>> {
+    async fn open(&self, folder: &Folder) -> storage::Result<Arc<Share>> {
         let (config, established) = (self.slot.config(), folder.history.is_established() || folder.abilities.read_only);
         let (mount, follow_symlinks) = (Arc::clone(&folder.mount), config.follow_symlinks);
         let setting = Setting { mount, cluster: Some(Arc::new(self.cluster.clone())), follow_symlinks };
@@ -288,7 +288,7 @@ impl Supervisor<'_> {
             let volume = Volume::open_as(path, id, setting, host_view)?;
             match Share::journal_of(&volume) {
                 // These errors are temporary, so the next look tries again. GlusterFS reports a folder as missing while another node makes it.
-                Some(Err(error @ (files::Error::NotFound | files::Error::Busy | files::Error::Exhausted))) => Err(error),
+                Some(Err(error @ (storage::Error::NotFound | storage::Error::Busy | storage::Error::Exhausted))) => Err(error),
                 journal => Ok((journal, volume)),
             }
         });
@@ -296,7 +296,7 @@ impl Supervisor<'_> {
         // A user of the host may have put a symbolic link into the path since the last look.
         let (opened, is_allowed) = (volume.clone(), self.check_folder().await?.is_ok());
         if !is_allowed || !self.on_path(move |path| opened.is_at(path)).await? {
-            return Err(files::Error::NotFound);
+            return Err(storage::Error::NotFound);
         }
         Ok(Arc::new(Share::new(Arc::clone(&self.slot.registration), volume, journal, Some(Arc::clone(&self.shares.signals)))))
     }
@@ -313,7 +313,9 @@ impl Supervisor<'_> {
         };
         match self.on_path(look).await {
             Ok(true) => {}
-            Ok(false) | Err(files::Error::NotFound) => return Err(vec!["its path leads to another folder than before".to_owned()]),
+            Ok(false) | Err(storage::Error::NotFound) => {
+                return Err(vec!["its path leads to another folder than before".to_owned()]);
+            }
             Err(error) => return Err(unusable(error)),
         }
         let members = self.shares.members().unwrap_or_default();
@@ -353,7 +355,10 @@ impl Supervisor<'_> {
         Ok(())
     }
 
-    async fn on_path<T: Send + 'static>(&self, work: impl FnOnce(&Path) -> files::Result<T> + Send + 'static) -> files::Result<T> {
+    async fn on_path<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Path) -> storage::Result<T> + Send + 'static,
+    ) -> storage::Result<T> {
         let path = self.slot.config().path.clone();
         self.on_file_system(move || work(&path)).await
     }
@@ -361,8 +366,8 @@ impl Supervisor<'_> {
     /// Waits for the file system. If that takes long, operators and the address pool learn that it hangs.
     async fn on_file_system<T: Send + 'static>(
         &self,
-        work: impl FnOnce() -> files::Result<T> + Send + 'static,
-    ) -> files::Result<T> {
+        work: impl FnOnce() -> storage::Result<T> + Send + 'static,
+    ) -> storage::Result<T> {
         let mut working = std::pin::pin!(self.thread.run(work));
         if let Ok(done) = timeout(Share::HANGS_AFTER, &mut working).await {
             return done;
@@ -389,7 +394,7 @@ impl Supervisor<'_> {
 }
 
 /// The device and inode of a folder, and its history.
-fn look_at(path: &Path) -> files::Result<((u64, u64), History)> {
+fn look_at(path: &Path) -> storage::Result<((u64, u64), History)> {
     let facts = rustix::fs::stat(path)?;
     Ok(((facts.st_dev, facts.st_ino), History::of(path)?))
 }

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use identity::auth::Users;
 use rpc::proto::v1 as pb;
-use smb_logon::auth::Users;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A bucket has about a hundred of 100,000 users.

@@ -1,6 +1,6 @@
 //! Decides whether a node may serve the folder that it has.
 
-use smb_files::History;
+use storage::History;
 
 /// How another member's folder relates to this node's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

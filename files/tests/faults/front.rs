@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use identity::Token;
 use lease::ClientGuid;
-use smb_logon::Token;
 use smb_service::{
     AccessMask, Caller, CreateDisposition, Entry, Error, FileError, ListRequest, Open, Result, Service, Share, ShareAccess,
     SilentWaiter, SmbPath, Wanted, WriteAt,

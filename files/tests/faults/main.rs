@@ -73,7 +73,7 @@ fn clients_lose_nothing_on_storage_that_misbehaves() {
     if let Ok(setup) = std::env::var(node::SETUP) {
         #[cfg(feature = "mutations")]
         if let Some(bug) = setting("FAULTS_BUG") {
-            smb_files::mutation::Mutation::ALL[usize::try_from(bug).unwrap()].choose();
+            ::storage::mutation::Mutation::ALL[usize::try_from(bug).unwrap()].choose();
         }
         return node::run(&serde_json::from_str(&setup).expect("the test has written it"));
     }
@@ -122,7 +122,7 @@ fn play(cluster: &mut Cluster, (name, plan): (String, Plan), wants_history: bool
 #[cfg(feature = "mutations")]
 #[test]
 fn each_bug_made_on_purpose_is_found() {
-    for (number, bug) in smb_files::mutation::Mutation::ALL.into_iter().enumerate() {
+    for (number, bug) in ::storage::mutation::Mutation::ALL.into_iter().enumerate() {
         let mut run = std::process::Command::new(std::env::current_exe().unwrap());
         run.args(["--exact", TEST, "--nocapture"]).env("FAULTS_BUG", number.to_string()).env("FAULTS_SEEDS", "500");
         let said = String::from_utf8(run.output().unwrap().stderr).unwrap();

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use identity::auth::{ServerNames, Users};
+use identity::{Accounts, Token};
 use lease::{ClientGuid, ConnectionId, CreateGuid, LastingOpen};
-use smb_logon::auth::{ServerNames, Users};
-use smb_logon::{Accounts, Token};
 use smb_service::posix::{Inode, OpenRequest};
 use smb_service::{AccessMask, Caller, Error, Name, Open, PosixOpen, Result, Service, Share, ShareAccess, SilentWaiter, WriteAt};
 

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use identity::auth::Users;
 use lease::{ServerId, ShareId, VolumeId};
 use raft::{ClusterId, Config, Coordinator, LogConfig, Member, NodeId, Store};
 use rpc::{NearTable, PeerOptions, PeerTransport, ServeOptions};
 use rustix::process::{Signal, set_parent_process_death_signal};
 use serde::{Deserialize, Serialize};
-use smb_logon::auth::Users;
 use smb_service::{CONTENDED_PAUSE, Service, ShareConfig, ShareSpec, Shares};
 use tenure_sdk::{Admin, ServerOptions};
 use tokio::net::{TcpListener, UnixListener};

@@ -1,7 +1,7 @@
 //! The lines of a share's audit log for NFS operations.
 
 use bytes::Bytes;
-use smb_service::{Audited, Fault, Name, Share};
+use files::{Audited, Fault, Name, Share};
 
 use super::Compound;
 use crate::decode::{OnFile, Operation, Place};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use smb_service::posix::{FileType, Inode, NewAttributes};
-use smb_service::{AccessMask, Caller, Error, FILE_BYTES_MAX, Open, Share, WriteAt};
+use files::posix::{FileType, Inode, NewAttributes};
+use files::{AccessMask, Caller, Error, FILE_BYTES_MAX, Open, Share, WriteAt};
 
 use super::Compound;
 use super::places::stale;
@@ -89,8 +89,8 @@ impl Compound {
     }
 
     /// After a failed sync the host may have discarded answered writes. A new verifier makes the volume's clients send theirs again.
-    pub(super) fn note_sync(&self, share: &Share, synced: smb_service::Result<()>) -> smb_service::Result<()> {
-        if synced.is_err_and(|error| Status::from(error).fault() == Some(smb_service::Fault::Storage)) {
+    pub(super) fn note_sync(&self, share: &Share, synced: files::Result<()>) -> files::Result<()> {
+        if synced.is_err_and(|error| Status::from(error).fault() == Some(files::Fault::Storage)) {
             self.life.change_verifier(share);
         }
         synced
@@ -122,7 +122,7 @@ impl Compound {
             Status::INVAL.when(matches!(inode.file_type(), FileType::Special(_)))?;
             self.open_for(caller, id, WRITE).await?.set_end(caller, size).await.map_err(|error| refused(error, id))?;
             // The host has set that time, and the open's right to write is enough for it.
-            new.written.take_if(|time| *time == smb_service::posix::NewTime::Now);
+            new.written.take_if(|time| *time == files::posix::NewTime::Now);
         }
         inode.set(caller, new).await.map_err(stale)?;
         set_acl(caller, &inode, attributes).await?;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use files::posix::{Inode, InodeAttributes};
+use files::{AccessMask, Caller, Open, Share};
 use lease::{Delegation, FileKey};
-use smb_service::posix::{Inode, InodeAttributes};
-use smb_service::{AccessMask, Caller, Open, Share};
 
 use super::Compound;
 use super::places::{name_of, regular, stale};
@@ -32,7 +32,7 @@ pub(super) struct Wish {
 }
 
 /// True if the keys of a share allow delegations. The table does not see at once what a node does with early answers.
-fn allows_delegations(share: &smb_service::ShareSpec) -> bool {
+fn allows_delegations(share: &files::ShareSpec) -> bool {
     share.nfs_delegations && !share.early_answers
 }
 

@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use files::posix::Inode;
+use files::{AccessMask, Caller, Name};
 use parking_lot::Mutex;
-use smb_service::posix::Inode;
-use smb_service::{AccessMask, Caller, Name};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Compound;
@@ -117,7 +117,7 @@ impl Compound {
         names: &[(u64, Name)],
         wanted: u128,
     ) -> Result<Vec<Option<Source>>> {
-        let source = |share: &smb_service::Share, file: smb_service::posix::InodeAttributes, (space, inodes)| {
+        let source = |share: &files::Share, file: files::posix::InodeAttributes, (space, inodes)| {
             let handle = FileHandle::File { share: share.config().share.get(), id: file.id };
             Source { space, inodes, ..Source::new(handle, file, self.life.config.lease_time) }
         };

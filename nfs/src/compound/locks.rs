@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use files::Caller;
+use files::posix::Inode;
 use lease::{ByteRange, FileKey, LockOwner, NfsOwner, RangeLock};
-use smb_service::Caller;
-use smb_service::posix::Inode;
 
 use super::Compound;
 use crate::decode::Range;

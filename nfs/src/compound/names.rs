@@ -1,7 +1,7 @@
 //! The operations that change a folder: CREATE, LINK, REMOVE and RENAME. READLINK is here too.
 
-use smb_service::posix::{FileType, Inode, NewAttributes, SpecialKind};
-use smb_service::{Caller, Name};
+use files::posix::{FileType, Inode, NewAttributes, SpecialKind};
+use files::{Caller, Name};
 
 use super::Compound;
 use super::data::{set_acl, to_set};

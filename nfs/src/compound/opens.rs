@@ -1,8 +1,8 @@
 //! OPEN, OPEN_DOWNGRADE and CLOSE, and the operations on stateids alone (RFC 8881, 18.2, 18.16, 18.18, 18.38, 18.48).
 
+use files::posix::{FileType, Inode, NewAttributes, OpenRequest};
+use files::{AccessMask, Caller, CreateAction, Error, FileError, Name, PosixOpen, ShareAccess};
 use lease::{ByteRange, Rejection};
-use smb_service::posix::{FileType, Inode, NewAttributes, OpenRequest};
-use smb_service::{AccessMask, Caller, CreateAction, Error, FileError, Name, PosixOpen, ShareAccess};
 
 use super::Compound;
 use super::data::{set_acl, to_set};

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use files::posix::{FileType, Inode, InodeAttributes, SpecialKind};
+use files::{AccessMask, Attributes, Audited, Caller, Error, FileError, Kind, Name, Share, ShareSpec, Stat};
+use identity::{Accounts, Token};
 use lease::{FileId, FileKey};
-use smb_logon::{Accounts, Token};
-use smb_service::posix::{FileType, Inode, InodeAttributes, SpecialKind};
-use smb_service::{AccessMask, Attributes, Audited, Caller, Error, FileError, Kind, Name, Share, ShareSpec, Stat};
 
 use super::Compound;
 use crate::attributes::{ACL, Fattr, INODES, READ_ERROR, SPACE, Source, WRITE_ONLY};

@@ -1,6 +1,6 @@
 //! SEEK, ALLOCATE, DEALLOCATE and COPY (RFC 7862, 15.1, 15.2, 15.4, 15.11). Each change is on disk before its reply, since no COMMIT follows.
 
-use smb_service::{Caller, FILE_BYTES_MAX};
+use files::{Caller, FILE_BYTES_MAX};
 
 use super::Compound;
 use super::data::{FILE_SYNC, refused};

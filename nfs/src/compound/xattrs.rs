@@ -1,6 +1,6 @@
 //! GETXATTR, SETXATTR, LISTXATTRS and REMOVEXATTR (RFC 8276, 8.4).
 
-use smb_service::{Caller, Error, FileError};
+use files::{Caller, Error, FileError};
 
 use super::Compound;
 use super::names::change_of;

@@ -1,6 +1,6 @@
 //! The client's side of DCE/RPC on one connection (C706 12.6, MS-RPCE 2.2.2), and the endpoint mapper. Each error is a sentence for operators.
 
-use smb_logon::ndr::{Reader, Writer};
+use identity::ndr::{Reader, Writer};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 use crate::seal::{Seal, TOKEN_BYTES};

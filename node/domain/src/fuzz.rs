@@ -1,8 +1,8 @@
 //! The fuzz target for what a domain controller sends. It is in the crate because the parsers are private.
 
 use futures::FutureExt as _;
-use smb_logon::domain::controller::{Entry, time_in};
-use smb_logon::ndr::Writer;
+use identity::domain::controller::{Entry, time_in};
+use identity::ndr::Writer;
 
 use crate::dcerpc::{self, Connection, NETLOGON, RESPONSE};
 use crate::ids::ids_in;

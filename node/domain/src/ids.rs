@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use smb_logon::Sid;
-use smb_logon::domain::SidType;
-use smb_logon::domain::controller::{Controller, Entry, QUERIES_AT_ONCE};
-use smb_logon::domain::idmap::FixedId;
-use smb_logon::unix::UnixId;
+use identity::Sid;
+use identity::domain::SidType;
+use identity::domain::controller::{Controller, Entry, QUERIES_AT_ONCE};
+use identity::domain::idmap::FixedId;
+use identity::unix::UnixId;
 
 const ATTRIBUTES: [&str; 4] = ["objectSid", "sAMAccountType", "uidNumber", "gidNumber"];
 const SOME_WITHIN: Duration = Duration::from_secs(4);

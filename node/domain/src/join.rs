@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use futures::StreamExt as _;
-use smb_logon::domain::controller::{Controller, Entry};
-use smb_logon::domain::{Account, NewPassword, now};
-use smb_wire::wire::text;
+use identity::domain::controller::{Controller, Entry};
+use identity::domain::{Account, NewPassword, now};
+use terms::text;
 
 pub(crate) use self::ping::Ping;
 use crate::locate::{Locator, Wanted, is_host_name};

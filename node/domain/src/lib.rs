@@ -19,8 +19,8 @@ mod locate;
 mod netlogon;
 mod seal;
 
+pub use identity::domain::controller::Controller;
 pub use ids::ids_in_directory;
 pub use join::{Administrator, JoinPlan, NotMade, computer_name, realm};
 pub use locate::{Locator, Wanted, is_host_name};
 pub use netlogon::{Failure, Netlogon};
-pub use smb_logon::domain::controller::Controller;

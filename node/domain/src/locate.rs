@@ -8,8 +8,8 @@ use futures::stream::FuturesUnordered;
 use futures::{Stream, StreamExt as _};
 use hickory_resolver::TokioResolver;
 use hickory_resolver::proto::rr::RData;
+use identity::domain::Account;
 use parking_lot::Mutex;
-use smb_logon::domain::Account;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -6,9 +6,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use identity::domain::{Account, NewPassword, Secret};
 use rpc::proto::v1 as pb;
-use smb_logon::domain::{Account, NewPassword, Secret};
-use smb_wire::wire::NtStatus;
+use terms::status::NtStatus;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 

@@ -13,14 +13,14 @@ use crate::types::{Batch, LogEntry, LogId, TypeConfig, Vote};
 const APPEND_FIELDS_MAX: usize = 16 << 10;
 
 type AppendRequest = openraft::raft::AppendEntriesRequest<TypeConfig>;
-type AppendResult = openraft::raft::StreamAppendResult<TypeConfig>;
-type AppendError = openraft::raft::StreamAppendError<TypeConfig>;
+type AppendResult = openraft::raft::AppendResult<TypeConfig>;
+type AppendError = openraft::raft::AppendError<TypeConfig>;
 type VoteRequest = openraft::raft::VoteRequest<TypeConfig>;
 type VoteResponse = openraft::raft::VoteResponse<TypeConfig>;
 type TransferRequest = openraft::raft::TransferLeaderRequest<TypeConfig>;
 type TransferResponse = openraft::raft::TransferLeaderResponse<TypeConfig>;
 type TransferError = openraft::raft::TransferLeaderError<TypeConfig>;
-type Payload = openraft::EntryPayload<Batch, crate::types::NodeId, crate::types::Member>;
+type Payload = openraft::type_config::alias::EntryPayloadOf<TypeConfig>;
 
 /// One log entry on its way. Blank if it has neither content.
 #[derive(Clone, PartialEq, Message)]
@@ -64,8 +64,12 @@ pub(crate) struct CanvassRecord {
     vote: Option<VoteRecord>,
     #[prost(message, optional, tag = "2")]
     last: Option<LogIdRecord>,
+    /// A leader has handed over to the candidate. Nodes up to 4926a1a4 know only this flag.
     #[prost(bool, tag = "3")]
     transfer: bool,
+    /// The vote of the leader that has handed over.
+    #[prost(message, optional, tag = "4")]
+    transfer_from: Option<VoteRecord>,
 }
 
 /// The answer to a candidate.
@@ -213,7 +217,8 @@ impl PeerMessage for AppendResult {
         let mut record = AppendedRecord::default();
         match self {
             Ok(matched) => record.matched = log_id_record(matched.as_ref()),
-            Err(AppendError::Conflict(at)) => record.conflict = Some(LogIdRecord::from(at)),
+            // The hint is not sent. Without it, the leader finds the common entry by bisection.
+            Err(AppendError::Conflict { log_id, hint: _ }) => record.conflict = Some(LogIdRecord::from(log_id)),
             Err(AppendError::HigherVote(vote)) => record.higher = Some(VoteRecord::from(vote)),
         }
         record.encode_to_vec().into()
@@ -223,7 +228,7 @@ impl PeerMessage for AppendResult {
         let AppendedRecord { matched, conflict, higher } = AppendedRecord::decode(bytes)?;
         Ok(match (conflict, higher) {
             (None, None) => Ok(log_id(matched)?),
-            (Some(at), None) => Err(AppendError::Conflict(at.try_into()?)),
+            (Some(at), None) => Err(AppendError::Conflict { log_id: at.try_into()?, hint: None }),
             (None, Some(vote)) => Err(AppendError::HigherVote(vote.try_into()?)),
             (Some(_), Some(_)) => return Err(CodecError::Inconsistent("an append with two results".to_owned())),
         })
@@ -232,19 +237,29 @@ impl PeerMessage for AppendResult {
 
 impl PeerMessage for VoteRequest {
     fn encode(&self) -> Bytes {
-        let VoteRequest { vote, last_log_id, leadership_transfer } = self;
+        let VoteRequest { vote, last_log_id, leadership_transfer_from } = self;
         let record = CanvassRecord {
             vote: Some(VoteRecord::from(vote)),
             last: log_id_record(last_log_id.as_ref()),
-            transfer: *leadership_transfer,
+            transfer: leadership_transfer_from.is_some(),
+            transfer_from: leadership_transfer_from.as_ref().map(VoteRecord::from),
         };
         record.encode_to_vec().into()
     }
 
     fn decode(bytes: Bytes) -> Result<VoteRequest, CodecError> {
-        let CanvassRecord { vote: by, last, transfer } = CanvassRecord::decode(bytes)?;
-        Ok(VoteRequest { vote: vote(by)?, last_log_id: log_id(last)?, leadership_transfer: transfer })
+        decode_vote_request(bytes, None)
     }
+}
+
+/// Decodes a candidate's request for a voter whose present vote is `followed`.
+///
+/// An older candidate does not say which leader has handed over to it. The voter then assumes its
+/// own leader, or each handover to an older node would wait for an election timeout.
+pub(crate) fn decode_vote_request(bytes: Bytes, followed: Option<Vote>) -> Result<VoteRequest, CodecError> {
+    let CanvassRecord { vote: by, last, transfer, transfer_from } = CanvassRecord::decode(bytes)?;
+    let leadership_transfer_from = transfer_from.map(Vote::try_from).transpose()?.or(followed.filter(|_| transfer));
+    Ok(VoteRequest { vote: vote(by)?, last_log_id: log_id(last)?, leadership_transfer_from })
 }
 
 impl PeerMessage for VoteResponse {

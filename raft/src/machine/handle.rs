@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lease::{Incarnation, ServerId, State, View};
 use openraft::async_runtime::WatchReceiver;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{Machine, Raft};
 use crate::blocking::off_thread;
@@ -45,8 +45,15 @@ impl MachineHandle {
     where
         T: Send + 'static,
     {
-        let result = self.raft.with_state_machine(move |machine| Box::pin(std::future::ready(f(machine)))).await;
-        result.map_err(|_| Unavailable::Stopping)
+        // openraft's `with_state_machine` logs an error if the caller has stopped waiting. That is
+        // normal here, for example when a client disconnects.
+        let (reply, result) = oneshot::channel();
+        let request = self.raft.external_state_machine_request(move |machine| {
+            let _caller_is_gone = reply.send(f(machine));
+            Box::pin(std::future::ready(()))
+        });
+        request.await.map_err(|_| Unavailable::Stopping)?;
+        result.await.map_err(|_| Unavailable::Stopping)
     }
 
     /// Tells servers whose mailboxes have overflowed what they are owed, for as long as this is polled.

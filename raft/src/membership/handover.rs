@@ -1,9 +1,9 @@
 //! Handing leadership over.
 //!
-//! A leader that hands over grants nothing more and sends no heartbeats, and this release of openraft never takes that back: if the node that is to
-//! lead does not take over, the leader refuses everything until some other node is elected. None is if the others are drained, or lack
-//! entries. So leadership is offered only to a node that answers and has nearly the whole log, and when nobody has taken over in time, this
-//! node stands for election itself.
+//! A leader that hands over grants nothing more, so leadership is offered only to a node that
+//! answers and has nearly the whole log. If nobody takes over, openraft lets the old leader stand
+//! for election again, but only while its elections are enabled. A drained leader has them disabled,
+//! and would refuse everything from then on. So this module starts that election.
 
 use std::time::Duration;
 
@@ -108,8 +108,8 @@ impl Membership<'_> {
     async fn end_leadership(&self, to: NodeId, term: Term) -> Result<(), MembershipError> {
         let last = self.raft.data_metrics().borrow_watched().last_log;
         let mut request = VoteRequest::new(Vote::new(term.term + 1, to), last);
-        // Otherwise a leader that is still heard by others refuses.
-        request.leadership_transfer = true;
+        // A leader that is still heard by others refuses, unless it has authorised the election.
+        request.leadership_transfer_from = Some(Vote::new_committed(term.term, self.node));
         self.raft.vote(request).await.map(drop).map_err(|_| MembershipError::Stopping)
     }
 }

@@ -1,8 +1,15 @@
+use std::collections::BTreeMap;
+
+use lease::Command;
+use openraft::metrics::RaftMetrics;
 use openraft::vote::RaftLeaderId as _;
 use parking_lot::Mutex;
 
 use super::*;
+use crate::store::{DataDir, Identity, LogConfig, MemoryDisk};
+use crate::testing::{TestCluster, TestServer};
 use crate::types::LogId;
+use crate::{PeerEndpoint, Store};
 
 type Requests = BoxStream<'static, Bytes>;
 
@@ -23,7 +30,7 @@ impl Transport for Connection {
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let answer = async {
             tokio::time::sleep(ANSWERS_AFTER).await;
-            StreamAppendResult::<TypeConfig>::Ok(None).encode()
+            AppendResult::<TypeConfig>::Ok(None).encode()
         };
         Box::pin(async move { tokio::time::timeout(timeout, answer).await.map_err(|_| TransportError::Timeout) })
     }
@@ -83,7 +90,7 @@ async fn nobody_is_asked_for_requests_whose_responses_were_given_up() {
 
 #[tokio::test]
 async fn a_stream_that_ends_has_failed_only_if_a_request_has_no_answer() {
-    let answer = || Ok(StreamAppendResult::<TypeConfig>::Ok(None).encode());
+    let answer = || Ok(AppendResult::<TypeConfig>::Ok(None).encode());
     let failure = || Err(TransportError::Unreachable("gone".to_owned()));
     // What comes over the connection, and whether consensus hears of an error after the answers.
     for (responses, answers, fails) in
@@ -102,7 +109,7 @@ async fn a_stream_that_ends_has_failed_only_if_a_request_has_no_answer() {
 async fn a_follower_that_only_falls_behind_is_given_up_for_a_snapshot() {
     let left_behind = Arc::new(AtomicU64::new(5));
     let leader = openraft::type_config::alias::LeaderIdOf::<TypeConfig>::new(1, NodeId::new(1)).to_committed();
-    let matched = |index| Ok(StreamAppendResult::<TypeConfig>::Ok(Some(LogId::new(leader, index))).encode());
+    let matched = |index| Ok(AppendResult::<TypeConfig>::Ok(Some(LogId::new(leader, index))).encode());
     let (mut link, _requests) = link_to_laggard(futures::stream::iter([matched(5), matched(4)]).boxed(), left_behind).await;
     let asked = futures::stream::repeat_with(request).take(2).chain(futures::stream::pending());
     let results = link.stream_append(asked.boxed(), RPCOption::new(SECOND)).await.expect("it is opened");
@@ -117,7 +124,63 @@ async fn the_leader_hears_a_follower_that_answers_later_than_the_next_heartbeat_
     let mut answered = Vec::new();
     for _ in 0..5 {
         let heartbeat = crate::runtime::Runtime::timeout(interval, link.append_entries(request(), RPCOption::new(interval)));
-        answered.push(matches!(heartbeat.await, Ok(Ok(AppendEntriesResponse::Success))));
+        answered.push(matches!(heartbeat.await, Ok(Ok(Ok(None)))));
     }
     assert_eq!(answered, [false, false, true, true, true]);
+}
+
+/// Without the pauses, a node that is down would keep one of the leader's processors busy.
+#[tokio::test(start_paused = true)]
+async fn a_leader_pauses_between_streams_to_a_node_that_it_cannot_reach() {
+    let cluster = TestCluster::in_memory(3).await;
+    let (leader, away) = (cluster.node(cluster.leader().await), cluster.follower().await);
+    cluster.network.disconnect(away);
+    TestServer::new(1, 1).ask(leader, Command::StartServer { ttl: SECOND * 10 }).await.unwrap().unwrap();
+    // The paused clock advances only while every task waits.
+    let (slept, woke) = std::sync::mpsc::channel();
+    let watchdog = std::thread::spawn(move || {
+        if woke.recv_timeout(SECOND * 60).is_err() {
+            eprintln!("a task of the leader never pauses");
+            std::process::abort();
+        }
+    });
+    tokio::time::sleep(SECOND * 5).await;
+    slept.send(()).unwrap();
+    watchdog.join().unwrap();
+}
+
+/// The leader counts a snapshot's entries as durable. If the follower crashed without them, it would never get them again.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_snapshot_whose_entries_are_in_the_log_is_answered_once_they_are_on_the_disk() {
+    let folder = tempfile::tempdir().unwrap();
+    let disks: BTreeMap<NodeId, MemoryDisk> = (1..=3).map(|node| (NodeId::new(node), MemoryDisk::new())).collect();
+    let (path, of_nodes) = (folder.path().to_owned(), disks.clone());
+    let open = move |node: NodeId| {
+        let identity = Identity { cluster: TestCluster::CLUSTER, node };
+        let dir = DataDir::open_simulated(Arc::new(of_nodes[&node].clone()), &path.join(node.to_string()), identity)?;
+        Store::open_in(dir, &LogConfig { segment_bytes: 1 << 20, ..LogConfig::default() })
+    };
+    let mut cluster = TestCluster::on_stores(3, open, |config| config.sync_timeout = SECOND * 60).await;
+    let (leader, slow) = (cluster.leader().await, cluster.follower().await);
+    let [leading, following] = [leader, slow].map(|node| cluster.node(node).peer());
+    cluster.agree().await;
+
+    disks[&slow].hold_syncs(true);
+    TestServer::new(1, 1).ask(cluster.node(leader), Command::StartServer { ttl: SECOND * 10 }).await.unwrap().unwrap();
+    let (patience, last) = (Some(SECOND * 30), cluster.node(leader).progress().borrow().applied);
+    leading.raft.trigger().snapshot().await.unwrap();
+    leading.raft.wait(patience).metrics(|metrics| metrics.snapshot >= last, "a snapshot").await.unwrap();
+    let snapshot = leading.raft.get_snapshot().await.unwrap().expect("it was built");
+    let has_entries = |metrics: &RaftMetrics<TypeConfig>| metrics.local_committed >= snapshot.meta.last_log_id;
+    following.raft.wait(patience).metrics(has_entries, "the follower has the entries").await.unwrap();
+
+    // The file arrives on a disk that works, so that only the log can delay the answer.
+    let following = PeerEndpoint { snapshots: leading.snapshots.clone(), ..following };
+    let vote = leading.raft.server_metrics().borrow_watched().vote;
+    let mut answer = Box::pin(following.snapshot(leader, snapshot_chunks(&vote, &snapshot.snapshot).map(Ok).boxed()));
+    let early = tokio::time::timeout(SECOND / 2, &mut answer).await;
+    disks[&slow].hold_syncs(false);
+    assert!(early.is_err(), "the follower has answered while its log was not on the disk: {early:?}");
+    answer.await.unwrap();
+    cluster.stop_all().await;
 }

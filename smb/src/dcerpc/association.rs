@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use smb_logon::auth::{Acceptor, Protection, Step};
-use smb_logon::ndr::{Reader, Writer};
+use identity::auth::{Acceptor, Protection, Step};
+use identity::ndr::{Reader, Writer};
 
 use super::pdu::{self, CALL_HEADER_BYTES, HEADER_BYTES, Pdu, Trailer, WHOLE};
 use super::{Answer, Fault, Interface, uuid};

@@ -4,12 +4,12 @@
 
 use std::collections::VecDeque;
 
+use files::{ClusterOpen, ClusterSession, Console, means_user};
+use identity::Token;
+use identity::ndr::Field::{Number, Text};
+use identity::ndr::{Field, Reader, Writer};
 use lease::case;
 use rpc::proto::v1 as pb;
-use smb_logon::Token;
-use smb_logon::ndr::Field::{Number, Text};
-use smb_logon::ndr::{Field, Reader, Writer};
-use smb_service::{ClusterOpen, ClusterSession, Console, means_user};
 
 use super::{Answer, Fault, win32};
 
@@ -245,7 +245,7 @@ mod tests {
         fn opens(&self, wanted: pb::ListOwnOpensRequest) -> BoxFuture<'_, Result<Vec<ClusterOpen>, String>> {
             self.0.fetch_add(1, Ordering::Relaxed);
             let all = [1, 2, (1 << 32) + 1].map(|id| pb::OpenFile { id, ..Default::default() });
-            async move { Ok(all.into_iter().filter(|open| smb_service::is_wanted(&wanted, open)).map(|open| (open, 0)).collect()) }
+            async move { Ok(all.into_iter().filter(|open| files::is_wanted(&wanted, open)).map(|open| (open, 0)).collect()) }
                 .boxed()
         }
 
@@ -260,7 +260,7 @@ mod tests {
 
     /// The last numbers of the results.
     fn call(listing: &mut Listing, cluster: &Old, operation: u16, arguments: &[u32], count: usize) -> Vec<u32> {
-        let token = Token::of_user(smb_logon::Sid::of_name("ALICE"), &["S-1-5-32-544".parse().unwrap()]);
+        let token = Token::of_user(identity::Sid::of_name("ALICE"), &["S-1-5-32-544".parse().unwrap()]);
         let bytes: Vec<u8> = arguments.iter().flat_map(|number| number.to_le_bytes()).collect();
         let client = Client { token: &token, user: "alice", address: "" };
         let Writer(results) = listing.answer(cluster, client, operation, &mut Reader::new(&bytes)).now_or_never().unwrap().unwrap();

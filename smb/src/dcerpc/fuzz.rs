@@ -4,9 +4,9 @@ use std::sync::{Arc, LazyLock};
 
 use bytes::BytesMut;
 use futures::FutureExt as _;
-use smb_logon::fuzz::parts;
-use smb_logon::ndr::{Handle, Reader};
-use smb_logon::{Token, fuzz as issue};
+use identity::fuzz::parts;
+use identity::ndr::{Handle, Reader};
+use identity::{Token, fuzz as issue};
 
 use super::association::{Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
 use super::lsa::Policies;

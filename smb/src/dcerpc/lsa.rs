@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use smb_logon::Token;
-use smb_logon::domain::{Named, Query, SidType, account_domain, look_up};
-use smb_logon::ndr::Field::{Counted, NoGuid, Null, Number};
-use smb_logon::ndr::{Field, Handle, Reader, Writer};
+use identity::Token;
+use identity::domain::{Named, Query, SidType, account_domain, look_up};
+use identity::ndr::Field::{Counted, NoGuid, Null, Number};
+use identity::ndr::{Field, Handle, Reader, Writer};
 
 use super::{Answer, Fault, workstation};
 use crate::config::Config;
@@ -60,7 +60,7 @@ impl Policies {
         if self.0.len() >= POLICIES_MAX {
             return out.bytes(&Handle::default()).u32(NtStatus::INSUFFICIENT_RESOURCES.0);
         }
-        let handle = smb_logon::ndr::new_handle();
+        let handle = identity::ndr::new_handle();
         self.0.insert(handle);
         out.bytes(&handle).u32(NtStatus::SUCCESS.0)
     }

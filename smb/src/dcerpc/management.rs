@@ -1,6 +1,6 @@
 //! The management interface (C706, appendix Q; MS-RPCE 2.2.1.3). A client that has only the witness's address asks it for the principal.
 
-use smb_logon::ndr::{Reader, Writer};
+use identity::ndr::{Reader, Writer};
 
 use super::{Answer, Fault, win32};
 

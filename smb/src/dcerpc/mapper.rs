@@ -1,6 +1,6 @@
 //! The endpoint mapper, which tells clients the port of the witness (C706, appendices L and O).
 
-use smb_logon::ndr::{Handle, Reader, Writer};
+use identity::ndr::{Handle, Reader, Writer};
 
 use super::association::NDR;
 use super::{Interface, uuid};

@@ -1,7 +1,7 @@
 //! The frame of a PDU (C706 12.6, MS-RPCE 2.2.2).
 
 use bytes::BytesMut;
-use smb_logon::ndr::{Reader, Writer};
+use identity::ndr::{Reader, Writer};
 
 pub(super) const REQUEST: u8 = 0;
 pub(super) const RESPONSE: u8 = 2;

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::BytesMut;
+use files::Shares;
+use identity::Token;
+use identity::ndr::Reader;
 use lease::OpenId;
 use parking_lot::{Mutex, MutexGuard};
-use smb_logon::Token;
-use smb_logon::ndr::Reader;
-use smb_service::Shares;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 use super::association::{ARGUMENT_BYTES_MAX, Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use smb_logon::Token;
-use smb_logon::domain::Query;
-use smb_logon::ndr::Field::{Null, Number, Text};
-use smb_logon::ndr::{Field, Reader, Writer};
-use smb_service::{PIPES, Shares, Slot};
+use files::{PIPES, Shares, Slot};
+use identity::Token;
+use identity::domain::Query;
+use identity::ndr::Field::{Null, Number, Text};
+use identity::ndr::{Field, Reader, Writer};
 use tokio::time::{Instant, timeout_at};
 
 use super::workstation::{PLATFORM, VERSION};

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use files::budget::Descriptors;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use smb_logon::ndr::Reader;
-use smb_service::budget::Descriptors;
+use identity::ndr::Reader;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;

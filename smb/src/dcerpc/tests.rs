@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use smb_logon::auth::{Acceptor, Users};
-use smb_logon::domain::{Query, SidType, look_up};
-use smb_logon::ndr::{Field, Reader, Writer};
-use smb_logon::{Sid, Token, fuzz as issue};
+use identity::auth::{Acceptor, Users};
+use identity::domain::{Query, SidType, look_up};
+use identity::ndr::{Field, Reader, Writer};
+use identity::{Sid, Token, fuzz as issue};
 
 use super::association::{ARGUMENT_BYTES_MAX, Association, NDR, Received};
 use super::lsa::Policies;

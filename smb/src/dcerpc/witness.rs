@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use identity::ndr::{Handle, Reader, Writer, new_handle};
 use parking_lot::{Mutex, MutexGuard};
-use smb_logon::ndr::{Handle, Reader, Writer, new_handle};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 

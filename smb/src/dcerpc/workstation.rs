@@ -1,8 +1,8 @@
 //! The calls by which a client learns which domain a server is in.
 
-use smb_logon::Sid;
-use smb_logon::ndr::Field::{NoGuid, Null, Number, Text};
-use smb_logon::ndr::{Field, Reader, Writer};
+use identity::Sid;
+use identity::ndr::Field::{NoGuid, Null, Number, Text};
+use identity::ndr::{Field, Reader, Writer};
 
 use super::win32;
 use crate::config::Config;
@@ -16,7 +16,7 @@ const MEMBER_SERVER: u32 = 3;
 
 /// The short name and the SID of the server's domain.
 pub(super) fn domain(config: &Config) -> (String, Option<Sid>) {
-    config.accounts().domain().as_ref().map_or_else(|| ("WORKGROUP".to_owned(), None), smb_logon::domain::Domain::identity)
+    config.accounts().domain().as_ref().map_or_else(|| ("WORKGROUP".to_owned(), None), identity::domain::Domain::identity)
 }
 
 /// The DNS name of the forest that the server's domain is in.

@@ -6,9 +6,9 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes};
+use files::{STUCK_AFTER, worker_is_stuck};
 use futures::FutureExt as _;
 use parking_lot::Mutex;
-use smb_service::{STUCK_AFTER, worker_is_stuck};
 use tokio::io::{AsyncReadExt as _, BufReader};
 use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedReadHalf;

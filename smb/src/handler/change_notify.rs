@@ -1,6 +1,6 @@
 //! CHANGE_NOTIFY (MS-SMB2 3.3.5.19): waits until something happens in a directory.
 
-use smb_service::Notification;
+use files::Notification;
 
 use super::{Answer, malformed, transfer};
 use crate::ntstatus::status;

@@ -1,6 +1,6 @@
 //! CLOSE (MS-SMB2 3.3.5.10).
 
-use smb_service::Stat;
+use files::Stat;
 
 use super::{Answer, malformed};
 use crate::ntstatus::status;

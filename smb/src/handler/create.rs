@@ -8,7 +8,7 @@ mod respond;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
-use smb_service::{Created, Share};
+use files::{Created, Share};
 
 use super::{Answer, malformed};
 use crate::limits::Refusal;

@@ -1,6 +1,6 @@
 //! Decodes the extended attributes that a client sets (MS-FSCC 2.4.16).
 
-use smb_service::EXTRA_BYTES_MAX;
+use files::EXTRA_BYTES_MAX;
 
 use crate::wire::NtStatus;
 use crate::wire::info::ea::{FullEa, NEED_EA, decode_attributes, encode_attributes};

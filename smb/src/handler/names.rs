@@ -1,6 +1,6 @@
 //! Paths as clients write them, with dot names and stream types (MS-FSCC 2.1.5, MS-FSA 2.1.5.1).
 
-use smb_service::SmbPath;
+use files::SmbPath;
 
 use crate::ntstatus::of_file;
 use crate::wire::NtStatus;

@@ -1,6 +1,6 @@
 //! Requests about named pipes, which come on a tree connect to IPC$.
 
-use smb_service::Waiter as _;
+use files::Waiter as _;
 use tokio::sync::OwnedMutexGuard;
 
 use super::{Answer, ioctl, malformed, transfer};

@@ -1,6 +1,6 @@
 //! QUERY_DIRECTORY (MS-SMB2 3.3.5.18, MS-FSA 2.1.5.6.3).
 
-use smb_service::{Entry, ListRequest, short_name};
+use files::{Entry, ListRequest, short_name};
 
 use super::{Answer, malformed, transfer};
 use crate::ntstatus::status;
@@ -60,7 +60,7 @@ fn of_entry(entry: Entry) -> DirectoryEntry {
         attributes: FileAttributes::from_bits_retain(stat.attributes.bits()),
         ea_size: stat.ea_bytes,
         reparse_tag: 0,
-        file_id: smb_service::id_for_clients(id),
+        file_id: files::id_for_clients(id),
         short_name: short_name(&name).unwrap_or_default(),
         name,
     }

@@ -4,12 +4,12 @@ mod bind;
 
 use std::sync::Arc;
 
+use files::Waiter as _;
+use identity::Token;
+use identity::auth::{Acceptor, Identity, Step};
 use lease::{ClientGuid, SessionId};
 use parking_lot::Mutex;
 use rand::RngExt as _;
-use smb_logon::Token;
-use smb_logon::auth::{Acceptor, Identity, Step};
-use smb_service::Waiter as _;
 
 use super::{Answer, malformed};
 use crate::connection::{Connection, Negotiated, SETUPS_MAX, Setup};

@@ -5,7 +5,7 @@ mod rename;
 
 use std::sync::Arc;
 
-use smb_service::Caller;
+use files::Caller;
 
 use super::query_info::filesystem::SECTOR_BYTES;
 use super::{Answer, extended, malformed, transfer};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use smb_service::{Audited, Connecting, Fault, Homes, NotConnected, PIPES, Slot};
+use files::{Audited, Connecting, Fault, Homes, NotConnected, PIPES, Slot};
 
 use super::{Answer, malformed};
 use crate::dcerpc::Pipes;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use files::{Caller, Share, SilentWaiter};
 use futures::future::join_all;
+use identity::auth::Users;
 use lease::{OpenId, SessionId};
-use smb_logon::auth::Users;
-use smb_service::{Caller, Share, SilentWaiter};
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;

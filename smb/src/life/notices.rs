@@ -5,9 +5,9 @@ use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::{Notice, Notices};
 use lease::{Break, ConnectionId, OplockBreak};
 use parking_lot::Mutex;
-use smb_service::{Notice, Notices};
 use tokio::time::timeout;
 
 use super::Life;

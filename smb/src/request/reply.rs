@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use files::budget::Memory;
 use lease::SessionId;
-use smb_service::budget::Memory;
 
 use super::{Context, Related};
 use crate::connection::{Connection, Held, Underway};

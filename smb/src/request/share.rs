@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use smb_service::waits::Waits;
-use smb_service::{Audited, Fault, Share};
+use files::waits::Waits;
+use files::{Audited, Fault, Share};
 
 use super::Context;
 use crate::wire::{Command, HeaderFlags, NtStatus};

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::budget::Memory;
+use files::{Open, Origin, Purpose, Share, TooManyWaiting, Waiter};
 use lease::OpenId;
-use smb_service::budget::Memory;
-use smb_service::{Open, Origin, Purpose, Share, TooManyWaiting, Waiter};
 use tokio_util::sync::CancellationToken;
 
 use super::Context;
@@ -82,7 +82,7 @@ impl Waiter for Context {
         Some(&self.connection.peer)
     }
 
-    fn traffic(&self) -> Option<&smb_service::SessionTraffic> {
+    fn traffic(&self) -> Option<&files::SessionTraffic> {
         self.session.as_ref().map(|session| &session.usage.traffic)
     }
 
@@ -132,7 +132,7 @@ impl Waiter for Context {
         }
     }
 
-    fn note_audited(&mut self, audited: smb_service::Audited) {
+    fn note_audited(&mut self, audited: files::Audited) {
         self.audited.push(audited);
     }
 

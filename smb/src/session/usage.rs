@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use smb_service::SessionTraffic;
+use files::SessionTraffic;
 
 #[derive(Debug)]
 pub(crate) struct Usage {

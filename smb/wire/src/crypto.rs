@@ -16,11 +16,8 @@ pub use preauth::PreauthHash;
 pub use signing::{Signer, SigningAlgorithm, TooShort};
 pub use transform::{OpenError, Opener, SealError, Sealer, TRANSFORM_HEADER_BYTES, TRANSFORM_PROTOCOL_ID, transform_session};
 
-/// `N` bytes of `bytes` from `at` on, if they are there.
 #[doc(hidden)]
-pub fn array_at<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
-    bytes.get(at..)?.first_chunk().copied()
-}
+pub use terms::bytes::array_at;
 
 #[doc(hidden)]
 pub mod example;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use lease::{Access, ByteRange, Lock, OpenId, OpenInfo, Operation, RangeLock, Rejection, Share as ShareMode};
-use smb_files::Handle;
+use storage::Handle;
 
 use crate::caller::Caller;
 use crate::error::{Error, Result};

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use lease::{OpenInfo, Operation, OplockLevel, Rejection, Share as ShareMode};
-use smb_files::Error::{AccessDenied, Unavailable, Unsupported};
-use smb_files::{Handle, Name};
+use storage::Error::{AccessDenied, Unavailable, Unsupported};
+use storage::{Handle, Name};
 
 use super::claim::{IN_USE, SHARE_ALL};
 use crate::caller::Caller;

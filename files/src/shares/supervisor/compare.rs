@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rpc::proto::v1 as pb;
-use smb_files::{self as files, Caches, Changed, Defect, DropOnThreads, Probe, ProbeTurns, TURNS};
+use storage::{Caches, Changed, Defect, DropOnThreads, Probe, ProbeTurns, TURNS};
 
 use super::Supervisor;
 use crate::shares::answer::without_outage;
@@ -66,7 +66,7 @@ impl Supervisor<'_> {
         let before = *self.shares.fencing.suspension.borrow();
         let may_lack_a_brick = before.may_lack_a_brick();
         let probe = match self.prepare_probe().await {
-            Err(files::Error::DiskFull) => return Ok(None),
+            Err(storage::Error::DiskFull) => return Ok(None),
             probe => probe.map_err(|error| error.to_string())?,
         };
         let request = pb::ProbeShareRequest { share: self.slot.config().share.get(), probe: probe.number(), remote };
@@ -112,7 +112,7 @@ impl Supervisor<'_> {
     }
 
     /// Takes turns with a member that has answered the probe, and notes the defects that this node sees. The member notes its own.
-    async fn take_turns(&self, folder: &Folder, member: &Member, probe: DropOnThreads<Probe>) -> files::Result<()> {
+    async fn take_turns(&self, folder: &Folder, member: &Member, probe: DropOnThreads<Probe>) -> storage::Result<()> {
         let (share, number) = (self.slot.config().share.get(), probe.number());
         let (turns, probe) = self.on_file_system(move || Ok((probe.begin_turns(), probe))).await?;
         // The files are closed before the probe removes them.
@@ -139,11 +139,11 @@ impl Supervisor<'_> {
     }
 
     /// Says so if a member serves this folder under a name and an id that this node does not have.
-    pub(super) async fn served_as_other(&self, members: &[Member]) -> files::Result<Option<String>> {
+    pub(super) async fn served_as_other(&self, members: &[Member]) -> storage::Result<Option<String>> {
         for member in members.iter().filter(|member| member.share(self.slot.config().share).is_none()) {
             for theirs in member.shares().filter(|theirs| theirs.served && self.shares.slot(theirs.id).is_err()) {
                 let probe = match self.prepare_probe().await {
-                    Err(files::Error::DiskFull) => return Ok(None),
+                    Err(storage::Error::DiskFull) => return Ok(None),
                     probe => probe?,
                 };
                 let request = pb::ProbeShareRequest { share: theirs.id, probe: probe.number(), remote: false };
@@ -158,7 +158,7 @@ impl Supervisor<'_> {
     }
 
     /// The probe's files are removed even if the node stops meanwhile.
-    async fn prepare_probe(&self) -> files::Result<DropOnThreads<Probe>> {
+    async fn prepare_probe(&self) -> storage::Result<DropOnThreads<Probe>> {
         Ok(DropOnThreads::new(self.on_path(Probe::prepare).await?, &self.removers))
     }
 

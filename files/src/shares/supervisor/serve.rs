@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use smb_files::Storage;
+use storage::Storage;
 use tokio::sync::Semaphore;
 
 use super::{Folder, LOOK_EVERY, State, Supervisor, in_turn};

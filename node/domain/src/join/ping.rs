@@ -2,7 +2,7 @@
 
 use hickory_resolver::proto::rr::Name;
 use hickory_resolver::proto::serialize::binary::{BinDecodable as _, BinDecoder};
-use smb_logon::domain::controller::{Controller, Entry};
+use identity::domain::controller::{Controller, Entry};
 
 use crate::locate::is_host_name;
 

@@ -2,11 +2,12 @@
 
 use std::net::SocketAddr;
 
+use identity::domain::{Account, now, verdict_in};
+use identity::ndr::Field::{Counted, Null, Number, Text};
+use identity::ndr::{Reader, Writer};
 use rpc::proto::v1 as pb;
-use smb_logon::domain::{Account, now, verdict_in};
-use smb_logon::ndr::Field::{Counted, Null, Number, Text};
-use smb_logon::ndr::{Reader, Writer};
-use smb_wire::wire::{NtStatus, text};
+use terms::status::NtStatus;
+use terms::text;
 use tokio::net::TcpStream;
 
 use super::Failure;

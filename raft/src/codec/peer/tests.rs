@@ -47,9 +47,13 @@ fn every_message_comes_back_as_it_was() {
     });
     there_and_back::<AppendResult>(&Ok(None));
     there_and_back::<AppendResult>(&Ok(Some(id(0, 0, 0))));
-    there_and_back::<AppendResult>(&Err(AppendError::Conflict(id(1, 2, 3))));
+    there_and_back::<AppendResult>(&Err(AppendError::Conflict { log_id: id(1, 2, 3), hint: None }));
     there_and_back::<AppendResult>(&Err(AppendError::HigherVote(Vote::new(7, NodeId::new(3)))));
-    there_and_back(&VoteRequest { vote: Vote::new(4, NodeId::new(2)), last_log_id: Some(id(3, 1, 12)), leadership_transfer: true });
+    there_and_back(&VoteRequest {
+        vote: Vote::new(4, NodeId::new(2)),
+        last_log_id: Some(id(3, 1, 12)),
+        leadership_transfer_from: Some(Vote::new_committed(3, NodeId::new(1))),
+    });
     there_and_back(&VoteResponse { vote: Vote::new(4, NodeId::new(2)), vote_granted: true, last_log_id: None });
     there_and_back(&TransferRequest::new(Vote::new_committed(3, NodeId::new(1)), NodeId::new(2), Some(id(3, 1, 12))));
     there_and_back::<TransferResponse>(&Ok(()));
@@ -72,6 +76,19 @@ fn an_append_has_these_bytes() {
             "20656e747269657322220a0608031001180c1a180a040a020102120708011203613a31120708021203623a32",
         )
     );
+}
+
+#[test]
+fn a_handover_works_between_an_older_node_and_this_one() {
+    let (vote, leader) = (Vote::new(4, NodeId::new(2)), Vote::new_committed(3, NodeId::new(1)));
+    let from = |bytes: Bytes, followed: Vote| decode_vote_request(bytes, Some(followed)).unwrap().leadership_transfer_from;
+    let older = |transfer| CanvassRecord { vote: Some(VoteRecord::from(&vote)), last: None, transfer, transfer_from: None };
+    assert_eq!(from(older(true).encode_to_vec().into(), leader), Some(leader));
+    assert_eq!(from(older(false).encode_to_vec().into(), leader), None);
+
+    let newer = VoteRequest { vote, last_log_id: None, leadership_transfer_from: Some(leader) }.encode();
+    assert!(newer.starts_with(&older(true).encode_to_vec()), "an older voter finds its flag");
+    assert_eq!(from(newer, Vote::new_committed(4, NodeId::new(3))), Some(leader), "a late handover does not depose a later leader");
 }
 
 #[test]

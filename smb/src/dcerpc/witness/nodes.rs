@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use files::Shares;
 use lease::ServerId;
+use pool::Pool;
 use rpc::{NearTable, Ready};
-use smb_pool::Pool;
-use smb_service::Shares;
 
 use super::Witness;
 

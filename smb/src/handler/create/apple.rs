@@ -1,6 +1,6 @@
 //! Answers the create context `AAPL`, with which a Mac asks what the server can do.
 
-use smb_service::Share;
+use files::Share;
 
 use crate::request::Context;
 use crate::wire::apple::{AppleCapabilities, ServerQuery};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use files::{Attributes, SmbPath, Wanted};
 use lease::{AppInstance, AppInstanceVersion, DurableRequest, LeaseRequest, OPLOCK_LEVEL_LEASE, OplockLevel};
-use smb_service::{Attributes, SmbPath, Wanted};
 
 use crate::handler::{extended, names};
 use crate::request::Context;

@@ -1,6 +1,6 @@
 //! An open that was kept for its client, and is wanted back (MS-SMB2 3.3.5.9.7, 3.3.5.9.12).
 
-use smb_service::Reconnecting;
+use files::Reconnecting;
 
 use crate::handler::names;
 use crate::request::Context;

@@ -1,9 +1,9 @@
 //! The response to a CREATE (MS-SMB2 2.2.14).
 
+use files::{Created, index_number};
 use lease::OPLOCK_LEVEL_LEASE;
-use smb_service::{Created, index_number};
 
-use crate::identity::Identity;
+use crate::server_identity::Identity;
 use crate::wire::create::contexts::DurableFlags;
 use crate::wire::create::response::{DurableResponseV2, MaximalAccess, OnDiskId};
 use crate::wire::create::{CreateContexts, CreateResponse, FileAttributes, ResponseContexts};

@@ -1,6 +1,6 @@
 //! FSCTL_QUERY_NETWORK_INTERFACE_INFO: where else a client may connect to (MS-SMB2 3.3.5.15.11).
 
-use smb_pool::Offer;
+use pool::Offer;
 
 use crate::request::Context;
 use crate::wire::NtStatus;

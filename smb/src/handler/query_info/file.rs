@@ -1,6 +1,6 @@
 //! What is known of one file (MS-SMB2 3.3.5.20.1, MS-FSA 2.1.5.12).
 
-use smb_service::{Caller, Details, Kind, SmbPath, Stat, StreamInfo, index_number, short_name};
+use files::{Caller, Details, Kind, SmbPath, Stat, StreamInfo, index_number, short_name};
 
 use super::Information;
 use crate::ntstatus::status;
@@ -63,7 +63,7 @@ fn of_class(
         FileClass::NetworkOpen => network_open(stat).encode(out),
         FileClass::AttributeTag => AttributeTag { attributes: attributes(stat), reparse_tag: 0 }.encode(out),
         FileClass::Compression => Compression { compressed_size: stat.size, ..Compression::default() }.encode(out),
-        FileClass::Id => Id { volume: serial, file: smb_service::id_for_clients(open.key.file) }.encode(out),
+        FileClass::Id => Id { volume: serial, file: files::id_for_clients(open.key.file) }.encode(out),
         FileClass::All => {
             all(open, stat).encode(out);
             at_least = Some(ALL_AT_LEAST.min(out.len()));

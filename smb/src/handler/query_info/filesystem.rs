@@ -1,6 +1,6 @@
 //! What is known of a share's file system (MS-SMB2 3.3.5.20.2, MS-FSA 2.1.5.13).
 
-use smb_service::{Caller, Open, Share, Space, Stat};
+use files::{Caller, Open, Share, Space, Stat};
 
 use super::Information;
 use crate::ntstatus::status;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use identity::auth::{Identity, Step};
 use lease::SessionId;
-use smb_logon::auth::{Identity, Step};
 
 use super::{advance, begin_again, keys, settled, take};
 use crate::crypto::SigningAlgorithm;

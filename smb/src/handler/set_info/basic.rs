@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use smb_service::{Attributes, Caller, Kind, Open, Times};
+use files::{Attributes, Caller, Kind, Open, Times};
 
 use crate::ntstatus::status;
 use crate::wire::create::FileAttributes;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use smb_service::{Caller, Kind, Name, SmbPath};
+use files::{Caller, Kind, Name, SmbPath};
 
 use crate::handler::names;
 use crate::ntstatus::status;

@@ -1,9 +1,11 @@
 //! Apple's extensions: the create context `AAPL`, Finder's data in listings, and the full sync. The layouts are those that Apple's client reads.
 
+pub use terms::finder::FinderEntry;
+
 use super::bytes::{fixed, length};
 use super::create::{AccessMask, CreateContexts};
-use super::flags::flags;
 use super::{WireError, text};
+use terms::flags;
 
 /// The name of the create context.
 pub const CONTEXT: &[u8] = b"AAPL";
@@ -81,33 +83,16 @@ pub fn is_full_sync(message: &[u8]) -> bool {
     message.get(FLUSH_MARK_AT..).is_some_and(|mark| mark.starts_with(&[0xff; 2]))
 }
 
-/// The data that replaces the size of the extended attributes and the short name in FileIdBothDirectoryInformation.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct FinderEntry {
-    /// The most that the user may do with the file.
-    pub maximal: AccessMask,
-    /// The length of its resource fork.
-    pub fork_bytes: u64,
-    /// Its Finder info.
-    pub info: [u8; 32],
-    /// It has named streams.
-    pub has_streams: bool,
-    /// Its Unix mode. Zero leaves that to the client.
-    pub mode: u16,
-}
+/// Where the bytes of a [`FinderEntry`] lie in an entry of a listing.
+pub(super) const FINDER_AT: usize = 64;
 
-impl FinderEntry {
-    /// Where these bytes lie in an entry.
-    pub(super) const AT: usize = 64;
-
-    pub(super) fn bytes(&self, capabilities: AppleCapabilities) -> Vec<u8> {
-        // The first version has the length of a short name in place of the flags.
-        let flags: u16 =
-            if capabilities.contains(AppleCapabilities::DIRECTORY_ATTRIBUTES_V2) { (!self.has_streams).into() } else { 24 };
-        // A client takes a size of zero for a server that has forgotten the extensions.
-        let maximal = (self.maximal | AccessMask::SYNCHRONIZE).bits().to_le_bytes();
-        // Type, creator and flags; the extended flags; the date at which the file was added.
-        let info = [&self.info[..10], &self.info[24..26], &self.info[20..24]].concat();
-        [&maximal[..], &flags.to_le_bytes(), &self.fork_bytes.to_le_bytes(), &info, &self.mode.to_le_bytes()].concat()
-    }
+pub(super) fn finder_bytes(finder: &FinderEntry, capabilities: AppleCapabilities) -> Vec<u8> {
+    // The first version has the length of a short name in place of the flags.
+    let flags: u16 =
+        if capabilities.contains(AppleCapabilities::DIRECTORY_ATTRIBUTES_V2) { (!finder.has_streams).into() } else { 24 };
+    // A client takes a size of zero for a server that has forgotten the extensions.
+    let maximal = (finder.maximal | AccessMask::SYNCHRONIZE).bits().to_le_bytes();
+    // Type, creator and flags; the extended flags; the date at which the file was added.
+    let info = [&finder.info[..10], &finder.info[24..26], &finder.info[20..24]].concat();
+    [&maximal[..], &flags.to_le_bytes(), &finder.fork_bytes.to_le_bytes(), &info, &finder.mode.to_le_bytes()].concat()
 }

@@ -1,9 +1,8 @@
-//! Reading and writing at places of a buffer, with every bound checked.
-
-use std::io::{Cursor, ErrorKind};
+//! Reading and writing at places of an SMB2 message, with every bound checked.
 
 use binrw::meta::{ReadEndian, WriteEndian};
 use binrw::{BinRead, BinWrite};
+pub(crate) use terms::bytes::{align_to, fixed, length, patch, put, span};
 
 use super::WireError;
 
@@ -28,24 +27,6 @@ pub(crate) const BODY: usize = 64;
 /// Lists in SMB2 messages are aligned to this many bytes.
 const ALIGNMENT: usize = 8;
 
-/// Reads a structure of fixed length that begins at `at`.
-pub(crate) fn fixed<T>(bytes: &[u8], at: usize, what: &'static str) -> Result<T, WireError>
-where
-    T: ReadEndian + for<'a> BinRead<Args<'a> = ()>,
-{
-    let bytes = bytes.get(at..).ok_or(WireError::Truncated(what))?;
-    T::read(&mut Cursor::new(bytes)).map_err(|error| {
-        let cause = error.root_cause();
-        if matches!(cause, binrw::Error::BadMagic { .. }) {
-            WireError::Mark(what)
-        } else if matches!(cause, binrw::Error::Io(error) if error.kind() == ErrorKind::UnexpectedEof) {
-            WireError::Truncated(what)
-        } else {
-            WireError::Value(what)
-        }
-    })
-}
-
 /// Reads the fixed part of a body. It has to be there up to its last byte, reserved ones included: the body begins with its length, in
 /// which the lowest bit only says that something follows.
 pub(crate) fn body<T>(message: &[u8], what: &'static str) -> Result<T, WireError>
@@ -58,17 +39,6 @@ where
     if message.len() < end { Err(WireError::Truncated(what)) } else { Ok(read) }
 }
 
-/// Appends a structure of fixed length.
-pub(crate) fn put<T>(bytes: &mut Vec<u8>, value: &T)
-where
-    T: WriteEndian + for<'a> BinWrite<Args<'a> = ()>,
-{
-    let end = bytes.len() as u64;
-    let mut cursor = Cursor::new(bytes);
-    cursor.set_position(end);
-    value.write(&mut cursor).expect("writing to memory does not fail");
-}
-
 /// Appends structures of fixed length.
 pub(crate) fn put_all<T>(bytes: &mut Vec<u8>, values: &[T])
 where
@@ -77,22 +47,6 @@ where
     for value in values {
         put(bytes, value);
     }
-}
-
-/// The bytes that an offset and a length of a message name. Without a length the offset means nothing and is not looked at.
-pub(crate) fn span<'a>(
-    bytes: &'a [u8],
-    offset: impl TryInto<usize>,
-    length: impl TryInto<usize>,
-    what: &'static str,
-) -> Result<&'a [u8], WireError> {
-    let length: usize = length.try_into().map_err(|_| WireError::Range(what))?;
-    if length == 0 {
-        return Ok(&[]);
-    }
-    let offset: usize = offset.try_into().map_err(|_| WireError::Range(what))?;
-    let end = offset.checked_add(length).ok_or(WireError::Range(what))?;
-    bytes.get(offset..end).ok_or(WireError::Range(what))
 }
 
 /// As [`span`], for what belongs behind the header: a length without an offset that leads past the header is no field of the message.
@@ -112,25 +66,4 @@ pub(crate) fn variable<'a>(
 /// Appends zeros until the length is a multiple of eight.
 pub(crate) fn align(bytes: &mut Vec<u8>) {
     align_to(bytes, 0, ALIGNMENT);
-}
-
-/// Appends zeros until the length counted from `start` is a multiple of `alignment`.
-pub(crate) fn align_to(bytes: &mut Vec<u8>, start: usize, alignment: usize) {
-    let length = bytes.len().saturating_sub(start).next_multiple_of(alignment);
-    bytes.resize(start.saturating_add(length), 0);
-}
-
-/// The length of a buffer as a field of the wire.
-///
-/// # Panics
-/// When the buffer is longer than the field can say. Only what this program made is encoded, and it keeps its limits.
-pub(crate) fn length<T: TryFrom<usize>>(of: usize) -> T {
-    T::try_from(of).ok().expect("what is sent is not longer than its length field can say")
-}
-
-/// Overwrites the four bytes at `at`, which were written before.
-pub(crate) fn patch(bytes: &mut [u8], at: usize, value: u32) {
-    if let Some(place) = at.checked_add(4).and_then(|end| bytes.get_mut(at..end)) {
-        place.copy_from_slice(&value.to_le_bytes());
-    }
 }

@@ -4,8 +4,8 @@ use binrw::{BinRead, BinWrite};
 
 use super::bytes::{body, put};
 use super::create::FileAttributes;
-use super::flags::flags;
 use super::{FileId, FileTime, WireError};
+use terms::flags;
 
 flags! {
     /// Flags of a request and its response.

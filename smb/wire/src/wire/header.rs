@@ -4,8 +4,8 @@ use binrw::{BinRead, BinWrite};
 
 use super::WireError;
 use super::bytes::{fixed, patch, put};
-use super::flags::flags;
 use super::status::NtStatus;
+use terms::flags;
 
 /// How a message of SMB 2 and 3 begins.
 pub const PROTOCOL_ID: [u8; 4] = [0xFE, b'S', b'M', b'B'];

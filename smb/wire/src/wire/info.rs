@@ -2,12 +2,12 @@
 
 pub mod all;
 pub mod directory;
-pub mod ea;
 pub mod file;
 pub mod filesystem;
-pub mod list;
 pub mod set;
 pub mod stream;
+
+pub use terms::{ea, list};
 
 /// Gives a structure of fixed length its reader and its writer.
 macro_rules! information {

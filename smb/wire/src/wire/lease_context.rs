@@ -5,7 +5,7 @@ use lease::{Caching, Epoch, Grant, GrantV2, LeaseKey, LeaseRequest, LeaseRequest
 
 use super::WireError;
 use super::bytes::{fixed, put};
-use super::flags::flags;
+use terms::flags;
 
 /// How long the data of a v1 context is, in bytes.
 pub const V1_LENGTH: usize = 32;

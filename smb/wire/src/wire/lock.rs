@@ -3,8 +3,8 @@
 use binrw::{BinRead, BinWrite};
 
 use super::bytes::{BODY, body, fixed, length, put, put_all, span};
-use super::flags::flags;
 use super::{FileId, WireError};
+use terms::flags;
 
 /// How many elements a request may have. Windows has no such limit; the longest array in use is some tens.
 pub const LOCKS_MAX: usize = 4096;

@@ -7,8 +7,8 @@ pub use contexts::{Cipher, HashAlgorithm, NegotiateContext, SigningAlgorithm};
 use lease::ClientGuid;
 
 use super::bytes::{BODY, align, body, length, patch, put, put_all, variable};
-use super::flags::flags;
 use super::{FileTime, WireError};
+use terms::flags;
 
 /// A dialect that SMB2 can be spoken in, as its number (MS-SMB2 2.2.3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, BinRead, BinWrite)]

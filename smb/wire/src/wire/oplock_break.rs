@@ -5,8 +5,8 @@ use binrw::{BinRead, BinWrite};
 use lease::{Epoch, LeaseKey};
 
 use super::bytes::{BODY, body, put};
-use super::flags::flags;
 use super::{FileId, WireError};
+use terms::flags;
 
 /// The StructureSize of what is about an oplock, in all three messages.
 pub const OPLOCK_SIZE: u16 = 24;

@@ -1,32 +1,11 @@
 //! QUERY_INFO (MS-SMB2 2.2.37); its response is a [`BufferResponse`](super::buffer::BufferResponse).
 
 use binrw::{BinRead, BinWrite};
+pub use terms::access::SecurityInformation;
 
 use super::bytes::{body, length, put, variable};
-use super::flags::flags;
 use super::{FileId, WireError};
-
-flags! {
-    /// AdditionalInformation, where security is asked for or set (MS-SMB2 2.2.37, 2.2.39).
-    SecurityInformation: u32 {
-        /// OWNER_SECURITY_INFORMATION
-        OWNER = 0x0000_0001;
-        /// GROUP_SECURITY_INFORMATION
-        GROUP = 0x0000_0002;
-        /// DACL_SECURITY_INFORMATION
-        DACL = 0x0000_0004;
-        /// SACL_SECURITY_INFORMATION
-        SACL = 0x0000_0008;
-        /// LABEL_SECURITY_INFORMATION
-        LABEL = 0x0000_0010;
-        /// ATTRIBUTE_SECURITY_INFORMATION
-        ATTRIBUTE = 0x0000_0020;
-        /// SCOPE_SECURITY_INFORMATION
-        SCOPE = 0x0000_0040;
-        /// BACKUP_SECURITY_INFORMATION
-        BACKUP = 0x0001_0000;
-    }
-}
+use terms::flags;
 
 flags! {
     /// Flags of the request, where extended attributes are asked for.

@@ -3,8 +3,8 @@
 use binrw::{BinRead, BinWrite};
 
 use super::bytes::{body, length, put, variable};
-use super::flags::flags;
 use super::{FileId, WireError};
+use terms::flags;
 
 flags! {
     /// Flags of the request.

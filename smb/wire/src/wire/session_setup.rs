@@ -4,8 +4,8 @@ use binrw::{BinRead, BinWrite};
 
 use super::WireError;
 use super::bytes::{body, length, put, variable};
-use super::flags::flags;
 use super::negotiate::{Capabilities, SecurityMode};
+use terms::flags;
 
 flags! {
     /// Flags of the request (MS-SMB2 2.2.5).

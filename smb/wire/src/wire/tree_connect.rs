@@ -3,8 +3,8 @@
 use binrw::{BinRead, BinWrite};
 
 use super::bytes::{body, length, put, variable};
-use super::flags::flags;
 use super::{WireError, text};
+use terms::flags;
 
 flags! {
     /// Flags of the request, since 3.1.1 (MS-SMB2 2.2.9).

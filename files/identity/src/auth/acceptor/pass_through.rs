@@ -2,7 +2,7 @@
 
 use lease::case::same;
 use rpc::proto::v1 as pb;
-use smb_wire::wire::NtStatus;
+use terms::status::NtStatus;
 
 use super::{Acceptor, Framing, State};
 use crate::Sid;

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use rpc::proto::v1 as pb;
-use smb_wire::wire::NtStatus;
+use terms::status::NtStatus;
 
 use super::crypto::{Key, same};
 use crate::Sid;

@@ -1,6 +1,6 @@
 //! The three messages (MS-NLMP 2.2.1).
 
-use smb_wire::crypto::array_at;
+use terms::bytes::array_at;
 
 use super::super::{AuthError, ServerNames};
 use super::flags;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use openraft::EntryPayload;
+use openraft::type_config::alias::EntryPayloadOf;
 use prost::Message;
 
 use super::support::log_id;
@@ -12,7 +13,7 @@ use crate::store::data_dir::Identity;
 use crate::store::log::memory::View;
 use crate::store::log::record::{self, HeadRecord, Kind, Place, PositionRecord};
 use crate::store::log::tail::Proof;
-use crate::types::{Batch, ClusterId, LogEntry, Member, NodeId, Vote};
+use crate::types::{Batch, ClusterId, LogEntry, Member, NodeId, TypeConfig, Vote};
 
 const PLACE: Place = Place { chain: 0x0102_0304, group: 0x1000 };
 
@@ -23,14 +24,14 @@ fn hex(bytes: &[u8]) -> String {
     })
 }
 
-fn entry_bytes(payload: EntryPayload<Batch, NodeId, Member>) -> (LogEntry, Vec<u8>) {
+fn entry_bytes(payload: EntryPayloadOf<TypeConfig>) -> (LogEntry, Vec<u8>) {
     let entry = LogEntry { log_id: log_id(5, 258), payload };
     let mut bytes = Vec::new();
     record::put_entry(&mut bytes, PLACE, &entry);
     (entry, bytes)
 }
 
-fn check_entry(payload: EntryPayload<Batch, NodeId, Member>, golden: &str) {
+fn check_entry(payload: EntryPayloadOf<TypeConfig>, golden: &str) {
     let (entry, bytes) = entry_bytes(payload);
     assert_eq!(hex(&bytes), golden);
     let read = record::read(&bytes).expect("it is whole");

@@ -9,9 +9,9 @@ use lease::{AppInstanceId, CreateGuid};
 
 use super::names;
 use crate::wire::bytes::{fixed, put};
-use crate::wire::flags::flags;
 use crate::wire::lease_context::LeaseContext;
 use crate::wire::{FileId, FileTime, WireError};
+use terms::flags;
 
 flags! {
     /// Flags of the durable handle contexts of version 2, of requests and responses (MS-SMB2 2.2.13.2.11, 2.2.14.2.12).

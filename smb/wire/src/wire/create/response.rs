@@ -1,26 +1,13 @@
 //! CREATE Response (MS-SMB2 2.2.14).
 
 use binrw::{BinRead, BinWrite};
+pub use terms::create::CreateAction;
 
 use super::contexts::{DurableFlags, RawContext, append, bytes, split};
 use super::{AccessMask, FileAttributes, append_chain, names};
 use crate::wire::bytes::{body, fixed, put, variable};
 use crate::wire::lease_context::LeaseContext;
 use crate::wire::{FileId, FileTime, NtStatus, WireError};
-
-/// CreateAction: what became of the file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, BinRead, BinWrite)]
-#[brw(little, repr = u32)]
-pub enum CreateAction {
-    /// FILE_SUPERSEDED
-    Superseded = 0,
-    /// FILE_OPENED
-    Opened = 1,
-    /// FILE_CREATED
-    Created = 2,
-    /// FILE_OVERWRITTEN
-    Overwritten = 3,
-}
 
 /// SMB2_CREATE_DURABLE_HANDLE_RESPONSE_V2 (MS-SMB2 2.2.14.2.12).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, BinRead, BinWrite)]

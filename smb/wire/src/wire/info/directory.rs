@@ -4,7 +4,7 @@ use binrw::{BinRead, BinWrite};
 
 use super::FileClass;
 use super::list::{List, entries};
-use crate::wire::apple::{AppleCapabilities, FinderEntry};
+use crate::wire::apple::{AppleCapabilities, FINDER_AT, FinderEntry, finder_bytes};
 use crate::wire::bytes::{fixed, length, put, span};
 use crate::wire::create::FileAttributes;
 use crate::wire::{FileTime, WireError, text};
@@ -309,7 +309,7 @@ impl Listing {
     pub fn push_for_mac(&mut self, entry: &DirectoryEntry, finder: &FinderEntry, capabilities: AppleCapabilities) -> bool {
         let mut bytes = entry.encode(self.class);
         if self.class == DirectoryClass::IdBoth {
-            bytes.iter_mut().skip(FinderEntry::AT).zip(finder.bytes(capabilities)).for_each(|(place, byte)| *place = byte);
+            bytes.iter_mut().skip(FINDER_AT).zip(finder_bytes(finder, capabilities)).for_each(|(place, byte)| *place = byte);
         }
         self.list.push(&bytes)
     }

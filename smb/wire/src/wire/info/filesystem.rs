@@ -4,8 +4,8 @@ use binrw::{BinRead, BinWrite};
 
 use super::information;
 use crate::wire::bytes::{fixed, length, put, span};
-use crate::wire::flags::flags;
 use crate::wire::{FileTime, WireError, text};
+use terms::flags;
 
 information! {
     Size: 24, "FileFsSizeInformation";

@@ -4,8 +4,8 @@ use binrw::{BinRead, BinWrite};
 
 use super::information;
 use crate::wire::bytes::{fixed, length, put, span};
-use crate::wire::flags::flags;
 use crate::wire::{WireError, text};
+use terms::flags;
 
 information! {
     Disposition: 1, "FileDispositionInformation";

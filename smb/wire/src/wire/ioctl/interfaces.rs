@@ -6,8 +6,8 @@ use binrw::{BinRead, BinWrite};
 
 use crate::wire::WireError;
 use crate::wire::bytes::{fixed, put};
-use crate::wire::flags::flags;
 use crate::wire::info::list::{List, entries};
+use terms::flags;
 
 flags! {
     /// Capability of an interface.

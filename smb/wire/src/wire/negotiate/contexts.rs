@@ -3,8 +3,8 @@
 use binrw::{BinRead, BinWrite};
 
 use crate::wire::bytes::{align, fixed, length, put, put_all, span};
-use crate::wire::flags::flags;
 use crate::wire::{WireError, text};
+use terms::flags;
 
 /// How many contexts a message may have. The specification knows nine types, and none is of use twice.
 pub const CONTEXTS_MAX: usize = 64;

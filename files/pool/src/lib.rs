@@ -20,12 +20,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::Service;
 use futures::future::BoxFuture;
 use lease::{Incarnation, NodeId, ServerId};
 use parking_lot::{Mutex, MutexGuard};
 use rpc::proto::v1 as pb;
 use rpc::{NearPool, NearTable, Ready};
-use smb_service::Service;
 use tenure_sdk::Admin;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;

@@ -34,8 +34,8 @@ macro_rules! outcomes {
         }
 
         /// Every outcome that has a name.
-        #[cfg(test)]
-        pub(crate) const NAMED: &[NtStatus] = &[$(NtStatus::$name),*];
+        #[doc(hidden)]
+        pub const NAMED: &[NtStatus] = &[$(NtStatus::$name),*];
     };
 }
 

@@ -1,8 +1,8 @@
 //! Lists whose entries each say how far it is to the next: directories, streams, extended attributes, changes, interfaces
 //! (NextEntryOffset, MS-FSCC 2.4).
 
-use crate::wire::WireError;
-use crate::wire::bytes::{align_to, length, patch};
+use crate::WireError;
+use crate::bytes::{align_to, length, patch};
 
 /// A list that is being written, in a buffer of limited length.
 #[derive(Debug, Clone)]

@@ -3,8 +3,8 @@
 use binrw::{BinRead, BinWrite};
 
 use super::list::{List, entries};
-use crate::wire::WireError;
-use crate::wire::bytes::{fixed, length, put, span};
+use crate::WireError;
+use crate::bytes::{fixed, length, put, span};
 
 /// FILE_NEED_EA: nobody who does not know the attribute understands the file.
 pub const NEED_EA: u8 = 0x80;

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use files::Service;
 use nix::sys::socket::LinkAddr;
 use rustix::net::sockopt;
-use smb_service::Service;
 use tenure_sdk::Fence;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::block_in_place;

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 
+use files::Service;
+use files::budget::OF_CONNECTION;
 use nix::sys::socket::{setsockopt, sockopt};
-use smb_service::Service;
-use smb_service::budget::OF_CONNECTION;
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;

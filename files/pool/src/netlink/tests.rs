@@ -47,7 +47,7 @@ fn the_machine_keeps_its_own_addresses() {
     if std::env::var_os(INSIDE).is_none() {
         if !Command::new("unshare").args(["-rn", "ip", "link", "add", "type", "veth"]).status().is_ok_and(|status| status.success())
         {
-            return eprintln!("left out: it needs network namespaces and ip");
+            return eprintln!("SKIPPED, since this machine lacks network namespaces or ip");
         }
         let name = std::thread::current().name().expect("the test's name").to_owned();
         let mut again = Command::new("unshare");

@@ -1,6 +1,6 @@
 //! Rights, sharing and attributes (MS-SMB2 2.2.13, 2.2.13.1, MS-FSCC 2.6).
 
-use crate::wire::flags::flags;
+use crate::flags;
 
 flags! {
     /// Rights (MS-SMB2 2.2.13.1.1); those of a directory have other names for the same bits (MS-SMB2 2.2.13.1.2).
@@ -122,5 +122,27 @@ flags! {
         RECALL_ON_OPEN = 0x0004_0000;
         /// FILE_ATTRIBUTE_RECALL_ON_DATA_ACCESS
         RECALL_ON_DATA_ACCESS = 0x0040_0000;
+    }
+}
+
+flags! {
+    /// AdditionalInformation, where security is asked for or set (MS-SMB2 2.2.37, 2.2.39).
+    SecurityInformation: u32 {
+        /// OWNER_SECURITY_INFORMATION
+        OWNER = 0x0000_0001;
+        /// GROUP_SECURITY_INFORMATION
+        GROUP = 0x0000_0002;
+        /// DACL_SECURITY_INFORMATION
+        DACL = 0x0000_0004;
+        /// SACL_SECURITY_INFORMATION
+        SACL = 0x0000_0008;
+        /// LABEL_SECURITY_INFORMATION
+        LABEL = 0x0000_0010;
+        /// ATTRIBUTE_SECURITY_INFORMATION
+        ATTRIBUTE = 0x0000_0020;
+        /// SCOPE_SECURITY_INFORMATION
+        SCOPE = 0x0000_0040;
+        /// BACKUP_SECURITY_INFORMATION
+        BACKUP = 0x0001_0000;
     }
 }

@@ -1,6 +1,6 @@
 //! Names: UTF-16 in little-endian order, without an end mark (MS-SMB2 2.2, MS-FSCC 2.1.5).
 
-use super::WireError;
+use crate::WireError;
 
 /// The text of these bytes. `what` names the field for the error.
 pub fn decode(bytes: &[u8], what: &'static str) -> Result<String, WireError> {

@@ -6,9 +6,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use files::Service;
 use lease::{AddressOffer, FAILOVER_SINCE, Loan};
 use rpc::{NearTable, Ready};
-use smb_service::Service;
 use tenure_sdk::Fence;
 use tokio::task::{JoinHandle, block_in_place};
 use tokio::time::{sleep, timeout};
