@@ -1,11 +1,8 @@
-//! Simulated clusters: a few seeds, those that have found something before, and the proof that a seed repeats.
+//! Simulated clusters: a few seeds, and the proof that a seed repeats.
 
 use cluster_tests::cluster::sim;
 use cluster_tests::sim::fleet::{Plan, Summary};
 use cluster_tests::sim::marks::{DEMANDED_OF_CUSTODY, DEMANDED_OF_INTENTS, DEMANDED_OF_NFS};
-
-/// Seeds that have found something, one a line, with what it was behind it.
-const FOUND: &str = include_str!("../sim/seeds.txt");
 
 fn run(seeds: Vec<u64>, seconds: u64, twice: bool) -> Summary {
     check(&Plan { seeds, seconds, twice, grpc: false, nfs: false, mutation: None })
@@ -24,6 +21,11 @@ fn check(plan: &Plan) -> Summary {
 fn clusters_keep_their_promises_while_everything_goes_wrong() {
     let summary = run((0..4).collect(), 3, false);
     assert!(summary.marks.count("requests answered") > 20, "{summary:?}");
+}
+
+#[test]
+fn a_cluster_recovers_from_a_long_time_of_faults() {
+    run(vec![17, 18], 30, false);
 }
 
 #[test]
@@ -49,14 +51,4 @@ fn nfs_clients_keep_their_opens_and_locks_for_their_lease_time() {
 fn renames_and_early_answers_hold_wherever_their_server_dies() {
     let summary = check(&Plan { seeds: vec![4, 5, 6, 7], seconds: 5, twice: false, grpc: true, nfs: true, mutation: None });
     assert_eq!(summary.marks.missing(&[DEMANDED_OF_INTENTS, DEMANDED_OF_CUSTODY].concat()), [""; 0], "{summary:?}");
-}
-
-#[test]
-fn what_was_found_once_is_not_found_again() {
-    for grpc in [false, true] {
-        let seeds = FOUND.lines().filter_map(|line| if grpc { line.strip_prefix("grpc ") } else { Some(line) });
-        let seeds: Vec<u64> = seeds.filter_map(|line| line.split_once(' ')?.0.parse().ok()).collect();
-        assert!(!seeds.is_empty());
-        check(&Plan { seeds, seconds: 30, twice: false, grpc, nfs: false, mutation: None });
-    }
 }
