@@ -8,7 +8,9 @@ fn git(arguments: &[&str]) -> Option<String> {
     Some(String::from_utf8(output.stdout).ok()?.trim().to_owned())
 }
 
-fn commit_of_checkout() -> Option<String> {
+/// An unoptimised build names no commit, or each commit would compile the program and its tests again.
+fn commit_of_optimised_build() -> Option<String> {
+    std::env::var("PROFILE").ok().filter(|profile| profile == "release")?;
     // An archive may have been unpacked inside another project's checkout.
     git(&["ls-files", "--error-unmatch", "build.rs"])?;
     // The reflog of HEAD grows with each commit, on whatever branch.
@@ -22,6 +24,6 @@ fn commit_of_checkout() -> Option<String> {
 
 fn main() {
     println!("cargo:rerun-if-env-changed=TENURE_COMMIT");
-    let commit = std::env::var("TENURE_COMMIT").ok().filter(|commit| !commit.is_empty()).or_else(commit_of_checkout);
+    let commit = std::env::var("TENURE_COMMIT").ok().filter(|commit| !commit.is_empty()).or_else(commit_of_optimised_build);
     println!("cargo:rustc-env=TENURE_BUILT_FROM={}", commit.as_deref().unwrap_or("unknown"));
 }

@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::Write as _;
 use std::os::fd::AsFd as _;
 use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
@@ -30,9 +31,12 @@ fn run(words: &str) -> Result<String> {
 impl Network {
     /// Lays it. Fails with the reason where the machine does not allow it.
     pub fn lay(hosts: usize) -> Result<Network> {
+        /// Several tests of one process can have a network at once.
+        static LAID: AtomicUsize = AtomicUsize::new(0);
         ensure!(rustix::process::geteuid().is_root(), "only root can make network namespaces");
         run("nft --version")?;
-        let network = Network { name: format!("tenure-{}", std::process::id()), hosts };
+        let name = format!("tenure-{}-{}", std::process::id(), LAID.fetch_add(1, Ordering::Relaxed));
+        let network = Network { name, hosts };
         let hub = network.name(0);
         run(&format!("ip netns add {hub}"))?;
         run(&format!("ip -n {hub} link set lo up"))?;

@@ -12,22 +12,6 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 
 /// Names a binary to use instead: to measure or test one that was built elsewhere.
 const VARIABLE: &str = "TENURE_BINARY";
-/// The crates that the binary is made of.
-const CRATES: [&str; 13] = [
-    "lease",
-    "raft",
-    "rpc",
-    "rpc/sdk",
-    "files",
-    "files/storage",
-    "files/identity",
-    "smb",
-    "smb/wire",
-    "nfs",
-    "node",
-    "node/pool",
-    "node/catalog",
-];
 
 /// The path of `tenure`, of the same profile as this program.
 pub fn tenure() -> Result<&'static Path> {
@@ -101,6 +85,13 @@ fn top() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate has a parent folder")
 }
 
+/// The folders of the crates that the binary can be made of: the workspace's members, without the tests.
+fn crates() -> impl Iterator<Item = &'static str> {
+    let (_, members) = include_str!("../../../Cargo.toml").split_once("\nmembers = [").expect("the workspace lists its members");
+    let (members, _) = members.split_once(']').expect("the list ends");
+    members.split('"').skip(1).step_by(2).filter(|folder| !folder.starts_with("cluster-tests") && *folder != "rpc/c")
+}
+
 fn newest_source() -> Option<SystemTime> {
     fn newest(path: &Path) -> Option<SystemTime> {
         if path.is_dir() {
@@ -108,7 +99,7 @@ fn newest_source() -> Option<SystemTime> {
         }
         fs::metadata(path).ok()?.modified().ok()
     }
-    let inputs = CRATES.iter().flat_map(|name| ["src", "proto", "build.rs", "Cargo.toml"].map(|part| top().join(name).join(part)));
+    let inputs = crates().flat_map(|name| ["src", "proto", "build.rs", "Cargo.toml"].map(|part| top().join(name).join(part)));
     inputs.filter_map(|path| newest(&path)).max()
 }
 
@@ -120,6 +111,12 @@ mod tests {
     fn a_missing_binary_is_built_with_the_profile_of_its_folder() {
         let profiles = ["target/debug", "target/release", "target/profiling"].map(|folder| profile(Path::new(folder)));
         assert_eq!(profiles, ["dev", "release", "profiling"]);
+    }
+
+    #[test]
+    fn the_crates_of_the_binary_come_from_the_workspace() {
+        assert!(crates().all(|folder| top().join(folder).join("Cargo.toml").is_file()));
+        assert!(["lease", "node/domain"].iter().all(|wanted| crates().any(|folder| folder == *wanted)));
     }
 
     #[test]

@@ -8,22 +8,23 @@ use serde_json::Value;
 use super::tree::root;
 
 /// The members of the workspace that each member may use outside its tests.
-const ALLOWED: [(&str, &[&str]); 17] = [
+const ALLOWED: [(&str, &[&str]); 18] = [
     ("fuzz-input", &[]),
     ("lease", &[]),
     ("raft", &["lease"]),
     ("tenure-sdk", &["lease"]),
     ("rpc", &["lease", "raft", "tenure-sdk"]),
     ("tenure-client", &["lease", "tenure-sdk"]),
-    ("smb-wire", &["lease"]),
+    ("smb-terms", &[]),
+    ("smb-wire", &["lease", "smb-terms"]),
     ("smb-files", &["lease"]),
-    ("smb-logon", &["lease", "rpc", "smb-wire"]),
-    ("smb-service", &["lease", "rpc", "tenure-sdk", "smb-wire", "smb-files", "smb-logon"]),
+    ("smb-logon", &["lease", "rpc", "smb-terms"]),
+    ("smb-service", &["lease", "rpc", "tenure-sdk", "smb-terms", "smb-files", "smb-logon"]),
     ("smb-pool", &["lease", "rpc", "tenure-sdk", "smb-service"]),
     ("nfs", &["lease", "rpc", "smb-logon", "smb-service", "smb-pool"]),
     ("smb", &["lease", "rpc", "tenure-sdk", "smb-wire", "smb-files", "smb-logon", "smb-service", "smb-pool"]),
     ("tenure-catalog", &["lease", "raft", "rpc", "smb"]),
-    ("tenure-domain", &["rpc", "smb-logon", "smb-wire"]),
+    ("tenure-domain", &["rpc", "smb-logon", "smb-terms"]),
     ("tenure", &["lease", "raft", "rpc", "tenure-sdk", "smb", "nfs", "tenure-catalog", "tenure-domain"]),
     ("cluster-tests", &["lease", "raft", "rpc", "smb", "tenure"]),
 ];

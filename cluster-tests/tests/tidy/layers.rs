@@ -7,7 +7,7 @@ const SMB: [&str; 20] = [
     "limits",
     "admission",
     "buffers",
-    "identity",
+    "server_identity",
     "config",
     "ntstatus",
     "tcp",
@@ -31,18 +31,16 @@ const NODE: [&str; 12] =
     ["exit", "output", "config", "credentials", "catalog_files", "status", "telemetry", "serve", "commands", "lab", "cli", "main"];
 
 /// In a folder, only these files may name a text, for a reason.
-const CONFINED: [(&str, &str, &[&str], &str); 15] = [
-    ("smb/src/", "smb_files", &["lib.rs"], "a handler reaches files through the file service"),
+const CONFINED: [(&str, &str, &[&str], &str); 13] = [
+    ("smb/src/", "storage::", &["lib.rs"], "a handler reaches files through the file service"),
     ("smb/src/", "client::Server;", &[], "only the file service asks the lease table"),
     ("smb/src/", "CallError", &[], "only the file service asks the lease table"),
-    ("files/src/", "smb_wire", &["terms.rs"], "the file service knows no protocol"),
     ("files/src/", "NtStatus", &[], "the file service has its own errors"),
     ("files/src/", "spawn_blocking", &["shares/describe.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
     ("files/src/", "block_in_place", &["shares/cluster.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
     ("smb/", "PoisonError", &[], "locks are those of parking_lot"),
     ("files/", "PoisonError", &[], "locks are those of parking_lot"),
     ("nfs/", "PoisonError", &[], "locks are those of parking_lot"),
-    ("node/pool/", "PoisonError", &[], "locks are those of parking_lot"),
     ("node/src/serve", "tenure::history", &[], "that module of the library belongs to the lab"),
     ("node/src/serve", "tenure::local", &[], "that module of the library belongs to the lab"),
     ("node/src/commands", "tenure::history", &[], "that module of the library belongs to the lab"),

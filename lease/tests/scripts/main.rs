@@ -63,15 +63,19 @@ fn every_script_goes_as_it_says() {
     let chosen = |path: &PathBuf| only.as_deref().is_none_or(|only| path.to_string_lossy().contains(only));
     let scripts: Vec<PathBuf> = files(&folder()).into_iter().filter(chosen).collect();
     assert!(!scripts.is_empty(), "there are scripts to play");
-    let mut failed = Vec::new();
-    for rules in 1..=RULE_LEVEL {
-        for path in &scripts {
-            let name = path.strip_prefix(folder()).unwrap_or(path).display().to_string();
-            if let Err(error) = run(path, rules, update && rules == 1) {
-                failed.push(format!("{name} under rules of level {rules}: {error}"));
-            }
-        }
-    }
+    let failures_under = |rules: u32| -> Vec<String> {
+        let failure = |path: &PathBuf| {
+            let error = run(path, rules, update && rules == 1).err()?;
+            Some(format!("{} under rules of level {rules}: {error}", path.strip_prefix(folder()).unwrap_or(path).display()))
+        };
+        scripts.iter().filter_map(failure).collect()
+    };
+    // The first level can rewrite the scripts, so it runs before the others read them.
+    let mut failed = failures_under(1);
+    std::thread::scope(|scope| {
+        let levels: Vec<_> = (2..=RULE_LEVEL).map(|rules| scope.spawn(move || failures_under(rules))).collect();
+        failed.extend(levels.into_iter().flat_map(|level| level.join().expect("a script's panic is caught")));
+    });
     assert!(failed.is_empty(), "{} of {} scripts went otherwise:\n{}", failed.len(), scripts.len(), failed.join("\n"));
 }
 

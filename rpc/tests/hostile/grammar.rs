@@ -39,7 +39,7 @@ pub(crate) fn grammar() -> &'static Grammar {
         let mut grammar = Grammar { messages: BTreeMap::new(), methods: Vec::new() };
         for file in files {
             let package = format!(".{}", file.package());
-            // The node's program implements the services of these files, and `cluster-tests/tests/bad_input` tries those.
+            // The node's program implements the services of these files, and `cluster-tests/tests/processes/bad_input` tries those.
             let is_of_this_crate = ![
                 "catalog.proto",
                 "certificate.proto",

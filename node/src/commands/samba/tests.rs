@@ -147,7 +147,7 @@ fn the_id_map_keeps_the_numbers_or_says_why_not() {
         let (file, mut notes) = (tempfile::NamedTempFile::new().unwrap(), Vec::new());
         std::fs::write(&file, format!("[global]\nworkgroup = EXAMPLE\nidmap config {}\n", lines.replace('|', "\nidmap config ")))
             .unwrap();
-        let Ok(config) = Config::read(file.path()) else { return };
+        let Ok(config) = Config::read(file.path()).inspect_err(|why| eprintln!("SKIPPED, since {why}")) else { return };
         let sid = |domain: &str| (domain == "example").then(|| "S-1-5-21-1-2-3".parse().unwrap());
         let sources = Sources { dump: dump.map(str::to_owned).map_err(str::to_owned), sid: &sid };
         let table = Carried::of(&config, &sources, &mut notes).record();

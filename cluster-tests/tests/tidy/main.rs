@@ -1,0 +1,13 @@
+//! The rules that the repository keeps about itself.
+
+mod book;
+mod conformance;
+mod edges;
+mod layers;
+mod lint;
+mod programs;
+mod same;
+mod smbtorture;
+mod tables;
+mod text;
+mod tree;

@@ -1,0 +1,23 @@
+//! Tests of the built `tenure`, as an operator uses it.
+//!
+//! They are one program, because cargo runs test programs one after the other, and these tests mostly wait.
+
+mod browser;
+mod chaos;
+mod check;
+mod cluster;
+mod common;
+mod config;
+mod demo;
+mod exit_codes;
+mod machine;
+mod moving;
+mod one_machine;
+mod operations;
+mod operator;
+mod recovery;
+mod restarts;
+mod runbook;
+mod security;
+mod user;
+mod web;
