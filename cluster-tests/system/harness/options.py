@@ -16,6 +16,7 @@ class Options:
 
     programs: Path = Path("target/debug")
     only: str = ""
+    jobs: int = 1
     storage: list[str] = field(default_factory=lambda: ["local"])
     rounds: int = 1
     old: Path | None = None
@@ -56,6 +57,7 @@ def parser(description: str) -> argparse.ArgumentParser:
     flags = argparse.ArgumentParser(prog="cluster-tests/system", usage="%(prog)s [TEST or SUBJECT ...] [FLAGS]", description=description)
     flags.add_argument("--programs", type=Path, metavar="FOLDER", help="the folder that cargo has built into; by default target/debug")
     flags.add_argument("--only", metavar="TEXT", help="run only the checks with this in their name")
+    flags.add_argument("--jobs", type=int, metavar="N", help="run so many tests at once, in the order in which they are named; by default 1")
     flags.add_argument("--storage", type=words, metavar="KINDS", help="for tests that run on any: some of local (the default), fuse, gluster, ceph")
     flags.add_argument("--rounds", type=int, metavar="N", help="how often each fault or figure is timed; from 20 on, failover has to reach its bars")
     flags.add_argument("--old", type=existing_file, metavar="PROGRAM", help="another build of tenure, to upgrade from or to compare with")

@@ -11,6 +11,7 @@ import tempfile
 import time
 import traceback
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import ModuleType
 
@@ -66,23 +67,49 @@ def load(test: str) -> ModuleType:
         raise UsageError(f"{test} needs the package {error.name}: install cluster-tests/system/requirements-kerberos.txt") from error
 
 
-def in_namespaces(test: str, binary: Path) -> int:
-    """Starts this program again for one test. All daemons, mounts and addresses of the test end with the namespaces."""
-    own = tempfile.mkdtemp(prefix="tenure-checks-")
-    environment = {**os.environ, "TENURE_BINARY": str(binary), "TMPDIR": own, INNER: test}
-    code = subprocess.call(["unshare", "--net", "--pid", "--mount-proc", "--kill-child", sys.executable, *sys.argv], env=environment)
+def in_namespaces(job: str, binary: Path) -> int:
+    """Starts this program again for one test. All daemons, mounts and addresses of the test end with the namespaces.
+
+    Beside other tests, its output is held back until it ends.
+    """
+    test, _, storage = job.partition(":")
+    own, begun = Path(tempfile.mkdtemp(prefix="tenure-checks-")), time.monotonic()
+    environment = {**os.environ, "TENURE_BINARY": str(binary), "TMPDIR": str(own), INNER: test}
+    # A session of its own gives each test an equal share of the processors. The test still ends with the runner.
+    apart = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
+    command = [*apart, sys.executable, *sys.argv, *(["--storage", storage] if storage else [])]
+    with (own / "output.txt").open("w+", errors="replace") as held:
+        output = held if OPTIONS.jobs > 1 else None
+        code = subprocess.call(command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True)
+        held.seek(0)
+        print(f"{held.read()}{job} took {time.monotonic() - begun:.0f} s\n", end="", flush=True)
     if code in (0, NONE_CHOSEN):
         shutil.rmtree(own)
     else:
-        print(f"the logs of {test} are in {own}", file=sys.stderr)
+        print(f"the logs of {job} are in {own}", file=sys.stderr)
     return code
+
+
+def run_all(modules: dict[str, ModuleType], binary: Path) -> dict[str, int]:
+    """Starts the tests in their order, `--jobs` at a time, and returns their exit codes.
+
+    A test that a busy machine would fail has the reason in `ALONE`. Such tests follow the others, one at a time.
+    """
+    # Without this, Ctrl-C would wait for the running tests.
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    alone = [job for job, module in modules.items() if hasattr(module, "ALONE")]
+    together = [job for job in modules if job not in alone]
+    with ThreadPoolExecutor(OPTIONS.jobs) as pool:
+        codes = dict(zip(together, pool.map(lambda job: in_namespaces(job, binary), together), strict=True))
+    return codes | {job: in_namespaces(job, binary) for job in alone}
 
 
 def main(tests: list[str]) -> int:
     """Runs the tests. A test can define `validate`, which raises `UsageError` for flags that it cannot follow."""
     if test := os.environ.pop(INNER, None):
         return check_all(test, load(test))
-    for module in map(load, tests):
+    modules = {job: load(job.partition(":")[0]) for job in tests}
+    for module in modules.values():
         if hasattr(module, "validate"):
             module.validate()
     binary = Path(os.environ.get("TENURE_BINARY", OPTIONS.programs / "tenure")).resolve()
@@ -90,9 +117,11 @@ def main(tests: list[str]) -> int:
         raise UsageError(f"there is no {binary}: run cargo build, or name the folder, as in --programs target/release")
     if OPTIONS.page and binary.parent.name not in ("release", "dist"):
         raise UsageError("--page publishes figures of optimised builds only: give --programs target/dist")
+    if OPTIONS.jobs < 1:
+        raise UsageError("--jobs is the number of tests that run at once, as in --jobs 3")
     if os.geteuid() != 0:
         raise UsageError("the tests need root, for their namespaces and mounts")
-    codes = {test: in_namespaces(test, binary) for test in tests}
+    codes = run_all(modules, binary)
     if set(codes.values()) == {NONE_CHOSEN}:
         raise UsageError(f"no check has '{OPTIONS.only}' in its name")
     failed = [test for test, code in codes.items() if code not in (0, NONE_CHOSEN)]

@@ -37,15 +37,19 @@ def listing() -> str:
 
 
 def select(names: list[str]) -> list[str]:
-    """The tests that these names mean. A subject means all of its tests, and a test's path means the test."""
+    """The tests that these names mean. A subject means all of its tests, and a test's path means the test.
+
+    A name can end in its own kind of storage, as in storage/coherence:fuse.
+    """
     known = tests_by_subject()
     known |= {test: [test] for tests in known.values() for test in tests}
     chosen = []
     for name in names:
-        bare = name.lower().rpartition(f"{TOP.name}/")[2].removesuffix(".py").strip("/")
+        path, colon, storage = name.lower().partition(":")
+        bare = path.rpartition(f"{TOP.name}/")[2].removesuffix(".py").strip("/")
         if bare not in known:
             similar = [test for test in known if test.endswith(f"/{bare}")] or difflib.get_close_matches(bare, known, 1)
             advice = f"did you mean {' or '.join(similar)}?" if similar else "write a name such as nfs/linux, or none to list all."
             raise UsageError(f"there is no test or subject '{name}'; {advice}")
-        chosen += known[bare]
+        chosen += [test + colon + storage for test in known[bare]]
     return list(dict.fromkeys(chosen))
