@@ -1,6 +1,6 @@
 //! The operations by name (RFC 8881, 16.2 and 19.2; RFC 7862, 11; RFC 8276, 8.6).
 
-use smb_service::Audited;
+use files::Audited;
 
 macro_rules! operations {
     ($($name:ident = $code:literal,)*) => {

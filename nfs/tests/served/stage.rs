@@ -6,14 +6,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use files::{CONTENDED_PAUSE, Service, ShareConfig, ShareSpec, Shares};
+use identity::auth::{ServerNames, Users};
 use lease::{ServerId, ShareId, VolumeId};
 use nfs::NfsServer;
+use pool::Pool;
 use raft::{ClusterId, Coordinator, Member, NodeId, Store};
 use rpc::client::ServerOptions;
 use rpc::{NearTable, PeerOptions, PeerTransport, Ready, ServeOptions};
-use smb_logon::auth::{ServerNames, Users};
-use smb_pool::Pool;
-use smb_service::{CONTENDED_PAUSE, Service, ShareConfig, ShareSpec, Shares};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
