@@ -12,6 +12,7 @@ from harness.kinds import on_machines
 from harness.machines import NODES, ROOT, V4, machine, on
 from harness.writer import Writer
 
+ALONE = "it times failovers"
 # How long the client waits for an answer, in seconds. Real clients wait a minute or more.
 TIMEOUT = 5
 

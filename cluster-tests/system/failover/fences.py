@@ -17,6 +17,7 @@ from history.writers import Writers
 
 from failover.power import Power
 
+ALONE = "it times failovers"
 SHARE = "available"
 
 

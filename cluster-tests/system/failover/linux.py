@@ -17,6 +17,7 @@ from harness.options import OPTIONS
 
 from failover.pool import BARS, connected
 
+ALONE = "it times failovers"
 CLIENT = f"""
 mkdir /run/m
 mount -t cifs //{V4}/share /run/m -o user=alice,pass=secret,vers=3.1.1,persistenthandles,hard

@@ -13,6 +13,7 @@ from harness.mounts import view
 from harness.options import OPTIONS
 from harness.writer import Writer
 
+ALONE = "a killed node's file has to be free within 3 s"
 # The median and the longest pause that a fault may cause, in seconds.
 BARS = {"kill": (1, 2), "stop": (0.3, 1), "drain": (0.3, 1), "hang": (6, 8), "network": (6, 8)}
 WITHOUT_CAPABILITIES = ("setpriv", "--bounding-set=-net_admin,-net_raw", "--inh-caps=-all")

@@ -93,11 +93,11 @@ def in_namespaces(job: str, binary: Path) -> int:
 def run_all(modules: dict[str, ModuleType], binary: Path) -> dict[str, int]:
     """Starts the tests in their order, `--jobs` at a time, and returns their exit codes.
 
-    A test that a busy machine would fail has the reason in `ALONE`. Such tests follow the others, one at a time.
+    A test that a busy machine would fail has the reason in `ALONE`. These tests and the benchmarks follow the others, one at a time.
     """
     # Without this, Ctrl-C would wait for the running tests.
     signal.signal(signal.SIGINT, signal.SIG_DFL)
-    alone = [job for job, module in modules.items() if hasattr(module, "ALONE")]
+    alone = [job for job, module in modules.items() if hasattr(module, "ALONE") or job.startswith("benchmarks/")]
     together = [job for job in modules if job not in alone]
     with ThreadPoolExecutor(OPTIONS.jobs) as pool:
         codes = dict(zip(together, pool.map(lambda job: in_namespaces(job, binary), together), strict=True))

@@ -32,6 +32,7 @@ from smbprotocol.create_contexts import SMB2CreateContextRequest
 from smbprotocol.exceptions import SMBException
 from smbprotocol.open import Open
 
+ALONE = "it times how long early answers make others wait"
 SHARE = "early_answers = true"
 BATCH, DIRECTORY_LEASING, DELETE_PENDING = 0x9, 0x20, 0xC0000056
 ROUNDS = 3
