@@ -1,6 +1,7 @@
 //! Who belongs to the cluster, and who leads it.
 //!
-//! openraft changes the voters in two steps, between which the old and the new majority both have to agree.
+//! Each command changes at most one voter, which takes one entry. A leader of an older build takes two
+//! entries for that, and can be lost between them. [`finish_changes`] then appends the second.
 
 mod handover;
 
@@ -172,7 +173,7 @@ impl Membership<'_> {
         {
             return Err(MembershipError::InProgress);
         }
-        // It takes two steps, and between them both majorities have to agree to everything: it is finished also if nobody waits for it.
+        // The change runs to its end even if the operator stops waiting.
         let raft = self.raft.clone();
         let changing =
             tokio::spawn(async move { raft.change_membership_if(change, retain, unchanged_since(term, &metrics)).await });

@@ -10,12 +10,13 @@ use crate::testing::TestCluster;
 
 #[tokio::test(start_paused = true)]
 async fn a_change_of_the_voters_that_was_left_half_done_is_finished() {
-    let cluster = TestCluster::in_memory(3).await;
+    let cluster = TestCluster::in_memory(5).await;
     let leader = cluster.leader().await;
-    let gone = cluster.follower().await;
+    // Without two of five voters, an old and a new majority need not meet, so the change takes two steps.
+    let gone: BTreeSet<_> = cluster.nodes().map(|(node, _)| *node).filter(|node| *node != leader).take(2).collect();
     cluster.network.delay(Duration::from_millis(10));
     let raft = cluster.node(leader).peer().raft;
-    let change = raft.change_membership(ChangeMembers::RemoveVoters(BTreeSet::from([gone])), true);
+    let change = raft.change_membership(ChangeMembers::RemoveVoters(gone), true);
     let sets = async |number: usize| {
         let patience = Some(Duration::from_secs(60));
         let are = move |metrics: &Metrics| metrics.membership_config.membership().get_joint_config().len() == number;

@@ -9,7 +9,7 @@ use super::*;
 use crate::store::{DataDir, Identity, LogConfig, MemoryDisk};
 use crate::testing::{TestCluster, TestServer};
 use crate::types::LogId;
-use crate::{PeerEndpoint, Store};
+use crate::{Config, PeerEndpoint, Store};
 
 type Requests = BoxStream<'static, Bytes>;
 
@@ -149,6 +149,22 @@ async fn a_leader_pauses_between_streams_to_a_node_that_it_cannot_reach() {
     watchdog.join().unwrap();
 }
 
+/// Holds a disk's syncs until it is dropped, because a node cannot end while its log hangs.
+struct HeldSyncs<'a>(&'a MemoryDisk);
+
+impl HeldSyncs<'_> {
+    fn of(disk: &MemoryDisk) -> HeldSyncs<'_> {
+        disk.hold_syncs(true);
+        HeldSyncs(disk)
+    }
+}
+
+impl Drop for HeldSyncs<'_> {
+    fn drop(&mut self) {
+        self.0.hold_syncs(false);
+    }
+}
+
 /// The leader counts a snapshot's entries as durable. If the follower crashed without them, it would never get them again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_snapshot_whose_entries_are_in_the_log_is_answered_once_they_are_on_the_disk() {
@@ -160,15 +176,19 @@ async fn a_snapshot_whose_entries_are_in_the_log_is_answered_once_they_are_on_th
         let dir = DataDir::open_simulated(Arc::new(of_nodes[&node].clone()), &path.join(node.to_string()), identity)?;
         Store::open_in(dir, &LogConfig { segment_bytes: 1 << 20, ..LogConfig::default() })
     };
-    let mut cluster = TestCluster::on_stores(3, open, |config| config.sync_timeout = SECOND * 60).await;
+    let configure = |config: &mut Config| {
+        config.sync_timeout = SECOND * 60;
+        config.checkpoint_interval = SECOND / 10;
+        config.snapshot_entries = 1;
+    };
+    let mut cluster = TestCluster::on_stores(3, open, configure).await;
     let (leader, slow) = (cluster.leader().await, cluster.follower().await);
     let [leading, following] = [leader, slow].map(|node| cluster.node(node).peer());
     cluster.agree().await;
 
-    disks[&slow].hold_syncs(true);
+    let held = HeldSyncs::of(&disks[&slow]);
     TestServer::new(1, 1).ask(cluster.node(leader), Command::StartServer { ttl: SECOND * 10 }).await.unwrap().unwrap();
     let (patience, last) = (Some(SECOND * 30), cluster.node(leader).progress().borrow().applied);
-    leading.raft.trigger().snapshot().await.unwrap();
     leading.raft.wait(patience).metrics(|metrics| metrics.snapshot >= last, "a snapshot").await.unwrap();
     let snapshot = leading.raft.get_snapshot().await.unwrap().expect("it was built");
     let has_entries = |metrics: &RaftMetrics<TypeConfig>| metrics.local_committed >= snapshot.meta.last_log_id;
@@ -179,7 +199,7 @@ async fn a_snapshot_whose_entries_are_in_the_log_is_answered_once_they_are_on_th
     let vote = leading.raft.server_metrics().borrow_watched().vote;
     let mut answer = Box::pin(following.snapshot(leader, snapshot_chunks(&vote, &snapshot.snapshot).map(Ok).boxed()));
     let early = tokio::time::timeout(SECOND / 2, &mut answer).await;
-    disks[&slow].hold_syncs(false);
+    drop(held);
     assert!(early.is_err(), "the follower has answered while its log was not on the disk: {early:?}");
     answer.await.unwrap();
     cluster.stop_all().await;
