@@ -6,6 +6,7 @@ from harness.host import isolate
 from harness.machines import ROOT
 from harness.options import OPTIONS
 
+ALONE = "smbtorture runs several tests at once itself, and some of them time a break"
 EXPECTED = ROOT / "cluster-tests/conformance/expected-4.17.txt"
 
 

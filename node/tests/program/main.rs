@@ -3,9 +3,9 @@
 //! They are one program, because cargo runs test programs one after the other, and these tests mostly wait.
 
 mod browser;
-mod chaos;
 mod check;
 mod cluster;
+#[path = "../common/mod.rs"]
 mod common;
 mod config;
 mod demo;

@@ -1,4 +1,5 @@
 //! Running the built binary, and clusters of it.
+#![expect(dead_code, reason = "each test program uses a part of it")]
 
 pub(crate) mod shell;
 

@@ -1,11 +1,18 @@
 //! `tenure chaos`, as whoever doubts Tenure runs it.
 
+mod common;
+
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::time::Duration;
 
+use parking_lot::RwLock;
+
 use crate::common::{Nodes, err, out, processes_naming, signal, tenure, until};
+
+/// The run with all workloads needs both cores of a small machine, so it has this lock alone. The other runs share it.
+static MACHINE: RwLock<()> = RwLock::new(());
 
 /// The folder of a run's report, history and logs. A test that fails keeps the folder, and prints its path.
 struct Evidence(tempfile::TempDir);
@@ -61,6 +68,7 @@ fn lines(folder: &Path, what: &str) -> usize {
 
 #[test]
 fn a_cluster_is_broken_in_every_way_and_everything_holds() {
+    let _shared = MACHINE.read();
     let folder = Evidence::new();
     let output = chaos(folder.path(), &["--duration", "15s", "-o", "json"]).output().expect("the binary starts");
     let figures = figures(&output);
@@ -86,6 +94,7 @@ fn names(folder: &Path) -> Vec<String> {
 
 #[test]
 fn clients_on_the_wire_work_in_a_subfolder_of_the_named_storage() {
+    let _alone = MACHINE.write();
     let folder = Evidence::new();
     let storage = folder.path().join("storage");
     std::fs::create_dir(&storage).and_then(|()| std::fs::write(storage.join("mine"), "mine")).expect("the storage is made");
@@ -124,6 +133,7 @@ fn storage_that_cannot_serve_is_refused_and_left_as_it_was() {
 /// What another build is, this one is too: that its nodes take the place of others and give it back is the same.
 #[test]
 fn nodes_go_over_to_another_build_and_back() {
+    let _shared = MACHINE.read();
     let folder = Evidence::new();
     let other = folder.path().join("other-tenure");
     std::fs::copy(tenure().get_program(), &other).expect("the binary is copied");
@@ -143,6 +153,7 @@ fn started(folder: &Path, arguments: &[&str]) -> Child {
 
 #[test]
 fn an_interrupted_run_ends_in_order_and_still_has_its_report() {
+    let _shared = MACHINE.read();
     let folder = Evidence::new();
     let child = started(folder.path(), &["--duration", "10m", "--faults", "kill", "-o", "json"]);
     let log = || {
@@ -160,6 +171,7 @@ fn an_interrupted_run_ends_in_order_and_still_has_its_report() {
 /// A crash is what all this looks for: what there is to say of it has to outlive the run.
 #[test]
 fn a_node_that_crashes_is_reported_and_its_log_is_kept() {
+    let _shared = MACHINE.read();
     let folder = Evidence::new();
     let mut command = chaos(folder.path(), &["--duration", "10m", "--faults", "transfer"]);
     let mut child = command.spawn().expect("the binary starts");
@@ -180,6 +192,7 @@ fn a_node_that_crashes_is_reported_and_its_log_is_kept() {
 
 #[test]
 fn a_cluster_of_somebody_else_is_used_with_consent_and_left_as_it_was() {
+    let _shared = MACHINE.read();
     let nodes = Nodes::formed(3);
     let folder = Evidence::new();
     let attach = ["--attach", &nodes.endpoints(), "--duration", "3s", "-o", "json"];
@@ -197,6 +210,7 @@ fn a_cluster_of_somebody_else_is_used_with_consent_and_left_as_it_was() {
 /// Each command of `docs/chaos.md`, on a cluster that consents, and for a moment only.
 #[test]
 fn the_commands_of_the_page_are_carried_out() {
+    let _shared = MACHINE.read();
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/chaos.md")).expect("the page is there");
     let mut nodes = Nodes::configured_with(3, |_, _| "chaos_may_break_this_node = true".to_owned());
     nodes.form();
@@ -207,7 +221,7 @@ fn the_commands_of_the_page_are_carried_out() {
     assert!(made.status.success(), "{}", err(&made));
     let mut ran = Vec::new();
     std::fs::create_dir(folder.join("storage")).expect("a folder is made");
-    for line in crate::common::shell::commands_in(&page) {
+    for line in common::shell::commands_in(&page) {
         let line = (1..=3).fold(line, |line, node| line.replace(&format!("/mnt/m{node}/test"), "storage"));
         let line = (1..=3).fold(line, |line, node| line.replace(&format!("10.0.0.{node}:7101"), &nodes.addresses[&node]));
         let mut words: Vec<&str> = line.split_whitespace().collect();
@@ -234,6 +248,7 @@ fn the_commands_of_the_page_are_carried_out() {
 
 #[test]
 fn nodes_of_somebody_else_break_themselves_once_all_have_consented() {
+    let _shared = MACHINE.read();
     let consent = |node, _: &Path| format!("break_timeout = \"4s\"\nchaos_may_break_this_node = {}", node != 2);
     let mut nodes = Nodes::configured_with(3, consent);
     nodes.form();
