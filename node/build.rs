@@ -8,7 +8,7 @@ fn git(arguments: &[&str]) -> Option<String> {
     Some(String::from_utf8(output.stdout).ok()?.trim().to_owned())
 }
 
-/// An unoptimised build names no commit, or each commit would compile the program and its tests again.
+/// An unoptimised build names no commit. Otherwise each commit would recompile the program and its tests.
 fn commit_of_optimised_build() -> Option<String> {
     std::env::var("PROFILE").ok().filter(|profile| profile == "release")?;
     // An archive may have been unpacked inside another project's checkout.

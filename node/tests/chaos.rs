@@ -11,7 +11,7 @@ use parking_lot::RwLock;
 
 use crate::common::{Nodes, err, out, processes_naming, signal, tenure, until};
 
-/// The run with all workloads needs both cores of a small machine, so it has this lock alone. The other runs share it.
+/// The run with all workloads needs both cores of a small machine, so it takes this lock for writing. The other runs take it for reading.
 static MACHINE: RwLock<()> = RwLock::new(());
 
 /// The folder of a run's report, history and logs. A test that fails keeps the folder, and prints its path.
@@ -233,7 +233,7 @@ fn the_commands_of_the_page_are_carried_out() {
             if !words.contains(&"--seed") {
                 words.extend(["--seed", &seed]);
             }
-            // Another test has all workloads, whose clients take long to come and go.
+            // One workload keeps this short. Another test runs them all.
             if words.contains(&"--files") {
                 words.extend(["--workloads", "appends"]);
             }

@@ -1,7 +1,7 @@
 //! Who belongs to the cluster, and who leads it.
 //!
-//! Each command changes at most one voter, which takes one entry. A leader of an older build takes two
-//! entries for that, and can be lost between them. [`finish_changes`] then appends the second.
+//! Each command changes at most one voter, which takes one log entry. A leader of an older build
+//! writes two, and can fail between them. [`finish_changes`] then appends the second.
 
 mod handover;
 

@@ -123,7 +123,7 @@ pub(crate) struct Link {
     append_timeout: Duration,
     snapshot_timeout: Duration,
     snapshot_pause: Duration,
-    /// How many intervals the next heartbeat may take. openraft allows one, so it would hear nothing from a busy follower that needs longer.
+    /// How many intervals the next heartbeat may take. One would be too short for a busy follower.
     ///
     /// A heartbeat that is lost delays the next one by that time, so the number rises only after a timeout.
     heartbeat_intervals: u32,

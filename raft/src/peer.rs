@@ -57,8 +57,8 @@ impl PeerEndpoint {
         match verb {
             Verb::Heartbeat => self.heartbeat(message).await,
             Verb::Vote => {
-                let followed = self.raft.server_metrics().borrow_watched().vote;
-                let request = decode_vote_request(message, Some(followed)).map_err(|error| malformed(&error))?;
+                let own_vote = self.raft.server_metrics().borrow_watched().vote;
+                let request = decode_vote_request(message, Some(own_vote)).map_err(|error| malformed(&error))?;
                 self.raft.vote(request).await.map(|response| response.encode()).map_err(stopping)
             }
             Verb::PreVote => {

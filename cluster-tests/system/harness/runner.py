@@ -70,14 +70,14 @@ def load(test: str) -> ModuleType:
 def in_namespaces(job: str, binary: Path) -> int:
     """Starts this program again for one test. All daemons, mounts and addresses of the test end with the namespaces.
 
-    Beside other tests, its output is held back until it ends.
+    With `--jobs` above 1, the test's output is printed when it ends.
     """
     test, _, storage = job.partition(":")
     own, begun = Path(tempfile.mkdtemp(prefix="tenure-checks-")), time.monotonic()
     environment = {**os.environ, "TENURE_BINARY": str(binary), "TMPDIR": str(own), INNER: test}
     # A session of its own gives each test an equal share of the processors. The test still ends with the runner.
-    apart = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
-    command = [*apart, sys.executable, *sys.argv, *(["--storage", storage] if storage else [])]
+    isolation = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
+    command = [*isolation, sys.executable, *sys.argv, *(["--storage", storage] if storage else [])]
     with (own / "output.txt").open("w+", errors="replace") as held:
         output = held if OPTIONS.jobs > 1 else None
         code = subprocess.call(command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True)
@@ -93,7 +93,7 @@ def in_namespaces(job: str, binary: Path) -> int:
 def run_all(modules: dict[str, ModuleType], binary: Path) -> dict[str, int]:
     """Starts the tests in their order, `--jobs` at a time, and returns their exit codes.
 
-    A test that a busy machine would fail has the reason in `ALONE`. These tests and the benchmarks follow the others, one at a time.
+    A test that needs an idle machine sets `ALONE` to the reason. These tests and the benchmarks follow the others, one at a time.
     """
     # Without this, Ctrl-C would wait for the running tests.
     signal.signal(signal.SIGINT, signal.SIG_DFL)

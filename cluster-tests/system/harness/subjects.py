@@ -7,6 +7,7 @@ import ast
 import difflib
 from pathlib import Path
 
+from harness import mounts
 from harness.options import UsageError
 
 TOP = Path(__file__).resolve().parents[1]
@@ -51,5 +52,7 @@ def select(names: list[str]) -> list[str]:
             similar = [test for test in known if test.endswith(f"/{bare}")] or difflib.get_close_matches(bare, known, 1)
             advice = f"did you mean {' or '.join(similar)}?" if similar else "write a name such as nfs/linux, or none to list all."
             raise UsageError(f"there is no test or subject '{name}'; {advice}")
+        if colon and storage not in mounts.KINDS:
+            raise UsageError(f"'{name}' ends in no kind of storage; write one of {', '.join(mounts.KINDS)}, as in storage/coherence:fuse")
         chosen += [test + colon + storage for test in known[bare]]
     return list(dict.fromkeys(chosen))

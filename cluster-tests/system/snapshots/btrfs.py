@@ -79,8 +79,9 @@ def check_a_schedule_that_cannot_remove_says_so() -> None:
         os.chown(top / ".snapshots", NODE_UID, NODE_UID)
         cluster.form(2)
         cluster.do("share", "add", "docs", "--path", top, "snapshots=.snapshots", "snapshot_every=10s", "snapshot_keep=1")
+        # The schedule can first fail for another reason, while no node serves the new share yet.
+        until("doctor says that a snapshot stays", lambda: "stays" in cluster.ask("doctor", on=2))
         until("both nodes show the failure", lambda: [failing(1), failing(2)] == [["1"]] * 2)
-        has(cluster.ask("doctor", on=2), "stays")
         run("mount", "-o", "remount,user_subvol_rm_allowed", cluster.root)
         until("the schedule works", lambda: [failing(1), failing(2)] == [["0"]] * 2)
         until("one snapshot is left", lambda: len(os.listdir(top / ".snapshots")) == 1)

@@ -14,6 +14,7 @@ from harness.runner import Checks, checks_in
 
 from storage import early, three_clients, trouble
 
+ALONE = "on a busy machine the nodes can show times of a folder that are milliseconds apart"
 NO_RESERVED_ROOM = "smb2.durable-open.alloc-size  the file system does not report room that is reserved behind the end of a file\n"
 
 

@@ -64,7 +64,7 @@ pub(crate) struct CanvassRecord {
     vote: Option<VoteRecord>,
     #[prost(message, optional, tag = "2")]
     last: Option<LogIdRecord>,
-    /// A leader has handed over to the candidate. Nodes up to 4926a1a4 know only this flag.
+    /// A leader has handed over to the candidate. Builds up to commit 4926a1a4 send and read only this flag.
     #[prost(bool, tag = "3")]
     transfer: bool,
     /// The vote of the leader that has handed over.
@@ -252,13 +252,13 @@ impl PeerMessage for VoteRequest {
     }
 }
 
-/// Decodes a candidate's request for a voter whose present vote is `followed`.
+/// Decodes a candidate's request for a voter whose present vote is `own_vote`.
 ///
-/// An older candidate does not say which leader has handed over to it. The voter then assumes its
-/// own leader, or each handover to an older node would wait for an election timeout.
-pub(crate) fn decode_vote_request(bytes: Bytes, followed: Option<Vote>) -> Result<VoteRequest, CodecError> {
+/// An older candidate does not say which leader has handed over to it. The voter then assumes that it was
+/// the leader that it follows. Otherwise each handover to an older node would wait for an election timeout.
+pub(crate) fn decode_vote_request(bytes: Bytes, own_vote: Option<Vote>) -> Result<VoteRequest, CodecError> {
     let CanvassRecord { vote: by, last, transfer, transfer_from } = CanvassRecord::decode(bytes)?;
-    let leadership_transfer_from = transfer_from.map(Vote::try_from).transpose()?.or(followed.filter(|_| transfer));
+    let leadership_transfer_from = transfer_from.map(Vote::try_from).transpose()?.or(own_vote.filter(|_| transfer));
     Ok(VoteRequest { vote: vote(by)?, last_log_id: log_id(last)?, leadership_transfer_from })
 }
 

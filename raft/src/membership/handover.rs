@@ -103,7 +103,7 @@ impl Membership<'_> {
 
     /// Ends the leadership that was offered.
     ///
-    /// openraft has no call for it, but a leader ends when it votes for another node in a later term. A vote for a node that has not asked for it
+    /// openraft does that only while elections are enabled. But a leader also ends when it votes for another node in a later term. A vote for a node that has not asked for it
     /// does no harm: it counts only if that node asks, and then it has to have the whole log.
     async fn end_leadership(&self, to: NodeId, term: Term) -> Result<(), MembershipError> {
         let last = self.raft.data_metrics().borrow_watched().last_log;

@@ -12,7 +12,7 @@ use crate::testing::TestCluster;
 async fn a_change_of_the_voters_that_was_left_half_done_is_finished() {
     let cluster = TestCluster::in_memory(5).await;
     let leader = cluster.leader().await;
-    // Without two of five voters, an old and a new majority need not meet, so the change takes two steps.
+    // If two of five voters are removed, an old and a new majority may share no node, so the change takes two steps.
     let gone: BTreeSet<_> = cluster.nodes().map(|(node, _)| *node).filter(|node| *node != leader).take(2).collect();
     cluster.network.delay(Duration::from_millis(10));
     let raft = cluster.node(leader).peer().raft;
