@@ -184,11 +184,17 @@ async fn a_snapshot_whose_entries_are_in_the_log_is_answered_once_they_are_on_th
     let mut cluster = TestCluster::on_stores(3, open, configure).await;
     let (leader, slow) = (cluster.leader().await, cluster.follower().await);
     let [leading, following] = [leader, slow].map(|node| cluster.node(node).peer());
-    cluster.agree().await;
+    let patience = Some(SECOND * 30);
+    // A follower that still has to store its vote would take no entries while its syncs are held.
+    let is_following = |metrics: &RaftMetrics<TypeConfig>| {
+        let matched = metrics.replication.as_ref().and_then(|all| *all.get(&slow)?);
+        matched.is_some_and(|id| id.index > 0)
+    };
+    leading.raft.wait(patience).metrics(is_following, "the follower has stored an entry of the leader").await.unwrap();
 
     let held = HeldSyncs::of(&disks[&slow]);
     TestServer::new(1, 1).ask(cluster.node(leader), Command::StartServer { ttl: SECOND * 10 }).await.unwrap().unwrap();
-    let (patience, last) = (Some(SECOND * 30), cluster.node(leader).progress().borrow().applied);
+    let last = cluster.node(leader).progress().borrow().applied;
     leading.raft.wait(patience).metrics(|metrics| metrics.snapshot >= last, "a snapshot").await.unwrap();
     let snapshot = leading.raft.get_snapshot().await.unwrap().expect("it was built");
     let has_entries = |metrics: &RaftMetrics<TypeConfig>| metrics.local_committed >= snapshot.meta.last_log_id;
