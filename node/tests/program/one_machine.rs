@@ -15,6 +15,9 @@ fn the_quick_start_does_what_it_says() {
     // Nobody else listens on this address, so its ports are free.
     let [.., high, low] = std::process::id().to_be_bytes();
     let script = commands(&document).replace("127.0.0.1", &format!("127.77.{high}.{low}"));
+    // `doctor` gives a node one second to answer, which can be too short while other tests run.
+    let script =
+        script.replace("tenure doctor --tls operator", "until tenure doctor --tls operator >found; do sleep 1; done; cat found");
     let folder = tempfile::tempdir().expect("a folder");
     let mut shell = Shell::start(folder.path(), &script);
     let well = shell.succeeds(LIMIT);
