@@ -55,6 +55,10 @@ pub struct NfsServer {
 #[derive(Debug, Clone)]
 pub struct Clients(Arc<Port>);
 
+// Programs of commit 9c60619e may rely on this. The port's mutex guards only a flag.
+impl std::panic::UnwindSafe for Clients {}
+impl std::panic::RefUnwindSafe for Clients {}
+
 /// The address on which a server listens, or will.
 #[derive(Debug)]
 struct Port {

@@ -33,6 +33,9 @@ pub struct Watch {
     turn: Turn<()>,
 }
 
+// Programs of commit 9c60619e may rely on this.
+impl std::panic::UnwindSafe for Watch {}
+
 #[derive(Debug)]
 struct State {
     /// Where the directory is.
