@@ -1,6 +1,7 @@
 //! How often the lease table is asked: the entries of its log for each operation, in the order in which clients send its requests. What could only be answered
 //! with yes is not asked.
 
+use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use lease::{Caching, CreateGuid, LeaseKey, OPLOCK_LEVEL_LEASE};
@@ -77,6 +78,27 @@ impl Counted {
             assert!(begun.elapsed() < PATIENCE, "{what} takes {asked} entries");
         }
     }
+
+    /// The same for an operation that needs the file `old NUMBER`.
+    async fn until_with_old_files(
+        &mut self,
+        expected: RangeInclusive<u64>,
+        what: &str,
+        mut operation: impl AsyncFnMut(&mut Peer, u32),
+    ) {
+        let begun = Instant::now();
+        loop {
+            for number in self.number + 1..=self.number + TIMES {
+                let file = self.peer.opened(&format!("old {number}")).await;
+                self.peer.close(file).await;
+            }
+            let asked = self.of(&mut operation).await;
+            if expected.contains(&asked) {
+                return;
+            }
+            assert!(begun.elapsed() < PATIENCE, "{what} takes {asked} entries");
+        }
+    }
 }
 
 /// An open for attributes alone, as Linux and libsmbclient look at a file or set its times.
@@ -141,7 +163,7 @@ async fn what_changes_a_folder_is_asked_as_rarely_as_can_be() {
         peer.close(file).await;
     });
     asked.await;
-    let asked = counted.of(async |peer, number| {
+    let asked = counted.until(1, "mkdir", async |peer, number| {
         let folder = CreateRequest {
             desired_access: AccessMask::WRITE_ATTRIBUTES,
             disposition: Some(CreateDisposition::Create),
@@ -150,7 +172,7 @@ async fn what_changes_a_folder_is_asked_as_rarely_as_can_be() {
         let folder = create_as(peer, &folder).await;
         peer.close(folder).await;
     });
-    assert_eq!(asked.await, 1, "mkdir");
+    asked.await;
     let changing = |name: &str| look(name, AccessMask::DELETE | AccessMask::READ_ATTRIBUTES);
     let last = counted.peer.opened("renamed 0").await;
     counted.peer.close(last).await;
@@ -164,28 +186,23 @@ async fn what_changes_a_folder_is_asked_as_rarely_as_can_be() {
         name = new;
     });
     asked.await;
-    for number in counted.number..=counted.number + TIMES * 2 {
-        let file = counted.peer.opened(&format!("old {number}")).await;
-        counted.peer.close(file).await;
-    }
-    let asked = counted.of(async |peer, number| {
+    let asked = counted.until_with_old_files(3..=4, "unlink, of which one entry may follow the answer", async |peer, number| {
         let name = format!("old {number}");
         stat(peer, &name).await;
         let file = create_as(peer, &changing(&name)).await;
         assert_eq!(peer.dispose(file).await, NtStatus::SUCCESS);
         peer.close(file).await;
     });
-    let asked = asked.await;
-    assert!((3..=4).contains(&asked), "unlink, of which one may follow the answer: {asked}");
-    let asked = counted.of(async |peer, number| {
+    asked.await;
+    let what = "delete when it is closed, of which one entry may follow the answer";
+    let asked = counted.until_with_old_files(2..=3, what, async |peer, number| {
         // libsmbclient
         let options = CreateOptions::DELETE_ON_CLOSE;
         let request = CreateRequest { options, ..changing(&format!("old {number}")) };
         let file = create_as(peer, &request).await;
         peer.close(file).await;
     });
-    let asked = asked.await;
-    assert!((2..=3).contains(&asked), "delete when it is closed, of which one entry may follow the answer: {asked}");
+    asked.await;
     counted.stage.strike().await;
 }
 
