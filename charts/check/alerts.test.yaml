@@ -288,6 +288,20 @@ tests:
           - {labels: '{alertname="TenureFilesInQuarantine", severity="warning"}', value: 1}
           - {labels: '{alertname="TenureLateWrite", severity="critical"}', value: 1}
 
+  - name: The storage hangs, and writes are lost, with one alert for all nodes; a short hang is nothing.
+    interval: 30s
+    input_series:
+      - {series: 'tenure_share_hang_seconds{job="nas", instance="n1", share="a"}', values: "0 20 0 0 0 30+30x5"}
+      - {series: 'tenure_damaged_opens_total{job="nas", instance="n1"}', values: "0x4 1x6"}
+      - {series: 'tenure_damaged_opens_total{job="nas", instance="n2"}', values: "0x4 1x6"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30s}
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="TenureStorageHangs", severity="critical"}', value: 1}
+          - {labels: '{alertname="TenureWritesLost", severity="critical"}', value: 1}
+
   - name: The domain refuses the account, does not answer, or takes no password; a restart of a controller is nothing.
     interval: 1m
     input_series:

@@ -240,6 +240,9 @@ async fn settle(
             return Err(error);
         }
     };
+    if open.is_kept() {
+        open.track_writes(caller, false);
+    }
     let open = Arc::new(open);
     if made {
         share.changes.tell(&[Event::added(&open.handle)]);

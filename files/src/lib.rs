@@ -34,6 +34,7 @@ mod share;
 mod shares;
 mod terms;
 mod traffic;
+mod unstored;
 
 pub use self::terms::*;
 pub use audit::{AUDIT_TARGET, Audited};
@@ -51,7 +52,7 @@ pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, Un
 pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
 pub use share::{Connecting, NotConnected, Share};
 #[doc(hidden)]
-pub use shares::{Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, is_wanted, means_user};
+pub use shares::{Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Outage, Round, is_wanted, means_user};
 pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
 #[doc(hidden)]
 pub use storage::NoRoom;

@@ -17,10 +17,11 @@ mod rename;
 mod rename_stream;
 mod security;
 mod size;
+mod stored;
 mod write;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use lease::{CreateGuid, FileKey, LeaseKey, OpenId, Operation};
@@ -86,6 +87,8 @@ pub struct Open {
     has_locked: AtomicBool,
     has_audited_write: AtomicBool,
     kept: AtomicBool,
+    /// Only of a durable open with the right to write.
+    writes: OnceLock<Box<stored::DurableWrites>>,
     position: AtomicU64,
     deleting: AtomicBool,
     used: AtomicBool,
@@ -126,6 +129,7 @@ impl Open {
             has_locked: false.into(),
             has_audited_write: false.into(),
             kept,
+            writes: OnceLock::new(),
             position,
             deleting,
             used,
@@ -229,6 +233,7 @@ impl Open {
         let id = caller.service.known(caller.session, self).await?;
         caller.service.table.make_resilient(caller.session, id, timeout).await?;
         self.keep();
+        self.track_writes(caller, false);
         Ok(())
     }
 

@@ -164,6 +164,7 @@ impl Service {
         self.changes.close();
         async {
             self.changes.wait().await;
+            self.shares.fencing.unstored.store_all().await;
             self.table.clone().stop().await;
         }
     }

@@ -57,6 +57,7 @@ pub struct Share {
     pub(crate) readers: Arc<Readers>,
     bundles: Arc<space::Bundles>,
     withdrawn: AtomicBool,
+    generation: u64,
     /// The share whose volume it uses, if it has none of its own.
     base: Option<Arc<Share>>,
     pub(crate) view: View,
@@ -120,7 +121,14 @@ impl Share {
         let (changes, (writing, readers, bundles, withdrawn, base, view)) = (Arc::new(changes), Default::default());
         volume.set_snapshot_folder(config.snapshots.as_ref());
         volume.set_acl_attribute(config.acl_attribute.as_deref());
-        Share { registration, volume, changes, listed, writing, readers, bundles, withdrawn, base, view, descriptors }
+        let generation = rand::random();
+        Share { registration, volume, changes, listed, writing, readers, bundles, withdrawn, generation, base, view, descriptors }
+    }
+
+    /// A random number that changes whenever the node opens the share's volume anew.
+    #[doc(hidden)]
+    pub fn generation(&self) -> u64 {
+        self.generation
     }
 
     /// Its settings at this moment.

@@ -15,6 +15,7 @@ mod ids;
 mod inner;
 mod list;
 mod members;
+mod outage;
 mod permissions;
 mod snapshots;
 mod supervisor;
@@ -23,6 +24,7 @@ mod users;
 mod verdict;
 
 use std::collections::BTreeSet;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -37,13 +39,14 @@ use storage::Threads;
 use tenure_sdk::Admin;
 use tokio::sync::{Notify, watch};
 
-pub(crate) use self::calls::Call;
 pub use self::calls::LateChange;
+pub(crate) use self::calls::{Call, Calls};
 pub use self::console::{ClusterOpen, ClusterSession, Console, is_wanted, means_user};
 pub use self::fencing::{Busy, FenceOrders};
 use self::list::List;
 pub use self::list::ShareSource;
 pub use self::members::Member;
+pub use self::outage::{Outage, Round};
 pub use self::snapshots::{LateClient, Snapshotting};
 use crate::config::ShareConfig;
 use crate::notify::Signals;
@@ -78,6 +81,8 @@ pub struct Shares {
     running: OnceLock<Running>,
     signals: Arc<Signals>,
     pub(crate) fencing: fencing::Fencing,
+    /// See [`Shares::note_ceph_daemon_away`].
+    is_ceph_daemon_away: AtomicBool,
 }
 
 // Programs may rely on this. Each change of a share's state is one step.
@@ -88,6 +93,7 @@ impl std::panic::RefUnwindSafe for Shares {}
 #[derive(Debug)]
 struct Running {
     node: String,
+    near: NearTable,
     others: Admin,
     users: Users,
     service: watch::Receiver<Option<Arc<Service>>>,
@@ -101,6 +107,11 @@ pub struct Slot {
     probes: Threads,
     findings: Arc<Mutex<answer::Findings>>,
     storage: Mutex<Option<storage::Storage>>,
+    write_cache: Mutex<Option<storage::WriteCache>>,
+    /// The supervisor's thread. It is not one of the clients', so that a long queue is not taken for a file system that hangs.
+    looks: Threads,
+    tries: Threads,
+    outage: Mutex<Outage>,
 }
 
 /// See [`pb::ShareStatus`].
@@ -138,6 +149,7 @@ impl Shares {
             running,
             signals,
             fencing,
+            is_ceph_daemon_away: false.into(),
         };
         shares.replace(configs.iter().cloned().map(ShareSpec::from).collect());
         shares
@@ -168,7 +180,11 @@ impl Shares {
 
     /// The number of shares that work on another node and not on this one.
     pub fn lacking(&self) -> usize {
-        self.iter().filter(|slot| !slot.is_working() && self.is_served_elsewhere(slot.config().volume)).count()
+        let lacks = |slot: &Arc<Slot>| match (slot.served_now(), slot.config().volume) {
+            (Some(_), volume) => self.hangs_alone(volume),
+            (None, volume) => self.is_served_elsewhere(volume),
+        };
+        self.iter().filter(lacks).count()
     }
 
     /// True if another node has lately said that it serves this volume. A node numbers a volume as its share.
@@ -188,13 +204,15 @@ impl Shares {
         let cluster = cluster::NodeCluster::new(near.clone(), self.members.subscribe(), service.clone());
         self.running.get_or_init(|| Running {
             node: near.node().to_string(),
+            near: near.clone(),
             others: others.clone().within(USERS_WITHIN),
             users,
             service,
         });
         Box::pin(async move {
             let signals = self.signals.follow(&near, &others);
-            tokio::join!(members::follow(self, &near, &others), supervisor::run_all(self, &cluster, &others), signals);
+            let (members, sweep) = (members::follow(self, &near, &others), self.fencing.unstored.sweep(&self.fencing.calls));
+            tokio::join!(members, supervisor::run_all(self, &cluster, &others), signals, sweep, self.watch_for_outages());
         })
     }
 }
@@ -215,6 +233,10 @@ impl Slot {
             probes: Threads::new(PROBES_MAX),
             findings: Arc::default(),
             storage: Mutex::default(),
+            write_cache: Mutex::default(),
+            looks: Threads::new(1),
+            tries: Threads::new(outage::TRIES_MAX),
+            outage: Mutex::default(),
         }
     }
 
@@ -283,6 +305,13 @@ impl NearShares for Shares {
         let status = |slot: Arc<Slot>| {
             let State { served, undecided: _, hangs, confirmed, established, mut problems, file_system, space: _ } =
                 slot.state.borrow().clone();
+            if let Some((_, hang)) = self.hang_of(&slot) {
+                problems.retain(|problem| problem != rpc::HANGS);
+                problems.push(hang);
+            }
+            if slot.config().inside.is_none() {
+                problems.extend(self.fencing.damage.lock().warnings(slot.config().volume));
+            }
             if served.is_some() {
                 problems.extend(slot.registration.warnings.all());
                 problems.extend(slot.config().schedule_problem.iter().map(|why| format!("its schedule of snapshots fails: {why}")));

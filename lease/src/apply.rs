@@ -53,6 +53,7 @@ mod streams;
 mod timeout;
 mod undeliverable;
 mod unreachable;
+mod writes;
 
 use std::collections::{BTreeSet, VecDeque};
 

@@ -9,13 +9,16 @@ mod record;
 use std::sync::Arc;
 
 pub(crate) use self::record::FenceOrderRecord;
-use crate::id::{ConnectionId, FileKey, Incarnation, ServerId};
+use crate::id::{ConnectionId, FileKey, Incarnation, OpenId, ServerId, SessionId};
+use crate::levels::{FENCING_SINCE, OUTAGES_SINCE};
 use crate::time::LogTime;
 
 /// Mounts that one server can declare.
 pub const MOUNTS_MAX: usize = 1024;
 /// The size of the description of one mount.
 pub const MOUNT_BYTES_MAX: usize = 2048;
+/// Opens that one [`FenceOrder::NoteWrites`] can name.
+pub const OPENS_PER_ORDER_MAX: usize = 512;
 
 /// A step in the protection of the storage against one server.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,6 +41,37 @@ pub enum FenceOrder {
     },
     /// The server's machine cannot reach the storage. All its files leave the quarantine.
     Fenced,
+    /// The server reports the state of these opens' writes (rule level 19). It cannot report [`Writes::Doubted`].
+    NoteWrites(Writes, Vec<WrittenOpen>),
+    /// The server's mounts may have lost the writes of its opens in quarantine (rule level 19).
+    LoseWrites,
+}
+
+/// Whether the storage has the answered changes of a durable open (docs/outages.md).
+///
+/// The open outlives its machine, and the cache of that machine's mount does not.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Writes {
+    /// The cache may have changes that the storage lacks. Each open begins in this state, which costs no log entry.
+    #[default]
+    Unstored,
+    /// The storage has all changes. The server reports `Unstored` before it answers the next one.
+    Stored,
+    /// The open had unstored changes when it left this server. The end of its file's quarantine decides whether they are lost.
+    Doubted(ServerId),
+    /// Changes may be lost. The open is *damaged*: its changes, flushes and its close fail.
+    Lost,
+}
+
+/// A durable open that can change its file's data.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WrittenOpen {
+    /// Its file.
+    pub file: FileKey,
+    /// Its id.
+    pub open: OpenId,
+    /// The session through which the server has written. None for an open that waits for its client.
+    pub session: Option<SessionId>,
 }
 
 /// How far the fence of a server is.
@@ -84,10 +118,44 @@ pub struct Quarantine {
     pub paths: Vec<Arc<str>>,
 }
 
+impl Writes {
+    /// The state as the log and snapshots store it: a number for the variant, and the server of `Doubted`.
+    pub(crate) fn to_numbers(self) -> (u32, u64) {
+        match self {
+            Writes::Unstored => (0, 0),
+            Writes::Stored => (1, 0),
+            Writes::Doubted(server) => (2, server.get()),
+            Writes::Lost => (3, 0),
+        }
+    }
+
+    pub(crate) fn from_numbers(variant: u32, server: u64) -> Option<Writes> {
+        match (variant, server) {
+            (0, 0) => Some(Writes::Unstored),
+            (1, 0) => Some(Writes::Stored),
+            (2, _) => Some(Writes::Doubted(ServerId::new(server))),
+            (3, 0) => Some(Writes::Lost),
+            _ => None,
+        }
+    }
+}
+
 impl FenceOrder {
     /// False if the table could not store it.
     pub(crate) fn fits(&self, server: ServerId) -> bool {
-        let fit = |mounts: &[Arc<[u8]>]| mounts.len() <= MOUNTS_MAX && mounts.iter().all(|mount| mount.len() <= MOUNT_BYTES_MAX);
-        server.get() != 0 && !matches!(self, FenceOrder::Declare(mounts) if !fit(mounts))
+        let fits = match self {
+            FenceOrder::Declare(mounts) => mounts.len() <= MOUNTS_MAX && mounts.iter().all(|mount| mount.len() <= MOUNT_BYTES_MAX),
+            FenceOrder::NoteWrites(writes, opens) => !matches!(writes, Writes::Doubted(_)) && opens.len() <= OPENS_PER_ORDER_MAX,
+            FenceOrder::Abandon(_)
+            | FenceOrder::Begin
+            | FenceOrder::Release { .. }
+            | FenceOrder::Fenced
+            | FenceOrder::LoseWrites => true,
+        };
+        fits && server.get() != 0
+    }
+
+    pub(crate) fn rule_level(&self) -> u32 {
+        if matches!(self, FenceOrder::NoteWrites(..) | FenceOrder::LoseWrites) { OUTAGES_SINCE } else { FENCING_SINCE }
     }
 }

@@ -24,7 +24,8 @@
 /// | 16 | the catalog has a computer account, administrators and an id map |
 /// | 17 | every node knows recycle bins, shares for guests only and preferred encryption, and enforces a share's size |
 /// | 18 | lasting opens get [delegations](crate::NfsCommand::Delegate); the table remembers which [NFS request](crate::NfsRequest) has changed a name |
-pub const RULE_LEVEL: u32 = 18;
+/// | 19 | the table knows which durable opens have unstored writes; an open does not time out in quarantine; NFS cannot remove a file that a server is deleting |
+pub const RULE_LEVEL: u32 = 19;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -77,3 +78,6 @@ pub const MEMBERSHIP_SINCE: u32 = 16;
 pub const QUOTAS_SINCE: u32 = 17;
 /// From this rule level on the table knows [`NfsCommand`](crate::NfsCommand), and every node reads the compact index of NFS file handles.
 pub const DELEGATIONS_SINCE: u32 = 18;
+/// From this rule level on the table knows the [`Writes`](crate::Writes) of each durable open, and nodes try the storage for each other.
+#[doc(hidden)]
+pub const OUTAGES_SINCE: u32 = 19;

@@ -37,7 +37,9 @@ pub use custody::{
 };
 pub use effect::{Break, Effect, OplockBreak, Recall, Route};
 #[doc(hidden)]
-pub use fencing::{FenceOrder, FencePhase, Fencing, MOUNT_BYTES_MAX, MOUNTS_MAX, Quarantine};
+pub use fencing::{
+    FenceOrder, FencePhase, Fencing, MOUNT_BYTES_MAX, MOUNTS_MAX, OPENS_PER_ORDER_MAX, Quarantine, Writes, WrittenOpen,
+};
 pub use free::FreeUse;
 pub use id::{
     AppInstanceId, ClientGuid, ConnectionId, CreateGuid, Epoch, FileId, FileKey, Generation, Incarnation, LeaseKey, NfsClient,
@@ -49,7 +51,7 @@ pub use levels::{
     MACS_SINCE, NFS_EVICTION_SINCE, PROMISES_SINCE, RULE_LEVEL, SEED_SINCE,
 };
 #[doc(hidden)]
-pub use levels::{MEMBERSHIP_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE};
+pub use levels::{MEMBERSHIP_SINCE, OUTAGES_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE};
 pub use nfs::{NfsCommand, NfsRequest};
 pub use oplock::{OPLOCK_LEVEL_LEASE, OplockLevel};
 pub use order::Order;

@@ -5,7 +5,7 @@ use prost::Message;
 use crate::catalog::CatalogPiece;
 use crate::fencing::{FenceOrder, FenceOrderRecord};
 use crate::id::{OpenId, ServerId};
-use crate::levels::{CATALOG_SINCE, FENCING_SINCE};
+use crate::levels::CATALOG_SINCE;
 
 /// An operator's command for [`State::apply_order`](crate::State::apply_order). It has no log time, and gets no reply.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,7 +35,7 @@ impl Order {
     pub fn rule_level(&self) -> u32 {
         match self {
             Order::Catalog(_) | Order::CloseKept(_) => CATALOG_SINCE,
-            Order::Fence(..) => FENCING_SINCE,
+            Order::Fence(_, order) => order.rule_level(),
         }
     }
 

@@ -21,6 +21,7 @@ mod intents;
 mod lasting;
 mod list;
 mod locks;
+mod lost_names;
 mod members;
 mod opens;
 mod others;
@@ -39,6 +40,7 @@ mod tally;
 mod touched;
 mod who;
 mod writers;
+mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
@@ -136,6 +138,7 @@ pub struct State {
     address_changes: u64,
     fencing_changes: u64,
     reported: intents::Reported,
+    lost_names: lost_names::LostNames,
 }
 
 impl Default for State {
@@ -177,6 +180,7 @@ impl State {
             address_changes: 0,
             fencing_changes: 0,
             reported: intents::Reported::default(),
+            lost_names: lost_names::LostNames::default(),
         }
     }
 

@@ -32,3 +32,4 @@ mod streams;
 mod text;
 mod touched;
 mod world;
+mod writes;

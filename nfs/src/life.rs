@@ -55,7 +55,8 @@ impl Life {
     }
 
     pub(crate) fn verifier(&self, share: &Share) -> u64 {
-        *self.verifiers.lock().entry(share.config().volume).or_insert_with(rand::random)
+        // After an eviction the node opens the share anew, and the old mount's writes may be lost.
+        *self.verifiers.lock().entry(share.config().volume).or_insert_with(rand::random) ^ share.generation()
     }
 
     pub(crate) fn change_verifier(&self, share: &Share) {

@@ -14,7 +14,7 @@ pub(crate) mod survey;
 
 use std::time::Duration;
 
-use rpc::{ENDANGERS_DATA, Ready};
+use rpc::{ENDANGERS_DATA, HANGS, Ready};
 use serde::Serialize;
 
 use self::domain::DomainReport;
@@ -153,7 +153,8 @@ impl ClusterReport {
         self.survives_failures.is_some()
             && self.members.iter().all(|member| member.up)
             && self.without_share().is_empty()
-            && self.with_defect().is_empty()
+            && self.with_problem(ENDANGERS_DATA).is_empty()
+            && self.with_problem(HANGS).is_empty()
             && self.fences.is_empty()
             && self.pool().unheld().is_empty()
             && self.domain_headline().is_none()
@@ -169,10 +170,10 @@ impl ClusterReport {
         self.members.iter().filter(lacks).map(|member| member.node.as_str()).collect()
     }
 
-    /// The members that serve a share from a mount with a defect.
-    fn with_defect(&self) -> Vec<&str> {
+    /// The members that have a problem with a share which begins with this text.
+    fn with_problem(&self, start: &str) -> Vec<&str> {
         let has_it = |member: &&MemberReport| {
-            member.shares.iter().flat_map(|share| &share.problems).any(|problem| problem.starts_with(ENDANGERS_DATA))
+            member.shares.iter().flat_map(|share| &share.problems).any(|problem| problem.starts_with(start))
         };
         self.members.iter().filter(has_it).map(|member| member.node.as_str()).collect()
     }
@@ -184,7 +185,7 @@ impl ClusterReport {
             for ShareReport { name, served, problems } in shares {
                 let how = if *served { "has a warning about" } else { "does not serve" };
                 for problem in problems {
-                    lines.push(if problem.starts_with(ENDANGERS_DATA) {
+                    lines.push(if problem.starts_with(ENDANGERS_DATA) || *served && problem.starts_with(HANGS) {
                         format!("BAD: {node} serves share '{name}', but {problem}")
                     } else {
                         format!("{node} {how} share '{name}': {problem}")
@@ -214,8 +215,8 @@ impl ClusterReport {
             let health = match down.join(" and ") {
                 _ if self.is_healthy() => "Healthy".to_owned(),
                 none if none.is_empty() && !self.fences.is_empty() => "Degraded".to_owned(),
-                none if none.is_empty() && !self.with_defect().is_empty() => {
-                    format!("Degraded, a share has a BAD mount on {}", self.with_defect().join(" and "))
+                none if none.is_empty() && !self.with_problem(ENDANGERS_DATA).is_empty() => {
+                    format!("Degraded, a share has a BAD mount on {}", self.with_problem(ENDANGERS_DATA).join(" and "))
                 }
                 none if none.is_empty() && self.without_share().is_empty() && self.pool().unheld().is_empty() => {
                     "Degraded".to_owned()
@@ -227,6 +228,8 @@ impl ClusterReport {
                 down if seen.is_some() => format!("Degraded, {down} down"),
                 down => format!("Degraded, no answer here from {down}"),
             };
+            let hung = self.with_problem(HANGS).join(" and ");
+            let health = if hung.is_empty() { health } else { format!("{health}, the storage hangs on {hung}") };
             let health = self.fences.iter().fold(health, |health, fence| format!("{health}, {}", fence.headline()));
             let health = self.domain_headline().into_iter().fold(health, |health, headline| format!("{health}, {headline}"));
             let failures = match survives {

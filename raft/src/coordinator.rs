@@ -110,7 +110,7 @@ impl Coordinator {
         transport: Arc<dyn Transport>,
     ) -> BoxFuture<'static, Result<Coordinator, StartError>> {
         async move {
-            let inner = start::start(host, config, store, transport).await?;
+            let inner = Box::pin(start::start(host, config, store, transport)).await?;
             Ok(Coordinator { inner: Arc::new(inner) })
         }
         .boxed()

@@ -20,6 +20,8 @@ pub mod status;
 pub use contention::{Contended, Contention};
 pub use events::{Event, EventKind, Events};
 pub use identity::PEER_PROTOCOL;
+#[doc(hidden)]
+pub use near::HANGS;
 pub use near::{ENDANGERS_DATA, NearNames, NearPool, NearShares, NearTable, near_dialer};
 pub use peers::{PeerOptions, PeerTransport};
 pub use readiness::{Readiness, Ready};

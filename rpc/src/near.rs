@@ -46,6 +46,9 @@ pub fn near_dialer(
 
 /// The start of a problem of a share that is served although its mount has a defect. Tools show such a problem as BAD.
 pub const ENDANGERS_DATA: &str = "clients can read old data or lose writes: ";
+/// The start of a problem of a share whose calls hang. Tools show such a problem as BAD too.
+#[doc(hidden)]
+pub const HANGS: &str = "its file system does not answer";
 
 /// The shares of the SMB server in a node's process, as operators and other nodes ask about them.
 pub trait NearShares: Debug + Send + Sync {

@@ -43,8 +43,8 @@ pub use ::files::{
 };
 #[doc(hidden)]
 pub use ::files::{
-    Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Rates, budget::memory_in_use, budget::memory_waits,
-    is_wanted,
+    Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Outage, Rates, Round, budget::memory_in_use,
+    budget::memory_waits, is_wanted,
 };
 pub use clients::{Clients, DIALECT_NAMES};
 pub use config::Config;
@@ -62,7 +62,7 @@ pub mod files {
         index_number, is_on_ceph, short_name,
     };
     #[doc(hidden)]
-    pub use storage::{CephMount, MountTable, Storage, Threads};
+    pub use storage::{CephMount, MountTable, Storage, Threads, WriteCache};
 }
 
 /// The address pool: addresses that go to another node with their clients.

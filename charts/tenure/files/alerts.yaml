@@ -145,6 +145,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not serve the share {{ $labels.share }}, which other nodes do."
           description: Check the mount on that node. `tenure doctor` names the cause.
+      - alert: TenureStorageHangs
+        expr: tenure_share_hang_seconds > 30
+        labels: {severity: critical}
+        annotations:
+          summary: A call of {{ $labels.instance }} to the share {{ $labels.share }} has hung for {{ $value | humanizeDuration }}.
+          description: Clients wait. `tenure doctor` says whether the storage works for other nodes.
       - alert: TenureShareFills
         expr: min by (namespace, job, share) (tenure_share_free_bytes / (tenure_share_size_bytes > 0)) < 0.15
         for: 10m
@@ -213,6 +219,12 @@ groups:
         annotations:
           summary: A write of {{ $labels.instance }} has landed late, and may have overwritten newer data.
           description: "`tenure doctor` names the file and the range. Check the file, and set up a fence."
+      - alert: TenureWritesLost
+        expr: max by (namespace, job) (increase(tenure_damaged_opens_total[1h])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Answered writes may have been lost in {{ $labels.job }}.
+          description: "`tenure doctor` names the files. Their clients got an error. Check the files, or copy them again."
       - alert: TenureAuditLinesDropped
         expr: increase(tenure_audit_lines_dropped_total[15m]) > 0
         labels: {severity: warning}

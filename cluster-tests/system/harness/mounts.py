@@ -1,11 +1,12 @@
 """Each function brings up a file system with its default options, and returns a mount of it for each of three nodes."""
 
+import contextlib
 import functools
 import itertools
 import os
 import subprocess
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from harness.host import folder, isolate, run, start, until
@@ -116,6 +117,16 @@ def ceph(machines: Machines = HERE) -> list[Path]:
         start(own / "log", *machine, "ceph-fuse", "-f", point)
         until("CephFS is mounted and has room", functools.partial(is_mounted_with_room, point))
     return points
+
+
+@contextlib.contextmanager
+def paused(daemon: str) -> Iterator[None]:
+    """A daemon of the storage, such as ceph-osd, answers nobody during the block."""
+    run("pkill", "-STOP", "-x", daemon)
+    try:
+        yield
+    finally:
+        run("pkill", "-CONT", "-x", daemon)
 
 
 # The kinds that `--storage` names.

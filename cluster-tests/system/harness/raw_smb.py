@@ -15,7 +15,7 @@ from harness.client import ALL
 from harness.host import PATIENCE, until
 from harness.raw import Connection, Refused, outcome
 
-NEGOTIATE, SESSION_SETUP, TREE_CONNECT, CREATE, CLOSE, READ, WRITE, LOCK, IOCTL, LIST, NOTIFY, QUERY, SET = 0, 1, 3, 5, 6, 8, 9, 10, 11, 14, 15, 16, 17
+NEGOTIATE, SESSION_SETUP, TREE_CONNECT, CREATE, CLOSE, FLUSH, READ, WRITE, LOCK, IOCTL, LIST, NOTIFY, QUERY, SET = 0, 1, 3, 5, 6, 7, 8, 9, 10, 11, 14, 15, 16, 17
 # Access masks. Each of the first five includes the right to read attributes.
 MAY_LOOK, MAY_READ, MAY_WRITE, MAY_TOUCH, MAY_DELETE, MAY_SET_LIST = 0x80, 0x81, 0x83, 0x180, 0x10080, 0x60000
 # ShareAccess, CreateDisposition, CreateOptions and LeaseState.
@@ -184,8 +184,11 @@ class Smb(Connection):
         self.ask_to_read(file, length)
         return self.receive()[80:]
 
-    def write(self, file: bytes, data: bytes = b"new", flags: int = 0) -> None:
-        self.call(WRITE, struct.pack("<HHIQ", 49, 112, len(data), 0) + file + bytes(16) + data, flags)
+    def write(self, file: bytes, data: bytes = b"new", flags: int = 0, offset: int = 0) -> None:
+        self.call(WRITE, struct.pack("<HHIQ", 49, 112, len(data), offset) + file + bytes(16) + data, flags)
+
+    def flush(self, file: bytes) -> None:
+        self.call(FLUSH, struct.pack("<H6x", 24) + file)
 
     def lock(self, file: bytes, exclusive: bool = True) -> None:
         """Locks the first 8 bytes, or fails at once."""

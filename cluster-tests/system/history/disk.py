@@ -1,7 +1,8 @@
-"""Checks that an answered change of names is on the disk. A copy of a loop device's file stands for the disk after a power cut."""
+"""Checks that an answered change is on the disk. A copy of a loop device's file stands for the disk after a power cut."""
 
 import contextlib
 import os
+import struct
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
@@ -11,6 +12,7 @@ from harness.raw_nfs import HardMount
 from harness.raw_smb import (
     DELETE_ON_CLOSE,
     MAY_DELETE,
+    MAY_TOUCH,
     MAY_WRITE,
     NEW,
     SHARE_DATA,
@@ -21,6 +23,9 @@ from harness.runner import Checks
 
 from history.lab import POOL, SHARES, Lab
 
+SET_ZERO_DATA, BASIC, END_OF_FILE = 0x980C8, 4, 20
+# In Unix seconds.
+LONG_AGO = 10**9
 # Each change returns False if it has no sure outcome. Such a change promises nothing.
 Changes = dict[str, Callable[[], bool | None]]
 
@@ -36,9 +41,11 @@ def mounted(image: Path) -> Iterator[Path]:
         run("umount", "--lazy", point)
 
 
-def contents(top: Path) -> dict[str, bool]:
-    """The names in a folder, and whether each has data."""
-    return {path.name: path.is_file() and path.stat().st_size > 0 for path in top.iterdir()}
+def contents(top: Path) -> dict[str, object]:
+    """The names in a folder. The file `disk` comes with its data and its time, and any other with whether it has data."""
+    found: dict[str, object] = {path.name: path.is_file() and path.stat().st_size > 0 for path in top.iterdir()}
+    disk = top / "disk"
+    return found | {"disk": (disk.read_bytes(), disk.stat().st_mtime < LONG_AGO)}
 
 
 def by_nfs(share: str, top: str) -> Changes:
@@ -60,8 +67,19 @@ def by_smb(share: str, top: str) -> Changes:
         client.name(file, f"{top}/{new}", replace=True)
         client.close(file)
 
+    def change_disk(change: Callable[[Smb, bytes], object], client: Smb) -> None:
+        with client.opened(f"{top}/disk", MAY_WRITE | MAY_TOUCH) as file:
+            change(client, file)
+
     attempt = Returning(share, POOL[0]).attempt
+    of_disk: dict[str, Callable[[Smb, bytes], object]] = {
+        "zeroes": lambda client, file: client.control(file, SET_ZERO_DATA, struct.pack("<qq", 1, 3)),
+        "a larger size": lambda client, file: client.set(file, END_OF_FILE, struct.pack("<q", 9)),
+        "a smaller size": lambda client, file: client.set(file, END_OF_FILE, struct.pack("<q", 1)),
+        "a time": lambda client, file: client.set(file, BASIC, struct.pack("<16xq16x", (11644473600 + LONG_AGO - 1) * 10**7)),
+    }
     return {
+        **{name: partial(attempt, partial(change_disk, change)) for name, change in of_disk.items()},
         "a new file": partial(attempt, lambda client: client.close(client.open(f"{top}/made", MAY_WRITE, NEW))),
         "a new folder": partial(attempt, lambda client: client.make_folder(f"{top}/folder")),
         "a rename": partial(attempt, partial(rename, "draft", "moved")),
@@ -72,7 +90,7 @@ def by_smb(share: str, top: str) -> Changes:
 
 def prepare(top: str, client: Smb) -> None:
     client.make_folder(top)
-    for name in ("draft", "journal"):
+    for name in ("draft", "journal", "disk"):
         client.put(f"{top}/{name}", b"text")
 
 
@@ -103,4 +121,4 @@ def check() -> None:
 
 
 def checks() -> Checks:
-    yield "an answered change of names is on the disk", check
+    yield "an answered change is on the disk", check

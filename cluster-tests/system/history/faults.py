@@ -6,10 +6,14 @@ import uuid
 from collections.abc import Callable
 from functools import partial
 
+from harness import mounts
 from harness.host import PATIENCE
 from harness.machines import NODES
 
 from history.lab import Lab
+
+# Outages of the storage last so many times longer than other faults, so that some of them could reach a fence.
+LONGER = 3
 
 
 def to_node(kind: str, lab: Lab, node: int, seconds: float) -> None:
@@ -36,6 +40,23 @@ def pause_mount(lab: Lab, node: int, seconds: float) -> None:
         time.sleep(seconds)
 
 
+def away(daemon: str, lab: Lab, _: int, seconds: float) -> None:
+    with mounts.paused(daemon):
+        time.sleep(seconds * LONGER)
+    lab.settle()
+
+
+def cut_storage(lab: Lab, node: int, seconds: float) -> None:
+    with lab.without_storage_network(node):
+        time.sleep(seconds * LONGER)
+
+
+def reboot(lab: Lab, node: int, seconds: float) -> None:
+    lab.reboot(node, seconds)
+    lab.settle()
+    lab.await_fences("Ceph evicts client.")
+
+
 def change_catalog(lab: Lab, *_: float) -> None:
     name = f"x{uuid.uuid4().hex[:8]}"
     (lab.points[0] / name).mkdir()
@@ -58,8 +79,14 @@ ALL: dict[str, Callable[[Lab, int, float], None]] = {
     "cable": partial(to_node, "network"),
     "pause-mount": pause_mount,
     "catalog": change_catalog,
+    "osd-away": partial(away, "ceph-osd"),
+    "mds-away": partial(away, "ceph-mds"),
+    "monitors-away": partial(away, "ceph-mon"),
+    "storage-cable": cut_storage,
+    "reboot": reboot,
 }
+OF_CEPH = ("osd-away", "mds-away", "monitors-away", "storage-cable", "reboot")
 
 
 def usual(storage: str) -> list[str]:
-    return [kind for kind in ALL if (kind, storage) != ("pause-mount", "local")]
+    return [kind for kind in ALL if (kind, storage) != ("pause-mount", "local") and (storage == "ceph" or kind not in OF_CEPH)]

@@ -1,14 +1,17 @@
 """Three machines with a mount each, which serve SMB and NFS on their own addresses and on a pool."""
 
 import contextlib
-from collections.abc import Callable
+import os
+import signal
+import time
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from harness import mounts
 from harness.cluster import SECRET, Cluster
-from harness.host import until
+from harness.host import PATIENCE, run, start, until
 from harness.kinds import configure_machines
-from harness.machines import NODES, ip
+from harness.machines import NODES, ip, on
 
 SHARES = {"plain": (), "available": ("continuously_available=true",), "early": ("early_answers=true",)}
 HOSTS = [f"10.0.0.{node}" for node in NODES]
@@ -41,6 +44,37 @@ class Lab(Cluster):
     def loss(self, kind: str, node: int) -> contextlib.AbstractContextManager[None]:
         """One of `LOSSES`, which lasts for the block."""
         return self.paused_mount(node) if kind == "pause-mount" else self.fault({"cable": "network", "pause": "hang"}.get(kind, kind), node)
+
+    def kill_with_watchers(self, *nodes: int) -> None:
+        """No process is left to report the deaths."""
+        processes = [process for node in nodes for process in (*self.watchers(node), self.running[node].pid)]
+        for number in (signal.SIGSTOP, signal.SIGKILL):
+            for process in processes:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(process, number)
+        for node in nodes:
+            self.running.pop(node).wait(PATIENCE)
+
+    def reboot(self, node: int, seconds: float = 0) -> None:
+        """A machine with ceph-fuse loses power, and comes back with a new mount. Ceph still has the old one's session."""
+        point, daemon = self.points[node - 1].parent, self.mount_daemon(node)
+        os.kill(daemon, signal.SIGKILL)
+        self.kill_with_watchers(node)
+        ip(*(f"-n m{node} addr flush to {address}" for address in POOL))
+        run("umount", "--lazy", point)
+        time.sleep(seconds)
+        start(self.own / "mounts.log", *on(node), "ceph-fuse", "-f", point)
+        until("CephFS is mounted again", point.is_mount)
+        self.start(node)
+
+    @contextlib.contextmanager
+    def without_storage_network(self, node: int) -> Iterator[None]:
+        run(*on(node), "nft", f"table ip storage {{ chain output {{ type filter hook output priority 0; ip daddr {mounts.ADDRESS} drop; }}; }}")
+        try:
+            yield
+        finally:
+            run(*on(node), "nft", "delete table ip storage")
+        self.settle()
 
     def await_fences(self, how: str) -> None:
         """Waits until `doctor` says this of each node's fence."""

@@ -77,6 +77,8 @@ def validate() -> None:
         raise UsageError("a run needs a share and a workload, as in: --shares plain --workloads names")
     if "local" in OPTIONS.storage and "pause-mount" in (OPTIONS.faults or ()):
         raise UsageError("pause-mount needs a mount's daemon, as in: history/trial --storage gluster --faults pause-mount")
+    if (asked := set(OPTIONS.faults or ()) & set(faults.OF_CEPH)) and set(OPTIONS.storage) != {"ceph"}:
+        raise UsageError(f"{min(asked)} needs CephFS, as in: history/trial --storage ceph --faults {min(asked)}")
 
 
 def recheck(file: Path) -> None:

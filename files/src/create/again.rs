@@ -167,6 +167,7 @@ async fn serve_again(
     caller.hold(&open);
     if durable.is_some() {
         open.keep();
+        open.track_writes(caller, true);
     }
     Ok(created(Arc::new(open), known))
 }

@@ -26,7 +26,8 @@ impl Open {
             self.ask(caller, &Operation::Dispose { delete: true }).await.ok();
         }
         let unlinked = if self.link.lock().is_some() { Box::pin(self.delete_link(caller)).await } else { Ok(()) };
-        self.release(caller).await.and(unlinked)
+        let stored = if self.deletes() { Ok(()) } else { self.check_earlier_writes(caller).await };
+        self.release(caller).await.and(unlinked).and(stored)
     }
 
     /// The same without waiting for other clients, for an open that its client has left behind or never got.
@@ -35,6 +36,8 @@ impl Open {
             // If the table cannot be told, the close fails too.
             self.set_deleting(Box::pin(self.ask(caller, &Operation::Dispose { delete: false })).await.is_err());
         }
+        self.tracked().inspect(|tracked| caller.service.shares.fencing.unstored.remove(tracked));
+        let failure = self.tracked().and_then(|tracked| tracked.failure()).filter(|_| !self.deletes());
         self.closed.cancel();
         caller.waiter.note_closing(&self);
         let is_deferred = self.may_defer_close() && caller.service.defer_close(caller.session, &self).await;
@@ -50,7 +53,7 @@ impl Open {
                 tracing::error!(%file, %error, "the file system reports at the close of a file that a write has failed");
             })?;
         }
-        ended
+        ended.and(failure.map_or(Ok(()), |error| Err(error.into())))
     }
 
     /// False if the client has to wait for the table whatever that holds.
@@ -120,6 +123,7 @@ impl Open {
         let (fence, share, token) = (Arc::clone(&service), Arc::clone(&self.share), Arc::clone(&caller.token));
         let recycles = service.shares.recycles(self.key.volume);
         let unlink = move |handle: &Handle| {
+            let _watched = fence.shares.fencing.calls.watch(handle.volume(), || handle.table_path());
             let permit = || fence.allows() && early_until.is_none_or(|until| Instant::now() < until);
             let unlink = || unlink_last(handle, meant, || recycle::delete(&share.changes, handle, recycles, &permit));
             let folders = match unlink() {

@@ -138,7 +138,7 @@ impl Open {
         self.ask(caller, &write).await?;
         // Last, so that the data is as new as for a read.
         source.ask(caller, &Operation::Read { range: Some(ByteRange::new(from, length)) }).await?;
-        let (source, run, through) = (Arc::clone(&source.handle), run.to_vec(), self.writes_through());
+        let (source, run) = (Arc::clone(&source.handle), run.to_vec());
         let is_posix = self.is_posix;
         let copy = move |handle: &Handle| {
             if !is_posix {
@@ -153,9 +153,6 @@ impl Open {
                         break;
                     }
                 }
-            }
-            if through {
-                handle.flush()?;
             }
             Ok(copied)
         };

@@ -9,6 +9,7 @@ use rustix::io::Errno;
 use storage::{Handle, Kind};
 
 use super::Open;
+use super::stored::Storing;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::service::Service;
@@ -132,12 +133,15 @@ impl Open {
         mut change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<Result<T>> {
         self.require_writable(caller)?;
+        self.check_earlier_writes(caller).await?;
         if matches!(operation, Operation::Write { .. } | Operation::Resize { .. })
             && !self.has_audited_write.swap(true, Ordering::Relaxed)
         {
             caller.audit_open(self, "write", None);
         }
         let archive = Archive::after(operation, self.handle.file_kind());
+        let (storing, names, mark) = (self.storing(operation), self.share.config().continuously_available, self.handle.sync_mark());
+        let cost = if storing == Storing::Nothing { cost } else { Cost::Long };
         let (mut holds, range) = (ANSWER_HOLDS, if let Operation::Write { range } = operation { *range } else { None });
         loop {
             let (service, share) = (Arc::clone(&caller.service), Arc::clone(&self.share));
@@ -155,17 +159,21 @@ impl Open {
                 if asked.elapsed() > holds {
                     Ok(Attempt::TooLate(change))
                 } else if service.allows() && !(call.is_some() && share.is_withdrawn()) {
-                    let changed = change(handle);
+                    let changed = archive.set(handle, change(handle));
+                    let changed = changed.and_then(|changed| storing.store(handle, mark, names).map(|()| changed));
                     if changed.is_ok() && call.as_ref().is_some_and(|call| has_landed_late(call, &service, handle)) {
                         service.shares.fencing.calls.report_late(&share.config(), &handle.table_path(), range, asked.elapsed());
                     }
-                    archive.set(handle, changed).map(Attempt::Made)
+                    changed.map(Attempt::Made)
                 } else {
                     Ok(Attempt::Fenced)
                 }
             };
             match self.run(caller, cost, attempt).await {
                 Ok(Attempt::TooLate(again)) => change = again,
+                Ok(Attempt::Made(made)) if storing == Storing::Nothing => {
+                    return Ok(self.note_unstored(caller, mark).await.map(|()| made));
+                }
                 Ok(Attempt::Made(made)) => return Ok(Ok(made)),
                 Ok(Attempt::Fenced) => return Ok(Err(Error::Unavailable)),
                 Err(error) => {

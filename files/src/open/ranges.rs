@@ -26,10 +26,10 @@ impl Open {
     #[doc(hidden)]
     pub async fn reserve(&self, caller: &mut Caller<'_>, offset: u64, length: u64) -> Result<()> {
         self.require(AccessMask::WRITE_DATA)?;
-        let operation = Operation::Write { range: Some(ByteRange::new(offset, length)) };
+        let (operation, mark) = (Operation::Write { range: Some(ByteRange::new(offset, length)) }, self.handle.sync_mark());
         self.change(caller, (&operation, Cost::Long), move |handle| handle.reserve(offset, length)).await?;
         self.share.changes.tell(&[Event::written(&self.handle)]);
-        Ok(())
+        self.store_for_nfs(caller, mark).await
     }
 
     /// Copies the start of a range of another open, as far as that file reaches. Returns the number of bytes.

@@ -9,7 +9,7 @@ use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::notify::Event;
 use crate::share::Cost;
-use crate::terms::{AccessMask, CreateOptions};
+use crate::terms::AccessMask;
 
 /// The most bytes that a file can have, as on a volume of Windows with clusters of 4 KiB: clients are made for that.
 pub const FILE_BYTES_MAX: u64 = (1 << 44) - (64 << 10);
@@ -43,7 +43,8 @@ impl Open {
         if data.is_empty() {
             return Ok(());
         }
-        let (through, available) = (through || self.writes_through(), self.share.config().continuously_available);
+        // Every change of an open that writes through is synced in `Open::change`.
+        let through = through && !self.writes_through();
         let cost = Cost::short_if(!through && data.len() <= SHORT_BYTES_MAX);
         // Where the end is shows when it is written: until then it may be anywhere.
         let range = if let WriteAt::Offset(offset) = at { Some(ByteRange::new(offset, length)) } else { None };
@@ -60,9 +61,7 @@ impl Open {
                     offset
                 }
             };
-            if available && handle.has_new_name() {
-                handle.flush_with_names()?;
-            } else if through {
+            if through {
                 handle.flush()?;
             }
             // The sync of another request may have received the error of this write.
@@ -88,11 +87,6 @@ impl Open {
         if valid { Ok(()) } else { Err(storage::Error::InvalidParameter.into()) }
     }
 
-    /// True if each write has to be on disk before its answer: the open says so, or its share is to survive its node (LS-186).
-    pub(super) fn writes_through(&self) -> bool {
-        self.options.contains(CreateOptions::WRITE_THROUGH) || self.share.config().continuously_available
-    }
-
     /// Makes all bytes from one offset up to the other zero. The file gets no longer.
     pub async fn zero(&self, caller: &mut Caller<'_>, from: u64, to: u64) -> Result<()> {
         self.zero_range(caller, (from, to), false).await
@@ -110,7 +104,7 @@ impl Open {
         if from > to {
             return Err(storage::Error::InvalidParameter.into());
         }
-        let mut at = from;
+        let (mut at, mark) = (from, self.handle.sync_mark());
         while at < to {
             // What takes long is done in pieces: each is asked for, and none is written after the end of this incarnation.
             let operation = Operation::Write { range: Some(ByteRange::new(at, to - at)) };
@@ -118,6 +112,7 @@ impl Open {
         }
         if from < to {
             self.share.changes.tell(&[Event::written(&self.handle)]);
+            self.store_for_nfs(caller, mark).await?;
         }
         Ok(())
     }
@@ -146,17 +141,29 @@ impl Open {
         if self.is_version() {
             return Ok(());
         }
+        self.check_earlier_writes(caller).await?;
         let with_names = with_names || self.share.config().continuously_available;
         if with_names {
             self.follow_rename(caller).await;
         }
         // After a failed sync the host may have discarded answered writes, unless each of them was synced before its answer.
         let mark = if self.writes_through() { self.handle.sync_mark() } else { SyncMark::default() };
+        let (is_posix, covered) = (self.is_posix, self.tracked().map(|tracked| (tracked, tracked.changes())));
         let flush = move |handle: &Handle| {
-            if with_names { handle.flush_with_names() } else { handle.flush() }?;
+            if with_names {
+                handle.flush_with_names()
+            } else if is_posix {
+                handle.flush()
+            } else {
+                handle.flush_with_attributes()
+            }?;
             handle.check_syncs_since(mark)
         };
-        Ok(self.run(caller, Cost::Long, flush).await?)
+        self.run(caller, Cost::Long, flush).await?;
+        if let Some((tracked, changes)) = covered {
+            tracked.note_synced(changes);
+        }
+        Ok(())
     }
 }
 

@@ -23,6 +23,14 @@ const SEARCHES_MAX: usize = 8;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NamesMark(Option<u64>);
 
+/// An intent that a lost node has left in doubt.
+struct Doubt {
+    number: u64,
+    intent: Arc<Intent>,
+    /// Another request has taken the name, so the storage shows that request's change.
+    has_lost_race: bool,
+}
+
 impl Service {
     fn intent_counts(&self) -> Option<IntentCounts> {
         self.intent_counts.as_ref().map(|counts| *counts.borrow()).filter(|counts| counts.rule_level >= INTENTS_SINCE)
@@ -123,10 +131,11 @@ impl Service {
     async fn begin_resolving(self: &Arc<Self>, resolving: &mut BTreeMap<VolumeId, JoinHandle<()>>) {
         resolving.retain(|_, task| !task.is_finished());
         let by_volume = |state: &lease::State| {
-            let mut doubts: BTreeMap<VolumeId, Vec<(u64, Arc<Intent>)>> = BTreeMap::new();
-            state
-                .doubts()
-                .for_each(|(number, intent)| doubts.entry(intent.file.volume).or_default().push((number, Arc::clone(intent))));
+            let mut doubts: BTreeMap<VolumeId, Vec<Doubt>> = BTreeMap::new();
+            for (number, intent) in state.doubts() {
+                let doubt = Doubt { number, intent: Arc::clone(intent), has_lost_race: state.has_lost_race(intent) };
+                doubts.entry(intent.file.volume).or_default().push(doubt);
+            }
             doubts
         };
         let Some(near) = &self.near else { return };
@@ -138,12 +147,12 @@ impl Service {
     }
 
     /// Tells the table which of a lost node's changes the storage has. That node may not have told the watchers, so they all list again.
-    async fn resolve(self: Arc<Self>, share: Arc<Share>, doubts: Vec<(u64, Arc<Intent>)>) {
+    async fn resolve(self: Arc<Self>, share: Arc<Share>, doubts: Vec<Doubt>) {
         share.changes.tell_lost();
         let mut told = Vec::new();
-        for (number, intent) in doubts {
+        for Doubt { number, intent, has_lost_race } in doubts {
             let (of_share, asked) = (Arc::clone(&share), Arc::clone(&intent));
-            match share.run(Cost::Long, move || is_done(&of_share, &asked)).await {
+            match share.run(Cost::Long, move || Ok(!has_lost_race && is_done(&of_share, &asked)?)).await {
                 Ok(done) => told.extend(self.table.begin_intent_command(&IntentCommand::Resolve { number, done })),
                 Err(error) => {
                     tracing::warn!(%intent, %error, "cannot find out whether a lost node has changed a name; trying again");

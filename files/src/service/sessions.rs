@@ -34,6 +34,7 @@ impl Service {
 
     /// Ends a session with all its opens.
     pub async fn end_session(&self, session: SessionId) -> Result<()> {
+        self.store_writes_of(session).await;
         Ok(self.table.end_session(session).await?)
     }
 

@@ -66,6 +66,7 @@ impl Share {
             writing,
             bundles,
             withdrawn,
+            generation: self.generation,
             base,
             view,
             readers: Arc::clone(&self.readers),

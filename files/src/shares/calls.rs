@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use lease::{ByteRange, FileKey, SessionId, VolumeId};
 use parking_lot::Mutex;
-use storage::Threads;
+use storage::{Threads, Volume};
 
 use crate::config::ShareConfig;
 
@@ -35,6 +35,8 @@ struct Known {
     last_number: u64,
     /// Changes through opens.
     changes: BTreeMap<u64, Change>,
+    /// The volume, the path and the start of each change of names.
+    names: BTreeMap<u64, (VolumeId, Arc<str>, Instant)>,
     /// The table's answers from before this time allow no further change.
     void_before: Option<Instant>,
     /// The threads of each remote volume, also of those that the node no longer serves.
@@ -54,7 +56,7 @@ struct Change {
     is_overtaken: bool,
 }
 
-/// A change through an open. It is under way until this is dropped.
+/// A change through an open, a sync or a change of names. It is under way until this is dropped.
 #[derive(Debug)]
 pub(crate) struct Call {
     calls: Arc<Calls>,
@@ -69,7 +71,9 @@ impl Call {
 
 impl Drop for Call {
     fn drop(&mut self) {
-        self.calls.0.lock().changes.remove(&self.number);
+        let mut known = self.calls.0.lock();
+        known.changes.remove(&self.number);
+        known.names.remove(&self.number);
     }
 }
 
@@ -77,13 +81,33 @@ impl Calls {
     /// Notes a change that the table has allowed at the time `asked`. None if the service has to ask the table again.
     pub(crate) fn begin(self: &Arc<Self>, file: &FileKey, session: SessionId, asked: Instant) -> Option<Call> {
         let mut known = self.0.lock();
-        if known.void_before.is_some_and(|before| asked < before) {
-            return None;
-        }
+        known.void_before.is_none_or(|before| asked >= before).then(|| self.add_change(&mut known, file, session))
+    }
+
+    /// Notes the sync of an open that has lost its session.
+    pub(crate) fn begin_sync(self: &Arc<Self>, file: &FileKey, session: SessionId) -> Call {
+        self.add_change(&mut self.0.lock(), file, session)
+    }
+
+    fn add_change(self: &Arc<Self>, known: &mut Known, file: &FileKey, session: SessionId) -> Call {
+        known.last_number += 1;
+        known.changes.insert(known.last_number, Change { file: file.clone(), session, begun: Instant::now(), is_overtaken: false });
+        Call { calls: Arc::clone(self), number: known.last_number }
+    }
+
+    /// Notes a change of names on a remote mount, so that operators learn its path if it hangs.
+    pub(crate) fn watch(self: &Arc<Self>, volume: &Volume, path: impl FnOnce() -> Arc<str>) -> Option<Call> {
+        let change = volume.mount().is_remote().then(|| (volume.id(), path(), Instant::now()))?;
+        let mut known = self.0.lock();
         known.last_number += 1;
         let number = known.last_number;
-        known.changes.insert(number, Change { file: file.clone(), session, begun: Instant::now(), is_overtaken: false });
+        known.names.insert(number, change);
         Some(Call { calls: Arc::clone(self), number })
+    }
+
+    /// The path and the age of the oldest change of names on a volume.
+    pub(super) fn oldest_name_change(&self, volume: VolumeId) -> Option<(Arc<str>, Duration)> {
+        self.0.lock().names.values().find(|(of, ..)| *of == volume).map(|(_, path, begun)| (Arc::clone(path), begun.elapsed()))
     }
 
     /// From the returned time on, no change begins for a session that the table has ended before.

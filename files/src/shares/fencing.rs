@@ -2,19 +2,21 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
-use lease::{ConnectionId, FileKey, Incarnation, VolumeId};
-use storage::{CephMount, Storage};
+use lease::{ConnectionId, FileKey, Incarnation, OpenId, SessionId, VolumeId, Writes, WrittenOpen};
+use parking_lot::Mutex;
+use storage::{CephMount, Storage, WriteCache};
 use tokio::sync::watch;
 
 use super::calls::{Calls, LateChange};
 use super::{Shares, Slot};
 use crate::service::Service;
 use crate::share::Share;
+use crate::unstored::{Damage, Unstored};
 
 /// How long the node waits for its calls before it names them. Healthy storage takes less.
 const RETURN_WITHIN: Duration = Duration::from_millis(100);
@@ -28,13 +30,20 @@ const LOOK_EVERY: Duration = Duration::from_millis(2);
 pub trait FenceOrders: Debug + Send + Sync {
     /// Has the table quarantine the files that a connection can change. False if the outcome is unknown.
     fn abandon(&self, connection: ConnectionId) -> BoxFuture<'_, bool>;
+
+    /// True once the cluster follows the rule level at which the table knows [`Writes`].
+    fn knows_writes(&self) -> bool;
+
+    /// Reports the state of these opens' writes. False if the outcome is unknown.
+    fn note_writes(&self, writes: Writes, opens: Vec<WrittenOpen>) -> BoxFuture<'_, bool>;
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Fencing {
     pub(crate) calls: Arc<Calls>,
     pub(super) suspension: watch::Sender<Suspension>,
-    orders: OnceLock<Arc<dyn FenceOrders>>,
+    pub(crate) unstored: Arc<Unstored>,
+    pub(crate) damage: Mutex<Damage>,
     has_quarantine: AtomicBool,
 }
 
@@ -79,7 +88,7 @@ pub struct Busy {
     pub of_lost: bool,
     /// The volumes of all those calls.
     pub volumes: BTreeSet<VolumeId>,
-    /// How long the oldest has been under way.
+    /// How long the oldest has been under way, without the time up to the end of an outage of all nodes' storage.
     pub longest: Duration,
 }
 
@@ -88,6 +97,12 @@ impl Slot {
     #[doc(hidden)]
     pub fn storage(&self) -> Option<Storage> {
         self.storage.lock().clone()
+    }
+
+    /// The cache of the mount on which the node has last served the share.
+    #[doc(hidden)]
+    pub fn write_cache(&self) -> Option<WriteCache> {
+        *self.write_cache.lock()
     }
 
     /// True if the share is served, but its file system does not answer.
@@ -102,7 +117,7 @@ impl Shares {
     /// Names the way to the log. Only the first call counts.
     #[doc(hidden)]
     pub fn set_fence_orders(&self, orders: Arc<dyn FenceOrders>) {
-        self.fencing.orders.get_or_init(|| orders);
+        self.fencing.unstored.orders.get_or_init(|| orders);
     }
 
     /// Says whether the table has any file in quarantine.
@@ -169,10 +184,58 @@ impl Shares {
         self.fencing.calls.work_before(Instant::now()).into_iter().map(|(volume, _)| volume).collect()
     }
 
-    /// True if another node has lately served one of these volumes without a hang.
+    /// When the oldest work began that is under way on one of the chosen remote volumes.
     #[doc(hidden)]
-    pub fn work_elsewhere(&self, volumes: &BTreeSet<VolumeId>) -> bool {
-        volumes.iter().any(|volume| self.is_served_elsewhere(*volume))
+    pub fn oldest_work(&self, is_chosen: impl Fn(VolumeId) -> bool) -> Option<Instant> {
+        let all = self.fencing.calls.work_before(Instant::now());
+        all.into_iter().filter(|(volume, _)| is_chosen(*volume)).map(|(_, begun)| begun).min()
+    }
+
+    /// True if the node has no incarnation, or the cluster may have given that one's files to other nodes.
+    #[doc(hidden)]
+    pub fn has_lost_incarnation(&self) -> bool {
+        self.running.get().is_some() && self.service().is_none_or(|service| service.is_lost())
+    }
+
+    /// True while the node has an incarnation.
+    #[doc(hidden)]
+    pub fn has_incarnation(&self) -> bool {
+        self.service().is_some()
+    }
+
+    /// Logs the opens that the table has newly marked as damaged. `all` has each with its file's volume and path.
+    #[doc(hidden)]
+    pub fn note_damaged(&self, all: &[(OpenId, VolumeId, Arc<str>)]) {
+        let mut damage = self.fencing.damage.lock();
+        damage.keep_only(&all.iter().map(|(open, ..)| *open).collect());
+        for (open, volume, path) in all {
+            let share = self.of_volume(*volume).map_or_else(|| volume.to_string(), |slot| slot.config().name.clone());
+            damage.note(*open, (*volume, &share), path);
+        }
+    }
+
+    /// The number of this node's durable opens that a power cut would damage.
+    #[doc(hidden)]
+    pub fn unstored_opens(&self) -> u64 {
+        self.fencing.unstored.count() as u64
+    }
+
+    /// The number of damaged opens that the node has heard of since its start.
+    #[doc(hidden)]
+    pub fn damaged_opens(&self) -> u64 {
+        self.fencing.damage.lock().count
+    }
+
+    /// Begins to store the writes of the sessions that the table has ended. The node may not have heard of their end otherwise.
+    async fn store_writes_of_ended_sessions(&self) {
+        let (Fencing { unstored, calls, .. }, Some(running)) = (&self.fencing, self.running.get()) else { return };
+        let sessions = unstored.sessions();
+        if !sessions.is_empty() {
+            let all = sessions.clone();
+            let ended = move |state: &lease::State| all.into_iter().filter(|session| !state.has_session(*session)).collect();
+            let ended: BTreeSet<SessionId> = running.near.read_newest(ended).await.unwrap_or(sessions);
+            unstored.store_left(calls, |session| ended.contains(&session));
+        }
     }
 
     /// Waits a moment for the calls of ended sessions, and of the incarnations up to `lost`. Returns those that are left. No further one begins.
@@ -180,6 +243,7 @@ impl Shares {
     /// A change that has been under way for `overtaken_after` is reported as late when it returns.
     #[doc(hidden)]
     pub async fn await_calls(&self, lost: Option<Incarnation>, overtaken_after: Duration) -> Busy {
+        self.store_writes_of_ended_sessions().await;
         let (calls, service) = (&self.fencing.calls, self.service());
         let now = calls.void_answers();
         // The work of a newer incarnation may itself wait for the quarantine.
@@ -190,7 +254,8 @@ impl Shares {
             if changes.is_empty() && work.is_empty() || now.elapsed() >= RETURN_WITHIN {
                 let all: Vec<_> =
                     changes.iter().map(|(file, _, begun)| (file.volume, *begun)).chain(work.iter().copied()).collect();
-                let longest = all.iter().map(|(_, begun)| now - *begun).max().unwrap_or_default();
+                let longest =
+                    all.iter().map(|(volume, begun)| now - self.hangs_alone_since(*volume, *begun)).max().unwrap_or_default();
                 if longest >= overtaken_after {
                     calls.overtake(now);
                 }
@@ -216,10 +281,22 @@ impl Service {
         share.volume.mount().is_remote() && (is_suspended || share.is_withdrawn() || self.is_lost() || self.shares.is_cut_off())
     }
 
-    /// Returns once no change of a connection's client can land after that client has gone on elsewhere.
+    /// Returns once the storage has the writes of a session that is about to end, or the table knows that they are lost.
+    pub(crate) async fn store_writes_of(&self, session: SessionId) {
+        let Fencing { unstored, calls, .. } = &self.shares.fencing;
+        unstored.store_left(calls, |other| other == session);
+        let now = Instant::now();
+        while self.allows() && calls.changes_before(now).iter().any(|(_, other, _)| *other == session) {
+            tokio::time::sleep(LOOK_EVERY.max(now.elapsed() / 8)).await;
+        }
+    }
+
+    /// Returns once no change of a connection's client can land, or be lost in silence, after that client has gone on elsewhere.
     pub(crate) async fn await_changes_of(&self, connection: ConnectionId) {
-        let (fencing, now) = (&self.shares.fencing, Instant::now());
-        let (Some(orders), Some(near)) = (fencing.orders.get(), &self.near) else { return };
+        let fencing = &self.shares.fencing;
+        fencing.unstored.store_left(&fencing.calls, |_| false);
+        let now = Instant::now();
+        let (Some(orders), Some(near)) = (fencing.unstored.orders.get(), &self.near) else { return };
         let sessions: BTreeSet<_> = fencing.calls.changes_before(now).into_iter().map(|(_, session, _)| session).collect();
         if sessions.is_empty() {
             return;

@@ -2,6 +2,7 @@
 
 mod compare;
 mod serve;
+mod write_cache;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -45,8 +46,6 @@ struct Supervisor<'a> {
     slot: &'a Slot,
     cluster: &'a NodeCluster,
     others: Admin,
-    /// Not one of the clients' threads, so that a long queue is not taken for a file system that hangs.
-    thread: Threads,
     /// They remove the files of probes.
     removers: Threads,
     /// The problems that the log has last named.
@@ -84,13 +83,12 @@ async fn run(shares: &Shares, slot: &Slot, cluster: &NodeCluster, others: &Admin
     if let Some(outer) = slot.config().inside {
         return inner::follow(shares, slot, outer).await;
     }
-    let (others, thread, mut members) = (others.clone().within(PROBE_WITHIN), Threads::new(1), shares.members.subscribe());
+    let (others, mut members) = (others.clone().within(PROBE_WITHIN), shares.members.subscribe());
     let mut supervisor = Supervisor {
         shares,
         slot,
         cluster,
         others,
-        thread,
         removers: Threads::new(REMOVERS_MAX),
         logged: Vec::new(),
         begun: Instant::now(),
@@ -298,6 +296,7 @@ impl Supervisor<'_> {
         if !is_allowed || !self.on_path(move |path| opened.is_at(path)).await? {
             return Err(storage::Error::NotFound);
         }
+        self.check_write_cache(folder).await?;
         Ok(Arc::new(Share::new(Arc::clone(&self.slot.registration), volume, journal, Some(Arc::clone(&self.shares.signals)))))
     }
 
@@ -368,14 +367,12 @@ impl Supervisor<'_> {
         &self,
         work: impl FnOnce() -> storage::Result<T> + Send + 'static,
     ) -> storage::Result<T> {
-        let mut working = std::pin::pin!(self.thread.run(work));
+        let mut working = std::pin::pin!(self.slot.looks.run(work));
         if let Ok(done) = timeout(Share::HANGS_AFTER, &mut working).await {
             return done;
         }
         tracing::warn!(share = self.slot.config().name, "the share's file system does not answer");
-        self.slot
-            .state
-            .send_modify(|state| (state.hangs, state.problems) = (true, vec!["its file system does not answer".to_owned()]));
+        self.slot.state.send_modify(|state| (state.hangs, state.problems) = (true, vec![rpc::HANGS.to_owned()]));
         working.await
     }
 

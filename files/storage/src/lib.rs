@@ -64,6 +64,8 @@ pub use mount::probe_turns::{ProbeTurns, TURNS};
 pub use mount::quota::Quota;
 #[doc(hidden)]
 pub use mount::storage::{CephMount, Storage};
+#[doc(hidden)]
+pub use mount::write_cache::{WriteCache, try_storage};
 pub use mount::{Cache, Caches, Mount};
 pub use names::create::NewFile;
 pub use names::listing::{Entry, LISTING_NAMES_MAX, Listing};

@@ -13,6 +13,7 @@ pub(crate) mod probe_turns;
 pub(crate) mod quota;
 pub(crate) mod shortcomings;
 pub(crate) mod storage;
+pub(crate) mod write_cache;
 
 use std::fs::File;
 use std::os::fd::{AsFd, IntoRawFd};

@@ -79,7 +79,8 @@ impl Step<'_> {
 
     /// A server says that it has deleted a file. It may not be the one that was asked, and it may say so twice.
     pub(super) fn deleted(&mut self, file: &FileKey) -> Outcome {
-        if self.state.file(file).is_some_and(|record| record.deletion_owed().is_some()) {
+        if let Some(path) = self.state.file(file).filter(|record| record.deletion_owed().is_some()).map(File::name).cloned() {
+            self.state.note_name_lost(file, &path);
             self.forget_nfs_locks(file);
             self.end_hold_for_deletion(file);
             self.state.settle_deletion(file);

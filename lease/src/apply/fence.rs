@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use super::Step;
 use crate::command::Access;
-use crate::fencing::{FenceOrder, FencePhase};
+use crate::fencing::{FenceOrder, FencePhase, Writes};
 use crate::id::{FileKey, OpenId, ServerId, SessionId};
+use crate::levels::OUTAGES_SINCE;
 use crate::promise::Subject;
 use crate::state::{FenceRecord, FenceSlot, File, Keyed, OpenRecord, Scope, Session};
 
@@ -39,10 +40,18 @@ impl Step<'_> {
                 }
             }
             FenceOrder::Fenced if phase == FencePhase::UnderWay => {
+                self.lose_doubted_writes(server);
+                self.lose_writes_of_sessions(server);
                 self.end_quarantine(server, |_, _| true);
                 self.set_phase(server, FencePhase::Fenced, fences);
             }
-            FenceOrder::Declare(_) | FenceOrder::Begin | FenceOrder::Fenced => {}
+            FenceOrder::NoteWrites(writes, opens) if order.fits(server) => {
+                for open in opens {
+                    self.note_writes(server, open, *writes);
+                }
+            }
+            FenceOrder::LoseWrites => self.lose_doubted_writes(server),
+            FenceOrder::Declare(_) | FenceOrder::Begin | FenceOrder::Fenced | FenceOrder::NoteWrites(..) => {}
         }
         self.resume();
     }
@@ -101,6 +110,9 @@ impl Step<'_> {
         let server = session.and_then(|session| self.state.session(session)).map(Session::server);
         if let Some(server) = server.filter(|server| self.state.has_remote_mounts(*server)) {
             self.quarantine(server, Scope::File(Subject::file(file)));
+            if self.state.writes_of(file, open) == Some(Writes::Unstored) {
+                self.state.set_writes(file, open, Writes::Doubted(server));
+            }
         }
     }
 
@@ -122,7 +134,15 @@ impl Step<'_> {
             self.wake.extend(self.state.index().parked.values().cloned());
         }
         for slot in slots {
-            self.state.set_fence_record((server, slot), None);
+            if let Some(FenceRecord::Quarantined(Scope::File(subject), since)) = self.state.set_fence_record((server, slot), None)
+                && self.state.rule_level() >= OUTAGES_SINCE
+            {
+                for stream in self.state.index().streams_of(subject.file_key()).collect::<Vec<_>>() {
+                    // The server has stored these writes. Otherwise the table would have marked them as lost before.
+                    self.end_doubt(server, &stream, Writes::Unstored);
+                    self.make_up_for_quarantine(&stream, self.state.now().since(since));
+                }
+            }
         }
     }
 }

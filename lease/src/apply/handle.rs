@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use super::Step;
 use crate::command::DurableRequest;
+use crate::fencing::Writes;
 use crate::id::{FileKey, OpenId, RequestId, SessionId};
-use crate::levels::INTENTS_SINCE;
+use crate::levels::{INTENTS_SINCE, OUTAGES_SINCE};
 use crate::limits::{DURABLE_TIMEOUT_MAX, LONG_TIMEOUT_MAX};
 use crate::oplock::OplockLevel;
 use crate::outcome::{CreateAction, Grant, Outcome, Rejection};
 use crate::range::LockOwner;
-use crate::state::{Answer, File, Handle, HoldId, Locks, OpenRecord, State, Survival};
+use crate::state::{Answer, File, Handle, HoldId, Locks, OpenRecord, Scope, State, Survival};
 use crate::vocabulary::Opening;
 
 /// How long a durable open of version 1 is kept, and a resilient one whose client does not say.
@@ -94,6 +95,7 @@ impl State {
             app: open.app,
             position: 0,
             former_path: (survival.is_some() && lease.is_some() && is_known_otherwise()).then(|| Arc::clone(&open.name)),
+            writes: Writes::Unstored,
         })
     }
 
@@ -132,7 +134,25 @@ impl Step<'_> {
     pub(super) fn scavenge(&mut self, open: OpenId) {
         let hash = self.state.index().adrift.get(&open).copied();
         let file = hash.and_then(|hash| self.state.file_of_open(open, hash)).map(crate::state::Keyed::key).cloned();
-        self.close_open(&file.expect("an open with a deadline has a file"), open, None);
+        let file = file.expect("an open with a deadline has a file");
+        if self.state.rule_level() >= OUTAGES_SINCE && self.state.is_quarantined(|| Scope::of_file(&file, None)) {
+            // The client cannot go on before the fence, so that wait must not cost it the open.
+            let now = self.state.now();
+            return self.state.edit_file(&file).edit_handle(open, |handle| handle.until = Some(now.after(handle.timeout)));
+        }
+        self.close_open(&file, open, None);
+    }
+
+    /// Gives the opens that wait for their clients the time back that their file has spent in quarantine.
+    pub(super) fn make_up_for_quarantine(&mut self, file: &FileKey, waited: Duration) {
+        let handles = self.state.file(file).into_iter().flat_map(File::handles);
+        let adrift: Vec<OpenId> = handles.filter(|(_, handle)| handle.until.is_some()).map(|(open, _)| open).collect();
+        let now = self.state.now();
+        for open in adrift {
+            let extend =
+                |handle: &mut Handle| handle.until = handle.until.map(|until| until.after(waited).min(now.after(handle.timeout)));
+            self.state.edit_file(file).edit_handle(open, extend);
+        }
     }
 
     /// FSCTL_LMR_REQUEST_RESILIENCY: replaces durability (LS-175). A persistent open is more than resilient already, and stays what it is for
@@ -158,6 +178,7 @@ impl Step<'_> {
             app: None,
             position: 0,
             former_path: None,
+            writes: Writes::Unstored,
         });
         let survival = if handle.is_persistent() { Survival::Persistent } else { Survival::Resilient };
         self.state.edit_file(&file).put_handle(open, Handle { survival: Some(survival), timeout, replayable: false, ..handle });

@@ -7,7 +7,7 @@ use super::demand::{Actor, Demands, Taken, Taker};
 use super::park::Wait;
 use crate::id::RequestId;
 use crate::intent::{Intent, IntentCommand, NameChange};
-use crate::levels::INTENTS_SINCE;
+use crate::levels::{INTENTS_SINCE, OUTAGES_SINCE};
 use crate::limits::INTENT_AWAITED;
 use crate::outcome::{Outcome, Rejection};
 use crate::promise::Subject;
@@ -133,6 +133,12 @@ impl State {
 
     /// A file that is marked for deletion gets no new name and does not give way, and such a folder gets no new entry (MS-FSA 2.1.5.1, 2.1.5.15.12).
     fn check_none_is_deleted(&self, intent: &Intent) -> Result<(), Rejection> {
+        let removes_without_open = intent.change == NameChange::Remove && intent.through.is_none();
+        let is_owed = || self.file(&intent.file).is_some_and(|file| file.deletion_owed().is_some());
+        if removes_without_open && self.rule_level() >= OUTAGES_SINCE && is_owed() {
+            // The client that has closed the last open is told of a successful deletion, so this one must not be.
+            return Err(Rejection::BeingDeleted);
+        }
         let Some(name) = intent.new_name() else { return Ok(()) };
         if self.deletes(&intent.file) {
             return Err(Rejection::AccessDenied);

@@ -155,6 +155,10 @@ impl Step<'_> {
 
     /// The file has another path, and so have its streams.
     fn rename(&mut self, file: &FileKey, name: &Arc<str>) {
+        if let Some(former) = self.state.name_of(file).cloned() {
+            self.state.note_name_lost(file, &former);
+            self.state.note_name_gained(file, name);
+        }
         if self.state.file(file).is_some() {
             self.state.edit_file(file).rename(name);
         }

@@ -112,6 +112,10 @@ impl Step<'_> {
     /// The server's process has ended, so its life is over as if its time to live had run out.
     pub(super) fn server_died(&mut self, server: ServerId, removed: &BTreeSet<IpAddr>) -> Outcome {
         self.forget_loans(server, removed);
+        if self.state.has_lost_incarnation(server) {
+            // The watcher cannot speak for an earlier process, whose mounts may be gone.
+            self.lose_doubted_writes(server);
+        }
         // The watcher reports a death only after the last thread has ended, so all calls have returned.
         self.end_quarantine(server, |_, _| true);
         self.lose_life(server, true);

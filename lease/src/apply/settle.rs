@@ -58,6 +58,7 @@ impl Step<'_> {
         self.wake_behind_intent(number);
         if done && !intent.only_announces() {
             self.state.meta_mut().name_changes += 1;
+            self.state.note_names_of(&intent);
         }
         if let (NameChange::Rename(name), true) = (&intent.change, done) {
             self.renamed(&intent, name);

@@ -309,6 +309,11 @@ pub(super) struct Handle {
     pub(super) position: u64,
     #[prost(string, optional, tag = "12")]
     pub(super) former_path: Option<String>,
+    /// With `doubted_server`, see [`Writes::to_numbers`](crate::Writes::to_numbers).
+    #[prost(uint32, tag = "13")]
+    pub(super) writes: u32,
+    #[prost(uint64, tag = "14")]
+    pub(super) doubted_server: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::command::AppInstance;
+use crate::fencing::Writes;
 use crate::id::{CreateGuid, OpenId};
 use crate::outcome::{CreateAction, Durable, OpenedAs};
 use crate::state::hold::{Hold, HoldId};
@@ -48,6 +49,8 @@ pub(crate) struct Handle {
     pub(crate) position: u64,
     /// Another path by which its client may reconnect it, such as the one from before a rename (rule level 12).
     pub(crate) former_path: Option<Arc<str>>,
+    /// Whether the storage has its changes (rule level 19).
+    pub(crate) writes: Writes,
 }
 
 impl Handle {

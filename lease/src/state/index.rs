@@ -116,6 +116,8 @@ pub(crate) struct Index {
     pub(crate) opens: BTreeMap<SessionId, Opens>,
     /// Opens without a session.
     pub(crate) adrift: BTreeMap<OpenId, u64>,
+    /// The opens that may have lost writes, each with the hash of its file.
+    pub(crate) damaged: BTreeMap<OpenId, u64>,
     /// Opens that their clients call something.
     pub(crate) create_guids: BTreeMap<(CreateGuid, OpenId), u64>,
     /// Opens of applications.

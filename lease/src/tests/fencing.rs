@@ -11,9 +11,9 @@ use crate::{
     Quarantine, ServerId, SessionId, State,
 };
 
-const LOST: ServerId = ServerId::new(1);
+pub(super) const LOST: ServerId = ServerId::new(1);
 
-fn declaration() -> FenceOrder {
+pub(super) fn declaration() -> FenceOrder {
     FenceOrder::Declare(vec![Arc::from(*b"mount")])
 }
 
@@ -38,7 +38,7 @@ fn started(level: u32) -> (World, SessionId, SessionId) {
 
 impl World {
     /// Carries out an order as the log stores it. The table has to survive a snapshot after each.
-    fn fence(&mut self, order: FenceOrder) -> Vec<Effect> {
+    pub(super) fn fence(&mut self, order: FenceOrder) -> Vec<Effect> {
         let effects = self.state.apply_order(&Order::from_bytes(&Order::Fence(LOST, order).into_bytes()).expect("it is readable"));
         let restored = State::restore(records(&self.state)).expect("it is readable");
         assert_eq!((restored.hash(), restored.fencings()), (self.state.hash(), self.state.fencings()));
@@ -46,7 +46,7 @@ impl World {
         effects
     }
 
-    fn session_of_user(&mut self, server: u64, previous: Option<SessionId>) -> SessionId {
+    pub(super) fn session_of_user(&mut self, server: u64, previous: Option<SessionId>) -> SessionId {
         self.session(server, 9, 9);
         let (client, connection, user) = (ClientGuid::from_u128(1), ConnectionId::new(7), Some("alice".into()));
         let started = self.outcome(server, Command::StartSession { client, connection, user, previous, id: None });
@@ -55,7 +55,7 @@ impl World {
     }
 
     /// Only server 2 renews its incarnation.
-    fn lose_server(&mut self) {
+    pub(super) fn lose_server(&mut self) {
         self.advance(TTL / 2);
         self.ask(2, Command::RenewServer);
         self.advance(TTL / 2 + Duration::from_secs(1));
@@ -65,7 +65,7 @@ impl World {
         self.state.fencings().remove(&LOST).unwrap_or_default()
     }
 
-    fn quarantine(&self) -> Quarantine {
+    pub(super) fn quarantine(&self) -> Quarantine {
         self.fencing().quarantine.expect("files are in quarantine")
     }
 }

@@ -122,6 +122,42 @@ fn two_changes_of_one_file_take_turns() {
     assert_eq!(world.state.intents().map(|(request, _)| request.server.get()).collect::<Vec<_>>(), [2]);
 }
 
+fn removal_by_nfs() -> Intent {
+    let request = crate::NfsRequest::new(crate::NfsClient::from_u128(1), 1);
+    Intent::new(file(1), "d\\1".into(), FOLDER, NameChange::Remove).asked_by(Some(request))
+}
+
+#[test]
+fn a_removal_has_lost_its_race_while_another_request_has_taken_the_name() {
+    let mut world = World::under(crate::OUTAGES_SINCE);
+    let back = NameChange::Rename(NewName::new("d\\1".into(), FOLDER, None));
+    let changes = [
+        (rename(1, None), Settlement::NotDone, false),
+        (rename(1, None), Settlement::Done, true),
+        (Intent::new(file(1), "d\\new".into(), FOLDER, back), Settlement::Done, false),
+        (Intent::new(file(1), "d\\1".into(), FOLDER, NameChange::Remove), Settlement::Done, true),
+    ];
+    for (change, settlement, has_lost) in changes {
+        let intent = world.standing(1, change.clone());
+        world.settle(1, intent, settlement);
+        assert_eq!(world.state.has_lost_race(&removal_by_nfs()), has_lost, "{change}");
+    }
+}
+
+#[test]
+fn a_file_that_a_server_is_deleting_for_an_smb_client_is_not_removed_for_an_nfs_client() {
+    for (level, answer) in [(crate::OUTAGES_SINCE - 1, Ok(Outcome::Clear)), (crate::OUTAGES_SINCE, Err(Rejection::BeingDeleted))] {
+        let mut world = World::under(level);
+        let session = world.session(1, 1, 1);
+        let open = world.open_id(1, Open { access: crate::Access(crate::Access::DELETE), ..entry(session, 1) });
+        world.ask(1, Command::Operate { session, open, operation: crate::Operation::Dispose { delete: true } });
+        world.ask(1, Command::Close { session, open });
+        assert_eq!(answers(&world.intend(2, removal_by_nfs()).1), [answer]);
+        world.ask(1, Command::Deleted { file: file(1) });
+        assert!(world.state.has_lost_race(&removal_by_nfs()));
+    }
+}
+
 #[test]
 fn a_folder_gets_no_lease_while_its_entries_change() {
     let (mut world, _, two) = started();

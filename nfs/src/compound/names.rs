@@ -2,6 +2,7 @@
 
 use files::posix::{FileType, Inode, NewAttributes, SpecialKind};
 use files::{Caller, Name};
+use lease::AskedChange;
 
 use super::Compound;
 use super::data::{set_acl, to_set};
@@ -43,8 +44,12 @@ impl Compound {
     /// Turns an error into success, if the cause is the change that a lost node has made for this request.
     async fn unless_repeated(&self, status: Status, of_repeat: Status) -> Result<()> {
         let Some(request) = self.repeated.filter(|_| status == of_repeat) else { return Err(status) };
-        // The table may have found out meanwhile that the lost node has changed nothing.
-        self.life.service.change_for(request).await?.map(drop).ok_or(status)
+        match self.life.service.change_for(request).await? {
+            Some(AskedChange::Done(_)) => Ok(()),
+            // A node is about to find out whether the lost one or another client has changed the name.
+            Some(_) => Err(Status::DELAY),
+            None => Err(status),
+        }
     }
 
     pub(super) async fn create(

@@ -4,27 +4,38 @@
 //! | --- | --- | --- |
 //! | `own` | each node | declares the node's mounts in the table, and stops using them during a fence |
 //! | `leader` | the leader | asks a node for its calls, fences it, and releases its files |
+//! | `decision` | the leader | decides that from the node's answer, without I/O |
+//! | `restart` | each node | finds out what has become of the mounts of its previous process |
+//! | `reach` | each node | asks for its own fence when it alone has lost its network to Ceph |
+//! | `abort` | each node | starts the node anew when the kernel's CephFS client would send old calls again |
 //! | `cut_off` | each node | resets the connections of its GlusterFS mounts when it loses the cluster |
 //! | `write_back` | each node | syncs its mounts when a fence may be near |
 //! | `stalled` | each node | asks for its own fence when its `ceph-fuse` has stalled |
 //! | `readmit` | each node | revives an evicted `ceph-fuse` |
 
+mod abort;
 mod ceph;
 mod connections;
 mod cut_off;
+mod decision;
 mod leader;
 mod mounts;
 mod own;
+mod reach;
 mod readmit;
+mod restart;
 mod service;
+#[cfg(test)]
+mod simulation;
 mod stalled;
 mod write_back;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use lease::{FENCING_SINCE, FenceOrder, Fencing, LogTime, Order, ServerId};
+use lease::{FENCING_SINCE, FenceOrder, FencePhase, Fencing, LogTime, OUTAGES_SINCE, Order, ServerId};
 use parking_lot::Mutex;
 use raft::types::NodeId;
 use raft::{Consistency, Coordinator};
@@ -33,7 +44,10 @@ use rpc::{EventKind, Events, ServeOptions};
 use smb::Shares;
 use tenure_sdk::Admin;
 
+pub(super) use self::abort::start_anew;
 use self::ceph::Ceph;
+use self::mounts::Mounts;
+pub(super) use self::write_back::{kernel_mounts, sync as sync_mount};
 use super::catalog::CatalogNode;
 use crate::config::{Config, FenceCommands};
 
@@ -53,6 +67,8 @@ pub(super) struct FenceNode {
     front: Option<(ServerId, Arc<Shares>)>,
     /// The last attempt to fence each node, while this node led.
     outcomes: Mutex<BTreeMap<NodeId, pb::FenceOutcome>>,
+    /// True once no call and no unstored write of the node's previous process is unaccounted for.
+    has_settled_restart: AtomicBool,
 }
 
 /// The fences in a node's table.
@@ -74,10 +90,14 @@ impl FenceNode {
     ) -> Arc<FenceNode> {
         let front = config.smb.as_ref().zip(catalog.front()).map(|(smb, front)| (smb.server, Arc::clone(&front.shares)));
         let (commands, events, outcomes) = (config.fence.clone(), options.events, Mutex::default());
+        let (ceph, has_settled_restart) = (Ceph::new(&commands), false.into());
         let node =
-            Arc::new(FenceNode { catalog, ceph: Ceph::new(&commands), commands, coordinator, others, events, front, outcomes });
+            Arc::new(FenceNode { catalog, commands, ceph, coordinator, others, events, front, outcomes, has_settled_restart });
         tokio::spawn(Arc::clone(&node).lead());
         if let Some((server, shares)) = node.front.clone() {
+            shares.set_fence_orders(Arc::new(own::Orders(Arc::downgrade(&node), server)));
+            tokio::spawn(Arc::clone(&node).settle_restart(server, Arc::clone(&shares)));
+            tokio::spawn(Arc::clone(&node).watch_reach(server, Arc::clone(&shares)));
             tokio::spawn(Arc::clone(&node).follow(server, Arc::clone(&shares)));
             tokio::spawn(Arc::clone(&node).readmit(server, Arc::clone(&shares)));
             tokio::spawn(Arc::clone(&node).watch_for_stall(server, Arc::clone(&shares)));
@@ -87,8 +107,23 @@ impl FenceNode {
         node
     }
 
+    /// The shares of the node's SMB server, if it has one.
+    pub(super) fn shares(&self) -> Option<&Shares> {
+        self.front.as_ref().map(|(_, shares)| &**shares)
+    }
+
     fn has_rule_level(&self) -> bool {
         self.coordinator.progress().borrow().rule_level >= FENCING_SINCE
+    }
+
+    fn knows_outages(&self) -> bool {
+        self.coordinator.progress().borrow().rule_level >= OUTAGES_SINCE
+    }
+
+    /// The mounts that a server has declared, unless its fence has begun.
+    async fn armed_mounts(&self, server: ServerId) -> Option<Mounts> {
+        let own = self.table(Consistency::Stale).await.ok()?.servers.remove(&server)?;
+        Mounts::decode(&own.mounts).filter(|_| own.phase == FencePhase::Armed)
     }
 
     async fn table(&self, consistency: Consistency) -> Result<Table, raft::Unavailable> {

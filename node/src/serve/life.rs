@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft::store::DataDir;
-use raft::types::ClusterId;
+use raft::types::{ClusterId, NodeId};
 use raft::{Coordinator, Host};
 use rpc::{Listener, NearTable, PeerOptions, PeerTransport, ServeError, ServeOptions, Tls, serve_with};
 use tokio::net::TcpListener;
@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::catalog::CatalogNode;
 use super::chronicle::Chronicle;
-use super::fencing::FenceNode;
+use super::fencing::{FenceNode, start_anew};
 use super::lifeline::Ends;
 use super::meeting::{belong, is_formed, meet};
 use super::security::{self, Security};
@@ -86,7 +86,7 @@ pub(super) async fn live(
     }
     let left = CancellationToken::new();
     let mut serving = serve_grpc((members, operators), &coordinator, (&options, &fences), &left);
-    let watcher = Watcher::start(&config, served.as_ref().map(|(_, pool)| pool.holdings()), NearTable::new(coordinator.clone()));
+    let watcher = Watcher::start(&config, served.as_ref(), NearTable::new(coordinator.clone()));
     let smb = smb::start(front.zip(served), (&config, &catalog), &security, &coordinator, (&options, left.clone())).await?;
     let ended = tokio::select! {
         Some(ended) = serving.join_next() => Err(Failure::Refused(match ended {
@@ -97,10 +97,10 @@ pub(super) async fn live(
         why = coordinator.fatal() => Err(Failure::Refused(format!("{node} must stop: {why}"))),
         removed = belong(&coordinator, &config, cluster, &security.others, forming) => removed.map(|why| ("it was removed", Err(why))),
         why = ends.next() => Ok((why, Ok(()))),
-        () = again.cancelled() => {
-            // systemd starts only those again that have failed.
-            let restart = Failure::Refused(format!("{node} stopped on request; its service manager should restart it"));
-            Ok(("an operator requested a restart", Err(restart)))
+        () = again.cancelled() => Ok(("an operator requested a restart", Err(restart_by_manager(node)))),
+        () = fences.until_calls_must_end() => {
+            watcher.stop().await;
+            return Err(start_anew());
         }
     };
     let (why, end) = ended?;
@@ -108,6 +108,11 @@ pub(super) async fn live(
         () = hand_over((coordinator, data), left, serving, (smb, watcher), why) => end,
         why = ends.next() => Err(Failure::Refused(format!("stopped immediately by a second stop request ({why})"))),
     }
+}
+
+/// systemd starts only those services again that have failed.
+fn restart_by_manager(node: NodeId) -> Failure {
+    Failure::Refused(format!("{node} stopped on request; its service manager should restart it"))
 }
 
 /// Serves gRPC to the members, and to the operators if they have a listener of their own.

@@ -8,6 +8,7 @@ use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::PathBuf;
 use std::process::Stdio;
+use std::sync::Arc;
 use std::time::Duration;
 
 use lease::Incarnation;
@@ -16,7 +17,8 @@ use rustix::net::{
     AddressFamily, SendAncillaryBuffer, SendAncillaryMessage, SendFlags, SocketFlags, SocketType, sendmsg, socketpair,
 };
 use serde::{Deserialize, Serialize};
-use smb::pool::Holdings;
+use smb::Shares;
+use smb::pool::{Holdings, Pool};
 use tokio::io::Interest;
 use tokio::net::UnixDatagram;
 use tokio::process::{Child, Command};
@@ -26,10 +28,13 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::child::watch_parent;
+use super::fencing::kernel_mounts;
 use crate::config::Config;
 
 /// How often the node looks whether the members have changed, and how soon it starts a watcher that has ended.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Mounts that the watcher syncs. Their paths have to fit into one packet.
+const MOUNTS_MAX: usize = 64;
 
 /// One packet from the node to its watcher, as JSON. Both run the same program.
 #[derive(Debug, Serialize, Deserialize)]
@@ -50,6 +55,15 @@ struct Facts {
     addresses: Vec<String>,
     others: Vec<String>,
     tls: Option<PathBuf>,
+    /// The mounts that keep written data after the end of the process. FUSE daemons write a file back when it is closed.
+    mounts: Vec<String>,
+}
+
+/// The parts of the node from which the facts come.
+struct Node {
+    holdings: watch::Receiver<Holdings>,
+    shares: Option<Arc<Shares>>,
+    near: NearTable,
 }
 
 /// If this is dropped, the watcher stays and reports the end of the process.
@@ -59,15 +73,14 @@ pub(super) struct Watcher {
 }
 
 impl Watcher {
-    /// A node without an SMB server has no `holdings`. The report of its death still saves an election timeout.
-    pub(super) fn start(config: &Config, holdings: Option<watch::Receiver<Holdings>>, near: NearTable) -> Watcher {
-        let (server, holdings) = (
-            config.smb.as_ref().map_or(0, |smb| smb.server.get()),
-            holdings.unwrap_or_else(|| watch::channel(Holdings::default()).1),
-        );
+    /// A node without an SMB server has no shares and no pool. The report of its death still saves an election timeout.
+    pub(super) fn start(config: &Config, front: Option<&(Arc<Shares>, Arc<Pool>)>, near: NearTable) -> Watcher {
+        let server = config.smb.as_ref().map_or(0, |smb| smb.server.get());
+        let holdings = front.map_or_else(|| watch::channel(Holdings::default()).1, |(_, pool)| pool.holdings());
+        let node = Node { holdings, shares: front.map(|(shares, _)| Arc::clone(shares)), near };
         let facts = Facts { node: config.node.get(), server, tls: config.tls.clone(), ..Facts::default() };
         let stop = CancellationToken::new();
-        Watcher { stop: stop.clone(), task: tokio::spawn(supervise(facts, holdings, near, stop)) }
+        Watcher { stop: stop.clone(), task: tokio::spawn(supervise(facts, node, stop)) }
     }
 
     /// Ends the watcher of a node that has stopped in order.
@@ -77,7 +90,7 @@ impl Watcher {
     }
 }
 
-async fn supervise(facts: Facts, holdings: watch::Receiver<Holdings>, near: NearTable, stop: CancellationToken) {
+async fn supervise(facts: Facts, node: Node, stop: CancellationToken) {
     while !stop.is_cancelled() {
         let (mut child, socket) = match spawn() {
             Ok(spawned) => spawned,
@@ -88,7 +101,7 @@ async fn supervise(facts: Facts, holdings: watch::Receiver<Holdings>, near: Near
         tokio::select! {
             () = stop.cancelled() => {}
             ended = child.wait() => tracing::warn!(?ended, "the watcher process exited; starting a new one"),
-            Err(error) = inform(&socket, facts.clone(), holdings.clone(), &near) => tracing::warn!(%error, "cannot send to the watcher process; starting a new one"),
+            Err(error) = inform(&socket, facts.clone(), &node) => tracing::warn!(%error, "cannot send to the watcher process; starting a new one"),
         }
         child.kill().await.ok();
         stop.run_until_cancelled(sleep(LOOK_EVERY)).await;
@@ -105,17 +118,16 @@ fn spawn() -> io::Result<(Child, UnixDatagram)> {
 }
 
 /// Sends each change, until that fails.
-async fn inform(
-    socket: &UnixDatagram,
-    mut facts: Facts,
-    mut holdings: watch::Receiver<Holdings>,
-    near: &NearTable,
-) -> io::Result<()> {
+async fn inform(socket: &UnixDatagram, mut facts: Facts, Node { holdings, shares, near }: &Node) -> io::Result<()> {
+    let mut holdings = holdings.clone();
     let (mut told, mut connected) = (Facts::default(), BTreeSet::new());
     loop {
         if let Ok(Some(members)) = timeout(LOOK_EVERY, near.other_members()).await {
             facts.others = members.into_iter().map(|(_, address)| address).collect();
         }
+        let mounts =
+            shares.iter().flat_map(|shares| kernel_mounts(shares)).filter_map(|point| point.into_os_string().into_string().ok());
+        facts.mounts = mounts.take(MOUNTS_MAX).collect();
         let clients = {
             let holdings = holdings.borrow_and_update();
             facts.incarnation = holdings.life.map(Incarnation::get).filter(|_| near.rule_level_max() >= lease::FAILOVER_SINCE);

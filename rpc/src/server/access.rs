@@ -43,6 +43,7 @@ fn is_served(listener: Listener, service: &str, call: &str) -> bool {
             | "tenure.v1.IntentService"
             | "tenure.v1.MemberService"
             | "tenure.v1.RateService"
+            | "tenure.v1.StorageService"
             | "tenure.v1.ChangeService"
             | "tenure.v1.ConsoleService"
             | "tenure.v1.NetlogonService"
@@ -91,6 +92,7 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.peer.v1.PeerService"
         | "tenure.v1.MemberService"
         | "tenure.v1.RateService"
+        | "tenure.v1.StorageService"
         | "tenure.v1.ChangeService"
         | "tenure.v1.ConsoleService"
         | "tenure.v1.NetlogonService" => {

@@ -9,13 +9,24 @@ use rustix::io::Errno;
 use super::late_errors::SyncMark;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
+use crate::metadata::stat::Kind;
 use crate::mount;
 use crate::mutation::Mutation;
 
 impl Handle {
     /// Returns once the data is on the disk, as far as the host can tell.
     pub fn flush(&self) -> Result<()> {
-        self.sync(|| self.stream.as_ref().map_or(&*self.file, |stream| &stream.file).sync_data())
+        let sync = || self.stream.as_ref().map_or(&*self.file, |stream| &stream.file).sync_data();
+        self.late_errors.sync_data(sync).inspect_err(|_| self.volume.forget_data(self.id))
+    }
+
+    /// Returns once the data and the attributes are on the disk.
+    #[doc(hidden)]
+    pub fn flush_with_attributes(&self) -> Result<()> {
+        if let Some(stream) = &self.stream {
+            self.sync(|| stream.file.sync_all())?;
+        }
+        if self.file_kind() == Kind::Directory { sync_folder(&self.file) } else { self.sync(|| self.file.sync_all()) }
     }
 
     fn sync(&self, sync: impl FnOnce() -> std::io::Result<()>) -> Result<()> {

@@ -3,6 +3,8 @@
 //! Linux reports a failed writeback once for each open file, to the next fsync(2), and may then discard the data. Several requests of a client share one
 //! descriptor, so the sync of one can receive the error of another. The handle therefore remembers each such error.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use parking_lot::Mutex;
 
 use crate::error::{Error, Result};
@@ -12,8 +14,11 @@ use crate::threads::inline::SyscallMutex;
 /// The failed syncs of one descriptor.
 #[derive(Debug, Default)]
 pub(crate) struct LateErrors {
-    /// Held during a sync, so that no later sync ends before the error of this one is recorded.
-    syncing: SyscallMutex<()>,
+    /// Held during a sync, so that no later sync ends before the error of this one is recorded. It has the number of the last
+    /// successful sync of data.
+    syncing: SyscallMutex<u64>,
+    /// The number of the last sync of data that has begun.
+    begun: AtomicU64,
     /// The number of failures, and the last error.
     failures: Mutex<(SyncMark, Option<Error>)>,
 }
@@ -26,6 +31,21 @@ impl LateErrors {
     /// Runs a sync, and records its error.
     pub(crate) fn sync(&self, sync: impl FnOnce() -> std::io::Result<()>) -> Result<()> {
         let _syncing = self.syncing.lock();
+        self.record(sync)
+    }
+
+    /// Syncs the descriptor's data, unless a sync that began after this call has done so. All writes that wait for one sync thus share the next.
+    pub(crate) fn sync_data(&self, sync: impl FnOnce() -> std::io::Result<()>) -> Result<()> {
+        let (too_early, mark) = (self.begun.load(Ordering::SeqCst), self.mark());
+        let mut succeeded = self.syncing.lock();
+        if *succeeded > too_early {
+            return self.none_since(mark);
+        }
+        let number = self.begun.fetch_add(1, Ordering::SeqCst) + 1;
+        self.record(sync).map(|()| *succeeded = number)
+    }
+
+    fn record(&self, sync: impl FnOnce() -> std::io::Result<()>) -> Result<()> {
         sync().map_err(Error::from).inspect_err(|error| {
             let mut failures = self.failures.lock();
             *failures = (SyncMark(failures.0.0 + 1), Some(*error));
@@ -45,9 +65,37 @@ impl LateErrors {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering};
+    use std::time::{Duration, Instant};
+
     use rustix::io::Errno;
 
     use super::{Error, LateErrors, SyncMark};
+
+    #[test]
+    fn writes_that_wait_for_one_sync_share_the_next() {
+        let (errors, syncs) = (LateErrors::default(), AtomicU32::new(0));
+        let deadline = Instant::now() + Duration::from_secs(60);
+        let count = || {
+            syncs.fetch_add(1, Ordering::SeqCst);
+            Ok(())
+        };
+        // A thread that is slow to start needs a sync of its own, so the round is repeated.
+        while syncs.swap(0, Ordering::SeqCst) != 1 {
+            assert!(Instant::now() < deadline, "each write has a sync of its own");
+            std::thread::scope(|scope| {
+                let first = || {
+                    for _ in 0..4 {
+                        scope.spawn(|| errors.sync_data(count).expect("synced"));
+                    }
+                    std::thread::sleep(Duration::from_millis(20));
+                    Ok(())
+                };
+                errors.sync_data(first).expect("synced");
+            });
+            assert_ne!(syncs.load(Ordering::SeqCst), 0, "a sync that began before a write does not cover it");
+        }
+    }
 
     #[test]
     fn a_failed_sync_counts_for_all_writes_before_it_and_for_none_after_it() {

@@ -41,6 +41,10 @@ pub(crate) fn mounts_of(file: impl AsFd) -> Result<Vec<MountEntry>> {
     mounts_of_device(&format!("{}:{}", facts.stx_dev_major, facts.stx_dev_minor))
 }
 
+pub(crate) fn all_mounts() -> Result<Vec<MountEntry>> {
+    Ok(parse(&std::fs::read("/proc/self/mountinfo")?, None))
+}
+
 pub(crate) fn mounts_of_device(device: &str) -> Result<Vec<MountEntry>> {
     Ok(parse(&std::fs::read("/proc/self/mountinfo")?, Some(device)))
 }

@@ -3,10 +3,10 @@
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 
-use rustix::fs::{AtFlags, CWD, StatxFlags, fgetxattr, statx};
+use rustix::fs::{AtFlags, CWD, Mode, OFlags, StatxFlags, fgetxattr, open, statx};
 use rustix::io::Errno;
 
-use super::mount_table::{MountEntry, mounts_of_device};
+use super::mount_table::{FileSystem, MountEntry, all_mounts, mounts_of_device};
 use crate::error::Result;
 
 /// The storage behind a mount.
@@ -65,6 +65,18 @@ impl CephMount {
     /// True while the kernel lists the mount. It does not call the file system.
     pub fn is_mounted(&self) -> Result<bool> {
         Ok(mounts_of_device(&self.device)?.iter().any(|mount| mount.point == self.point))
+    }
+
+    /// True if this mount's session has no client any more at the mount point, as after a reboot. It blocks while the mount hangs.
+    pub fn is_gone(&self) -> Result<bool> {
+        let present = all_mounts()?.into_iter().rfind(|mount| mount.point == self.point);
+        let Some(present) = present.filter(|mount| mount.file_system == FileSystem::Ceph) else { return Ok(true) };
+        match open(&self.point, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty()) {
+            // The mount's daemon has ended.
+            Err(Errno::NOTCONN) => Ok(true),
+            Err(Errno::ACCESS) => Ok(false),
+            top => Ok(CephMount::of(top?, &present)?.is_some_and(|now| (&now.fsid, now.client) != (&self.fsid, self.client))),
+        }
     }
 
     /// True once the mount has learnt of its eviction, and has thrown its unwritten data away. It blocks while the mount hangs.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::{guid, millis};
 use crate::command::{Access, AppInstance, AppInstanceVersion, Delegation, DurableRequest};
+use crate::fencing::Writes;
 use crate::id::{AppInstanceId, CreateGuid, FileKey, VolumeId};
 use crate::outcome::{CreateAction, Durable, OpenedAs};
 use crate::snapshot::restore::{file_id_of, guid_of};
@@ -104,7 +105,21 @@ pub(super) fn app_from(wire::App { id, version }: wire::App) -> Option<AppInstan
 }
 
 pub(super) fn handle(part: &Handle) -> wire::Handle {
-    let Handle { survival, timeout, until, owner, create_guid, options, action, replayable, app: of, position, former_path } = part;
+    let Handle {
+        survival,
+        timeout,
+        until,
+        owner,
+        create_guid,
+        options,
+        action,
+        replayable,
+        app: of,
+        position,
+        former_path,
+        writes,
+    } = part;
+    let (writes, doubted_server) = writes.to_numbers();
     wire::Handle {
         version: wire::VERSION,
         survival: match survival {
@@ -123,6 +138,8 @@ pub(super) fn handle(part: &Handle) -> wire::Handle {
         action: action_number(*action),
         position: *position,
         former_path: former_path.as_deref().map(str::to_owned),
+        writes,
+        doubted_server,
     }
 }
 
@@ -140,6 +157,8 @@ pub(in crate::snapshot) fn handle_from(message: wire::Handle) -> Option<Handle> 
         action,
         position,
         former_path,
+        writes,
+        doubted_server,
     } = message;
     Some(Handle {
         survival: match survival {
@@ -162,5 +181,6 @@ pub(in crate::snapshot) fn handle_from(message: wire::Handle) -> Option<Handle> 
         },
         position,
         former_path: former_path.map(Arc::from),
+        writes: Writes::from_numbers(writes, doubted_server)?,
     })
 }

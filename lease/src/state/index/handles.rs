@@ -1,6 +1,7 @@
 //! What is kept beside opens, by what clients and applications call them.
 
 use super::{Deadline, Index};
+use crate::fencing::Writes;
 use crate::id::{FileKey, OpenId};
 use crate::state::handles::Handle;
 use crate::state::table::Spread;
@@ -17,6 +18,9 @@ impl Index {
         if let Some(app) = handle.app {
             self.apps.insert((app.id, open), file.spread());
         }
+        if handle.writes == Writes::Lost {
+            self.damaged.insert(open, file.spread());
+        }
     }
 
     pub(crate) fn remove_handle(&mut self, open: OpenId, handle: &Handle) {
@@ -28,6 +32,9 @@ impl Index {
         }
         if let Some(app) = handle.app {
             self.apps.remove(&(app.id, open));
+        }
+        if handle.writes == Writes::Lost {
+            self.damaged.remove(&open);
         }
     }
 }

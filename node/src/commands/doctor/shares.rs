@@ -23,7 +23,8 @@ pub(crate) fn of_node(status: &pb::StatusResponse, described: Option<&pb::Descri
             say(Verdict::Ok, "share", format!("'{name}' is served: {file_system}"));
         }
         for problem in problems {
-            let verdict = if *served && !problem.starts_with(rpc::ENDANGERS_DATA) { Verdict::Warning } else { Verdict::Bad };
+            let is_bad = !*served || [rpc::ENDANGERS_DATA, rpc::HANGS].iter().any(|start| problem.starts_with(start));
+            let verdict = if is_bad { Verdict::Bad } else { Verdict::Warning };
             say(verdict, "share", format!("'{name}'{}: {problem}", if *served { "" } else { " is not served" }));
         }
         let space = spaces.get(name.as_str()).copied().unwrap_or_default();

@@ -1,8 +1,11 @@
 //! Finds, evicts and readmits the sessions of CephFS mounts, through Ceph's own program.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures::TryFutureExt as _;
+use futures::future::try_join_all;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -15,6 +18,8 @@ use crate::serve::program;
 
 /// The ports of Ceph's OSDs and metadata servers, by default.
 pub(super) const CEPH_PORTS: std::ops::RangeInclusive<u16> = 6800..=7568;
+/// The option with which a metadata server puts an evicted mount on the blocklist.
+const BLOCKLISTS: &str = "mds_session_blocklist_on_evict";
 /// Programs that run at a time. A node may have a mount for each of hundreds of shares.
 const RUNS_MAX: usize = 8;
 
@@ -29,15 +34,35 @@ pub(super) struct Ceph {
     pub(super) problems: Mutex<BTreeMap<u64, String>>,
 }
 
+/// The output of `ceph fs dump`.
+#[derive(Debug, Deserialize)]
+struct Dump {
+    filesystems: Vec<FileSystem>,
+}
+
 #[derive(Debug, Deserialize)]
 struct FileSystem {
-    name: String,
+    mdsmap: MetadataServers,
+}
+
+#[derive(Debug, Deserialize)]
+struct MetadataServers {
+    fs_name: String,
+    #[serde(rename = "in")]
+    ranks: Vec<u32>,
 }
 
 #[derive(Debug, Deserialize)]
 struct Session {
     /// As in `client.4125 v1:10.0.0.1:0/574220515`.
     inst: String,
+}
+
+impl CephSession {
+    /// The metadata server's name for `ceph tell`.
+    fn server(&self) -> String {
+        format!("mds.{}:{}", self.file_system, self.rank)
+    }
 }
 
 impl Ceph {
@@ -55,7 +80,7 @@ impl Ceph {
         program::run_while_awaited(words.collect(), (self.timeout, "fence.timeout")).await
     }
 
-    async fn list<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<Vec<T>, String> {
+    async fn read<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<T, String> {
         let output = self.run(&[arguments, &["--format", "json"]].concat()).await?;
         serde_json::from_str(&output).map_err(|error| format!("cannot read the output of ceph {}: {error}", arguments.join(" ")))
     }
@@ -70,29 +95,75 @@ impl Ceph {
         }
     }
 
-    /// Listing a session takes the same rights as evicting it. Each mount has a session with rank 0.
+    /// Each rank of each file system.
+    async fn ranks(&self) -> Result<Vec<(String, u32)>, String> {
+        let all = self.read::<Dump>(&["fs", "dump"]).await?.filesystems.into_iter().map(|file_system| file_system.mdsmap);
+        Ok(all.flat_map(|MetadataServers { fs_name, ranks }| ranks.into_iter().map(move |rank| (fs_name.clone(), rank))).collect())
+    }
+
+    /// Listing a session takes the same rights as evicting it.
+    async fn session_with(&self, mount: &CephMount, (file_system, rank): (String, u32)) -> Result<Option<CephSession>, String> {
+        let (server, filter) = (format!("mds.{file_system}:{rank}"), format!("id={}", mount.client));
+        let sessions: Vec<Session> = self.read(&["tell", &server, "client", "ls", &filter]).await?;
+        Ok(sessions.first().and_then(|session| session.inst.split(' ').nth(1)).map(|address| {
+            let address = ["v1:", "v2:", "any:"].iter().find_map(|kind| address.strip_prefix(kind)).unwrap_or(address).to_owned();
+            CephSession { file_system, address, rank }
+        }))
+    }
+
+    /// Finds a session of the mount. Fails if an eviction would not keep the mount from the OSDs.
     pub(super) async fn find(&self, mount: &CephMount) -> Result<CephSession, String> {
-        let ((), file_systems) = tokio::try_join!(self.check_cluster(mount), self.list::<FileSystem>(&["fs", "ls"]))?;
+        let ((), ranks) = tokio::try_join!(self.check_cluster(mount), self.ranks())?;
         let mut problem = format!("no metadata server knows client.{}", mount.client);
-        for FileSystem { name } in file_systems {
-            match self.list::<Session>(&["tell", &format!("mds.{name}:0"), "client", "ls", &format!("id={}", mount.client)]).await {
-                Ok(sessions) => {
-                    if let Some(address) = sessions.first().and_then(|session| session.inst.split(' ').nth(1)) {
-                        let address = ["v1:", "v2:", "any:"].iter().find_map(|kind| address.strip_prefix(kind)).unwrap_or(address);
-                        return Ok(CephSession { file_system: name, address: address.to_owned() });
-                    }
-                }
+        for rank in ranks {
+            match self.session_with(mount, rank).await {
+                Ok(Some(session)) => return self.check_blocklisting(&session).await.map(|()| session),
+                Ok(None) => {}
                 Err(why) => problem = why,
             }
         }
         Err(problem)
     }
 
-    /// Returns once the OSDs' map blocks the mount, and the metadata server has taken its capabilities.
-    pub(super) async fn evict(&self, mount: &CephMount, session: &CephSession) -> Result<(), String> {
+    async fn check_blocklisting(&self, session: &CephSession) -> Result<(), String> {
+        let values: BTreeMap<String, String> = self.read(&["tell", &session.server(), "config", "get", BLOCKLISTS]).await?;
+        if values.get(BLOCKLISTS).is_some_and(|value| value == "false") {
+            return Err(format!("an eviction would stop no write; run: ceph config set mds {BLOCKLISTS} true"));
+        }
+        Ok(())
+    }
+
+    /// Returns once the OSDs' map blocks the mount, or no metadata server has a session of it.
+    ///
+    /// It sets `has_reached` once Ceph's monitors have answered. Until then no eviction can have begun, so dropping the future takes it back.
+    pub(super) async fn evict(&self, mount: &CephMount, session: &CephSession, has_reached: &AtomicBool) -> Result<(), String> {
         self.check_cluster(mount).await?;
-        let (server, filter) = (format!("mds.{}:0", session.file_system), format!("id={}", mount.client));
-        self.run(&["tell", &server, "client", "evict", &filter]).await.map(drop)
+        let ranks = self.ranks().inspect_ok(|_| has_reached.store(true, Ordering::SeqCst));
+        let first = self.evict_at(mount, session).inspect_ok(|()| has_reached.store(true, Ordering::SeqCst));
+        // The first attempt also fails if the file system has fewer ranks by now.
+        let (ranks, first) = tokio::join!(ranks, first);
+        if first.is_ok() && self.is_blocked(session).await? {
+            return Ok(());
+        }
+        // `client evict` succeeds too if the rank has no such session. Another rank may have one, and the mount may have a new address.
+        let ranks = ranks?.into_iter().filter(|(file_system, _)| *file_system == session.file_system);
+        let found = try_join_all(ranks.map(|rank| self.session_with(mount, rank))).await?;
+        let Some(found) = found.into_iter().flatten().next() else { return Ok(()) };
+        self.evict_at(mount, &found).await?;
+        let is_blocked = self.is_blocked(&found).await?;
+        is_blocked
+            .then_some(())
+            .ok_or_else(|| format!("Ceph's blocklist lacks {} after the eviction; is {BLOCKLISTS} on?", found.address))
+    }
+
+    async fn evict_at(&self, mount: &CephMount, session: &CephSession) -> Result<(), String> {
+        self.run(&["tell", &session.server(), "client", "evict", &format!("id={}", mount.client)]).await.map(drop)
+    }
+
+    /// The JSON form of the list is two documents in some releases, so this reads the plain one.
+    async fn is_blocked(&self, session: &CephSession) -> Result<bool, String> {
+        let list = self.run(&["osd", "blocklist", "ls"]).await?;
+        Ok(list.lines().any(|line| line.split(' ').next() == Some(&session.address)))
     }
 
     /// Takes a mount off the blocklist.

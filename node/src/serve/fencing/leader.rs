@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -13,17 +14,14 @@ use tenure_sdk::convert;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
+use super::decision::{Answer, Facts, Fences, Step, decide};
 use super::mounts::Mounts;
-use super::{FenceNode, UNFENCED_WAIT_MAX, millis};
+use super::{FenceNode, millis};
 use crate::output::count;
 use crate::serve::program;
 
 /// How long a node may take to answer: one that Raft's messages do not reach, and any other. One that would lose its power gets the longer time.
 const ANSWER_WITHIN: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(3));
-/// The leader fences a node whose incarnation goes on, but whose call has hung or whose answer has been missing for so long.
-///
-/// By then the other nodes have found out whether the storage hangs for them too.
-const HANG_MAX: Duration = Duration::from_secs(13);
 /// In a test, the node has this time to close its files, so that its mounts write their data back.
 const WRITE_BACK_WITHIN: Duration = Duration::from_secs(2);
 const ASK_EVERY: Duration = Duration::from_millis(100);
@@ -42,6 +40,14 @@ struct Case {
 
 fn is_pending(fencing: &Fencing) -> bool {
     fencing.quarantine.is_some() || fencing.phase == FencePhase::UnderWay
+}
+
+fn answer_of(calls: Option<&pb::AwaitCallsResponse>) -> Answer {
+    match calls {
+        None => Answer::Silent,
+        Some(calls) if !calls.any_file && calls.files.is_empty() => Answer::NoCalls,
+        Some(calls) => Answer::Calls { longest: Duration::from_millis(calls.longest_ms), hangs_alone: calls.works_elsewhere },
+    }
 }
 
 impl FenceNode {
@@ -77,7 +83,30 @@ impl FenceNode {
         }
     }
 
-    fn leads(&self) -> bool {
+    /// The calls of a server's node. None if that does not answer.
+    async fn ask(&self, (server, mounts): (ServerId, &Mounts), lost: Option<Incarnation>) -> Option<pb::AwaitCallsResponse> {
+        let (node, may_lose_power) = (mounts.node, mounts.has_command && !mounts.are_evictable());
+        let request = pb::AwaitCallsRequest { server: server.get(), lost_incarnation: lost.map(Incarnation::get) };
+        if node == self.coordinator.node() {
+            return Some(self.await_calls(request).await);
+        }
+        let member = self.coordinator.status().await.ok()?.members.into_iter().find(|member| member.node == node)?;
+        let within = if member.reachable == Some(false) && !may_lose_power { ANSWER_WITHIN.0 } else { ANSWER_WITHIN.1 };
+        self.others.clone().within(within).await_calls(&member.member.address, request).await.ok()
+    }
+
+    /// Returns if a lost node says that it has no calls while its fence cannot have hit it, as when Ceph's monitors are away.
+    async fn until_needless(&self, of: (ServerId, &Mounts), lost: Option<Incarnation>, can_hit: &AtomicBool) {
+        while lost.is_some() && !can_hit.load(Ordering::SeqCst) {
+            sleep(RETRY_AFTER).await;
+            if answer_of(self.ask(of, lost).await.as_ref()) == Answer::NoCalls && !can_hit.load(Ordering::SeqCst) {
+                return;
+            }
+        }
+        std::future::pending::<()>().await;
+    }
+
+    pub(super) fn leads(&self) -> bool {
         self.coordinator.leader().borrow().as_ref().is_some_and(|(leader, _)| *leader == self.coordinator.node())
     }
 }
@@ -108,49 +137,49 @@ impl Case {
             if fencing.quarantine.is_none() {
                 sleep(WRITE_BACK_WITHIN).await;
             }
-            return self.fence(&mounts, fencing.fences).await;
+            return self.fence(&mounts, fencing).await;
         }
-        let (wants_fence, gives_up) = match self.ask(&mounts, lost).await {
-            Some(calls) if !calls.any_file && calls.files.is_empty() => {
-                self.has_failed = false;
-                return self.enter(FenceOrder::Release { through, except: Vec::new() }).await;
-            }
-            Some(calls) => {
-                let except: Vec<_> = calls.files.iter().filter_map(|file| convert::file_key(Some(file)).ok()).collect();
-                if !calls.any_file && !is_under_way {
-                    self.enter(FenceOrder::Release { through, except }).await?;
-                    // The calls may be those of other clients, for files that are in no quarantine.
-                    if self.is_released(through).await? {
-                        return Ok(());
-                    }
-                }
-                // If the storage hangs for all, the nodes must not turn each other off.
-                let helps = calls.only_ceph && mounts.are_evictable() || mounts.has_command && calls.works_elsewhere;
-                let longest = Duration::from_millis(calls.longest_ms);
-                (helps && longest >= HANG_MAX, !mounts.have_fence() && longest >= UNFENCED_WAIT_MAX)
-            }
-            // A node that has begun a new incarnation is only slow.
-            None if lost.is_some() && !is_alive || waited >= HANG_MAX => (mounts.have_fence(), !mounts.have_fence()),
-            None => (false, false),
-        };
-        if wants_fence || is_under_way {
-            // While the leader waited for its answer, the node may have stopped in order or begun anew, or an operator may have confirmed the fence.
-            let mut table = self.node.table(Consistency::Stale).await?;
-            let is_same = |now: Fencing| is_pending(&now) && (now.phase, now.fences) == (fencing.phase, fencing.fences);
-            if !table.servers.remove(&self.server).is_some_and(is_same) || table.alive.contains(&self.server) != is_alive {
+        let calls = self.node.ask((self.server, &mounts), lost).await;
+        let answer = answer_of(calls.as_ref());
+        if let Some(calls) = calls.as_ref().filter(|calls| answer != Answer::NoCalls && !calls.any_file && !is_under_way) {
+            let except = calls.files.iter().filter_map(|file| convert::file_key(Some(file)).ok()).collect();
+            self.enter(FenceOrder::Release { through, except }).await?;
+            // The calls may be those of other clients, for files that are in no quarantine.
+            if self.is_released(through).await? {
                 return Ok(());
             }
-            self.fence(&mounts, fencing.fences + u64::from(!is_under_way)).await
-        } else if gives_up {
-            let files = count(files as u64, "file");
-            self.node.tell(format!(
-                "no fence protects the storage of {}: the leader releases its {files}, and a write may land late",
-                mounts.node
-            ));
-            self.enter(FenceOrder::Release { through, except: Vec::new() }).await
-        } else {
-            sleep(if self.has_failed { RETRY_AFTER } else { ASK_EVERY }).await;
-            Ok(())
+        }
+        let ends_calls = mounts.has_command || mounts.are_evictable() && calls.is_some_and(|calls| calls.only_ceph);
+        let fences = Fences { has_any: mounts.have_fence(), ends_calls };
+        match decide(Facts { fences, is_lost: lost.is_some() && !is_alive, waited, answer }) {
+            Step::Release => {
+                self.has_failed = false;
+                self.enter(FenceOrder::Release { through, except: Vec::new() }).await
+            }
+            Step::GiveUp if !is_under_way => {
+                let (node, files) = (mounts.node, count(files as u64, "file"));
+                self.node.tell(format!(
+                    "no fence protects the storage of {node}: the leader releases its {files}, and a write may land late"
+                ));
+                if self.node.knows_outages() {
+                    self.enter(FenceOrder::LoseWrites).await?;
+                }
+                self.enter(FenceOrder::Release { through, except: Vec::new() }).await
+            }
+            Step::Wait if !is_under_way => {
+                sleep(if self.has_failed { RETRY_AFTER } else { ASK_EVERY }).await;
+                Ok(())
+            }
+            // A fence that has begun is tried until it works, or the node has no calls.
+            Step::Fence | Step::GiveUp | Step::Wait => {
+                // While the leader waited for its answer, the node may have stopped in order or begun anew, or an operator may have confirmed the fence.
+                let mut table = self.node.table(Consistency::Stale).await?;
+                let is_same = |now: Fencing| is_pending(&now) && (now.phase, now.fences) == (fencing.phase, fencing.fences);
+                if !table.servers.remove(&self.server).is_some_and(is_same) || table.alive.contains(&self.server) != is_alive {
+                    return Ok(());
+                }
+                self.fence(&mounts, fencing).await
+            }
         }
     }
 
@@ -159,28 +188,24 @@ impl Case {
         Ok(left.is_none_or(|quarantine| quarantine.oldest > through))
     }
 
-    /// None if the node does not answer.
-    async fn ask(&self, mounts: &Mounts, lost: Option<Incarnation>) -> Option<pb::AwaitCallsResponse> {
-        let (node, may_lose_power) = (mounts.node, mounts.has_command && !mounts.are_evictable());
-        let request = pb::AwaitCallsRequest { server: self.server.get(), lost_incarnation: lost.map(Incarnation::get) };
-        if node == self.node.coordinator.node() {
-            return Some(self.node.await_calls(request).await);
-        }
-        let member = self.node.coordinator.status().await.ok()?.members.into_iter().find(|member| member.node == node)?;
-        let within = if member.reachable == Some(false) && !may_lose_power { ANSWER_WITHIN.0 } else { ANSWER_WITHIN.1 };
-        self.node.others.clone().within(within).await_calls(&member.member.address, request).await.ok()
-    }
-
-    async fn fence(&mut self, mounts: &Mounts, number: u64) -> Result<(), raft::Unavailable> {
-        let (node, begun) = (mounts.node, Instant::now());
+    async fn fence(&mut self, mounts: &Mounts, fencing: &Fencing) -> Result<(), raft::Unavailable> {
+        let (node, begun, number) =
+            (mounts.node, Instant::now(), fencing.fences + u64::from(fencing.phase != FencePhase::UnderWay));
+        let Quarantine { newest: through, lost, .. } = fencing.quarantine.clone().unwrap_or_default();
         // The entry shows that a majority follows this leader. So two halves of a cluster never fence each other.
         self.enter(FenceOrder::Begin).await?;
-        let (leader, server) = (Arc::clone(&self.node), self.server);
+        let (leader, server, can_hit) = (Arc::clone(&self.node), self.server, AtomicBool::new(false));
         let done = tokio::select! {
             biased;
-            done = self.run_fence(mounts) => done,
+            done = self.run_fence(mounts, &can_hit) => Some(done),
+            () = leader.until_needless((server, mounts), lost, &can_hit) => None,
             // That kills the fence's program, which could otherwise hit a machine that has come back.
             () = leader.until_relieved_of(server, number) => return Ok(()),
+        };
+        let Some(done) = done else {
+            self.node
+                .tell(format!("{node} is back before its fence has reached Ceph, and has no calls: the leader releases its files"));
+            return self.enter(FenceOrder::Release { through, except: Vec::new() }).await;
         };
         if done.is_err() && !self.node.leads() {
             return Ok(());
@@ -201,14 +226,19 @@ impl Case {
     }
 
     /// Evicts the node's mounts of CephFS, and runs the command if that is not enough. Says what it has done.
-    async fn run_fence(&mut self, mounts: &Mounts) -> Result<String, String> {
+    ///
+    /// It sets `can_hit` once dropping the future may no longer stop the fence.
+    async fn run_fence(&mut self, mounts: &Mounts, can_hit: &AtomicBool) -> Result<String, String> {
         let sessions = mounts.ceph.iter().filter_map(|(mount, session)| Some((mount, session.as_ref()?)));
-        let evictions = join_all(sessions.map(|(mount, session)| self.node.ceph.evict(mount, session))).await;
+        let evictions = join_all(sessions.map(|(mount, session)| self.node.ceph.evict(mount, session, can_hit))).await;
         let evicted = evictions.into_iter().collect::<Result<Vec<()>, String>>().map(|all| all.len() as u64);
         let said = |number| format!("Ceph has evicted {}", count(number, "mount"));
         match (evicted, mounts.has_command) {
             (Ok(number), has_command) if number > 0 && (mounts.are_evictable() || !has_command) => Ok(said(number)),
-            (_, true) => self.run_command(mounts.node).await,
+            (_, true) => {
+                can_hit.store(true, Ordering::SeqCst);
+                self.run_command(mounts.node).await
+            }
             (Ok(_), false) => Err("it has no fence".to_owned()),
             (Err(why), false) => {
                 // A node without a share of its own may lack the program or the key.

@@ -1,12 +1,16 @@
 //! A node's remote mounts, as the table stores them for the leader.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
 use std::sync::Arc;
 
 use prost::Message;
 use raft::types::NodeId;
-use smb::files::CephMount;
+use smb::files::{CephMount, WriteCache};
+
+/// Caches that fit into a node's first record. After a crash, a node with more checks only these.
+const CACHES_MAX: usize = 200;
 
 /// The mounts of one node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -17,6 +21,8 @@ pub(super) struct Mounts {
     /// The node's file has a command that fences it. A leader without one must not take the node for unprotected.
     pub(super) has_command: bool,
     pub(super) ceph: Vec<(CephMount, Option<CephSession>)>,
+    /// The caches of all its remote mounts. A node of rule level 18 declares none.
+    pub(super) caches: BTreeSet<WriteCache>,
 }
 
 /// A mount's session as the metadata server has listed it. That proves that the node's key works.
@@ -27,6 +33,9 @@ pub(super) struct CephSession {
     /// As in the blocklist: `10.0.0.1:0/1234`.
     #[prost(string, tag = "2")]
     pub(super) address: String,
+    /// A rank of the metadata servers that has the session. The kernel's client need not have one with rank 0.
+    #[prost(uint32, tag = "3")]
+    pub(super) rank: u32,
 }
 
 /// The first record of a node.
@@ -38,6 +47,8 @@ struct NodeRecord {
     has_other: bool,
     #[prost(bool, tag = "3")]
     has_command: bool,
+    #[prost(fixed64, repeated, tag = "4")]
+    caches: Vec<u64>,
 }
 
 /// Each further record.
@@ -63,12 +74,18 @@ impl Mounts {
     /// None for a server that has declared no mount.
     pub(super) fn decode(records: &[Arc<[u8]>]) -> Option<Mounts> {
         let (first, further) = records.split_first()?;
-        let NodeRecord { node, has_other, has_command } = NodeRecord::decode(&**first).ok()?;
+        let NodeRecord { node, has_other, has_command, caches } = NodeRecord::decode(&**first).ok()?;
         let mount = |record: &Arc<[u8]>| {
             let CephRecord { fsid, client, is_fuse, recovers, point, device, session } = CephRecord::decode(&**record).ok()?;
             Some((CephMount { fsid, client, is_fuse, recovers, point: OsString::from_vec(point).into(), device }, session))
         };
-        Some(Mounts { node: NodeId::new(node), has_other, has_command, ceph: further.iter().map(mount).collect::<Option<_>>()? })
+        Some(Mounts {
+            node: NodeId::new(node),
+            has_other,
+            has_command,
+            ceph: further.iter().map(mount).collect::<Option<_>>()?,
+            caches: caches.into_iter().map(WriteCache).collect(),
+        })
     }
 
     /// A mount of CephFS beyond the table's limits counts as one that no eviction can fence.
@@ -83,7 +100,8 @@ impl Mounts {
         let fitting = self.ceph.iter().cloned().map(record).filter(|bytes| bytes.len() <= lease::MOUNT_BYTES_MAX);
         let further: Vec<Vec<u8>> = fitting.take(lease::MOUNTS_MAX - 1).collect();
         let has_other = self.has_other || further.len() < self.ceph.len();
-        let first = NodeRecord { node: self.node.get(), has_other, has_command: self.has_command }.encode_to_vec();
+        let caches = self.caches.iter().map(|cache| cache.0).take(CACHES_MAX).collect();
+        let first = NodeRecord { node: self.node.get(), has_other, has_command: self.has_command, caches }.encode_to_vec();
         std::iter::once(first).chain(further).map(Arc::from).collect()
     }
 
@@ -111,8 +129,9 @@ mod tests {
     fn the_stored_form_stays_readable_and_a_mount_beyond_the_limits_is_not_forgotten() {
         let mount =
             CephMount { fsid: "f".into(), client: 7, is_fuse: true, recovers: false, point: "/m".into(), device: "0:5".into() };
-        let session = Some(CephSession { file_system: "fs".into(), address: "a".into() });
-        let mut mounts = Mounts { node: NodeId::new(2), has_other: false, has_command: true, ceph: vec![(mount, session)] };
+        let session = Some(CephSession { file_system: "fs".into(), address: "a".into(), rank: 0 });
+        let mut mounts =
+            Mounts { node: NodeId::new(2), has_other: false, has_command: true, ceph: vec![(mount, session)], caches: [].into() };
         let stored = [&b"\x08\x02\x18\x01"[..], b"\x0a\x01f\x10\x07\x18\x01\x2a\x02/m\x32\x030:5\x3a\x07\x0a\x02fs\x12\x01a"]
             .map(Into::into);
         assert_eq!((mounts.encode(), Mounts::decode(&stored)), (stored.to_vec(), Some(mounts.clone())));

@@ -1,13 +1,14 @@
 //! Keeps the table's description of this node's mounts true, and withdraws their shares during a fence.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
-use lease::{ConnectionId, FenceOrder, FencePhase, Fencing, ServerId};
+use lease::{ConnectionId, FenceOrder, FencePhase, Fencing, ServerId, Writes, WrittenOpen};
 use raft::Consistency;
 use smb::files::{CephMount, Storage};
 use smb::{FenceOrders, Shares};
@@ -22,12 +23,26 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 const FIND_AGAIN_AFTER: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(600));
 
 #[derive(Debug)]
-struct Orders(Weak<FenceNode>, ServerId);
+pub(super) struct Orders(pub(super) Weak<FenceNode>, pub(super) ServerId);
+
+impl Orders {
+    fn enter(&self, order: FenceOrder) -> BoxFuture<'_, bool> {
+        let enter = async move |node: Arc<FenceNode>| node.order(self.1, order).await.is_ok();
+        async move { futures::future::OptionFuture::from(self.0.upgrade().map(enter)).await.unwrap_or(true) }.boxed()
+    }
+}
 
 impl FenceOrders for Orders {
     fn abandon(&self, connection: ConnectionId) -> BoxFuture<'_, bool> {
-        let abandon = async move |node: Arc<FenceNode>| node.order(self.1, FenceOrder::Abandon(connection)).await.is_ok();
-        async move { futures::future::OptionFuture::from(self.0.upgrade().map(abandon)).await.unwrap_or(true) }.boxed()
+        self.enter(FenceOrder::Abandon(connection))
+    }
+
+    fn knows_writes(&self) -> bool {
+        self.0.upgrade().is_some_and(|node| node.knows_outages())
+    }
+
+    fn note_writes(&self, writes: Writes, opens: Vec<WrittenOpen>) -> BoxFuture<'_, bool> {
+        self.enter(FenceOrder::NoteWrites(writes, opens))
     }
 }
 
@@ -44,12 +59,14 @@ impl FenceNode {
     /// Runs until the process ends.
     pub(super) async fn follow(self: Arc<Self>, server: ServerId, shares: Arc<Shares>) {
         let Ok(mut changes) = self.coordinator.fencing_changes().await else { return };
-        shares.set_fence_orders(Arc::new(Orders(Arc::downgrade(&self), server)));
         let (mut own, mut search, mut has_changed) = (None::<Fencing>, Search::default(), true);
         loop {
             if has_changed {
                 let Ok(mut table) = self.table(Consistency::Stale).await else { return };
                 shares.note_quarantine(table.servers.values().any(|fencing| fencing.quarantine.is_some()));
+                shares.note_damaged(
+                    &self.coordinator.read(Consistency::Stale, lease::State::damaged_opens).await.unwrap_or_default(),
+                );
                 let now = table.servers.remove(&server).unwrap_or_default();
                 // A node that was cut off learns only afterwards of its fence.
                 if own.as_ref().is_some_and(|before| before.fences != now.fences) {
@@ -80,6 +97,8 @@ impl FenceNode {
         let is_due = own.phase == FencePhase::Fenced || own.phase == FencePhase::Armed && own.mounts != records;
         if is_due
             && !is_lost
+            // The node needs the old declaration until it knows what has become of those mounts.
+            && self.has_settled_restart.load(Ordering::Relaxed)
             && self.has_rule_level()
             && let Err(problem) = self.order(server, FenceOrder::Declare(records)).await
         {
@@ -92,7 +111,9 @@ impl FenceNode {
         let (node, declared) = (self.coordinator.node(), Mounts::decode(&own.mounts).unwrap_or_default());
         shares.note_evictable(|mount| declared.session_of(mount).is_some());
         let (mut ceph, mut has_other, mut has_unknown) = (BTreeMap::new(), false, false);
+        let mut caches = BTreeSet::new();
         for slot in shares.iter().filter(|slot| slot.config().inside.is_none()) {
+            caches.extend(slot.write_cache().filter(|_| slot.storage().is_some_and(|storage| storage != Storage::Local)));
             match slot.storage() {
                 Some(Storage::Ceph(mount)) => *ceph.entry(mount).or_default() |= slot.is_working(),
                 Some(Storage::Gluster(_) | Storage::Other) => has_other = true,
@@ -122,7 +143,7 @@ impl FenceNode {
         let session =
             |mount: &CephMount| search.found.get(mount).or(declared.session_of(mount)).filter(|_| !self.commands.ceph.is_empty());
         let ceph = ceph.into_keys().map(|mount| (mount.clone(), session(&mount).cloned())).collect();
-        Mounts { node, has_other, has_command: self.commands.command_for(node).is_ok(), ceph }
+        Mounts { node, has_other, has_command: self.commands.command_for(node).is_ok(), ceph, caches }
     }
 
     fn note_search(&self, search: &mut Search, mount: CephMount, result: Result<CephSession, String>) {

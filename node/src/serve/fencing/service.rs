@@ -1,6 +1,7 @@
-//! The gRPC service of `fence.proto`.
+//! The gRPC services of `fence.proto`.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::UNIX_EPOCH;
 
 use lease::{FENCING_SINCE, FenceOrder, FencePhase, Fencing, Incarnation, ServerId};
@@ -8,6 +9,7 @@ use raft::Consistency;
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::fence_service_server::{FenceService, FenceServiceServer};
+use rpc::proto::v1::storage_service_server::{StorageService, StorageServiceServer};
 use smb::files::Storage;
 use smb::{Busy, LateChange};
 use tenure_sdk::convert;
@@ -15,7 +17,7 @@ use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
 use super::mounts::Mounts;
-use super::{FenceNode, Table, UNFENCED_WAIT_MAX, millis};
+use super::{FenceNode, Table, UNFENCED_WAIT_MAX, millis, reach};
 
 /// Files that an answer names. With more, the leader keeps all in quarantine.
 const FILES_NAMED_MAX: usize = 1024;
@@ -26,9 +28,10 @@ type Answer<T> = Result<Response<T>, Status>;
 struct Service(Arc<FenceNode>);
 
 impl FenceNode {
-    /// This service, and those of the catalog.
+    /// These services, and those of the catalog.
     pub(in crate::serve) fn routes(self: &Arc<Self>) -> Routes {
-        self.catalog.routes().add_service(FenceServiceServer::new(Service(Arc::clone(self))))
+        let service = Service(Arc::clone(self));
+        self.catalog.routes().add_service(FenceServiceServer::new(service.clone())).add_service(StorageServiceServer::new(service))
     }
 
     pub(in crate::serve) async fn describe(&self) -> pb::DescribeFencingResponse {
@@ -105,11 +108,11 @@ impl FenceNode {
             shares.await_calls(request.lost_incarnation.map(Incarnation::new), UNFENCED_WAIT_MAX).await;
         let is_ceph = |volume: &_| shares.of_volume(*volume).is_some_and(|slot| matches!(slot.storage(), Some(Storage::Ceph(_))));
         pb::AwaitCallsResponse {
-            any_file: of_lost || files.len() > FILES_NAMED_MAX,
+            any_file: of_lost || !self.has_settled_restart.load(Ordering::Relaxed) || files.len() > FILES_NAMED_MAX,
             files: files.iter().take(FILES_NAMED_MAX).map(convert::file_key_to).collect(),
             longest_ms: millis(longest),
             only_ceph: volumes.iter().all(is_ceph),
-            works_elsewhere: shares.work_elsewhere(&volumes),
+            works_elsewhere: volumes.iter().any(|volume| shares.hangs_alone(*volume)),
         }
     }
 
@@ -177,5 +180,20 @@ impl FenceService for Service {
 
     async fn await_calls(&self, request: Request<pb::AwaitCallsRequest>) -> Answer<pb::AwaitCallsResponse> {
         Ok(Response::new(self.0.await_calls(request.into_inner()).await))
+    }
+}
+
+#[tonic::async_trait]
+impl StorageService for Service {
+    async fn try_storage(&self, request: Request<pb::TryStorageRequest>) -> Answer<pb::TryStorageResponse> {
+        let Some((_, shares)) = &self.0.front else { return Ok(Response::new(pb::TryStorageResponse::default())) };
+        Ok(Response::new(pb::TryStorageResponse { works: shares.try_storage(request.into_inner().share).await }))
+    }
+
+    async fn greet_ceph(&self, request: Request<pb::GreetCephRequest>) -> Answer<pb::GreetCephResponse> {
+        let asked = request.into_inner().daemons;
+        let daemons = reach::greet(asked.iter().filter_map(|daemon| daemon.parse().ok()).collect()).await;
+        let has_slow_call = self.0.front.as_ref().is_some_and(|(_, shares)| reach::has_slow_call(shares));
+        Ok(Response::new(pb::GreetCephResponse { daemons: daemons.iter().map(ToString::to_string).collect(), has_slow_call }))
     }
 }

@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{FenceOrder, FencePhase, ServerId};
-use raft::Consistency;
+use lease::{FenceOrder, ServerId};
 use smb::Shares;
 use smb::files::Storage;
 use tokio::task::spawn_blocking;
@@ -17,7 +16,6 @@ use tokio::time::{Instant, sleep};
 use super::FenceNode;
 use super::ceph::CEPH_PORTS;
 use super::connections::{self, Connection};
-use super::mounts::Mounts;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// How long a connection stays unread before its reader counts as stalled. The share has hung for 10 s before that.
@@ -70,8 +68,7 @@ impl FenceNode {
         if hung.is_empty() {
             return false;
         }
-        let own = self.table(Consistency::Stale).await.ok().and_then(|mut table| table.servers.remove(&server));
-        let mounts = own.filter(|own| own.phase == FencePhase::Armed).and_then(|own| Mounts::decode(&own.mounts));
+        let mounts = self.armed_mounts(server).await;
         mounts.is_some_and(|mounts| hung.iter().any(|mount| mount.is_fuse && mounts.session_of(mount).is_some()))
     }
 }

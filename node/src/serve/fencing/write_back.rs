@@ -21,19 +21,24 @@ pub(super) async fn watch(shares: Arc<Shares>) {
         tokio::time::sleep(LOOK_EVERY).await;
         let is_near = shares.is_cut_off() || shares.is_suspended();
         if !std::mem::replace(&mut was_near, is_near) && is_near && !threads.are_all_busy() {
-            for point in shares.iter().filter_map(|slot| kernel_mount(slot.storage()?)).collect::<BTreeSet<_>>() {
-                threads.run_detached(move || sync(&point));
+            for point in kernel_mounts(&shares) {
+                threads.run_detached(move || {
+                    if let Err(error) = sync(&point) {
+                        tracing::warn!(point = %point.display(), %error, "the node cannot sync a mount before its fence; writes that no client has flushed may be lost");
+                    }
+                });
             }
         }
     }
 }
 
-fn kernel_mount(storage: Storage) -> Option<PathBuf> {
-    if let Storage::Ceph(mount) = storage { (!mount.is_fuse).then_some(mount.point) } else { None }
+/// The mount points of the kernel's CephFS client on which the node has shares.
+pub(in crate::serve) fn kernel_mounts(shares: &Shares) -> BTreeSet<PathBuf> {
+    let point = |storage| if let Storage::Ceph(mount) = storage { (!mount.is_fuse).then_some(mount.point) } else { None };
+    shares.iter().filter_map(|slot| point(slot.storage()?)).collect()
 }
 
-fn sync(point: &Path) {
-    if let Err(error) = std::fs::File::open(point).and_then(|top| Ok(rustix::fs::syncfs(top)?)) {
-        tracing::warn!(point = %point.display(), %error, "the node cannot sync a mount before its fence; writes that no client has flushed may be lost");
-    }
+/// It blocks while the mount hangs.
+pub(in crate::serve) fn sync(point: &Path) -> std::io::Result<()> {
+    Ok(rustix::fs::syncfs(std::fs::File::open(point)?)?)
 }

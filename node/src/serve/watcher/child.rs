@@ -13,6 +13,7 @@ use futures::future::{join_all, select_ok};
 use rpc::proto::v1 as pb;
 use rustix::io::retry_on_intr;
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
+use smb::files::Threads;
 use smb::pool::{self, PoolAddress};
 use tenure_sdk::Admin;
 use tokio::signal::unix::{SignalKind, signal};
@@ -22,9 +23,12 @@ use tokio_util::sync::CancellationToken;
 use super::{Facts, Message};
 use crate::credentials::load_tls;
 use crate::exit::Failure;
+use crate::serve::fencing::sync_mount;
 
 /// How long a report may take. Soon after that the life ends by itself.
 const REPORT_WITHIN: Duration = Duration::from_secs(3);
+/// How long the report waits for the sync of the node's mounts.
+const SYNC_WITHIN: Duration = Duration::from_millis(1500);
 /// Room for the longest message, in bytes.
 const PACKET_BYTES_MAX: usize = 64 << 10;
 
@@ -34,13 +38,18 @@ pub(crate) async fn watch_parent(parent: u32) -> Result<(), Failure> {
     rustix::thread::set_name(c"node-watcher").ok();
     // systemd sends SIGTERM to all processes of a service whose main process has died.
     let _ignored = [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::hangup()].map(signal);
-    let (facts, sockets) = listen().map_err(|error| Failure::Refused(format!("the watcher cannot read from its node: {error}")))?;
+    let (mut facts, sockets) =
+        listen().map_err(|error| Failure::Refused(format!("the watcher cannot read from its node: {error}")))?;
     // A closed socket is no proof. The kernel gives the watcher another parent when the node's last thread has ended.
     while std::os::unix::process::parent_id() == parent {
         sleep(Duration::from_millis(1)).await;
     }
     let addresses = facts.addresses.iter().filter_map(|address| address.parse::<PoolAddress>().ok());
     let removed = addresses.filter(|address| pool::remove(address).is_ok()).map(|address| address.ip.to_string()).collect();
+    if has_lost_writes(&facts.mounts).await {
+        // The cluster then fences the machine, and marks the opens with unstored writes as damaged.
+        facts.incarnation = None;
+    }
     let told = CancellationToken::new();
     let reset = async {
         if !sockets.is_empty() {
@@ -50,6 +59,18 @@ pub(crate) async fn watch_parent(parent: u32) -> Result<(), Failure> {
     };
     let (reported, ()) = tokio::join!(report(&facts, removed).inspect(|_| told.cancel()), reset);
     reported.map_err(|why| Failure::Refused(format!("the node has died, and its watcher could not tell the cluster: {why}")))
+}
+
+/// Syncs the mounts. True if one reports an error.
+///
+/// A mount that is only slow counts as intact, because its eviction would throw away the very writes that it is storing.
+async fn has_lost_writes(mounts: &[String]) -> bool {
+    let threads = Threads::new(mounts.len().max(1));
+    let syncs = mounts.iter().cloned().map(|point| timeout(SYNC_WITHIN, threads.run(move || sync_mount(point.as_ref()))));
+    join_all(syncs)
+        .await
+        .into_iter()
+        .any(|synced| matches!(synced, Ok(Err(error)) if error.kind() != io::ErrorKind::PermissionDenied))
 }
 
 /// Reads the node's messages until it closes the socket.

@@ -27,6 +27,7 @@ pub(super) async fn text(web: &Web) -> String {
     addresses(&mut registry, web);
     domain(&mut registry, web.catalog.account_state());
     fences(&mut registry, &web.fences.describe().await);
+    durable_writes(&mut registry, web.fences.shares());
     if let Some(front) = web.catalog.front() {
         let clients = front.clients.get();
         gauge(
@@ -168,6 +169,13 @@ fn domain(registry: &mut Registry, state: AccountState) {
     ] {
         gauge(registry, name, help, (state == of).into());
     }
+}
+
+/// The durable opens whose writes are at risk, or lost.
+fn durable_writes(registry: &mut Registry, shares: Option<&smb::Shares>) {
+    let (unstored, damaged) = shares.map(|shares| (shares.unstored_opens(), shares.damaged_opens())).unwrap_or_default();
+    gauge(registry, "opens_with_unstored_writes", "Durable opens of this node that a power cut would damage", unstored);
+    counter(registry, "damaged_opens", "Durable opens that may have lost answered writes, on any node", damaged);
 }
 
 /// The fences, and the changes that have landed late.

@@ -18,6 +18,7 @@ struct Share {
     /// As the value of a label. The client library escapes nothing.
     name: String,
     working: bool,
+    hangs_for: Duration,
     schedule_fails: bool,
     space: ShareSpace,
     connections: u64,
@@ -26,7 +27,10 @@ struct Share {
 
 type Value = fn(&Share) -> u64;
 
-const GAUGES: [(&str, &str, Value); 5] = [
+const GAUGES: [(&str, &str, Value); 6] = [
+    ("share_hang_seconds", "How long a call of this node to the share's file system has hung; 0 during the first 10", |share| {
+        share.hangs_for.as_secs()
+    }),
     ("share_schedule_failing", "1 if the last scheduled snapshot has failed, or old ones stay", |share| {
         share.schedule_fails.into()
     }),
@@ -46,6 +50,7 @@ impl ShareMetrics {
         let shares = shares.iter().map(|slot| Share {
             name: slot.config().name.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"),
             working: slot.is_working(),
+            hangs_for: shares.hang_of(&slot).map(|(waited, _)| waited).unwrap_or_default(),
             schedule_fails: slot.config().schedule_problem.is_some(),
             space: slot.space().unwrap_or_default(),
             connections: connections.get(&slot.config().share.get()).copied().unwrap_or_default(),

@@ -18,6 +18,7 @@ use crate::proto::v1::member_service_client::MemberServiceClient;
 use crate::proto::v1::membership_service_client::MembershipServiceClient;
 use crate::proto::v1::netlogon_service_client::NetlogonServiceClient;
 use crate::proto::v1::rate_service_client::RateServiceClient;
+use crate::proto::v1::storage_service_client::StorageServiceClient;
 use crate::proto::v1::traffic_service_client::TrafficServiceClient;
 use crate::status::reason;
 
@@ -92,6 +93,15 @@ impl Admin {
         confirm_fence(ConfirmFenceRequest) -> ConfirmFenceResponse;
         /// Waits a moment for one node's calls to the storage. Only nodes may call it.
         await_calls(AwaitCallsRequest) -> AwaitCallsResponse;
+    }
+
+    calls! { StorageServiceClient:
+        /// Has one node write and sync a file in a share.
+        #[doc(hidden)]
+        try_storage(TryStorageRequest) -> TryStorageResponse;
+        /// Has one node connect to daemons of Ceph.
+        #[doc(hidden)]
+        greet_ceph(GreetCephRequest) -> GreetCephResponse;
     }
 
     calls! { CertificateServiceClient:

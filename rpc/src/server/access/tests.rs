@@ -74,6 +74,7 @@ const TABLE: &str = "
     tenure.v1.ShareService/CompareUsers                    node
     tenure.v1.ShareService/DescribeShares                  admin viewer
     tenure.v1.ShareService/TakeProbeTurn                   node
+    tenure.v1.StorageService/*                             node
     tenure.v1.TrafficService/ListSessionTraffic            node admin viewer
 ";
 

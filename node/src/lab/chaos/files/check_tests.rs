@@ -200,6 +200,10 @@ fn only_a_node_that_is_cut_off_may_fail_a_close() {
     for happenings in [run(true, None, &[("kill", 0, 1)]), run(false, None, &[("pause", 0, 1)])] {
         assert_eq!(broken(close(), &happenings), [Rule::UnexpectedError]);
     }
+    let elsewhere = |path: &str| vec![Event { node: 2, path: path.to_owned(), ..answered_to("CLOSE", "UNEXPECTED_IO_ERROR") }];
+    assert_eq!(broken(elsewhere("file"), &run(true, None, &[("cable", 0, 1)])), [Rule::UnexpectedError]);
+    assert_eq!(broken(elsewhere("kept/file"), &run(true, None, &[("cable", 0, 1)])), [], "a damaged handle fails on every node");
+    assert_eq!(broken(elsewhere("kept/file"), &run(true, None, &[("osd-away", 0, 1)])), [Rule::UnexpectedError]);
 }
 
 #[test]

@@ -17,7 +17,7 @@ enum Effect {
     Orderly,
     /// A node is lost before it can record the handles that it has granted early.
     Outage,
-    /// A node can be fenced, or reset its mount's connections. Its CLOSE then reports that writes may be lost.
+    /// A node can be fenced, or reset its mount's connections. Its clients are then told that writes may be lost.
     CutOff,
     /// A node's disk is full.
     NoRoom,
@@ -26,7 +26,7 @@ enum Effect {
 }
 
 /// Each kind of fault, by the first word of its name.
-const KINDS: [(&str, &[Effect]); 18] = [
+const KINDS: [(&str, &[Effect]); 23] = [
     ("kill", &[Effect::Outage]),
     ("kill-all", &[Effect::Outage]),
     ("full", &[Effect::Outage, Effect::NoRoom]),
@@ -35,11 +35,16 @@ const KINDS: [(&str, &[Effect]); 18] = [
     ("partition", &[Effect::Outage, Effect::CutOff]),
     ("one-way", &[Effect::Outage, Effect::CutOff]),
     ("cable", &[Effect::Outage, Effect::CutOff]),
+    ("storage-cable", &[Effect::Outage, Effect::CutOff]),
+    ("reboot", &[Effect::Outage, Effect::CutOff]),
     ("unknown", &[Effect::Outage, Effect::CutOff]),
     ("stop", &[Effect::Orderly]),
     ("restart", &[Effect::Orderly]),
     ("drain", &[Effect::Orderly]),
     ("catalog", &[Effect::Orderly]),
+    ("osd-away", &[Effect::Orderly]),
+    ("mds-away", &[Effect::Orderly]),
+    ("monitors-away", &[Effect::Orderly]),
     ("upgrade", &[Effect::Orderly]),
     ("upgrade-older", &[Effect::Orderly, Effect::OtherBuild]),
     ("reset", &[]),
@@ -110,11 +115,9 @@ impl Circumstances {
     pub(super) fn excuses(&self, rule: Rule, earlier: &[&Event], event: &Event) -> bool {
         let is_allowed = match (rule, &event.what) {
             (Rule::UnexpectedError, What::Request { request, status: Some(status), .. }) => {
-                let is_failed_close = request == "CLOSE" && ["UNEXPECTED_IO_ERROR", "IO"].contains(&status.as_str());
-                (NO_ROOM.contains(&status.as_str()) && self.meets(Effect::NoRoom, event.begun, event.ended))
-                    || (is_failed_close
-                        && self.is_attached
-                        && self.near(event.ended).any(|fault| fault.effects.contains(&Effect::CutOff)))
+                let is_io_error = ["UNEXPECTED_IO_ERROR", "IO"].contains(&status.as_str());
+                NO_ROOM.contains(&status.as_str()) && self.meets(Effect::NoRoom, event.begun, event.ended)
+                    || is_io_error && self.may_have_lost_writes(request, event)
             }
             // A lock goes through the log, so the handle of a granted lock is no longer an early one.
             (Rule::LostHandle, What::Reconnected { opened, locked: false, .. }) => {
@@ -139,6 +142,17 @@ impl Circumstances {
             }
         }
         counts
+    }
+
+    /// True if a fence may have taken the unstored writes of the open that this request is for.
+    fn may_have_lost_writes(&self, request: &str, event: &Event) -> bool {
+        // Only the workload `handles` has durable handles on shares that do not sync each write. A damaged one fails on every node.
+        let may_be_damaged =
+            event.path.starts_with("kept/") && event.share != Some(ShareKind::Available) && !event.client.starts_with("nfs");
+        // The check does not know the node behind an address of the pool.
+        let is_hit = |fault: &Fault| event.node == 0 || fault.nodes.is_empty() || fault.nodes.contains(&event.node);
+        let mut cut_offs = self.near(event.ended).filter(|fault| self.is_attached && fault.effects.contains(&Effect::CutOff));
+        cut_offs.any(|fault| may_be_damaged && ["WRITE", "CLOSE"].contains(&request) || request == "CLOSE" && is_hit(fault))
     }
 
     fn meets(&self, effect: Effect, from: Moment, until: Moment) -> bool {

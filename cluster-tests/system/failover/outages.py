@@ -1,0 +1,103 @@
+"""Checks on CephFS that an outage of the storage costs only its time, and that a machine at fault is fenced (docs/outages.md)."""
+
+import json
+import socket
+import time
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+from harness import mounts
+from harness.host import equal, has, logged, run, until
+from harness.machines import NODES
+from harness.runner import Checks
+from history.durable import FAILED, DurableFile
+from history.lab import POOL, STORAGES, Lab
+
+ALONE = "it times failovers"
+# Longer than any time after which a node or the leader acts on a call that hangs.
+OUTAGE_SECONDS = 25
+# How long clients may wait for a machine that has lost its storage network or its power.
+WAIT_MAX = 20
+
+
+def blocklist() -> list[str]:
+    return [line for line in run("ceph", "osd", "blocklist", "ls").splitlines() if line.startswith("10.0.0.")]
+
+
+def costs_only_its_time(lab: Lab, daemon: str) -> None:
+    files = [DurableFile("available", address, f"{daemon}-{address}") for address in POOL]
+    # This client moves during the outage, so its old node's call keeps its file in quarantine.
+    mover = DurableFile("available", POOL[0], f"{daemon}-mover")
+    before = (lab.addresses(), blocklist())
+    with ThreadPoolExecutor() as clients:
+        with mounts.paused(daemon):
+            begun = time.monotonic()
+            writes = [clients.submit(file.append) for file in (*files, mover)]
+            folders = [clients.submit((point / "plain" / f"{daemon}-{node}").mkdir) for node, point in zip(NODES, lab.points, strict=True)]
+            time.sleep(1)
+            mover.returning.host = POOL[1]
+            mover.client.socket.shutdown(socket.SHUT_RDWR)
+            until("status shows the hang", lambda: "the storage hangs on" in lab.status().get("summary", ""))
+            doctor = lab.tenure("doctor")
+            equal(doctor.returncode, 1)
+            has(doctor.stdout, "its file system does not answer: a call has waited for")
+            assert max(lab.metric(node, 'share_hang_seconds{share="available"}') for node in NODES) >= 10
+            time.sleep(max(0, begun + OUTAGE_SECONDS - time.monotonic()))
+        equal([write.result() for write in writes], ["OK"] * 4)
+        equal([made.result() for made in folders], [None] * 3)
+    until("status is healthy again", lambda: lab.status()["summary"].startswith("Healthy"))
+    equal([(file.finish(), file.reconnects) for file in files], [(["OK"] * 3, 0)] * 3)
+    equal((mover.finish(), (lab.addresses(), blocklist())), (["OK"] * 3, before))
+
+
+def an_osd_is_away(lab: Lab) -> None:
+    costs_only_its_time(lab, "ceph-osd")
+
+
+def the_metadata_server_is_away(lab: Lab) -> None:
+    costs_only_its_time(lab, "ceph-mds")
+
+
+def goes_on_in_time(copy: DurableFile, available: DurableFile, begun: float) -> None:
+    equal(available.finish(), ["OK"] * 3)
+    waited = time.monotonic() - begun
+    print(f"        the client has waited for {waited:.1f} s", flush=True)
+    assert waited < WAIT_MAX
+    equal(copy.finish(), [FAILED] * 3)
+
+
+def writing_on_n2(lab: Lab, name: str) -> tuple[DurableFile, DurableFile]:
+    lab.move(POOL[1], 2)
+    copy, available = DurableFile("plain", POOL[1], name), DurableFile("available", POOL[1], name)
+    equal([available.append(), copy.append()], ["OK"] * 2)
+    return copy, available
+
+
+def the_leader_loses_its_storage_network(lab: Lab) -> None:
+    if lab.leader() != 2:
+        lab.insist("leader", "transfer", "--to", "n2")
+    files = writing_on_n2(lab, "cut")
+    with lab.without_storage_network(2):
+        goes_on_in_time(*files, time.monotonic())
+    logged(partial(lab.log, 2), "this node cannot reach Ceph")
+    lab.await_fences("Ceph evicts client.")
+
+
+def a_machine_is_back_at_once(lab: Lab) -> None:
+    files, begun = writing_on_n2(lab, "reboot"), time.monotonic()
+    lab.reboot(2)
+    goes_on_in_time(*files, begun)
+    lab.settle()
+    sessions = json.loads(run("ceph", "tell", "mds.shared:0", "client", "ls"))
+    equal(len(sessions), len(NODES))
+
+
+def checks() -> Checks:
+    """The checks share one site, because Ceph is slow to start."""
+    with Lab(STORAGES["ceph"]) as lab:
+        lab.serve(["plain", "available"])
+        lab.await_fences("Ceph evicts client.")
+        for node, address in zip(NODES, POOL, strict=True):
+            lab.move(address, node)
+        for check in (an_osd_is_away, the_metadata_server_is_away, the_leader_loses_its_storage_network, a_machine_is_back_at_once):
+            yield check.__name__, partial(check, lab)

@@ -1,0 +1,193 @@
+//! Finds out whether a share's storage hangs for this node alone, or for all (docs/outages.md).
+//!
+//! Only the first is a reason to move addresses or to fence. A node that merely has no call under way proves nothing, so the nodes try a write.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use lease::{OUTAGES_SINCE, VolumeId};
+use rpc::proto::v1 as pb;
+use storage::Storage;
+use tokio::time::{sleep, timeout};
+
+use super::{Member, Shares, Slot};
+use crate::share::Share;
+
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The nodes try the storage while a call has been under way for so long.
+const TRY_AFTER: Duration = Duration::from_secs(2);
+/// How long a try may take, and how long the answer about another node's.
+const TRY_WITHIN: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(2500));
+/// Rounds in a row in which only this node's try has to hang. At the start and the end of an outage, one node is ahead of another.
+const ROUNDS_ALONE_MIN: u32 = 3;
+/// Tries of one share that may hang at a time. Each keeps a thread.
+pub(super) const TRIES_MAX: usize = 4;
+
+/// The result of one try by each node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Round {
+    /// The storage has answered this node.
+    Answers,
+    /// It has answered only other nodes.
+    HangsAlone,
+    /// It has answered no node, or a part of it is away for all.
+    HangsForAll,
+}
+
+/// The rounds of one share so far.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Outage {
+    rounds_alone: u32,
+    /// The start of the oldest call, while this node's tries hang.
+    hangs_since: Option<Instant>,
+    /// The end of the last round in which the storage has hung for all nodes.
+    common_until: Option<Instant>,
+}
+
+impl Outage {
+    /// Adds a round that has ended at `now`, for a call that began at `begun`.
+    pub fn note(&mut self, round: Round, begun: Instant, now: Instant) {
+        self.rounds_alone = if round == Round::HangsAlone { self.rounds_alone.saturating_add(1) } else { 0 };
+        self.hangs_since = (round != Round::Answers).then(|| self.hangs_since.unwrap_or(begun));
+        if round == Round::HangsForAll {
+            self.common_until = Some(now);
+        }
+    }
+
+    /// True if the storage hangs for this node, and works for another.
+    pub fn hangs_alone(self) -> bool {
+        self.rounds_alone >= ROUNDS_ALONE_MIN
+    }
+
+    /// From when on the wait of a call that began at `begun` counts against this node.
+    pub fn blamed_since(self, begun: Instant) -> Instant {
+        self.common_until.map_or(begun, |until| until.max(begun))
+    }
+}
+
+impl Slot {
+    /// How long the share's storage has not answered this node. Zero during the first [`Share::HANGS_AFTER`].
+    fn hangs_for(&self) -> Duration {
+        let since = self.outage.lock().hangs_since.into_iter().chain(self.looks.oldest_job()).min();
+        since.map(|since| since.elapsed()).filter(|waited| *waited >= Share::HANGS_AFTER).unwrap_or_default()
+    }
+
+    /// When the oldest call began that the node has under way for the share, for a client or for itself.
+    #[doc(hidden)]
+    pub fn oldest_call(&self) -> Option<Instant> {
+        let of_clients = self.served_now().and_then(|share| share.volume.threads().oldest_job());
+        [of_clients, self.looks.oldest_job(), self.tries.oldest_job()].into_iter().flatten().min()
+    }
+
+    /// The result of writing and syncing a new file. None if that has not ended in time.
+    async fn try_storage(&self, node: &str) -> Option<storage::Result<()>> {
+        let (path, node) = (self.config().path.clone(), node.to_owned());
+        let is_writable = self.served_now().is_some_and(|share| !share.volume.is_read_only());
+        // A share that is not served may be a bare mount point, in which the node must leave no folder.
+        let work = move || if is_writable { storage::try_storage(&path, &node) } else { Ok(rustix::fs::statvfs(&path).map(drop)?) };
+        if self.tries.are_all_busy() {
+            sleep(TRY_WITHIN.0).await;
+            return None;
+        }
+        timeout(TRY_WITHIN.0, self.tries.run(work)).await.ok()
+    }
+}
+
+impl Shares {
+    /// Carries out `TryStorage`.
+    #[doc(hidden)]
+    pub async fn try_storage(&self, share: u64) -> bool {
+        let (Some(slot), Some(running)) = (self.with_id(share).filter(|slot| slot.is_working()), self.running.get()) else {
+            return false;
+        };
+        slot.try_storage(&running.node).await == Some(Ok(()))
+    }
+
+    /// Says whether a daemon of Ceph answers no node. Calls for its objects hang, and a try for another object may still succeed.
+    #[doc(hidden)]
+    pub fn note_ceph_daemon_away(&self, is_away: bool) {
+        self.is_ceph_daemon_away.store(is_away, Ordering::Relaxed);
+    }
+
+    fn outage_of(&self, volume: VolumeId) -> Outage {
+        self.with_id(volume.get()).map(|slot| *slot.outage.lock()).unwrap_or_default()
+    }
+
+    /// True if this volume's storage hangs for this node, and works for another.
+    #[doc(hidden)]
+    pub fn hangs_alone(&self, volume: VolumeId) -> bool {
+        self.outage_of(volume).hangs_alone()
+    }
+
+    /// See [`Outage::blamed_since`].
+    pub(super) fn hangs_alone_since(&self, volume: VolumeId, begun: Instant) -> Instant {
+        self.outage_of(volume).blamed_since(begun)
+    }
+
+    /// Runs until it is dropped. Shares on one mount have their rounds together.
+    pub(super) async fn watch_for_outages(&self) {
+        loop {
+            sleep(LOOK_EVERY).await;
+            let mut slow: BTreeMap<_, Vec<(Arc<Slot>, Instant)>> = BTreeMap::new();
+            for slot in self.iter().filter(|slot| slot.config().inside.is_none()) {
+                match slot.oldest_call().filter(|begun| begun.elapsed() >= TRY_AFTER) {
+                    Some(begun) => slow.entry(slot.write_cache().ok_or(slot.config().share)).or_default().push((slot, begun)),
+                    None => slot.outage.lock().note(Round::Answers, Instant::now(), Instant::now()),
+                }
+            }
+            let note = async |slots: &Vec<(Arc<Slot>, Instant)>| {
+                let round = self.round(&slots[0].0).await;
+                for (slot, begun) in slots {
+                    slot.outage.lock().note(round, *begun, Instant::now());
+                }
+            };
+            join_all(slow.values().map(note)).await;
+        }
+    }
+
+    async fn round(&self, slot: &Slot) -> Round {
+        let (Some(running), share) = (self.running.get(), slot.config().share) else { return Round::Answers };
+        let (others, members) = (running.others.clone().within(TRY_WITHIN.1), self.members().unwrap_or_default());
+        let works_for = async |member: &Member| {
+            let serves = member.share(share).is_some_and(|theirs| theirs.served && !theirs.hangs);
+            let request = pb::TryStorageRequest { share: share.get() };
+            // A node of an older version cannot be asked for a try.
+            let is_older = running.near.rule_level() < OUTAGES_SINCE;
+            serves && (is_older || others.try_storage(&member.address, request).await.is_ok_and(|answer| answer.works))
+        };
+        let (own, elsewhere) = tokio::join!(slot.try_storage(&running.node), join_all(members.iter().map(works_for)));
+        let is_part_away = matches!(slot.storage(), Some(Storage::Ceph(_))) && self.is_ceph_daemon_away.load(Ordering::Relaxed);
+        match own {
+            Some(_) => Round::Answers,
+            None if elsewhere.contains(&true) && !is_part_away => Round::HangsAlone,
+            None => Round::HangsForAll,
+        }
+    }
+
+    /// How long a call to a share has hung, and a sentence for operators: what hangs, and whether other nodes have the same trouble.
+    #[doc(hidden)]
+    pub fn hang_of(&self, slot: &Slot) -> Option<(Duration, String)> {
+        let (waited, volume) = (slot.hangs_for(), slot.config().volume);
+        if !waited.is_zero() {
+            let whose = if self.hangs_alone(volume) { "it works for another node" } else { "no other node shows that it works" };
+            return Some((waited, format!("{}: a call has waited for {} s, and {whose}", rpc::HANGS, waited.as_secs())));
+        }
+        let oldest = self.fencing.calls.oldest_name_change(volume).filter(|_| slot.config().inside.is_none());
+        let (path, waited) = oldest.filter(|(_, waited)| *waited >= Share::HANGS_AFTER)?;
+        let cure = match slot.storage() {
+            Some(Storage::Gluster(_)) => "; if a brick keeps the lock of a lost machine, restart that brick",
+            Some(Storage::Local | Storage::Ceph(_) | Storage::Other) | None => "",
+        };
+        Some((
+            waited,
+            format!(
+                "{} for '{path}': a deletion or rename has waited for {} s, and blocks that folder{cure}",
+                rpc::HANGS,
+                waited.as_secs()
+            ),
+        ))
+    }
+}

@@ -1,0 +1,222 @@
+//! The changes of durable opens that the storage may not have yet, and the reports that the table gets of them (docs/outages.md).
+//!
+//! The table may take an open's writes for unstored when they are stored. It must never err the other way.
+
+mod damage;
+mod sweep;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Instant;
+
+use lease::{OPENS_PER_ORDER_MAX, OpenId, SessionId, Writes, WrittenOpen};
+use parking_lot::Mutex;
+use storage::{Handle, SyncMark};
+use tokio::sync::{Notify, RwLock};
+use tokio_util::sync::CancellationToken;
+
+pub(crate) use self::damage::Damage;
+use crate::share::{Cost, Share};
+use crate::shares::FenceOrders;
+
+/// The durable opens of all incarnations of one node.
+#[derive(Debug, Default)]
+pub(crate) struct Unstored {
+    /// The way to the log. A file service outside a node has none, and tracks no open.
+    pub(crate) orders: OnceLock<Arc<dyn FenceOrders>>,
+    /// The opens that need a sync or a report. An entry keeps its descriptor, because only that gets the error of a failed write.
+    pending: Mutex<BTreeMap<(SessionId, OpenId), Arc<Tracked>>>,
+    wake: Notify,
+    /// Held for writing during a report of `Stored`, so that a report of `Unstored` cannot overtake it.
+    reporting: RwLock<()>,
+    /// The number of opens in that report.
+    being_reported: AtomicUsize,
+}
+
+/// One durable open with the right to write.
+#[derive(Debug)]
+pub(crate) struct Tracked {
+    open: WrittenOpen,
+    session: SessionId,
+    share: Arc<Share>,
+    handle: Arc<Handle>,
+    /// Cancelled when the open is closed, or has lost its session.
+    closed: CancellationToken,
+    progress: Mutex<Progress>,
+}
+
+#[derive(Debug)]
+struct Progress {
+    /// The number of changes that were answered without a sync, and how many of them a sync has covered since.
+    changes: u64,
+    synced: u64,
+    changed_at: Instant,
+    in_table: InTable,
+    /// The error of a sync that no client has asked for.
+    failure: Option<storage::Error>,
+    /// The open has lost its session, and a task stores its writes.
+    is_leaving: bool,
+}
+
+/// The node's knowledge of the open's state in the table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum InTable {
+    Unstored,
+    /// The table has the open as stored, or may have.
+    Stored,
+    /// A report of `Stored` got no answer, and can still arrive at any time. So each further change is synced before its answer.
+    Uncertain,
+}
+
+impl Tracked {
+    /// `is_reconnected` says that another session has had the open before.
+    pub(crate) fn new(open: &crate::Open, session: SessionId, is_reconnected: bool) -> Arc<Tracked> {
+        let progress = Progress {
+            changes: (is_reconnected || open.handle.has_written()).into(),
+            synced: 0,
+            changed_at: Instant::now(),
+            in_table: if is_reconnected { InTable::Stored } else { InTable::Unstored },
+            failure: None,
+            is_leaving: false,
+        };
+        Arc::new(Tracked {
+            open: WrittenOpen { file: open.key.clone(), open: open.id, session: Some(session) },
+            session,
+            share: Arc::clone(&open.share),
+            handle: Arc::clone(&open.handle),
+            closed: open.closed.clone(),
+            progress: Mutex::new(progress),
+        })
+    }
+
+    /// The number of unsynced changes so far. A sync that begins afterwards covers them.
+    pub(crate) fn changes(&self) -> u64 {
+        self.progress.lock().changes
+    }
+
+    pub(crate) fn note_synced(&self, changes: u64) {
+        let mut progress = self.progress.lock();
+        progress.synced = progress.synced.max(changes);
+    }
+
+    /// The error of a sync in the background. That sync has taken the error which close(2) would have reported.
+    pub(crate) fn failure(&self) -> Option<storage::Error> {
+        self.progress.lock().failure
+    }
+
+    fn key(&self) -> (SessionId, OpenId) {
+        (self.session, self.open.open)
+    }
+
+    /// Syncs the changes so far. False if the storage may have lost some.
+    async fn sync(&self) -> bool {
+        let (changes, handle) = (self.changes(), Arc::clone(&self.handle));
+        if self.progress.lock().synced < changes && self.failure().is_none() {
+            let sync = move || handle.flush_with_attributes().and_then(|()| handle.check_syncs_since(SyncMark::default()));
+            match self.share.run(Cost::Long, sync).await {
+                // Another node has deleted the file, or the file system has no fsync(2). No later sync could do more.
+                Ok(()) | Err(storage::Error::NotFound | storage::Error::InvalidParameter | storage::Error::Unsupported) => {
+                    self.note_synced(changes);
+                }
+                Err(error) => {
+                    let (share, path) = (self.share.config(), self.handle.table_path());
+                    tracing::error!(share = share.name, %path, %error, "a file cannot be synced, so answered writes may be lost");
+                    self.progress.lock().failure = Some(error);
+                }
+            }
+        }
+        self.failure().is_none()
+    }
+}
+
+impl Unstored {
+    /// The way to the log, once the table knows the state of writes.
+    pub(crate) fn active_orders(&self) -> Option<&Arc<dyn FenceOrders>> {
+        self.orders.get().filter(|orders| orders.knows_writes())
+    }
+
+    /// False if the table may lack the report.
+    pub(crate) async fn report(&self, writes: Writes, opens: Vec<WrittenOpen>) -> bool {
+        let Some(orders) = self.active_orders() else { return writes != Writes::Lost || opens.is_empty() };
+        for part in opens.chunks(OPENS_PER_ORDER_MAX) {
+            if !orders.note_writes(writes, part.to_vec()).await {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Has the sweep sync an open and report it, once it is idle.
+    pub(crate) fn add(&self, tracked: &Arc<Tracked>) {
+        let mut pending = self.pending.lock();
+        if pending.is_empty() {
+            self.wake.notify_one();
+        }
+        pending.entry(tracked.key()).or_insert_with(|| Arc::clone(tracked));
+    }
+
+    /// Forgets an open that is closed for good.
+    pub(crate) fn remove(&self, tracked: &Tracked) {
+        // The descriptor is closed outside the lock.
+        let _removed = self.pending.lock().remove(&tracked.key());
+    }
+
+    /// Notes a change that is about to be answered without a sync. False if the table may take it for stored, so that the caller has to sync it.
+    pub(crate) async fn note_change(&self, tracked: &Arc<Tracked>) -> bool {
+        let in_table = {
+            let mut progress = tracked.progress.lock();
+            (progress.changes, progress.changed_at) = (progress.changes + 1, Instant::now());
+            progress.in_table
+        };
+        self.add(tracked);
+        in_table == InTable::Unstored || Box::pin(self.report_unstored(tracked)).await
+    }
+
+    async fn report_unstored(&self, tracked: &Tracked) -> bool {
+        let _no_report_of_stored = self.reporting.read().await;
+        let in_table = tracked.progress.lock().in_table;
+        if in_table == InTable::Stored && self.report(Writes::Unstored, vec![tracked.open.clone()]).await {
+            tracked.progress.lock().in_table = InTable::Unstored;
+            return true;
+        }
+        in_table == InTable::Unstored
+    }
+
+    /// Tells the table of those opens that have had no change since their last sync.
+    async fn report_stored(&self, opens: Vec<Arc<Tracked>>) {
+        if opens.is_empty() {
+            return;
+        }
+        let _no_report_of_unstored = self.reporting.write().await;
+        let mut stored = Vec::new();
+        for tracked in opens {
+            let mut progress = tracked.progress.lock();
+            if progress.synced == progress.changes {
+                if progress.in_table == InTable::Unstored {
+                    progress.in_table = InTable::Stored;
+                }
+                self.being_reported.store(stored.len() + 1, Ordering::SeqCst);
+                self.remove(&tracked);
+                stored.push(Arc::clone(&tracked));
+            }
+        }
+        if !self.report(Writes::Stored, stored.iter().map(|tracked| tracked.open.clone()).collect()).await {
+            for tracked in stored {
+                tracked.progress.lock().in_table = InTable::Uncertain;
+                self.add(&tracked);
+            }
+        }
+        self.being_reported.store(0, Ordering::SeqCst);
+    }
+
+    /// The number of opens that the table does not have as stored yet.
+    pub(crate) fn count(&self) -> usize {
+        self.pending.lock().len() + self.being_reported.load(Ordering::SeqCst)
+    }
+
+    /// True while an earlier session's writes through this open wait for their sync on this node.
+    pub(crate) fn is_leaving(&self, open: OpenId) -> bool {
+        self.pending.lock().values().any(|tracked| tracked.open.open == open && tracked.closed.is_cancelled())
+    }
+}

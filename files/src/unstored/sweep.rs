@@ -1,0 +1,137 @@
+//! Stores the writes of durable opens: when they are idle, when they lose their session, and when the node stops.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use futures::future::join_all;
+use futures::stream::FuturesUnordered;
+use lease::{SessionId, VolumeId, Writes};
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+
+use super::{Tracked, Unstored};
+use crate::shares::Calls;
+
+const SWEEP_EVERY: Duration = Duration::from_millis(250);
+/// The node syncs an open after so long without a change. Most files are closed sooner, and never need it.
+const IDLE_AFTER: Duration = Duration::from_secs(3);
+/// Syncs of idle opens that run at a time on one volume. Clients need the other threads.
+const SYNCS_MAX: usize = 4;
+const RETRY_AFTER: Duration = Duration::from_millis(200);
+/// How long a node that stops waits for its syncs, and then for its report. Its service manager allows little more.
+const STOP_WITHIN: (Duration, Duration) = (Duration::from_secs(8), Duration::from_secs(2));
+
+impl Tracked {
+    /// True if it is idle, or if its client has flushed all its changes.
+    fn is_due(&self) -> bool {
+        let progress = self.progress.lock();
+        let is_flushed = progress.changes > 0 && progress.synced == progress.changes;
+        !progress.is_leaving && progress.changed_at.elapsed() >= if is_flushed { SWEEP_EVERY } else { IDLE_AFTER }
+    }
+}
+
+impl Unstored {
+    fn all_pending(&self) -> Vec<Arc<Tracked>> {
+        self.pending.lock().values().cloned().collect()
+    }
+
+    /// Runs until it is dropped. Each volume has a future of its own, so that one that hangs delays no other.
+    pub(crate) async fn sweep(self: &Arc<Self>, calls: &Arc<Calls>) {
+        let (mut running, mut busy, mut ticks) = (FuturesUnordered::new(), BTreeSet::new(), interval(SWEEP_EVERY));
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let is_idle = self.pending.lock().is_empty();
+            tokio::select! {
+                Some(volume) = running.next() => drop(busy.remove(&volume)),
+                () = self.wake.notified(), if is_idle => {}
+                _ = ticks.tick(), if !is_idle => {
+                    self.store_left(calls, |_| false);
+                    let mut due: BTreeMap<VolumeId, Vec<Arc<Tracked>>> = BTreeMap::new();
+                    for tracked in self.all_pending().into_iter().filter(|tracked| self.active_orders().is_some() && tracked.is_due()) {
+                        due.entry(tracked.open.file.volume).or_default().push(tracked);
+                    }
+                    for (volume, opens) in due.into_iter().filter(|(volume, _)| busy.insert(*volume)) {
+                        running.push(async move {
+                            self.store(opens).await;
+                            volume
+                        });
+                    }
+                }
+            }
+        }
+    }
+
+    async fn store(&self, opens: Vec<Arc<Tracked>>) {
+        for part in opens.chunks(SYNCS_MAX) {
+            join_all(part.iter().map(|tracked| self.sync_or_report(tracked))).await;
+        }
+        self.report_stored(opens).await;
+    }
+
+    /// Returns once the storage has the open's changes, or the table has it as damaged.
+    async fn sync_or_report(&self, tracked: &Tracked) {
+        if !tracked.sync().await {
+            while !self.report(Writes::Lost, vec![tracked.open.clone()]).await {
+                sleep(RETRY_AFTER).await;
+            }
+            self.remove(tracked);
+        }
+    }
+
+    /// The sessions that have opens with unstored writes.
+    pub(crate) fn sessions(&self) -> BTreeSet<SessionId> {
+        self.pending.lock().keys().map(|(session, _)| *session).collect()
+    }
+
+    /// Begins to store the writes of the opens that have lost their session, here or as `has_ended` says.
+    ///
+    /// On a remote mount each sync counts among the `calls`. So its file stays in quarantine until the table knows the result.
+    pub(crate) fn store_left(self: &Arc<Self>, calls: &Arc<Calls>, has_ended: impl Fn(SessionId) -> bool) {
+        let is_active = self.active_orders().is_some();
+        for tracked in self.all_pending().into_iter().filter(|tracked| tracked.closed.is_cancelled() || has_ended(tracked.session))
+        {
+            if !is_active {
+                self.remove(&tracked);
+                continue;
+            }
+            // The lock stays until the call counts, because another thread may ask for the calls right after this function.
+            let mut progress = tracked.progress.lock();
+            if std::mem::replace(&mut progress.is_leaving, true) {
+                continue;
+            }
+            let call = tracked.share.volume.mount().is_remote().then(|| calls.begin_sync(&tracked.open.file, tracked.session));
+            let (unstored, tracked) = (Arc::clone(self), Arc::clone(&tracked));
+            tokio::spawn(async move {
+                unstored.sync_or_report(&tracked).await;
+                drop(call);
+                unstored.report_stored(vec![Arc::clone(&tracked)]).await;
+                // The open is still pending if the report has failed, or if a late request has changed the file. The sweep then tries again.
+                tracked.progress.lock().is_leaving = false;
+            });
+        }
+    }
+
+    /// Stores all writes before the node stops. The table takes an orderly stop for proof of that, so it first learns of those that remain.
+    pub(crate) async fn store_all(&self) {
+        let opens = self.all_pending();
+        if self.active_orders().is_none() || opens.is_empty() {
+            return;
+        }
+        let syncs = timeout(STOP_WITHIN.0, join_all(opens.iter().map(|tracked| tracked.sync())));
+        let is_complete = syncs.await.is_ok_and(|synced| !synced.contains(&false));
+        let is_unsynced = |tracked: &&Arc<Tracked>| {
+            let progress = tracked.progress.lock();
+            !is_complete && progress.synced < progress.changes
+        };
+        let lost = opens.iter().filter(is_unsynced).map(|tracked| tracked.open.clone()).collect();
+        let report = async {
+            let is_reported = self.report(Writes::Lost, lost).await;
+            self.report_stored(opens.clone()).await;
+            is_reported
+        };
+        if timeout(STOP_WITHIN.1, report).await != Ok(true) && !is_complete {
+            tracing::error!("the node stops with unstored writes, and cannot tell the cluster of them");
+        }
+    }
+}

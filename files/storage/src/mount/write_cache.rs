@@ -1,0 +1,109 @@
+//! Tells whether a mount's unstored writes have survived since a node last used it, and whether its storage takes writes now (docs/outages.md).
+
+use std::fs::File;
+use std::io::{Read as _, Write as _};
+use std::os::fd::AsFd;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use rustix::fs::{AtFlags, Mode, OFlags, major, minor, openat, syncfs, unlinkat};
+
+use super::mount_table::all_mounts;
+use crate::data::flush::sync_folder;
+use crate::error::{Error, Result};
+use crate::mount;
+use crate::names::hidden_folder::{self, HIDDEN};
+use crate::volume::open_root;
+
+/// A file in the hidden folder of a share on a local disk. It has the id of the cache through which nodes have last served the share.
+const LAST_CACHE: &str = "last-cache";
+/// The hexadecimal digits of that id.
+const ID_DIGITS: u64 = 16;
+
+/// The id of the cache in which a mounted file system keeps unstored writes. A reboot or a new mount changes it, and a container does not.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct WriteCache(pub u64);
+
+impl WriteCache {
+    /// The cache of the file system with this device number. It does not call that file system.
+    pub fn of(device: u64) -> WriteCache {
+        WriteCache::of_named(&format!("{}:{}", major(device), minor(device)))
+    }
+
+    /// `device` is written as `major:minor`.
+    fn of_named(device: &str) -> WriteCache {
+        let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+        // Linux reuses device numbers. But it makes these folders anew for each mount, with a new inode number.
+        let folders = match std::fs::read_link(format!("/sys/dev/block/{device}")) {
+            Ok(disk) => {
+                ["/sys/fs/ext4", "/sys/fs/xfs"].map(|kind| Path::new(kind).join(disk.file_name().unwrap_or_default())).to_vec()
+            }
+            Err(_) => vec![Path::new("/sys/class/bdi").join(device)],
+        };
+        let mounted = folders.iter().find_map(|folder| folder.metadata().ok()).map(|facts| facts.ino());
+        WriteCache(xxhash_rust::xxh3::xxh3_64(format!("{boot} {device} {}", mounted.unwrap_or_default()).as_bytes()))
+    }
+
+    /// Stores what the cache holds. Fails with [`Error::NotFound`] if its mount is gone. It blocks while the mount hangs.
+    pub fn sync(self) -> Result<()> {
+        let mount = all_mounts()?.into_iter().find(|mount| WriteCache::of_named(&mount.device) == self).ok_or(Error::NotFound)?;
+        match File::open(mount.point).map_err(Error::from) {
+            // The node's user may have rights only below the mount's top. The mount is there, and writes back by itself.
+            Err(Error::AccessDenied) => Ok(()),
+            top => Ok(syncfs(top?)?),
+        }
+    }
+
+    /// The cache through which nodes have last served the share at this path. None if no node has noted one.
+    pub fn last_of(share: &Path) -> Result<Option<WriteCache>> {
+        let mut text = Vec::new();
+        match open_in(hidden_folder::directory(open_root(share)?, HIDDEN)?, LAST_CACHE, OFlags::RDONLY) {
+            Err(Error::NotFound) => return Ok(None),
+            file => file?.take(ID_DIGITS).read_to_end(&mut text)?,
+        };
+        Ok(u64::from_str_radix(&String::from_utf8_lossy(&text), 16).ok().map(WriteCache))
+    }
+
+    /// Notes on the disk that nodes serve the share at this path through this cache.
+    pub fn note_in(self, share: &Path) -> Result<()> {
+        let hidden = hidden_folder::directory(open_root(share)?, HIDDEN)?;
+        let mut file = open_in(&hidden, LAST_CACHE, OFlags::WRONLY | OFlags::CREATE)?;
+        file.write_all(format!("{:016x}", self.0).as_bytes())?;
+        file.sync_all()?;
+        sync_folder(hidden)
+    }
+}
+
+/// Writes and syncs a new file in the share at this path, and removes it. No cache can answer that.
+///
+/// Each node has a folder of its own, so that it does not wait for another's mount. Each try has a new file, which Ceph puts on other OSDs.
+pub fn try_storage(share: &Path, node: &str) -> Result<()> {
+    let folder = hidden_folder::directory(hidden_folder::directory(open_root(share)?, HIDDEN)?, &format!("tries-of-{node}"))?;
+    let name = format!("{:016x}", rand::random::<u64>());
+    let mut file = open_in(&folder, &name, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
+    let stored = file.write_all(b"try").and_then(|()| file.sync_data()).map_err(Error::from).and(mount::close(file));
+    stored.and(unlinkat(&folder, &name, AtFlags::empty()).map_err(Error::from))
+}
+
+fn open_in(folder: impl AsFd, name: &str, flags: OFlags) -> Result<File> {
+    Ok(openat(folder, name, flags | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::RUSR | Mode::WUSR)?.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_share_remembers_its_cache_and_a_try_leaves_no_file() {
+        let share = tempfile::tempdir().expect("a folder");
+        let cache = WriteCache::of(share.path().metadata().expect("it is there").dev());
+        assert_eq!(WriteCache::last_of(share.path()), Ok(None));
+        for noted in [WriteCache(7), cache] {
+            noted.note_in(share.path()).expect("noted");
+            assert_eq!(WriteCache::last_of(share.path()), Ok(Some(noted)));
+        }
+        assert_eq!(WriteCache(7).sync(), Err(Error::NotFound));
+        try_storage(share.path(), "n1").expect("the storage works");
+        assert_eq!(share.path().join(HIDDEN).join("tries-of-n1").read_dir().expect("it is there").count(), 0);
+    }
+}

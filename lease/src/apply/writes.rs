@@ -1,0 +1,54 @@
+//! Decides which durable opens have lost writes with their machine (rule level 19, docs/outages.md).
+
+use super::Step;
+use crate::fencing::{Writes, WrittenOpen};
+use crate::id::{FileKey, ServerId};
+use crate::state::{FenceRecord, Keyed, Scope};
+
+impl Step<'_> {
+    /// Takes a server's report of one open.
+    pub(super) fn note_writes(&mut self, server: ServerId, WrittenOpen { file, open, session }: &WrittenOpen, reported: Writes) {
+        let Some(known) = self.state.writes_of(file, *open) else { return };
+        let present_session = self.state.file(file).and_then(|file| file.open(*open)?.session);
+        let applies = match (known, reported) {
+            // Another session may have written since the server's sync.
+            (Writes::Unstored, Writes::Stored) => present_session.is_none() || present_session == *session,
+            (Writes::Doubted(doubted), Writes::Stored) => doubted == server,
+            (Writes::Stored, Writes::Unstored) | (_, Writes::Lost) => true,
+            _ => false,
+        };
+        if applies {
+            self.state.set_writes(file, *open, reported);
+        }
+    }
+
+    /// Ends the doubt about the writes that a server has made to one stream.
+    pub(super) fn end_doubt(&mut self, server: ServerId, stream: &FileKey, outcome: Writes) {
+        let doubted = self.state.file(stream).map(|file| self.state.opens_with_writes(file, Writes::Doubted(server)));
+        for open in doubted.unwrap_or_default() {
+            self.state.set_writes(stream, open, outcome);
+        }
+    }
+
+    /// Marks the opens as damaged that have left this server with unstored writes.
+    pub(super) fn lose_doubted_writes(&mut self, server: ServerId) {
+        let file = |(_, record): (_, &FenceRecord)| {
+            if let FenceRecord::Quarantined(Scope::File(subject), _) = record { Some(subject.file_key()) } else { None }
+        };
+        let files = self.state.fence_records_of(server).filter_map(file);
+        for stream in files.flat_map(|file| self.state.index().streams_of(file)).collect::<Vec<_>>() {
+            self.end_doubt(server, &stream, Writes::Lost);
+        }
+    }
+
+    /// Marks the opens as damaged that a fenced server still has with unstored writes.
+    pub(super) fn lose_writes_of_sessions(&mut self, server: ServerId) {
+        let opens = self.state.index().sessions_of(server, None).flat_map(|session| self.state.index().opens_of(session));
+        let opens = opens.filter_map(|(open, hash)| Some((self.state.file_of_open(open, hash)?.key().clone(), open)));
+        for (file, open) in opens.collect::<Vec<_>>() {
+            if self.state.writes_of(&file, open) == Some(Writes::Unstored) {
+                self.state.set_writes(&file, open, Writes::Lost);
+            }
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! The names that files have lately lost. They tell whose doing it was if a name is gone after a node's death.
+//!
+//! A server looks a name up before it sends its intent, and another client can take the name in between. If the server then dies, the storage
+//! alone would show its change as done.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::State;
+use crate::id::FileKey;
+use crate::intent::{Intent, NameChange};
+
+/// Names that a node remembers. An intent in doubt is resolved within seconds of the change that it has raced with.
+const LOST_NAMES_MAX: usize = 1 << 16;
+
+/// This is no part of the replicated state. A restart empties it, and the log's replay fills it again.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct LostNames {
+    /// The hash of each name, oldest first.
+    order: VecDeque<u64>,
+    /// How often each hash is in `order`, and whether the file still lacks that name.
+    names: BTreeMap<u64, (u32, bool)>,
+}
+
+fn hash_of(file: &FileKey, path: &str) -> u64 {
+    xxh3_64_with_seed(path.as_bytes(), file.behind())
+}
+
+impl State {
+    pub(crate) fn note_name_lost(&mut self, file: &FileKey, path: &str) {
+        let (LostNames { order, names }, hash) = (&mut self.lost_names, hash_of(file, path));
+        order.push_back(hash);
+        let known = names.entry(hash).or_default();
+        *known = (known.0 + 1, true);
+        if order.len() > LOST_NAMES_MAX
+            && let Some(oldest) = order.pop_front()
+            && let Some((count, _)) = names.get_mut(&oldest)
+        {
+            *count -= 1;
+            if *count == 0 {
+                names.remove(&oldest);
+            }
+        }
+    }
+
+    pub(crate) fn note_name_gained(&mut self, file: &FileKey, path: &str) {
+        if let Some((_, is_lost)) = self.lost_names.names.get_mut(&hash_of(file, path)) {
+            *is_lost = false;
+        }
+    }
+
+    /// Notes the names that a finished change has taken and given.
+    pub(crate) fn note_names_of(&mut self, intent: &Intent) {
+        if matches!(intent.change, NameChange::Remove | NameChange::Rename(_)) {
+            self.note_name_lost(&intent.file, &intent.path);
+        }
+        if let Some(name) = intent.new_name() {
+            self.note_name_gained(&intent.file, &name.path);
+            if let Some(replaced) = intent.replaced() {
+                self.note_name_lost(&replaced, &name.path);
+            }
+        }
+    }
+
+    /// True if another request has taken the name that this NFS request in doubt was to remove or rename.
+    #[doc(hidden)]
+    pub fn has_lost_race(&self, intent: &Intent) -> bool {
+        let takes_name = intent.asked_by.is_some() && matches!(intent.change, NameChange::Remove | NameChange::Rename(_));
+        takes_name && self.lost_names.names.get(&hash_of(&intent.file, &intent.path)).is_some_and(|(_, is_lost)| *is_lost)
+    }
+}

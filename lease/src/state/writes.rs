@@ -1,0 +1,56 @@
+//! The [`Writes`] of durable opens.
+
+use std::sync::Arc;
+
+use crate::fencing::{Writes, WrittenOpen};
+use crate::id::{FileKey, OpenId, VolumeId};
+use crate::levels::OUTAGES_SINCE;
+use crate::state::{File, Keyed, State};
+
+/// FILE_WRITE_THROUGH (MS-SMB2 2.2.13).
+const WRITE_THROUGH: u32 = 0x2;
+
+impl State {
+    /// The state of an open's writes. None if no cache can lose them behind the client's back.
+    #[doc(hidden)]
+    pub fn writes_of(&self, file: &FileKey, open: OpenId) -> Option<Writes> {
+        let file = self.file(file).filter(|file| !file.directory() && self.rule_level() >= OUTAGES_SINCE)?;
+        let (record, handle) = (file.open(open)?, file.handle(open)?);
+        let is_available = self.share(record.share_id).is_some_and(|share| share.continuously_available);
+        let writes_through = is_available || handle.options & WRITE_THROUGH != 0;
+        // An NFS client keeps its writes until a COMMIT, and sends them again to the next node.
+        let is_at_risk = handle.survival.is_some() && record.access.writes_data() && !writes_through && !handle.features().lasting;
+        is_at_risk.then_some(handle.writes)
+    }
+
+    pub(crate) fn set_writes(&mut self, file: &FileKey, open: OpenId, writes: Writes) {
+        self.edit_file(file).edit_handle(open, |handle| handle.writes = writes);
+        // Nodes look for newly damaged opens when this number grows.
+        self.fencing_changes += u64::from(writes == Writes::Lost);
+    }
+
+    /// The opens of a file whose writes are in this state.
+    pub(crate) fn opens_with_writes(&self, file: &File, writes: Writes) -> Vec<OpenId> {
+        file.handles().map(|(open, _)| open).filter(|open| self.writes_of(file.key(), *open) == Some(writes)).collect()
+    }
+
+    /// The opens of a volume that have unstored writes. It looks at every file of the table.
+    #[doc(hidden)]
+    pub fn unstored_opens(&self, volume: VolumeId) -> Vec<WrittenOpen> {
+        let mut opens = Vec::new();
+        for file in self.files.iter().filter(|file| file.key().volume == volume) {
+            let written = |open| WrittenOpen { file: file.key().clone(), open, session: None };
+            opens.extend(self.opens_with_writes(file, Writes::Unstored).into_iter().map(written));
+        }
+        opens
+    }
+
+    /// The opens that may have lost writes, each with its file's volume and path.
+    #[doc(hidden)]
+    pub fn damaged_opens(&self) -> Vec<(OpenId, VolumeId, Arc<str>)> {
+        let described = |(open, hash): (&OpenId, &u64)| {
+            self.file_of_open(*open, *hash).map(|file| (*open, file.key().volume, Arc::clone(file.name())))
+        };
+        self.index.damaged.iter().filter_map(described).collect()
+    }
+}

@@ -1,0 +1,53 @@
+//! A node starts its process anew if the kernel's CephFS client has calls under way that a fence may overtake.
+//!
+//! With `recover_session=clean`, that client makes a new session after its eviction, and sends its pending deletions, renames and truncations again.
+//! It drops such a request only if a fatal signal ends the thread that waits for it. execve(2) does that, and needs no service manager.
+
+use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+use smb::files::Storage;
+use tokio::time::sleep;
+
+use super::FenceNode;
+use crate::exit::Failure;
+use crate::telemetry::stderr;
+
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// A mount that still reaches Ceph answers sooner. The kernel needs several seconds for its new session.
+const RETURNS_WITHIN: Duration = Duration::from_secs(1);
+
+impl FenceNode {
+    /// Returns when the node has to start anew.
+    pub(in crate::serve) async fn until_calls_must_end(&self) {
+        let Some((_, shares)) = &self.front else { return std::future::pending().await };
+        let resends = |volume| {
+            let storage = shares.of_volume(volume).and_then(|slot| slot.storage());
+            matches!(storage, Some(Storage::Ceph(mount)) if !mount.is_fuse && mount.recovers)
+        };
+        let mut has_begun = false;
+        loop {
+            sleep(LOOK_EVERY).await;
+            has_begun |= shares.has_incarnation();
+            let may_be_fenced = has_begun && shares.has_lost_incarnation() || shares.is_suspended();
+            if may_be_fenced && shares.oldest_work(resends).is_some_and(|begun| begun.elapsed() >= RETURNS_WITHIN) {
+                return;
+            }
+        }
+    }
+}
+
+/// Replaces this process by a new one with the same arguments. It returns only if that fails, and the caller then has to end the process.
+pub(in crate::serve) fn start_anew() -> Failure {
+    tracing::warn!(
+        "the node may be fenced while calls wait in the kernel's CephFS client; it starts anew, so that they cannot land late"
+    );
+    stderr::flush();
+    // The second path works after an upgrade has replaced the program's file, but gives the process the name `exe`.
+    let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| PathBuf::from("/proc/self/exe"));
+    let mut arguments = std::env::args_os();
+    let error = Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec();
+    Failure::Refused(format!("the node cannot start anew: {error}; its service manager should restart it"))
+}

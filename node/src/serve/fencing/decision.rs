@@ -1,0 +1,68 @@
+//! The leader's next step for one node, as a pure function of what it knows (docs/fencing.md).
+//!
+//! A fence is a power cut for the node's mounts. It is right only if that machine has failed, and not the storage.
+
+use std::time::Duration;
+
+use super::UNFENCED_WAIT_MAX;
+
+/// The leader fences a node whose incarnation goes on, but whose call has hung or whose answer has been missing for so long.
+///
+/// By then the nodes have found out whether the storage hangs for the others too.
+pub(super) const HANG_MAX: Duration = Duration::from_secs(13);
+
+/// The leader's knowledge of a node whose files are in quarantine.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Facts {
+    pub(super) fences: Fences,
+    /// The node's incarnation has ended without its word, and no other has begun.
+    pub(super) is_lost: bool,
+    /// How long its files have been in quarantine.
+    pub(super) waited: Duration,
+    pub(super) answer: Answer,
+}
+
+/// The fences that a node has.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Fences {
+    /// A fence protects at least one mount.
+    pub(super) has_any: bool,
+    /// One ends the calls that the node has under way.
+    pub(super) ends_calls: bool,
+}
+
+/// The node's answer about its calls to the storage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Answer {
+    Silent,
+    /// No call can change a file in quarantine, and the storage has the writes of the opens that have left the node.
+    NoCalls,
+    Calls {
+        /// The age of the oldest. The time in which the storage has hung for all nodes does not count.
+        longest: Duration,
+        /// The node's own tries of the storage hang, and those of another node succeed.
+        hangs_alone: bool,
+    },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Step {
+    Wait,
+    /// Ends the quarantine on the node's word.
+    Release,
+    Fence,
+    /// Ends the quarantine without a fence, although a write may land late or be lost.
+    GiveUp,
+}
+
+pub(super) fn decide(Facts { fences, is_lost, waited, answer }: Facts) -> Step {
+    match answer {
+        Answer::NoCalls => Step::Release,
+        Answer::Calls { longest, hangs_alone: true } if fences.ends_calls && longest >= HANG_MAX => Step::Fence,
+        Answer::Calls { longest, .. } if !fences.has_any && longest >= UNFENCED_WAIT_MAX => Step::GiveUp,
+        // A node whose incarnation goes on is only slow, at first.
+        Answer::Silent if (is_lost || waited >= HANG_MAX) && fences.has_any => Step::Fence,
+        Answer::Silent if is_lost || waited >= HANG_MAX => Step::GiveUp,
+        Answer::Calls { .. } | Answer::Silent => Step::Wait,
+    }
+}

@@ -1,0 +1,177 @@
+//! A node that has lost its network to Ceph asks for its own fence, and lets another node lead.
+//!
+//! Its mount keeps its capabilities, so calls can hang on every node, and the node itself may have none. Only connections tell who is at fault:
+//! a daemon that sends its banner to another node and not to this one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use lease::{FenceOrder, ServerId};
+use rpc::proto::v1 as pb;
+use smb::Shares;
+use smb::files::Storage;
+use tokio::io::AsyncReadExt as _;
+use tokio::net::TcpStream;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::ceph::CEPH_PORTS;
+use super::{FenceNode, connections};
+
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How often the node reads the machine's connections while all is well. That is slow on a server with many clients.
+const LIST_EVERY: Duration = Duration::from_secs(5);
+/// How long a daemon may take for its banner, and another node for its answer about that.
+const GREETS_WITHIN: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(2));
+/// A call counts as slow after this time.
+const SLOW_AFTER: Duration = Duration::from_secs(2);
+/// A shorter cut only delays clients, whereas an eviction loses what the mount has not stored.
+const CUT_MAX: Duration = Duration::from_secs(7);
+/// The node forgets a peer that no connection has led to for so long, unless it is cut off from it.
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(30);
+const MONITOR_PORTS: [u16; 2] = [3300, 6789];
+const DAEMONS_MAX: usize = 256;
+/// Both versions of Ceph's protocol begin with this.
+const BANNER: [u8; 6] = *b"ceph v";
+
+/// The peers of this machine's connections that have a port of Ceph.
+#[derive(Debug, Default)]
+struct Peers {
+    /// When a connection last led to each, and whether it has sent Ceph's banner at the first try.
+    known: BTreeMap<SocketAddr, (Instant, bool)>,
+    listed_at: Option<Instant>,
+    /// Since when each daemon has greeted another node in every round, and this one in none.
+    cut_since: BTreeMap<SocketAddr, Instant>,
+}
+
+impl Peers {
+    /// Notes a round that began at `begun`. True if the node has been cut off from a daemon for too long.
+    fn note_round(&mut self, cut: &BTreeSet<SocketAddr>, begun: Instant, now: Instant) -> bool {
+        self.cut_since = cut.iter().map(|daemon| (*daemon, self.cut_since.get(daemon).copied().unwrap_or(begun))).collect();
+        self.cut_since.values().any(|since| now - *since >= CUT_MAX)
+    }
+
+    async fn list(&mut self, members: &[String]) {
+        let (now, connected) =
+            (Instant::now(), spawn_blocking(connections::peers).await.ok().and_then(Result::ok).unwrap_or_default());
+        let is_node = |peer: &SocketAddr| members.iter().any(|member| member.ends_with(&format!(":{}", peer.port())));
+        let connected: BTreeSet<_> = connected.into_iter().filter(|peer| has_port_of_ceph(*peer) && !is_node(peer)).collect();
+        let greeting = greet(connected.iter().filter(|peer| !self.known.contains_key(peer)).copied().collect()).await;
+        for peer in connected {
+            let (seen, is_daemon) = self.known.entry(peer).or_insert((now, greeting.contains(&peer)));
+            // Any other peer is forgotten after a while, and so gets another try.
+            *seen = if *is_daemon { now } else { *seen };
+        }
+        self.known.retain(|peer, (seen, _)| now - *seen < FORGOTTEN_AFTER || self.cut_since.contains_key(peer));
+        self.listed_at = Some(now);
+    }
+
+    /// The daemons that do not greet this node. While all is well, it asks only one.
+    async fn silent(&self, asks_all: bool) -> BTreeSet<SocketAddr> {
+        let daemons = self.known.iter().filter(|(_, (_, is_daemon))| *is_daemon).map(|(peer, _)| *peer);
+        let asked: BTreeSet<SocketAddr> = daemons.take(if asks_all { DAEMONS_MAX } else { 1 }).collect();
+        &asked - &greet(asked.clone()).await
+    }
+}
+
+fn has_port_of_ceph(peer: SocketAddr) -> bool {
+    CEPH_PORTS.contains(&peer.port()) || MONITOR_PORTS.contains(&peer.port())
+}
+
+/// Those of the daemons that send Ceph's banner in time. The node sends them nothing.
+pub(super) async fn greet(daemons: BTreeSet<SocketAddr>) -> BTreeSet<SocketAddr> {
+    let greets = async |daemon: SocketAddr| {
+        let mut banner = [0; BANNER.len()];
+        let read = timeout(GREETS_WITHIN.0, async { TcpStream::connect(daemon).await?.read_exact(&mut banner).await }).await;
+        (matches!(read, Ok(Ok(_))) && banner == BANNER).then_some(daemon)
+    };
+    join_all(daemons.into_iter().filter(|daemon| has_port_of_ceph(*daemon)).take(DAEMONS_MAX).map(greets))
+        .await
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+/// True if a call of this node to CephFS has been under way for seconds.
+pub(super) fn has_slow_call(shares: &Shares) -> bool {
+    let on_ceph = shares.iter().filter(|slot| matches!(slot.storage(), Some(Storage::Ceph(_))));
+    on_ceph.filter_map(|slot| slot.oldest_call()).any(|begun| begun.elapsed() >= SLOW_AFTER)
+}
+
+impl FenceNode {
+    /// Runs until the process ends.
+    pub(super) async fn watch_reach(self: Arc<Self>, server: ServerId, shares: Arc<Shares>) {
+        let (mut peers, mut silent) = (Peers::default(), BTreeSet::new());
+        loop {
+            sleep(LOOK_EVERY).await;
+            if !shares.iter().any(|slot| matches!(slot.storage(), Some(Storage::Ceph(_)))) {
+                continue;
+            }
+            let (members, begun) = (self.other_members().await, Instant::now());
+            if peers.listed_at.is_none_or(|at| at.elapsed() >= LIST_EVERY) {
+                peers.list(&members).await;
+            }
+            silent = peers.silent(!silent.is_empty() || has_slow_call(&shares)).await;
+            let (cut, is_slow_elsewhere) = self.greet_elsewhere(&members, &silent).await;
+            shares.note_ceph_daemon_away(cut.len() < silent.len());
+            if peers.note_round(&cut, begun, Instant::now()) {
+                // Only a leader that reaches Ceph can evict a mount.
+                if self.leads()
+                    && let Err(error) = self.coordinator.transfer_leadership(None).await
+                {
+                    tracing::debug!(%error, "no other node takes over from a leader that cannot reach Ceph");
+                }
+                if is_slow_elsewhere || has_slow_call(&shares) {
+                    self.ask_for_own_fence(server, &shares, &cut).await;
+                }
+            }
+        }
+    }
+
+    async fn other_members(&self) -> Vec<String> {
+        let members = self.coordinator.status().await.map(|status| status.members).unwrap_or_default().into_iter();
+        members.filter(|member| member.node != self.coordinator.node()).map(|member| member.member.address).collect()
+    }
+
+    /// Those of the daemons that greet another node, and whether such a node has a slow call.
+    async fn greet_elsewhere(&self, members: &[String], daemons: &BTreeSet<SocketAddr>) -> (BTreeSet<SocketAddr>, bool) {
+        let request = pb::GreetCephRequest { daemons: daemons.iter().map(ToString::to_string).collect() };
+        let (others, asked) = (self.others.clone().within(GREETS_WITHIN.1), members.iter().filter(|_| !daemons.is_empty()));
+        let answers = join_all(asked.map(|member| others.greet_ceph(member, request.clone()))).await;
+        let reached = answers.iter().flatten().flat_map(|answer| &answer.daemons).filter_map(|daemon| daemon.parse().ok());
+        (&reached.collect() & daemons, answers.iter().flatten().any(|answer| answer.has_slow_call))
+    }
+
+    /// A mount on which the node serves no share has been fenced already.
+    async fn ask_for_own_fence(&self, server: ServerId, shares: &Shares, cut: &BTreeSet<SocketAddr>) {
+        let (Some(mounts), Some(daemon)) = (self.armed_mounts(server).await, cut.first()) else { return };
+        let mut storages = shares.iter().filter(|slot| slot.served_now().is_some()).filter_map(|slot| slot.storage());
+        if storages.any(|storage| matches!(storage, Storage::Ceph(mount) if mounts.session_of(&mount).is_some())) {
+            match self.order(server, FenceOrder::Begin).await {
+                Ok(()) => self
+                    .tell(format!("this node cannot reach Ceph at {daemon}, and another can, so the node has asked for its fence")),
+                Err(problem) => tracing::debug!(problem, "the node's request for its fence may not be in the log"),
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_unbroken_cut_from_one_daemon_counts() {
+        let [one, other] = [6800, 6801].map(|port| BTreeSet::from([SocketAddr::from(([10, 0, 0, 9], port))]));
+        let none = BTreeSet::new();
+        for (rounds, is_cut) in [([&one, &one, &one], true), ([&one, &none, &one], false), ([&one, &other, &other], false)] {
+            let (mut peers, begun) = (Peers::default(), Instant::now());
+            let at = |round: u32| begun + CUT_MAX / 2 * round;
+            let verdicts: Vec<bool> = (0..).zip(rounds).map(|(round, cut)| peers.note_round(cut, at(round), at(round))).collect();
+            assert_eq!(verdicts, [false, false, is_cut], "{rounds:?}");
+        }
+    }
+}

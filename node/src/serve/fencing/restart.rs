@@ -1,0 +1,93 @@
+//! A node whose previous process has ended without a word finds out what has become of that process's mounts.
+//!
+//! After a crash they are still there, and a sync stores their writes. After a reboot their writes are lost, and Ceph keeps their sessions for a minute.
+//! The node's files stay in quarantine until this is settled.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures::future::join_all;
+use lease::{FenceOrder, ServerId};
+use raft::Consistency;
+use smb::Shares;
+use smb::files::{CephMount, Threads};
+use tokio::time::sleep;
+
+use super::FenceNode;
+use super::mounts::{CephSession, Mounts};
+
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+const RETRY_AFTER: Duration = Duration::from_secs(2);
+/// Mounts that the node looks at at a time. Each may hang.
+const THREADS_MAX: usize = 16;
+
+impl FenceNode {
+    /// Returns once the node may say that its previous process has no calls.
+    pub(super) async fn settle_restart(self: Arc<Self>, server: ServerId, shares: Arc<Shares>) {
+        let mut settle = std::pin::pin!(async {
+            if let Some(mounts) = self.mounts_of_lost_process(server, &shares).await {
+                self.settle_mounts(server, mounts).await;
+            }
+        });
+        // A mount can hang for as long as it likes. A fence settles the matter too, and the node then has to declare its mounts again.
+        while tokio::time::timeout(RETRY_AFTER, &mut settle).await.is_err() {
+            if shares.has_incarnation() && self.lost_mounts(server).await.is_some_and(|(lost, _)| lost.is_none()) {
+                break;
+            }
+        }
+        self.has_settled_restart.store(true, Ordering::Relaxed);
+    }
+
+    /// The declared mounts if an incarnation is in quarantine, and whether the server has an incarnation. None without a leader.
+    async fn lost_mounts(&self, server: ServerId) -> Option<(Option<Mounts>, bool)> {
+        let mut table = self.table(Consistency::Linearizable).await.ok()?;
+        let own = table.servers.remove(&server).unwrap_or_default();
+        let is_lost = own.quarantine.is_some_and(|quarantine| quarantine.lost.is_some());
+        Some((Mounts::decode(&own.mounts).filter(|_| is_lost), table.alive.contains(&server)))
+    }
+
+    /// None if the previous process has stopped in order, was reported dead, or was fenced.
+    async fn mounts_of_lost_process(&self, server: ServerId, shares: &Shares) -> Option<Mounts> {
+        loop {
+            // The table takes the previous incarnation for alive until it runs out, or this process begins one.
+            let has_begun = shares.has_incarnation();
+            match self.lost_mounts(server).await {
+                Some((mounts, is_alive)) if mounts.is_some() || has_begun || !is_alive => return mounts,
+                Some(_) | None => sleep(LOOK_EVERY).await,
+            }
+        }
+    }
+
+    async fn settle_mounts(&self, server: ServerId, mounts: Mounts) {
+        let threads = &Threads::new(THREADS_MAX);
+        let evicted = mounts.ceph.iter().map(|(mount, session)| self.evict_if_gone(threads, mount, session.as_ref()));
+        let has_lost_a_mount = join_all(evicted).await.contains(&true);
+        // On the kernel's CephFS client, a sync also waits for the requests whose callers were killed.
+        let synced = join_all(mounts.caches.iter().map(|&cache| threads.run(move || cache.sync()))).await;
+        if (has_lost_a_mount || synced.iter().any(Result::is_err)) && self.knows_outages() {
+            while let Err(problem) = self.order(server, FenceOrder::LoseWrites).await {
+                tracing::debug!(problem, "the table may not know that this node has lost its mounts; the node tries again");
+                sleep(LOOK_EVERY).await;
+            }
+        }
+    }
+
+    /// Evicts the session of a mount that is gone, since other mounts wait for its capabilities. True if the mount may have lost writes.
+    async fn evict_if_gone(&self, threads: &Threads, mount: &CephMount, session: Option<&CephSession>) -> bool {
+        let looked = mount.clone();
+        let is_gone = threads.run(move || looked.is_gone()).await;
+        let Some(session) = session.filter(|_| is_gone == Ok(true)) else { return is_gone != Ok(false) };
+        let (client, mut has_told) = (mount.client, false);
+        while let Err(why) = self.ceph.evict(mount, session, &AtomicBool::new(false)).await {
+            if !std::mem::replace(&mut has_told, true) {
+                self.tell(format!(
+                    "the node cannot evict client.{client}, its mount from before the restart, and tries again: {why}"
+                ));
+            }
+            sleep(RETRY_AFTER).await;
+        }
+        self.tell(format!("the node has evicted client.{client}, its mount from before the restart"));
+        true
+    }
+}
