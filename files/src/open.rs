@@ -41,6 +41,7 @@ use crate::error::Result;
 use crate::notify::Watch;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateOptions, FileError};
+use crate::unstored::TrackedOpen;
 
 /// A local disk reads or writes no more than this in a moment, if it has the file in memory. In bytes.
 const SHORT_BYTES_MAX: usize = 64 << 10;
@@ -88,7 +89,7 @@ pub struct Open {
     has_audited_write: AtomicBool,
     kept: AtomicBool,
     /// Only of a durable open with the right to write.
-    writes: OnceLock<Box<stored::DurableWrites>>,
+    writes: OnceLock<Arc<TrackedOpen>>,
     position: AtomicU64,
     deleting: AtomicBool,
     used: AtomicBool,

@@ -164,8 +164,16 @@ impl Service {
         self.changes.close();
         async {
             self.changes.wait().await;
-            self.shares.fencing.unstored.store_all().await;
-            self.table.clone().stop().await;
+            // Otherwise the incarnation runs out, and the cluster treats the node as lost.
+            if self.shares.fencing.unstored.store_all().await {
+                self.table.clone().stop().await;
+            }
         }
+    }
+
+    /// How much longer than usual [`stop`](Service::stop) may take, because durable opens have unstored writes.
+    #[doc(hidden)]
+    pub fn stores_within(&self) -> Duration {
+        if self.shares.unstored_opens() == 0 { Duration::ZERO } else { crate::unstored::STORES_WITHIN }
     }
 }

@@ -108,9 +108,9 @@ pub struct Slot {
     findings: Arc<Mutex<answer::Findings>>,
     storage: Mutex<Option<storage::Storage>>,
     write_cache: Mutex<Option<storage::WriteCache>>,
-    /// The supervisor's thread. It is not one of the clients', so that a long queue is not taken for a file system that hangs.
-    looks: Threads,
-    tries: Threads,
+    /// This is not one of the clients' threads, so that a long queue is not taken for a file system that hangs.
+    supervisor_thread: Threads,
+    try_threads: Threads,
     outage: Mutex<Outage>,
 }
 
@@ -234,8 +234,8 @@ impl Slot {
             findings: Arc::default(),
             storage: Mutex::default(),
             write_cache: Mutex::default(),
-            looks: Threads::new(1),
-            tries: Threads::new(outage::TRIES_MAX),
+            supervisor_thread: Threads::new(1),
+            try_threads: Threads::new(outage::TRIES_MAX),
             outage: Mutex::default(),
         }
     }

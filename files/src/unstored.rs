@@ -1,8 +1,9 @@
 //! The changes of durable opens that the storage may not have yet, and the reports that the table gets of them (docs/outages.md).
 //!
-//! The table may take an open's writes for unstored when they are stored. It must never err the other way.
+//! The table may take an open's writes for unstored when they are stored. It must never have an open as stored while the storage lacks one of its writes.
 
 mod damage;
+mod reconnected;
 mod sweep;
 
 use std::collections::BTreeMap;
@@ -13,20 +14,21 @@ use std::time::Instant;
 use lease::{OPENS_PER_ORDER_MAX, OpenId, SessionId, Writes, WrittenOpen};
 use parking_lot::Mutex;
 use storage::{Handle, SyncMark};
-use tokio::sync::{Notify, RwLock};
+use tokio::sync::{Notify, OnceCell, RwLock};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::damage::Damage;
+pub(crate) use self::sweep::STORES_WITHIN;
 use crate::share::{Cost, Share};
 use crate::shares::FenceOrders;
 
 /// The durable opens of all incarnations of one node.
 #[derive(Debug, Default)]
 pub(crate) struct Unstored {
-    /// The way to the log. A file service outside a node has none, and tracks no open.
+    /// Sends orders to the Raft log. A file service outside a node has none, and tracks no open.
     pub(crate) orders: OnceLock<Arc<dyn FenceOrders>>,
     /// The opens that need a sync or a report. An entry keeps its descriptor, because only that gets the error of a failed write.
-    pending: Mutex<BTreeMap<(SessionId, OpenId), Arc<Tracked>>>,
+    pending: Mutex<BTreeMap<(OpenId, SessionId), Arc<TrackedOpen>>>,
     wake: Notify,
     /// Held for writing during a report of `Stored`, so that a report of `Unstored` cannot overtake it.
     reporting: RwLock<()>,
@@ -36,7 +38,7 @@ pub(crate) struct Unstored {
 
 /// One durable open with the right to write.
 #[derive(Debug)]
-pub(crate) struct Tracked {
+pub(crate) struct TrackedOpen {
     open: WrittenOpen,
     session: SessionId,
     share: Arc<Share>,
@@ -44,6 +46,8 @@ pub(crate) struct Tracked {
     /// Cancelled when the open is closed, or has lost its session.
     closed: CancellationToken,
     progress: Mutex<Progress>,
+    /// True if writes of an earlier session may be lost. Empty until the table knows.
+    is_damaged: OnceCell<bool>,
 }
 
 #[derive(Debug)]
@@ -63,30 +67,32 @@ struct Progress {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum InTable {
     Unstored,
-    /// The table has the open as stored, or may have.
-    Stored,
+    /// A change needs a report of `Unstored` before its answer.
+    MaybeStored,
     /// A report of `Stored` got no answer, and can still arrive at any time. So each further change is synced before its answer.
     Uncertain,
 }
 
-impl Tracked {
+impl TrackedOpen {
     /// `is_reconnected` says that another session has had the open before.
-    pub(crate) fn new(open: &crate::Open, session: SessionId, is_reconnected: bool) -> Arc<Tracked> {
+    pub(crate) fn new(open: &crate::Open, session: SessionId, is_reconnected: bool) -> Arc<TrackedOpen> {
         let progress = Progress {
+            // A reconnected open counts one change, so that the node syncs its file once.
             changes: (is_reconnected || open.handle.has_written()).into(),
             synced: 0,
             changed_at: Instant::now(),
-            in_table: if is_reconnected { InTable::Stored } else { InTable::Unstored },
+            in_table: if is_reconnected { InTable::MaybeStored } else { InTable::Unstored },
             failure: None,
             is_leaving: false,
         };
-        Arc::new(Tracked {
+        Arc::new(TrackedOpen {
             open: WrittenOpen { file: open.key.clone(), open: open.id, session: Some(session) },
             session,
             share: Arc::clone(&open.share),
             handle: Arc::clone(&open.handle),
             closed: open.closed.clone(),
             progress: Mutex::new(progress),
+            is_damaged: OnceCell::new_with((!is_reconnected).then_some(false)),
         })
     }
 
@@ -105,8 +111,8 @@ impl Tracked {
         self.progress.lock().failure
     }
 
-    fn key(&self) -> (SessionId, OpenId) {
-        (self.session, self.open.open)
+    fn key(&self) -> (OpenId, SessionId) {
+        (self.open.open, self.session)
     }
 
     /// Syncs the changes so far. False if the storage may have lost some.
@@ -131,7 +137,7 @@ impl Tracked {
 }
 
 impl Unstored {
-    /// The way to the log, once the table knows the state of writes.
+    /// None below rule level 19.
     pub(crate) fn active_orders(&self) -> Option<&Arc<dyn FenceOrders>> {
         self.orders.get().filter(|orders| orders.knows_writes())
     }
@@ -147,8 +153,8 @@ impl Unstored {
         true
     }
 
-    /// Has the sweep sync an open and report it, once it is idle.
-    pub(crate) fn add(&self, tracked: &Arc<Tracked>) {
+    /// Queues an open. The sweep syncs and reports it once it is idle.
+    pub(crate) fn add(&self, tracked: &Arc<TrackedOpen>) {
         let mut pending = self.pending.lock();
         if pending.is_empty() {
             self.wake.notify_one();
@@ -157,13 +163,13 @@ impl Unstored {
     }
 
     /// Forgets an open that is closed for good.
-    pub(crate) fn remove(&self, tracked: &Tracked) {
+    pub(crate) fn remove(&self, tracked: &TrackedOpen) {
         // The descriptor is closed outside the lock.
         let _removed = self.pending.lock().remove(&tracked.key());
     }
 
-    /// Notes a change that is about to be answered without a sync. False if the table may take it for stored, so that the caller has to sync it.
-    pub(crate) async fn note_change(&self, tracked: &Arc<Tracked>) -> bool {
+    /// Notes a change that is about to be answered without a sync. False if the report has failed. The caller then has to sync the change.
+    pub(crate) async fn note_change(&self, tracked: &Arc<TrackedOpen>) -> bool {
         let in_table = {
             let mut progress = tracked.progress.lock();
             (progress.changes, progress.changed_at) = (progress.changes + 1, Instant::now());
@@ -173,10 +179,10 @@ impl Unstored {
         in_table == InTable::Unstored || Box::pin(self.report_unstored(tracked)).await
     }
 
-    async fn report_unstored(&self, tracked: &Tracked) -> bool {
+    async fn report_unstored(&self, tracked: &TrackedOpen) -> bool {
         let _no_report_of_stored = self.reporting.read().await;
         let in_table = tracked.progress.lock().in_table;
-        if in_table == InTable::Stored && self.report(Writes::Unstored, vec![tracked.open.clone()]).await {
+        if in_table == InTable::MaybeStored && self.report(Writes::Unstored, vec![tracked.open.clone()]).await {
             tracked.progress.lock().in_table = InTable::Unstored;
             return true;
         }
@@ -184,7 +190,7 @@ impl Unstored {
     }
 
     /// Tells the table of those opens that have had no change since their last sync.
-    async fn report_stored(&self, opens: Vec<Arc<Tracked>>) {
+    async fn report_stored(&self, opens: Vec<Arc<TrackedOpen>>) {
         if opens.is_empty() {
             return;
         }
@@ -194,7 +200,7 @@ impl Unstored {
             let mut progress = tracked.progress.lock();
             if progress.synced == progress.changes {
                 if progress.in_table == InTable::Unstored {
-                    progress.in_table = InTable::Stored;
+                    progress.in_table = InTable::MaybeStored;
                 }
                 self.being_reported.store(stored.len() + 1, Ordering::SeqCst);
                 self.remove(&tracked);
@@ -216,7 +222,8 @@ impl Unstored {
     }
 
     /// True while an earlier session's writes through this open wait for their sync on this node.
-    pub(crate) fn is_leaving(&self, open: OpenId) -> bool {
-        self.pending.lock().values().any(|tracked| tracked.open.open == open && tracked.closed.is_cancelled())
+    fn is_leaving(&self, open: OpenId) -> bool {
+        let sessions = (open, SessionId::new(0))..=(open, SessionId::new(u64::MAX));
+        self.pending.lock().range(sessions).any(|(_, tracked)| tracked.closed.is_cancelled())
     }
 }

@@ -208,9 +208,10 @@ impl SmbServer {
         connections.close();
         // The end of the life drops those that are left.
         tokio::time::timeout(CLOSE_LIMIT, connections.wait()).await.ok();
+        let stores_within = self.service.borrow().as_ref().map(|service| service.stores_within()).unwrap_or_default();
         self.stop.cancel();
         self.tasks.close();
-        if tokio::time::timeout(STOP_LIMIT, self.tasks.wait()).await.is_err() {
+        if tokio::time::timeout(STOP_LIMIT + stores_within, self.tasks.wait()).await.is_err() {
             tracing::info!("timed out telling the cluster that this SMB server stops; its registration will expire");
         }
     }

@@ -107,7 +107,7 @@ impl Share {
     ) -> Result<()> {
         let (service, share, underway) = (Arc::clone(&caller.service), Arc::clone(self), caller.service.changes.token());
         let work = move || {
-            let _watched = service.shares.fencing.calls.watch(&share.volume, || Arc::clone(&path));
+            let _call = service.shares.fencing.calls.begin_name_change(&share.volume, || Arc::clone(&path));
             let (permit, begun) = (|| service.allows() && hold.holds(), Instant::now());
             let changed = if permit() { change(&share, &permit) } else { Err(storage::Error::Unavailable) };
             if changed.is_ok() && service.is_lost() && share.volume.mount().is_remote() {

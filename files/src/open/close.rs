@@ -123,7 +123,7 @@ impl Open {
         let (fence, share, token) = (Arc::clone(&service), Arc::clone(&self.share), Arc::clone(&caller.token));
         let recycles = service.shares.recycles(self.key.volume);
         let unlink = move |handle: &Handle| {
-            let _watched = fence.shares.fencing.calls.watch(handle.volume(), || handle.table_path());
+            let _call = fence.shares.fencing.calls.begin_name_change(handle.volume(), || handle.table_path());
             let permit = || fence.allows() && early_until.is_none_or(|until| Instant::now() < until);
             let unlink = || unlink_last(handle, meant, || recycle::delete(&share.changes, handle, recycles, &permit));
             let folders = match unlink() {

@@ -9,7 +9,7 @@ use rustix::io::Errno;
 use storage::{Handle, Kind};
 
 use super::Open;
-use super::stored::Storing;
+use super::stored::NeededSync;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::service::Service;
@@ -140,8 +140,9 @@ impl Open {
             caller.audit_open(self, "write", None);
         }
         let archive = Archive::after(operation, self.handle.file_kind());
-        let (storing, names, mark) = (self.storing(operation), self.share.config().continuously_available, self.handle.sync_mark());
-        let cost = if storing == Storing::Nothing { cost } else { Cost::Long };
+        let (needed_sync, with_names, mark) =
+            (self.needed_sync(operation), self.share.config().continuously_available, self.handle.sync_mark());
+        let cost = if needed_sync == NeededSync::None { cost } else { Cost::Long };
         let (mut holds, range) = (ANSWER_HOLDS, if let Operation::Write { range } = operation { *range } else { None });
         loop {
             let (service, share) = (Arc::clone(&caller.service), Arc::clone(&self.share));
@@ -160,7 +161,7 @@ impl Open {
                     Ok(Attempt::TooLate(change))
                 } else if service.allows() && !(call.is_some() && share.is_withdrawn()) {
                     let changed = archive.set(handle, change(handle));
-                    let changed = changed.and_then(|changed| storing.store(handle, mark, names).map(|()| changed));
+                    let changed = changed.and_then(|changed| needed_sync.store(handle, mark, with_names).map(|()| changed));
                     if changed.is_ok() && call.as_ref().is_some_and(|call| has_landed_late(call, &service, handle)) {
                         service.shares.fencing.calls.report_late(&share.config(), &handle.table_path(), range, asked.elapsed());
                     }
@@ -171,7 +172,7 @@ impl Open {
             };
             match self.run(caller, cost, attempt).await {
                 Ok(Attempt::TooLate(again)) => change = again,
-                Ok(Attempt::Made(made)) if storing == Storing::Nothing => {
+                Ok(Attempt::Made(made)) if needed_sync == NeededSync::None => {
                     return Ok(self.note_unstored(caller, mark).await.map(|()| made));
                 }
                 Ok(Attempt::Made(made)) => return Ok(Ok(made)),

@@ -68,7 +68,7 @@ impl Service {
         let handle = self.open_known(share, file, vec![name.into()]).await?;
         let (service, changes, syncs) = (Arc::clone(self), Arc::clone(&share.changes), share.config().continuously_available);
         let unlink = move || {
-            let _watched = service.shares.fencing.calls.watch(handle.volume(), || handle.table_path());
+            let _call = service.shares.fencing.calls.begin_name_change(handle.volume(), || handle.table_path());
             if handle.has_other_names()? {
                 // The table does not know which of its names was meant.
                 return Err(storage::Error::NotFound);

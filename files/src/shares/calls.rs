@@ -96,7 +96,7 @@ impl Calls {
     }
 
     /// Notes a change of names on a remote mount, so that operators learn its path if it hangs.
-    pub(crate) fn watch(self: &Arc<Self>, volume: &Volume, path: impl FnOnce() -> Arc<str>) -> Option<Call> {
+    pub(crate) fn begin_name_change(self: &Arc<Self>, volume: &Volume, path: impl FnOnce() -> Arc<str>) -> Option<Call> {
         let change = volume.mount().is_remote().then(|| (volume.id(), path(), Instant::now()))?;
         let mut known = self.0.lock();
         known.last_number += 1;

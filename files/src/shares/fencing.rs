@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
@@ -24,6 +23,8 @@ const RETURN_WITHIN: Duration = Duration::from_millis(100);
 const CUT_OFF_AHEAD: Duration = Duration::from_millis(1200);
 /// A probe has found a false defect right after a busy GlusterFS mount had reconnected. The node ignores defects for this time, which is a guess.
 const BRICK_USED_WITHIN: Duration = Duration::from_secs(15);
+/// A node that catches up with the log must still answer the leader in time. It then syncs the opens of all its sessions.
+const READ_WITHIN: Duration = Duration::from_millis(50);
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 
 /// The part of a node that enters the orders of a fence in the log.
@@ -44,7 +45,8 @@ pub(crate) struct Fencing {
     pub(super) suspension: watch::Sender<Suspension>,
     pub(crate) unstored: Arc<Unstored>,
     pub(crate) damage: Mutex<Damage>,
-    has_quarantine: AtomicBool,
+    /// True while the table has any file in quarantine. It is sent anew at each change of a quarantine.
+    pub(crate) has_quarantine: watch::Sender<bool>,
 }
 
 /// While a fence is under way, the node serves no share on a remote mount. Afterwards it opens each anew, since the old descriptors are void.
@@ -88,7 +90,7 @@ pub struct Busy {
     pub of_lost: bool,
     /// The volumes of all those calls.
     pub volumes: BTreeSet<VolumeId>,
-    /// How long the oldest has been under way, without the time up to the end of an outage of all nodes' storage.
+    /// The age of the oldest call, counted from the end of the last outage of all nodes.
     pub longest: Duration,
 }
 
@@ -123,7 +125,7 @@ impl Shares {
     /// Says whether the table has any file in quarantine.
     #[doc(hidden)]
     pub fn note_quarantine(&self, has_any: bool) {
-        self.fencing.has_quarantine.store(has_any, Ordering::Relaxed);
+        self.fencing.has_quarantine.send_replace(has_any);
     }
 
     /// Says which mounts the leader can evict.
@@ -134,7 +136,7 @@ impl Shares {
     }
 
     pub(crate) fn has_quarantine(&self) -> bool {
-        self.fencing.has_quarantine.load(Ordering::Relaxed)
+        *self.fencing.has_quarantine.borrow()
     }
 
     /// Withdraws all shares on remote mounts, or lets the node open them again.
@@ -233,8 +235,9 @@ impl Shares {
         if !sessions.is_empty() {
             let all = sessions.clone();
             let ended = move |state: &lease::State| all.into_iter().filter(|session| !state.has_session(*session)).collect();
-            let ended: BTreeSet<SessionId> = running.near.read_newest(ended).await.unwrap_or(sessions);
-            unstored.store_left(calls, |session| ended.contains(&session));
+            let ended: BTreeSet<SessionId> =
+                tokio::time::timeout(READ_WITHIN, running.near.read_newest(ended)).await.ok().flatten().unwrap_or(sessions);
+            unstored.sync_orphaned(calls, |session| ended.contains(&session));
         }
     }
 
@@ -254,8 +257,7 @@ impl Shares {
             if changes.is_empty() && work.is_empty() || now.elapsed() >= RETURN_WITHIN {
                 let all: Vec<_> =
                     changes.iter().map(|(file, _, begun)| (file.volume, *begun)).chain(work.iter().copied()).collect();
-                let longest =
-                    all.iter().map(|(volume, begun)| now - self.hangs_alone_since(*volume, *begun)).max().unwrap_or_default();
+                let longest = all.iter().map(|(volume, begun)| now - self.blamed_since(*volume, *begun)).max().unwrap_or_default();
                 if longest >= overtaken_after {
                     calls.overtake(now);
                 }
@@ -284,9 +286,9 @@ impl Service {
     /// Returns once the storage has the writes of a session that is about to end, or the table knows that they are lost.
     pub(crate) async fn store_writes_of(&self, session: SessionId) {
         let Fencing { unstored, calls, .. } = &self.shares.fencing;
-        unstored.store_left(calls, |other| other == session);
+        unstored.sync_orphaned(calls, |other| other == session);
         let now = Instant::now();
-        while self.allows() && calls.changes_before(now).iter().any(|(_, other, _)| *other == session) {
+        while !self.is_lost() && calls.changes_before(now).iter().any(|(_, other, _)| *other == session) {
             tokio::time::sleep(LOOK_EVERY.max(now.elapsed() / 8)).await;
         }
     }
@@ -294,7 +296,7 @@ impl Service {
     /// Returns once no change of a connection's client can land, or be lost in silence, after that client has gone on elsewhere.
     pub(crate) async fn await_changes_of(&self, connection: ConnectionId) {
         let fencing = &self.shares.fencing;
-        fencing.unstored.store_left(&fencing.calls, |_| false);
+        fencing.unstored.sync_orphaned(&fencing.calls, |_| false);
         let now = Instant::now();
         let (Some(orders), Some(near)) = (fencing.unstored.orders.get(), &self.near) else { return };
         let sessions: BTreeSet<_> = fencing.calls.changes_before(now).into_iter().map(|(_, session, _)| session).collect();
@@ -305,7 +307,7 @@ impl Service {
             sessions.into_iter().filter(|session| state.connection_of(*session).is_none_or(|own| own == connection)).collect()
         };
         let own = near.read(of_connection).await.map(|(_, own)| own).unwrap_or_default();
-        while self.allows() && fencing.calls.changes_before(now).iter().any(|(_, session, _)| own.contains(session)) {
+        while !self.is_lost() && fencing.calls.changes_before(now).iter().any(|(_, session, _)| own.contains(session)) {
             if now.elapsed() >= RETURN_WITHIN && orders.abandon(connection).await {
                 return;
             }

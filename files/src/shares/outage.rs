@@ -19,8 +19,9 @@ use crate::share::Share;
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// The nodes try the storage while a call has been under way for so long.
 const TRY_AFTER: Duration = Duration::from_secs(2);
-/// How long a try may take, and how long the answer about another node's.
-const TRY_WITHIN: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(2500));
+const TRY_WITHIN: Duration = Duration::from_secs(2);
+/// How long another node may take for its try and its answer.
+const ANSWER_WITHIN: Duration = Duration::from_millis(2500);
 /// Rounds in a row in which only this node's try has to hang. At the start and the end of an outage, one node is ahead of another.
 const ROUNDS_ALONE_MIN: u32 = 3;
 /// Tries of one share that may hang at a time. Each keeps a thread.
@@ -33,7 +34,7 @@ pub enum Round {
     Answers,
     /// It has answered only other nodes.
     HangsAlone,
-    /// It has answered no node, or a part of it is away for all.
+    /// It has not answered this node, and nothing shows that the node is at fault.
     HangsForAll,
 }
 
@@ -71,7 +72,7 @@ impl Outage {
 impl Slot {
     /// How long the share's storage has not answered this node. Zero during the first [`Share::HANGS_AFTER`].
     fn hangs_for(&self) -> Duration {
-        let since = self.outage.lock().hangs_since.into_iter().chain(self.looks.oldest_job()).min();
+        let since = self.outage.lock().hangs_since.into_iter().chain(self.supervisor_thread.oldest_job()).min();
         since.map(|since| since.elapsed()).filter(|waited| *waited >= Share::HANGS_AFTER).unwrap_or_default()
     }
 
@@ -79,7 +80,7 @@ impl Slot {
     #[doc(hidden)]
     pub fn oldest_call(&self) -> Option<Instant> {
         let of_clients = self.served_now().and_then(|share| share.volume.threads().oldest_job());
-        [of_clients, self.looks.oldest_job(), self.tries.oldest_job()].into_iter().flatten().min()
+        [of_clients, self.supervisor_thread.oldest_job(), self.try_threads.oldest_job()].into_iter().flatten().min()
     }
 
     /// The result of writing and syncing a new file. None if that has not ended in time.
@@ -88,11 +89,11 @@ impl Slot {
         let is_writable = self.served_now().is_some_and(|share| !share.volume.is_read_only());
         // A share that is not served may be a bare mount point, in which the node must leave no folder.
         let work = move || if is_writable { storage::try_storage(&path, &node) } else { Ok(rustix::fs::statvfs(&path).map(drop)?) };
-        if self.tries.are_all_busy() {
-            sleep(TRY_WITHIN.0).await;
+        if self.try_threads.are_all_busy() {
+            sleep(TRY_WITHIN).await;
             return None;
         }
-        timeout(TRY_WITHIN.0, self.tries.run(work)).await.ok()
+        timeout(TRY_WITHIN, self.try_threads.run(work)).await.ok()
     }
 }
 
@@ -122,8 +123,15 @@ impl Shares {
         self.outage_of(volume).hangs_alone()
     }
 
+    /// The longest time for which a share has hung for this node alone.
+    #[doc(hidden)]
+    pub fn longest_hang_alone(&self) -> Option<Duration> {
+        let outages = self.iter().map(|slot| *slot.outage.lock()).filter(|outage| outage.hangs_alone());
+        outages.filter_map(|outage| Some(outage.blamed_since(outage.hangs_since?).elapsed())).max()
+    }
+
     /// See [`Outage::blamed_since`].
-    pub(super) fn hangs_alone_since(&self, volume: VolumeId, begun: Instant) -> Instant {
+    pub(super) fn blamed_since(&self, volume: VolumeId, begun: Instant) -> Instant {
         self.outage_of(volume).blamed_since(begun)
     }
 
@@ -150,7 +158,7 @@ impl Shares {
 
     async fn round(&self, slot: &Slot) -> Round {
         let (Some(running), share) = (self.running.get(), slot.config().share) else { return Round::Answers };
-        let (others, members) = (running.others.clone().within(TRY_WITHIN.1), self.members().unwrap_or_default());
+        let (others, members) = (running.others.clone().within(ANSWER_WITHIN), self.members().unwrap_or_default());
         let works_for = async |member: &Member| {
             let serves = member.share(share).is_some_and(|theirs| theirs.served && !theirs.hangs);
             let request = pb::TryStorageRequest { share: share.get() };
@@ -159,10 +167,13 @@ impl Shares {
             serves && (is_older || others.try_storage(&member.address, request).await.is_ok_and(|answer| answer.works))
         };
         let (own, elsewhere) = tokio::join!(slot.try_storage(&running.node), join_all(members.iter().map(works_for)));
-        let is_part_away = matches!(slot.storage(), Some(Storage::Ceph(_))) && self.is_ceph_daemon_away.load(Ordering::Relaxed);
+        // A busy mount of CephFS is slow to write, and still answers the supervisor. An eviction would throw its data away.
+        let is_stuck = slot.supervisor_thread.oldest_job().is_some_and(|begun| begun.elapsed() >= TRY_AFTER);
+        let is_excused =
+            matches!(slot.storage(), Some(Storage::Ceph(_))) && (!is_stuck || self.is_ceph_daemon_away.load(Ordering::Relaxed));
         match own {
             Some(_) => Round::Answers,
-            None if elsewhere.contains(&true) && !is_part_away => Round::HangsAlone,
+            None if elsewhere.contains(&true) && !is_excused => Round::HangsAlone,
             None => Round::HangsForAll,
         }
     }
@@ -172,7 +183,8 @@ impl Shares {
     pub fn hang_of(&self, slot: &Slot) -> Option<(Duration, String)> {
         let (waited, volume) = (slot.hangs_for(), slot.config().volume);
         if !waited.is_zero() {
-            let whose = if self.hangs_alone(volume) { "it works for another node" } else { "no other node shows that it works" };
+            let whose =
+                if self.hangs_alone(volume) { "it works for another node" } else { "no single node is known to be at fault" };
             return Some((waited, format!("{}: a call has waited for {} s, and {whose}", rpc::HANGS, waited.as_secs())));
         }
         let oldest = self.fencing.calls.oldest_name_change(volume).filter(|_| slot.config().inside.is_none());

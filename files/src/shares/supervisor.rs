@@ -367,7 +367,7 @@ impl Supervisor<'_> {
         &self,
         work: impl FnOnce() -> storage::Result<T> + Send + 'static,
     ) -> storage::Result<T> {
-        let mut working = std::pin::pin!(self.slot.looks.run(work));
+        let mut working = std::pin::pin!(self.slot.supervisor_thread.run(work));
         if let Ok(done) = timeout(Share::HANGS_AFTER, &mut working).await {
             return done;
         }

@@ -7,10 +7,10 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
-use lease::{SessionId, VolumeId, Writes};
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use lease::{SessionId, VolumeId, Writes, WrittenOpen};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout, timeout_at};
 
-use super::{Tracked, Unstored};
+use super::{TrackedOpen, Unstored};
 use crate::shares::Calls;
 
 const SWEEP_EVERY: Duration = Duration::from_millis(250);
@@ -19,10 +19,12 @@ const IDLE_AFTER: Duration = Duration::from_secs(3);
 /// Syncs of idle opens that run at a time on one volume. Clients need the other threads.
 const SYNCS_MAX: usize = 4;
 const RETRY_AFTER: Duration = Duration::from_millis(200);
-/// How long a node that stops waits for its syncs, and then for its report. Its service manager allows little more.
-const STOP_WITHIN: (Duration, Duration) = (Duration::from_secs(8), Duration::from_secs(2));
+/// How long a node that stops waits for its syncs.
+const LAST_SYNCS_WITHIN: Duration = Duration::from_secs(7);
+/// How long it needs for them and for its reports. Its service manager allows little more.
+pub(crate) const STORES_WITHIN: Duration = Duration::from_secs(9);
 
-impl Tracked {
+impl TrackedOpen {
     /// True if it is idle, or if its client has flushed all its changes.
     fn is_due(&self) -> bool {
         let progress = self.progress.lock();
@@ -32,7 +34,7 @@ impl Tracked {
 }
 
 impl Unstored {
-    fn all_pending(&self) -> Vec<Arc<Tracked>> {
+    fn all_pending(&self) -> Vec<Arc<TrackedOpen>> {
         self.pending.lock().values().cloned().collect()
     }
 
@@ -46,8 +48,8 @@ impl Unstored {
                 Some(volume) = running.next() => drop(busy.remove(&volume)),
                 () = self.wake.notified(), if is_idle => {}
                 _ = ticks.tick(), if !is_idle => {
-                    self.store_left(calls, |_| false);
-                    let mut due: BTreeMap<VolumeId, Vec<Arc<Tracked>>> = BTreeMap::new();
+                    self.sync_orphaned(calls, |_| false);
+                    let mut due: BTreeMap<VolumeId, Vec<Arc<TrackedOpen>>> = BTreeMap::new();
                     for tracked in self.all_pending().into_iter().filter(|tracked| self.active_orders().is_some() && tracked.is_due()) {
                         due.entry(tracked.open.file.volume).or_default().push(tracked);
                     }
@@ -62,7 +64,7 @@ impl Unstored {
         }
     }
 
-    async fn store(&self, opens: Vec<Arc<Tracked>>) {
+    async fn store(&self, opens: Vec<Arc<TrackedOpen>>) {
         for part in opens.chunks(SYNCS_MAX) {
             join_all(part.iter().map(|tracked| self.sync_or_report(tracked))).await;
         }
@@ -70,24 +72,22 @@ impl Unstored {
     }
 
     /// Returns once the storage has the open's changes, or the table has it as damaged.
-    async fn sync_or_report(&self, tracked: &Tracked) {
+    async fn sync_or_report(&self, tracked: &TrackedOpen) {
         if !tracked.sync().await {
-            while !self.report(Writes::Lost, vec![tracked.open.clone()]).await {
-                sleep(RETRY_AFTER).await;
-            }
+            self.report_lost(vec![tracked.open.clone()]).await;
             self.remove(tracked);
         }
     }
 
     /// The sessions that have opens with unstored writes.
     pub(crate) fn sessions(&self) -> BTreeSet<SessionId> {
-        self.pending.lock().keys().map(|(session, _)| *session).collect()
+        self.pending.lock().keys().map(|(_, session)| *session).collect()
     }
 
-    /// Begins to store the writes of the opens that have lost their session, here or as `has_ended` says.
+    /// Begins to sync each open that this node has dropped without a CLOSE, or whose session `has_ended`.
     ///
     /// On a remote mount each sync counts among the `calls`. So its file stays in quarantine until the table knows the result.
-    pub(crate) fn store_left(self: &Arc<Self>, calls: &Arc<Calls>, has_ended: impl Fn(SessionId) -> bool) {
+    pub(crate) fn sync_orphaned(self: &Arc<Self>, calls: &Arc<Calls>, has_ended: impl Fn(SessionId) -> bool) {
         let is_active = self.active_orders().is_some();
         for tracked in self.all_pending().into_iter().filter(|tracked| tracked.closed.is_cancelled() || has_ended(tracked.session))
         {
@@ -95,7 +95,7 @@ impl Unstored {
                 self.remove(&tracked);
                 continue;
             }
-            // The lock stays until the call counts, because another thread may ask for the calls right after this function.
+            // The lock is held until the call is registered. Otherwise `await_calls` could miss this sync.
             let mut progress = tracked.progress.lock();
             if std::mem::replace(&mut progress.is_leaving, true) {
                 continue;
@@ -113,25 +113,33 @@ impl Unstored {
     }
 
     /// Stores all writes before the node stops. The table takes an orderly stop for proof of that, so it first learns of those that remain.
-    pub(crate) async fn store_all(&self) {
+    ///
+    /// False if it may not have learnt of them.
+    pub(crate) async fn store_all(&self) -> bool {
         let opens = self.all_pending();
         if self.active_orders().is_none() || opens.is_empty() {
-            return;
+            return true;
         }
-        let syncs = timeout(STOP_WITHIN.0, join_all(opens.iter().map(|tracked| tracked.sync())));
+        let deadline = Instant::now() + STORES_WITHIN;
+        let syncs = timeout(LAST_SYNCS_WITHIN, join_all(opens.iter().map(|tracked| tracked.sync())));
         let is_complete = syncs.await.is_ok_and(|synced| !synced.contains(&false));
-        let is_unsynced = |tracked: &&Arc<Tracked>| {
+        let is_unsynced = |tracked: &&Arc<TrackedOpen>| {
             let progress = tracked.progress.lock();
             !is_complete && progress.synced < progress.changes
         };
-        let lost = opens.iter().filter(is_unsynced).map(|tracked| tracked.open.clone()).collect();
-        let report = async {
-            let is_reported = self.report(Writes::Lost, lost).await;
-            self.report_stored(opens.clone()).await;
-            is_reported
-        };
-        if timeout(STOP_WITHIN.1, report).await != Ok(true) && !is_complete {
+        let lost: Vec<_> = opens.iter().filter(is_unsynced).map(|tracked| tracked.open.clone()).collect();
+        if timeout_at(deadline, self.report_lost(lost)).await.is_err() {
             tracing::error!("the node stops with unstored writes, and cannot tell the cluster of them");
+            return false;
+        }
+        // Without this report the opens are only taken for unstored.
+        timeout_at(deadline, self.report_stored(opens)).await.ok();
+        true
+    }
+
+    async fn report_lost(&self, opens: Vec<WrittenOpen>) {
+        while !self.report(Writes::Lost, opens.clone()).await {
+            sleep(RETRY_AFTER).await;
         }
     }
 }

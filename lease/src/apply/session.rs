@@ -53,6 +53,7 @@ impl Step<'_> {
             }
             if self.session_of(id, previous).is_ok() {
                 self.given_up.insert(previous);
+                self.quarantine_unstored(previous);
             }
             self.end_sessions(&[previous], Loss::Connection);
         }

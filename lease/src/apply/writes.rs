@@ -2,7 +2,7 @@
 
 use super::Step;
 use crate::fencing::{Writes, WrittenOpen};
-use crate::id::{FileKey, ServerId};
+use crate::id::{FileKey, OpenId, ServerId, SessionId};
 use crate::state::{FenceRecord, Keyed, Scope};
 
 impl Step<'_> {
@@ -20,6 +20,25 @@ impl Step<'_> {
         if applies {
             self.state.set_writes(file, *open, reported);
         }
+    }
+
+    /// A session is about to end before its server could sync its opens. Those with unstored writes then wait for that server's word.
+    pub(super) fn quarantine_unstored(&mut self, session: SessionId) {
+        let mut opens = self.unstored_opens_of(session);
+        opens.sort();
+        for (file, open) in opens {
+            self.quarantine_open(&file, open);
+        }
+    }
+
+    fn unstored_opens_of(&self, session: SessionId) -> Vec<(FileKey, OpenId)> {
+        let opens = self
+            .state
+            .index()
+            .opens_of(session)
+            .filter_map(|(open, hash)| Some((self.state.file_of_open(open, hash)?.key(), open)));
+        let unstored = opens.filter(|(file, open)| self.state.writes_of(file, *open) == Some(Writes::Unstored));
+        unstored.map(|(file, open)| (file.clone(), open)).collect()
     }
 
     /// Ends the doubt about the writes that a server has made to one stream.
@@ -43,12 +62,9 @@ impl Step<'_> {
 
     /// Marks the opens as damaged that a fenced server still has with unstored writes.
     pub(super) fn lose_writes_of_sessions(&mut self, server: ServerId) {
-        let opens = self.state.index().sessions_of(server, None).flat_map(|session| self.state.index().opens_of(session));
-        let opens = opens.filter_map(|(open, hash)| Some((self.state.file_of_open(open, hash)?.key().clone(), open)));
+        let opens = self.state.index().sessions_of(server, None).flat_map(|session| self.unstored_opens_of(session));
         for (file, open) in opens.collect::<Vec<_>>() {
-            if self.state.writes_of(&file, open) == Some(Writes::Unstored) {
-                self.state.set_writes(&file, open, Writes::Lost);
-            }
+            self.state.set_writes(&file, open, Writes::Lost);
         }
     }
 }

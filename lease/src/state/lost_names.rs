@@ -1,4 +1,4 @@
-//! The names that files have lately lost. They tell whose doing it was if a name is gone after a node's death.
+//! The names that files have lately lost. They show whether a dead node or another client has removed a name.
 //!
 //! A server looks a name up before it sends its intent, and another client can take the name in between. If the server then dies, the storage
 //! alone would show its change as done.

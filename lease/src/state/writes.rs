@@ -11,7 +11,7 @@ use crate::state::{File, Keyed, State};
 const WRITE_THROUGH: u32 = 0x2;
 
 impl State {
-    /// The state of an open's writes. None if no cache can lose them behind the client's back.
+    /// The state of an open's writes. None if it needs none: it is not durable, cannot write, writes through, or is an NFS client's.
     #[doc(hidden)]
     pub fn writes_of(&self, file: &FileKey, open: OpenId) -> Option<Writes> {
         let file = self.file(file).filter(|file| !file.directory() && self.rule_level() >= OUTAGES_SINCE)?;
@@ -20,7 +20,8 @@ impl State {
         let writes_through = is_available || handle.options & WRITE_THROUGH != 0;
         // An NFS client keeps its writes until a COMMIT, and sends them again to the next node.
         let is_at_risk = handle.survival.is_some() && record.access.writes_data() && !writes_through && !handle.features().lasting;
-        is_at_risk.then_some(handle.writes)
+        // An operator can make a share continuously available after its opens have lost writes.
+        (is_at_risk || matches!(handle.writes, Writes::Doubted(_) | Writes::Lost)).then_some(handle.writes)
     }
 
     pub(crate) fn set_writes(&mut self, file: &FileKey, open: OpenId, writes: Writes) {

@@ -71,12 +71,14 @@ fn an_open_is_damaged_only_if_its_unstored_writes_may_be_gone() {
 }
 
 #[test]
-fn a_client_that_moves_leaves_its_writes_in_doubt_until_the_old_server_answers() {
-    let mut writing = Writing::under(OUTAGES_SINCE);
-    writing.world.session_of_user(2, Some(writing.session));
-    assert_eq!(writing.writes(), Some(Writes::Doubted(LOST)));
-    writing.release();
-    assert_eq!(writing.world.state.unstored_opens(VolumeId::new(1)).len(), 1);
+fn a_client_with_a_new_session_leaves_its_writes_in_doubt_until_the_old_server_answers() {
+    for next_server in [1, 2] {
+        let mut writing = Writing::under(OUTAGES_SINCE);
+        writing.world.session_of_user(next_server, Some(writing.session));
+        assert_eq!(writing.writes(), Some(Writes::Doubted(LOST)));
+        writing.release();
+        assert_eq!(writing.world.state.unstored_opens(VolumeId::new(1)).len(), 1);
+    }
 }
 
 #[test]

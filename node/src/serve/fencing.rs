@@ -47,7 +47,7 @@ use tenure_sdk::Admin;
 pub(super) use self::abort::start_anew;
 use self::ceph::Ceph;
 use self::mounts::Mounts;
-pub(super) use self::write_back::{kernel_mounts, sync as sync_mount};
+pub(super) use self::write_back::sync as sync_mount;
 use super::catalog::CatalogNode;
 use crate::config::{Config, FenceCommands};
 
@@ -67,7 +67,7 @@ pub(super) struct FenceNode {
     front: Option<(ServerId, Arc<Shares>)>,
     /// The last attempt to fence each node, while this node led.
     outcomes: Mutex<BTreeMap<NodeId, pb::FenceOutcome>>,
-    /// True once no call and no unstored write of the node's previous process is unaccounted for.
+    /// True once the writes of the node's previous process are stored, or reported as lost.
     has_settled_restart: AtomicBool,
 }
 

@@ -2,7 +2,7 @@
 
 mod child;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IoSlice};
 use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -18,6 +18,7 @@ use rustix::net::{
 };
 use serde::{Deserialize, Serialize};
 use smb::Shares;
+use smb::files::Storage;
 use smb::pool::{Holdings, Pool};
 use tokio::io::Interest;
 use tokio::net::UnixDatagram;
@@ -28,7 +29,6 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::child::watch_parent;
-use super::fencing::kernel_mounts;
 use crate::config::Config;
 
 /// How often the node looks whether the members have changed, and how soon it starts a watcher that has ended.
@@ -55,7 +55,7 @@ struct Facts {
     addresses: Vec<String>,
     others: Vec<String>,
     tls: Option<PathBuf>,
-    /// The mounts that keep written data after the end of the process. FUSE daemons write a file back when it is closed.
+    /// A folder on each remote mount. Such a mount can keep written data after the end of the process.
     mounts: Vec<String>,
 }
 
@@ -117,6 +117,15 @@ fn spawn() -> io::Result<(Child, UnixDatagram)> {
     Ok((command.stdin(theirs).stdout(Stdio::null()).spawn()?, UnixDatagram::from_std(own.into())?))
 }
 
+/// The folder of one served share on each remote mount.
+fn remote_mounts(shares: &Shares) -> Vec<String> {
+    let remote =
+        shares.iter().filter(|slot| slot.served_now().is_some() && slot.storage().is_some_and(|kind| kind != Storage::Local));
+    let folders: BTreeMap<_, _> =
+        remote.filter_map(|slot| Some((slot.write_cache()?, slot.config().path.to_str()?.to_owned()))).collect();
+    folders.into_values().take(MOUNTS_MAX).collect()
+}
+
 /// Sends each change, until that fails.
 async fn inform(socket: &UnixDatagram, mut facts: Facts, Node { holdings, shares, near }: &Node) -> io::Result<()> {
     let mut holdings = holdings.clone();
@@ -125,9 +134,7 @@ async fn inform(socket: &UnixDatagram, mut facts: Facts, Node { holdings, shares
         if let Ok(Some(members)) = timeout(LOOK_EVERY, near.other_members()).await {
             facts.others = members.into_iter().map(|(_, address)| address).collect();
         }
-        let mounts =
-            shares.iter().flat_map(|shares| kernel_mounts(shares)).filter_map(|point| point.into_os_string().into_string().ok());
-        facts.mounts = mounts.take(MOUNTS_MAX).collect();
+        facts.mounts = shares.as_deref().map(remote_mounts).unwrap_or_default();
         let clients = {
             let holdings = holdings.borrow_and_update();
             facts.incarnation = holdings.life.map(Incarnation::get).filter(|_| near.rule_level_max() >= lease::FAILOVER_SINCE);

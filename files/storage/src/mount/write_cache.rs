@@ -27,11 +27,11 @@ pub struct WriteCache(pub u64);
 impl WriteCache {
     /// The cache of the file system with this device number. It does not call that file system.
     pub fn of(device: u64) -> WriteCache {
-        WriteCache::of_named(&format!("{}:{}", major(device), minor(device)))
+        WriteCache::of_device_name(&format!("{}:{}", major(device), minor(device)))
     }
 
     /// `device` is written as `major:minor`.
-    fn of_named(device: &str) -> WriteCache {
+    fn of_device_name(device: &str) -> WriteCache {
         let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
         // Linux reuses device numbers. But it makes these folders anew for each mount, with a new inode number.
         let folders = match std::fs::read_link(format!("/sys/dev/block/{device}")) {
@@ -46,7 +46,8 @@ impl WriteCache {
 
     /// Stores what the cache holds. Fails with [`Error::NotFound`] if its mount is gone. It blocks while the mount hangs.
     pub fn sync(self) -> Result<()> {
-        let mount = all_mounts()?.into_iter().find(|mount| WriteCache::of_named(&mount.device) == self).ok_or(Error::NotFound)?;
+        let mount =
+            all_mounts()?.into_iter().find(|mount| WriteCache::of_device_name(&mount.device) == self).ok_or(Error::NotFound)?;
         match File::open(mount.point).map_err(Error::from) {
             // The node's user may have rights only below the mount's top. The mount is there, and writes back by itself.
             Err(Error::AccessDenied) => Ok(()),

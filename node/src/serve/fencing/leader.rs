@@ -20,8 +20,10 @@ use super::{FenceNode, millis};
 use crate::output::count;
 use crate::serve::program;
 
-/// How long a node may take to answer: one that Raft's messages do not reach, and any other. One that would lose its power gets the longer time.
-const ANSWER_WITHIN: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(3));
+/// How long a node may take to answer.
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+/// The same for a node that Raft's messages do not reach, unless its fence would cut its power.
+const UNREACHED_ANSWER_WITHIN: Duration = Duration::from_millis(200);
 /// In a test, the node has this time to close its files, so that its mounts write their data back.
 const WRITE_BACK_WITHIN: Duration = Duration::from_secs(2);
 const ASK_EVERY: Duration = Duration::from_millis(100);
@@ -91,11 +93,11 @@ impl FenceNode {
             return Some(self.await_calls(request).await);
         }
         let member = self.coordinator.status().await.ok()?.members.into_iter().find(|member| member.node == node)?;
-        let within = if member.reachable == Some(false) && !may_lose_power { ANSWER_WITHIN.0 } else { ANSWER_WITHIN.1 };
+        let within = if member.reachable == Some(false) && !may_lose_power { UNREACHED_ANSWER_WITHIN } else { ANSWER_WITHIN };
         self.others.clone().within(within).await_calls(&member.member.address, request).await.ok()
     }
 
-    /// Returns if a lost node says that it has no calls while its fence cannot have hit it, as when Ceph's monitors are away.
+    /// Returns if a lost node reports no calls before Ceph has received its eviction, as when the monitors are away.
     async fn until_needless(&self, of: (ServerId, &Mounts), lost: Option<Incarnation>, can_hit: &AtomicBool) {
         while lost.is_some() && !can_hit.load(Ordering::SeqCst) {
             sleep(RETRY_AFTER).await;
@@ -194,7 +196,9 @@ impl Case {
         let Quarantine { newest: through, lost, .. } = fencing.quarantine.clone().unwrap_or_default();
         // The entry shows that a majority follows this leader. So two halves of a cluster never fence each other.
         self.enter(FenceOrder::Begin).await?;
-        let (leader, server, can_hit) = (Arc::clone(&self.node), self.server, AtomicBool::new(false));
+        // An earlier attempt, or an earlier leader, may have reached Ceph.
+        let can_hit = AtomicBool::new(fencing.phase == FencePhase::UnderWay);
+        let (leader, server) = (Arc::clone(&self.node), self.server);
         let done = tokio::select! {
             biased;
             done = self.run_fence(mounts, &can_hit) => Some(done),

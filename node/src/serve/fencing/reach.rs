@@ -1,7 +1,7 @@
 //! A node that has lost its network to Ceph asks for its own fence, and lets another node lead.
 //!
 //! Its mount keeps its capabilities, so calls can hang on every node, and the node itself may have none. Only connections tell who is at fault:
-//! a daemon that sends its banner to another node and not to this one.
+//! a daemon that sends its banner to most nodes and not to this one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -24,8 +24,9 @@ use super::{FenceNode, connections};
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// How often the node reads the machine's connections while all is well. That is slow on a server with many clients.
 const LIST_EVERY: Duration = Duration::from_secs(5);
-/// How long a daemon may take for its banner, and another node for its answer about that.
-const GREETS_WITHIN: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(2));
+const GREETS_WITHIN: Duration = Duration::from_secs(1);
+/// How long another node may take for its connections and its answer.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// A call counts as slow after this time.
 const SLOW_AFTER: Duration = Duration::from_secs(2);
 /// A shorter cut only delays clients, whereas an eviction loses what the mount has not stored.
@@ -43,7 +44,7 @@ struct Peers {
     /// When a connection last led to each, and whether it has sent Ceph's banner at the first try.
     known: BTreeMap<SocketAddr, (Instant, bool)>,
     listed_at: Option<Instant>,
-    /// Since when each daemon has greeted another node in every round, and this one in none.
+    /// Since when each daemon has greeted most nodes in every round, and this one in none.
     cut_since: BTreeMap<SocketAddr, Instant>,
 }
 
@@ -85,7 +86,7 @@ fn has_port_of_ceph(peer: SocketAddr) -> bool {
 pub(super) async fn greet(daemons: BTreeSet<SocketAddr>) -> BTreeSet<SocketAddr> {
     let greets = async |daemon: SocketAddr| {
         let mut banner = [0; BANNER.len()];
-        let read = timeout(GREETS_WITHIN.0, async { TcpStream::connect(daemon).await?.read_exact(&mut banner).await }).await;
+        let read = timeout(GREETS_WITHIN, async { TcpStream::connect(daemon).await?.read_exact(&mut banner).await }).await;
         (matches!(read, Ok(Ok(_))) && banner == BANNER).then_some(daemon)
     };
     join_all(daemons.into_iter().filter(|daemon| has_port_of_ceph(*daemon)).take(DAEMONS_MAX).map(greets))
@@ -115,8 +116,10 @@ impl FenceNode {
                 peers.list(&members).await;
             }
             silent = peers.silent(!silent.is_empty() || has_slow_call(&shares)).await;
-            let (cut, is_slow_elsewhere) = self.greet_elsewhere(&members, &silent).await;
-            shares.note_ceph_daemon_away(cut.len() < silent.len());
+            let (witnesses, is_slow_elsewhere) = self.greet_elsewhere(&members, &silent).await;
+            shares.note_ceph_daemon_away(witnesses.values().any(|count| *count == 0));
+            // One witness is too few. A node that is cut off itself still reaches the daemons on its own machine.
+            let cut = witnesses.into_iter().filter(|(_, count)| 2 * count > members.len() + 1).map(|(daemon, _)| daemon).collect();
             if peers.note_round(&cut, begun, Instant::now()) {
                 // Only a leader that reaches Ceph can evict a mount.
                 if self.leads()
@@ -136,23 +139,28 @@ impl FenceNode {
         members.filter(|member| member.node != self.coordinator.node()).map(|member| member.member.address).collect()
     }
 
-    /// Those of the daemons that greet another node, and whether such a node has a slow call.
-    async fn greet_elsewhere(&self, members: &[String], daemons: &BTreeSet<SocketAddr>) -> (BTreeSet<SocketAddr>, bool) {
+    /// The number of other nodes that each daemon greets, and whether one of them has a slow call.
+    async fn greet_elsewhere(&self, members: &[String], daemons: &BTreeSet<SocketAddr>) -> (BTreeMap<SocketAddr, usize>, bool) {
         let request = pb::GreetCephRequest { daemons: daemons.iter().map(ToString::to_string).collect() };
-        let (others, asked) = (self.others.clone().within(GREETS_WITHIN.1), members.iter().filter(|_| !daemons.is_empty()));
+        let (others, asked) = (self.others.clone().within(ANSWER_WITHIN), members.iter().filter(|_| !daemons.is_empty()));
         let answers = join_all(asked.map(|member| others.greet_ceph(member, request.clone()))).await;
-        let reached = answers.iter().flatten().flat_map(|answer| &answer.daemons).filter_map(|daemon| daemon.parse().ok());
-        (&reached.collect() & daemons, answers.iter().flatten().any(|answer| answer.has_slow_call))
+        let witnesses =
+            |daemon: &SocketAddr| answers.iter().flatten().filter(|answer| answer.daemons.contains(&daemon.to_string())).count();
+        (
+            daemons.iter().map(|daemon| (*daemon, witnesses(daemon))).collect(),
+            answers.iter().flatten().any(|answer| answer.has_slow_call),
+        )
     }
 
-    /// A mount on which the node serves no share has been fenced already.
+    /// Asks for this node's fence. It does nothing if the node serves no share on an evictable mount, as after a fence.
     async fn ask_for_own_fence(&self, server: ServerId, shares: &Shares, cut: &BTreeSet<SocketAddr>) {
         let (Some(mounts), Some(daemon)) = (self.armed_mounts(server).await, cut.first()) else { return };
         let mut storages = shares.iter().filter(|slot| slot.served_now().is_some()).filter_map(|slot| slot.storage());
         if storages.any(|storage| matches!(storage, Storage::Ceph(mount) if mounts.session_of(&mount).is_some())) {
             match self.order(server, FenceOrder::Begin).await {
-                Ok(()) => self
-                    .tell(format!("this node cannot reach Ceph at {daemon}, and another can, so the node has asked for its fence")),
+                Ok(()) => self.tell(format!(
+                    "this node cannot reach Ceph at {daemon}, and the others can, so the node has asked for its fence"
+                )),
                 Err(problem) => tracing::debug!(problem, "the node's request for its fence may not be in the log"),
             }
         }

@@ -30,7 +30,7 @@ impl FenceNode {
                 self.settle_mounts(server, mounts).await;
             }
         });
-        // A mount can hang for as long as it likes. A fence settles the matter too, and the node then has to declare its mounts again.
+        // A mount can hang without limit. A finished fence ends this wait, so that the node can declare its mounts again.
         while tokio::time::timeout(RETRY_AFTER, &mut settle).await.is_err() {
             if shares.has_incarnation() && self.lost_mounts(server).await.is_some_and(|(lost, _)| lost.is_none()) {
                 break;

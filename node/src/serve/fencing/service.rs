@@ -107,12 +107,15 @@ impl FenceNode {
         let Busy { files, of_lost, volumes, longest } =
             shares.await_calls(request.lost_incarnation.map(Incarnation::new), UNFENCED_WAIT_MAX).await;
         let is_ceph = |volume: &_| shares.of_volume(*volume).is_some_and(|slot| matches!(slot.storage(), Some(Storage::Ceph(_))));
+        // The previous process may have left calls for any file, on a mount that may hang.
+        let is_unsettled = !self.has_settled_restart.load(Ordering::Relaxed);
+        let hang = shares.longest_hang_alone().filter(|_| is_unsettled);
         pb::AwaitCallsResponse {
-            any_file: of_lost || !self.has_settled_restart.load(Ordering::Relaxed) || files.len() > FILES_NAMED_MAX,
+            any_file: of_lost || is_unsettled || files.len() > FILES_NAMED_MAX,
             files: files.iter().take(FILES_NAMED_MAX).map(convert::file_key_to).collect(),
-            longest_ms: millis(longest),
+            longest_ms: millis(longest.max(hang.unwrap_or_default())),
             only_ceph: volumes.iter().all(is_ceph),
-            works_elsewhere: volumes.iter().any(|volume| shares.hangs_alone(*volume)),
+            works_elsewhere: hang.is_some() || volumes.iter().any(|volume| shares.hangs_alone(*volume)),
         }
     }
 

@@ -33,7 +33,7 @@ pub(super) async fn watch(shares: Arc<Shares>) {
 }
 
 /// The mount points of the kernel's CephFS client on which the node has shares.
-pub(in crate::serve) fn kernel_mounts(shares: &Shares) -> BTreeSet<PathBuf> {
+fn kernel_mounts(shares: &Shares) -> BTreeSet<PathBuf> {
     let point = |storage| if let Storage::Ceph(mount) = storage { (!mount.is_fuse).then_some(mount.point) } else { None };
     shares.iter().filter_map(|slot| point(slot.storage()?)).collect()
 }

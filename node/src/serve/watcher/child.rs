@@ -61,16 +61,19 @@ pub(crate) async fn watch_parent(parent: u32) -> Result<(), Failure> {
     reported.map_err(|why| Failure::Refused(format!("the node has died, and its watcher could not tell the cluster: {why}")))
 }
 
-/// Syncs the mounts. True if one reports an error.
+/// Syncs the mounts. True if one reports an error, or does not answer at all.
 ///
-/// A mount that is only slow counts as intact, because its eviction would throw away the very writes that it is storing.
-async fn has_lost_writes(mounts: &[String]) -> bool {
-    let threads = Threads::new(mounts.len().max(1));
-    let syncs = mounts.iter().cloned().map(|point| timeout(SYNC_WITHIN, threads.run(move || sync_mount(point.as_ref()))));
-    join_all(syncs)
-        .await
-        .into_iter()
-        .any(|synced| matches!(synced, Ok(Err(error)) if error.kind() != io::ErrorKind::PermissionDenied))
+/// A mount that is only slow to sync counts as intact, because its eviction would throw away the very writes that it is storing.
+async fn has_lost_writes(folders: &[String]) -> bool {
+    let threads = &Threads::new(4 * folders.len().max(1));
+    let is_broken = async |folder: &String| {
+        let (synced, looked) = (folder.clone(), folder.clone());
+        let sync = timeout(SYNC_WITHIN, threads.run(move || sync_mount(synced.as_ref())));
+        let answers = timeout(SYNC_WITHIN, threads.run(move || rustix::fs::statvfs(looked).is_ok()));
+        let (sync, answers) = tokio::join!(sync, answers);
+        matches!(sync, Ok(Err(_))) || answers != Ok(true)
+    };
+    join_all(folders.iter().map(is_broken)).await.contains(&true)
 }
 
 /// Reads the node's messages until it closes the socket.
