@@ -139,7 +139,8 @@ impl Share {
 
     /// Removes the name by which an entry was found. Clients that have the file open keep it.
     pub(crate) async fn remove_entry(self: &Arc<Self>, caller: &mut Caller<'_>, by: By, entry: Entry, link: Link) -> Result<()> {
-        let intent = self.intent(&entry, &link, NameChange::Remove);
+        let (intent, service) = (self.intent(&entry, &link, NameChange::Remove), Arc::clone(&caller.service));
+        Box::pin(caller.wait_for_storage(service.await_brick_locks(&intent.file))).await;
         let recycles = caller.service.shares.recycles(self.volume.id());
         let remove = move |share: &Share, permit: Permit<'_>| {
             let moved = match &entry {

@@ -12,7 +12,7 @@ use lease::{
 };
 use raft::testing::damage::{Damage, Tally, Verdict, copy_folder};
 use raft::testing::{TestCluster, TestServer};
-use raft::{Config, Coordinator, NodeId};
+use raft::{Config, Consistency, Coordinator, NodeId};
 
 const NODE: NodeId = NodeId::new(1);
 /// How many are tried unless `DAMAGES` says otherwise: each part several times.
@@ -44,6 +44,8 @@ async fn grant(server: &TestServer, node: &Coordinator, session: SessionId, file
 
 /// A node's term and the hash of its table.
 async fn standing(node: &Coordinator) -> (u64, StateHash) {
+    // A node leads a moment before it has applied its whole log.
+    node.read(Consistency::Linearizable, |_| ()).await.expect("the node leads");
     let status = node.status().await.expect("the node runs");
     (status.term, node.state_hash().await.expect("the node runs").1)
 }

@@ -1,6 +1,8 @@
 """Checks on CephFS that an outage of the storage costs only its time, and that a machine at fault is fenced (docs/outages.md)."""
 
+import contextlib
 import json
+import os
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -8,10 +10,12 @@ from functools import partial
 
 from harness import mounts
 from harness.host import equal, has, logged, run, until
-from harness.machines import NODES
+from harness.machines import NODES, ip
+from harness.raw import outcome
+from harness.raw_smb import Returning
 from harness.runner import Checks
 from history.durable import FAILED, DurableFile
-from history.lab import POOL, STORAGES, Lab
+from history.lab import HOSTS, POOL, STORAGES, Lab
 
 ALONE = "it times failovers"
 # Longer than any time after which a node or the leader acts on a call that hangs.
@@ -24,11 +28,15 @@ def blocklist() -> list[str]:
     return [line for line in run("ceph", "osd", "blocklist", "ls").splitlines() if line.startswith("10.0.0.")]
 
 
+def holders(lab: Lab) -> list[str]:
+    return [one["node"] for one in lab.addresses()]
+
+
 def costs_only_its_time(lab: Lab, daemon: str) -> None:
     files = [DurableFile("available", address, f"{daemon}-{address}") for address in POOL]
     # This client moves during the outage, so its old node's call keeps its file in quarantine.
     mover = DurableFile("available", POOL[0], f"{daemon}-mover")
-    before = (lab.addresses(), blocklist())
+    before = (holders(lab), blocklist())
     with ThreadPoolExecutor() as clients:
         with mounts.paused(daemon):
             begun = time.monotonic()
@@ -47,7 +55,7 @@ def costs_only_its_time(lab: Lab, daemon: str) -> None:
         equal([made.result() for made in folders], [None] * 3)
     until("status is healthy again", lambda: lab.status()["summary"].startswith("Healthy"))
     equal([(file.finish(), file.reconnects) for file in files], [(["OK"] * 3, 0)] * 3)
-    equal((mover.finish(), (lab.addresses(), blocklist())), (["OK"] * 3, before))
+    equal((mover.finish(), (holders(lab), blocklist())), (["OK"] * 3, before))
 
 
 def an_osd_is_away(lab: Lab) -> None:
@@ -92,6 +100,34 @@ def a_machine_is_back_at_once(lab: Lab) -> None:
     equal(len(sessions), len(NODES))
 
 
+def ceph_evicts_a_mount_by_itself(lab: Lab) -> None:
+    """ceph-fuse then drops its unstored writes, and fsync(2) succeeds."""
+    copy, _ = writing_on_n2(lab, "evicted")
+    client = os.getxattr(lab.points[1], "ceph.client_id").decode().removeprefix("client").strip("\0")
+    with mounts.paused("ceph-osd"):
+        equal(copy.append(), "OK")
+        run("ceph", "tell", "mds.shared:0", "client", "evict", f"id={client}")
+    equal(copy.flush(), FAILED)
+    lab.settle()
+    lab.await_fences("Ceph evicts client.")
+
+
+def a_machine_goes_off_after_its_node_has_died(lab: Lab) -> None:
+    with (lab.points[1] / "plain" / "held").open("w", buffering=1) as held:
+        # The mount has a capability for this file, which the next reader needs.
+        held.write("text\n")
+        lab.kill(2)
+        logged(lab.logs, "as its watcher reports")
+        ip("link set port2 nomaster")
+        begun = time.monotonic()
+        Returning("plain", HOSTS[0]).surely(lambda client: outcome(client.get, "held"))
+        assert time.monotonic() - begun < WAIT_MAX
+        ip("link set port2 master lan")
+        with contextlib.suppress(OSError):
+            held.close()
+    lab.settle()
+
+
 def checks() -> Checks:
     """The checks share one site, because Ceph is slow to start."""
     with Lab(STORAGES["ceph"]) as lab:
@@ -99,5 +135,6 @@ def checks() -> Checks:
         lab.await_fences("Ceph evicts client.")
         for node, address in zip(NODES, POOL, strict=True):
             lab.move(address, node)
-        for check in (an_osd_is_away, the_metadata_server_is_away, the_leader_loses_its_storage_network, a_machine_is_back_at_once):
+        of_storage = (an_osd_is_away, the_metadata_server_is_away, ceph_evicts_a_mount_by_itself)
+        for check in (*of_storage, the_leader_loses_its_storage_network, a_machine_is_back_at_once, a_machine_goes_off_after_its_node_has_died):
             yield check.__name__, partial(check, lab)

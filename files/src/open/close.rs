@@ -119,6 +119,7 @@ impl Open {
     /// Deletes the file whose last open is closed. An early answer allows that only until a time: a node that was paused may have lost the folder.
     async fn delete_file(&self, caller: &mut Caller<'_>, early_until: Option<Instant>) -> Result<()> {
         let (service, meant, syncs) = (Arc::clone(&caller.service), self.deletes(), self.share.config().continuously_available);
+        Box::pin(caller.wait_for_storage(service.await_brick_locks(&self.key))).await;
         // The file is open here, so the host does not free its blocks yet.
         let (fence, share, token) = (Arc::clone(&service), Arc::clone(&self.share), Arc::clone(&caller.token));
         let recycles = service.shares.recycles(self.key.volume);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{Command, FileKey};
+use storage::Storage;
 use tenure_sdk::Deletion;
 
 use super::Service;
@@ -15,8 +16,23 @@ use crate::share::{Cost, Share};
 const UNSERVED_RETRY: Duration = Duration::from_millis(500);
 /// How long a client waits for such a deletion, and how often the service looks.
 const DELETION_AWAITED: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(2));
+/// A brick of GlusterFS drops the locks of a silent machine within this time, with the default `server.tcp-user-timeout` of 42 s.
+const BRICK_UNLOCKS_WITHIN: Duration = Duration::from_secs(45);
 
 impl Service {
+    /// Waits until a file can lose a name without a hang.
+    ///
+    /// A brick of GlusterFS parks an unlink behind the lock of another machine's rename. It does not wake that unlink when it drops the locks of a
+    /// lost machine. The call would then block its folder for good, and keep the process from ending.
+    pub(crate) async fn await_brick_locks(&self, file: &FileKey) {
+        let is_on_gluster =
+            self.shares.of_volume(file.volume).is_some_and(|slot| matches!(slot.storage(), Some(Storage::Gluster(_))));
+        let (Some(near), file) = (self.near.as_ref().filter(|_| is_on_gluster), file.clone()) else { return };
+        if let Some((_, Some(since))) = near.read(move |state| state.since_interrupted_rename(&file)).await {
+            tokio::time::sleep(BRICK_UNLOCKS_WITHIN.saturating_sub(since)).await;
+        }
+    }
+
     /// Carries out the table's order. If only other nodes serve the file's share, the table is asked to pass it on.
     pub(super) async fn delete_for_table(self: Arc<Self>, deletion: Deletion) {
         let volume = deletion.file.volume;
@@ -64,6 +80,7 @@ impl Service {
             // The open that asked for the deletion is older than this setting.
             return Err(storage::Error::WriteProtected);
         }
+        self.await_brick_locks(file).await;
         // Another file that has the name now is not meant.
         let handle = self.open_known(share, file, vec![name.into()]).await?;
         let (service, changes, syncs) = (Arc::clone(self), Arc::clone(&share.changes), share.config().continuously_available);

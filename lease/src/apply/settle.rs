@@ -91,7 +91,12 @@ impl Step<'_> {
 
     /// A server's incarnation ends, and leaves its intents in doubt.
     pub(super) fn doubt_intents(&mut self, server: ServerId) {
+        let is_silent = self.state.has_lost_incarnation(server);
         for number in self.intents_of(server) {
+            let standing = self.state.intent(number).filter(|granted| is_silent && granted.stands());
+            if let Some(rename) = standing.map(|granted| Arc::clone(&granted.intent)).filter(|intent| intent.new_name().is_some()) {
+                self.state.note_interrupted(&rename);
+            }
             self.put_in_doubt(number);
         }
     }

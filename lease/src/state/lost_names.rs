@@ -4,15 +4,19 @@
 //! alone would show its change as done.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::State;
 use crate::id::FileKey;
 use crate::intent::{Intent, NameChange};
+use crate::time::LogTime;
 
 /// Names that a node remembers. An intent in doubt is resolved within seconds of the change that it has raced with.
 const LOST_NAMES_MAX: usize = 1 << 16;
+/// Interrupted renames that it remembers. A server has far fewer under way.
+const INTERRUPTED_MAX: usize = 1024;
 
 /// This is no part of the replicated state. A restart empties it, and the log's replay fills it again.
 #[derive(Debug, Clone, Default)]
@@ -21,6 +25,8 @@ pub(crate) struct LostNames {
     order: VecDeque<u64>,
     /// How often each hash is in `order`, and whether the file still lacks that name.
     names: BTreeMap<u64, (u32, bool)>,
+    /// The files that a silent server was renaming, with the time at which the table gave it up. The newest is last.
+    interrupted: VecDeque<(FileKey, LogTime)>,
 }
 
 fn hash_of(file: &FileKey, path: &str) -> u64 {
@@ -29,7 +35,7 @@ fn hash_of(file: &FileKey, path: &str) -> u64 {
 
 impl State {
     pub(crate) fn note_name_lost(&mut self, file: &FileKey, path: &str) {
-        let (LostNames { order, names }, hash) = (&mut self.lost_names, hash_of(file, path));
+        let (LostNames { order, names, .. }, hash) = (&mut self.lost_names, hash_of(file, path));
         order.push_back(hash);
         let known = names.entry(hash).or_default();
         *known = (known.0 + 1, true);
@@ -61,6 +67,20 @@ impl State {
                 self.note_name_lost(&replaced, &name.path);
             }
         }
+    }
+
+    /// Notes a rename whose server has fallen silent.
+    pub(crate) fn note_interrupted(&mut self, rename: &Intent) {
+        let now = self.now();
+        let interrupted = &mut self.lost_names.interrupted;
+        interrupted.extend([rename.file.clone()].into_iter().chain(rename.replaced()).map(|file| (file, now)));
+        interrupted.drain(..interrupted.len().saturating_sub(INTERRUPTED_MAX));
+    }
+
+    /// The time since the table gave a silent server up that was renaming or replacing this file.
+    #[doc(hidden)]
+    pub fn since_interrupted_rename(&self, file: &FileKey) -> Option<Duration> {
+        self.lost_names.interrupted.iter().rfind(|(renamed, _)| renamed == file).map(|(_, at)| self.now().since(*at))
     }
 
     /// True if another request has taken the name that this NFS request in doubt was to remove or rename.

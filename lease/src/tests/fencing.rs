@@ -142,6 +142,7 @@ fn no_server_resolves_a_rename_or_lists_its_folder_while_it_can_still_land() {
     world.lose_server();
     assert!(is_parked(&world.ask(2, Command::Open(listing(two)))));
     assert_eq!(world.state.doubts().count(), 0);
+    assert_eq!([7, 8].map(|number| world.state.since_interrupted_rename(&file(number)).is_some()), [true, false]);
     let through = world.quarantine().newest;
     assert_eq!(opened(&world.fence(FenceOrder::Release { through, except: Vec::new() })), 1);
     assert_eq!(world.state.doubts().count(), 1);

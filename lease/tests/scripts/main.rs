@@ -56,6 +56,9 @@ fn run(path: &Path, rules: u32, update: bool) -> Result<(), String> {
     }
 }
 
+/// The levels of the promised commits, and the newest. `ALL_RULE_LEVELS=1` plays the scripts under the others too.
+const USUAL_LEVELS: [u32; 5] = [2, 6, 11, 18, RULE_LEVEL];
+
 #[test]
 fn every_script_goes_as_it_says() {
     let update = std::env::var_os("UPDATE_GOLDENFILES").is_some_and(|value| value == "1");
@@ -73,7 +76,8 @@ fn every_script_goes_as_it_says() {
     // The first level can rewrite the scripts, so it runs before the others read them.
     let mut failed = failures_under(1);
     std::thread::scope(|scope| {
-        let levels: Vec<_> = (2..=RULE_LEVEL).map(|rules| scope.spawn(move || failures_under(rules))).collect();
+        let is_chosen = |level: &u32| USUAL_LEVELS.contains(level) || std::env::var_os("ALL_RULE_LEVELS").is_some();
+        let levels: Vec<_> = (2..=RULE_LEVEL).filter(is_chosen).map(|rules| scope.spawn(move || failures_under(rules))).collect();
         failed.extend(levels.into_iter().flat_map(|level| level.join().expect("a script's panic is caught")));
     });
     assert!(failed.is_empty(), "{} of {} scripts went otherwise:\n{}", failed.len(), scripts.len(), failed.join("\n"));

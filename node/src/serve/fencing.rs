@@ -7,6 +7,7 @@
 //! | `decision` | the leader | decides that from the node's answer, without I/O |
 //! | `restart` | each node | finds out what has become of the mounts of its previous process |
 //! | `reach` | each node | asks for its own fence when it alone has lost its network to Ceph |
+//! | `absent` | each node | evicts the mounts of a machine that has gone off after its node had ended |
 //! | `abort` | each node | starts the node anew when the kernel's CephFS client would send old calls again |
 //! | `cut_off` | each node | resets the connections of its GlusterFS mounts when it loses the cluster |
 //! | `write_back` | each node | syncs its mounts when a fence may be near |
@@ -14,6 +15,7 @@
 //! | `readmit` | each node | revives an evicted `ceph-fuse` |
 
 mod abort;
+mod absent;
 mod ceph;
 mod connections;
 mod cut_off;

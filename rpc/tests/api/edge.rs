@@ -301,6 +301,7 @@ async fn reflection_lists_every_service() {
         "tenure.v1.NetlogonService",
         "tenure.v1.RateService",
         "tenure.v1.ShareService",
+        "tenure.v1.StorageService",
         "tenure.v1.TrafficService",
     ];
     assert_eq!(names, expected);

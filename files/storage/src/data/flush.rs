@@ -1,5 +1,6 @@
 //! Bringing a file to the disk.
 
+use std::fs::File;
 use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 
@@ -16,7 +17,8 @@ use crate::mutation::Mutation;
 impl Handle {
     /// Returns once the data is on the disk, as far as the host can tell.
     pub fn flush(&self) -> Result<()> {
-        let sync = || self.stream.as_ref().map_or(&*self.file, |stream| &stream.file).sync_data();
+        let file = self.stream.as_ref().map_or(&*self.file, |stream| &stream.file);
+        let sync = || self.check_write_back(file, file.sync_data());
         self.late_errors.sync_data(sync).inspect_err(|_| self.volume.forget_data(self.id))
     }
 
@@ -24,13 +26,19 @@ impl Handle {
     #[doc(hidden)]
     pub fn flush_with_attributes(&self) -> Result<()> {
         if let Some(stream) = &self.stream {
-            self.sync(|| stream.file.sync_all())?;
+            self.sync_all(&stream.file)?;
         }
-        if self.file_kind() == Kind::Directory { sync_folder(&self.file) } else { self.sync(|| self.file.sync_all()) }
+        if self.file_kind() == Kind::Directory { sync_folder(&self.file) } else { self.sync_all(&self.file) }
     }
 
-    fn sync(&self, sync: impl FnOnce() -> std::io::Result<()>) -> Result<()> {
-        self.late_errors.sync(sync).inspect_err(|_| self.volume.forget_data(self.id))
+    fn sync_all(&self, file: &File) -> Result<()> {
+        self.late_errors.sync(|| self.check_write_back(file, file.sync_all())).inspect_err(|_| self.volume.forget_data(self.id))
+    }
+
+    /// Adds the errors that a sync leaves out. `ceph-fuse` reports an earlier write-back that has failed, as at an eviction, only to close(2).
+    fn check_write_back(&self, file: &File, synced: std::io::Result<()>) -> Result<()> {
+        synced?;
+        if self.volume.mount().is_of_ceph() { mount::close(file.try_clone()?) } else { Ok(()) }
     }
 
     /// The present point in the history of this handle's syncs.
@@ -72,11 +80,11 @@ impl Handle {
     /// Returns once the data, the attributes and every name on the way to the file are on the disk. The sync of a file does not cover its name (fsync(2)).
     pub fn flush_with_names(&self) -> Result<()> {
         if let Some(stream) = &self.stream {
-            self.sync(|| stream.file.sync_all())?;
+            self.sync_all(&stream.file)?;
             self.volume.stream_directory(self.id)?.map_or(Ok(()), sync_folder)?;
             sync_folder(self.volume.streams())?;
         }
-        self.sync(|| self.file.sync_all())?;
+        self.sync_all(&self.file)?;
         match self.locate() {
             // The root has no folder. For a file that is not found, the folders in which it was last are synced.
             Ok(_) | Err(Error::NotFound | Error::AccessDenied) => {}
@@ -98,7 +106,7 @@ impl Handle {
         if self.stream.is_some() {
             return self.flush_with_names();
         }
-        self.sync(|| self.file.sync_all())?;
+        self.sync_all(&self.file)?;
         match self.locate() {
             Ok((folder, _)) => sync_folder(folder),
             // Another client has already renamed or deleted it, and has synced that if it had to.

@@ -29,13 +29,13 @@ pub struct SyncMark(u64);
 
 impl LateErrors {
     /// Runs a sync, and records its error.
-    pub(crate) fn sync(&self, sync: impl FnOnce() -> std::io::Result<()>) -> Result<()> {
+    pub(crate) fn sync(&self, sync: impl FnOnce() -> Result<()>) -> Result<()> {
         let _syncing = self.syncing.lock();
         self.record(sync)
     }
 
     /// Syncs the descriptor's data, unless a sync that began after this call has done so. All writes that wait for one sync thus share the next.
-    pub(crate) fn sync_data(&self, sync: impl FnOnce() -> std::io::Result<()>) -> Result<()> {
+    pub(crate) fn sync_data(&self, sync: impl FnOnce() -> Result<()>) -> Result<()> {
         let (too_early, mark) = (self.begun.load(Ordering::SeqCst), self.mark());
         let mut succeeded = self.syncing.lock();
         if *succeeded > too_early {
@@ -45,11 +45,14 @@ impl LateErrors {
         self.record(sync).map(|()| *succeeded = number)
     }
 
-    fn record(&self, sync: impl FnOnce() -> std::io::Result<()>) -> Result<()> {
-        sync().map_err(Error::from).inspect_err(|error| {
-            let mut failures = self.failures.lock();
-            *failures = (SyncMark(failures.0.0 + 1), Some(*error));
-        })
+    fn record(&self, sync: impl FnOnce() -> Result<()>) -> Result<()> {
+        sync().inspect_err(|error| self.note(*error))
+    }
+
+    /// Records an error that may concern any earlier write.
+    pub(crate) fn note(&self, error: Error) {
+        let mut failures = self.failures.lock();
+        *failures = (SyncMark(failures.0.0 + 1), Some(error));
     }
 
     pub(crate) fn mark(&self) -> SyncMark {

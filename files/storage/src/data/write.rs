@@ -106,6 +106,12 @@ impl Handle {
         let changed = change(self.data()?);
         // A change that fails may have been made in part.
         let published = if Mutation::PublishesNothing.is_on() { Ok(None) } else { self.volume.mount().publish(self.data()?) };
+        if let Err(error) = published
+            && self.volume.mount().is_of_ceph()
+        {
+            // That close has taken the error of an earlier write-back, which a later sync would no longer report.
+            self.late_errors.note(error);
+        }
         if !Mutation::KeepsReadAhead.is_on() {
             self.volume.note_change(self.id, |facts| std::mem::take(&mut facts.windows));
         }

@@ -105,7 +105,7 @@ pub(super) fn has_slow_call(shares: &Shares) -> bool {
 impl FenceNode {
     /// Runs until the process ends.
     pub(super) async fn watch_reach(self: Arc<Self>, server: ServerId, shares: Arc<Shares>) {
-        let (mut peers, mut silent) = (Peers::default(), BTreeSet::new());
+        let (mut peers, mut silent, mut evicted) = (Peers::default(), BTreeSet::new(), BTreeSet::new());
         loop {
             sleep(LOOK_EVERY).await;
             if !shares.iter().any(|slot| matches!(slot.storage(), Some(Storage::Ceph(_)))) {
@@ -115,7 +115,11 @@ impl FenceNode {
             if peers.listed_at.is_none_or(|at| at.elapsed() >= LIST_EVERY) {
                 peers.list(&members).await;
             }
-            silent = peers.silent(!silent.is_empty() || has_slow_call(&shares)).await;
+            let is_slow = has_slow_call(&shares);
+            silent = peers.silent(is_slow || !silent.is_empty()).await;
+            if is_slow && silent.is_empty() && peers.known.values().any(|(_, is_daemon)| *is_daemon) {
+                self.evict_absent((server, &shares), &mut evicted).await;
+            }
             let (witnesses, is_slow_elsewhere) = self.greet_elsewhere(&members, &silent).await;
             shares.note_ceph_daemon_away(witnesses.values().any(|count| *count == 0));
             // One witness is too few. A node that is cut off itself still reaches the daemons on its own machine.
@@ -127,7 +131,7 @@ impl FenceNode {
                 {
                     tracing::debug!(%error, "no other node takes over from a leader that cannot reach Ceph");
                 }
-                if is_slow_elsewhere || has_slow_call(&shares) {
+                if is_slow || is_slow_elsewhere {
                     self.ask_for_own_fence(server, &shares, &cut).await;
                 }
             }

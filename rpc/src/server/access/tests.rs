@@ -162,6 +162,7 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             | "tenure.v1.IntentService"
             | "tenure.v1.MemberService"
             | "tenure.v1.RateService"
+            | "tenure.v1.StorageService"
             | "tenure.v1.ChangeService"
             | "tenure.v1.ConsoleService"
             | "tenure.v1.NetlogonService"
