@@ -84,16 +84,14 @@ fn has_port_of_ceph(peer: SocketAddr) -> bool {
 
 /// Those of the daemons that send Ceph's banner in time. The node sends them nothing.
 pub(super) async fn greet(daemons: BTreeSet<SocketAddr>) -> BTreeSet<SocketAddr> {
-    let greets = async |daemon: SocketAddr| {
-        let mut banner = [0; BANNER.len()];
-        let read = timeout(GREETS_WITHIN, async { TcpStream::connect(daemon).await?.read_exact(&mut banner).await }).await;
-        (matches!(read, Ok(Ok(_))) && banner == BANNER).then_some(daemon)
-    };
-    join_all(daemons.into_iter().filter(|daemon| has_port_of_ceph(*daemon)).take(DAEMONS_MAX).map(greets))
-        .await
-        .into_iter()
-        .flatten()
-        .collect()
+    let asked: Vec<SocketAddr> = daemons.into_iter().filter(|daemon| has_port_of_ceph(*daemon)).take(DAEMONS_MAX).collect();
+    join_all(asked.into_iter().map(if_it_greets)).await.into_iter().flatten().collect()
+}
+
+async fn if_it_greets(daemon: SocketAddr) -> Option<SocketAddr> {
+    let mut banner = [0; BANNER.len()];
+    let read = timeout(GREETS_WITHIN, async { TcpStream::connect(daemon).await?.read_exact(&mut banner).await }).await;
+    (matches!(read, Ok(Ok(_))) && banner == BANNER).then_some(daemon)
 }
 
 /// True if a call of this node to CephFS has been under way for seconds.
