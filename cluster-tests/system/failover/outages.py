@@ -8,7 +8,6 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from harness import mounts
 from harness.host import equal, has, logged, run, until
 from harness.machines import NODES, ip
 from harness.raw import outcome
@@ -38,7 +37,7 @@ def costs_only_its_time(lab: Lab, daemon: str) -> None:
     mover = DurableFile("available", POOL[0], f"{daemon}-mover")
     before = (holders(lab), blocklist())
     with ThreadPoolExecutor() as clients:
-        with mounts.paused(daemon):
+        with lab.without_daemon(daemon):
             begun = time.monotonic()
             writes = [clients.submit(file.append) for file in (*files, mover)]
             folders = [clients.submit((point / "plain" / f"{daemon}-{node}").mkdir) for node, point in zip(NODES, lab.points, strict=True)]
@@ -75,6 +74,7 @@ def goes_on_in_time(copy: DurableFile, available: DurableFile, begun: float) -> 
 
 
 def writing_on_n2(lab: Lab, name: str) -> tuple[DurableFile, DurableFile]:
+    until("the addresses are spread", lab.is_spread)
     lab.move(POOL[1], 2)
     copy, available = DurableFile("plain", POOL[1], name), DurableFile("available", POOL[1], name)
     equal([available.append(), copy.append()], ["OK"] * 2)
@@ -104,10 +104,11 @@ def ceph_evicts_a_mount_by_itself(lab: Lab) -> None:
     """ceph-fuse then drops its unstored writes, and fsync(2) succeeds."""
     copy, _ = writing_on_n2(lab, "evicted")
     client = os.getxattr(lab.points[1], "ceph.client_id").decode().removeprefix("client").strip("\0")
-    with mounts.paused("ceph-osd"):
+    with lab.without_daemon("ceph-osd"):
         equal(copy.append(), "OK")
         run("ceph", "tell", "mds.shared:0", "client", "evict", f"id={client}")
     equal(copy.flush(), FAILED)
+    logged(partial(lab.log, 2), "off Ceph's blocklist")
     lab.settle()
     lab.await_fences("Ceph evicts client.")
 

@@ -121,7 +121,7 @@ def ceph(machines: Machines = HERE) -> list[Path]:
 
 @contextlib.contextmanager
 def paused(daemon: str) -> Iterator[None]:
-    """A daemon of the storage, such as ceph-osd, answers nobody during the block."""
+    """A daemon of the storage, such as ceph-mds, answers nobody during the block."""
     run("pkill", "-STOP", "-x", daemon)
     try:
         yield

@@ -6,7 +6,6 @@ import uuid
 from collections.abc import Callable
 from functools import partial
 
-from harness import mounts
 from harness.host import PATIENCE
 from harness.machines import NODES
 
@@ -41,7 +40,7 @@ def pause_mount(lab: Lab, node: int, seconds: float) -> None:
 
 
 def away(daemon: str, lab: Lab, _: int, seconds: float) -> None:
-    with mounts.paused(daemon):
+    with lab.without_daemon(daemon):
         time.sleep(seconds * LONGER)
     lab.settle()
 

@@ -1,6 +1,7 @@
 """Three machines with a mount each, which serve SMB and NFS on their own addresses and on a pool."""
 
 import contextlib
+import json
 import os
 import signal
 import time
@@ -75,6 +76,26 @@ class Lab(Cluster):
         finally:
             run(*on(node), "nft", "delete table ip storage")
         self.settle()
+
+    @contextlib.contextmanager
+    def without_daemon(self, daemon: str) -> Iterator[None]:
+        """A daemon of Ceph answers no machine during the block.
+
+        The OSD is cut off and not paused, because a lone OSD may never take its requests up again after a pause.
+        """
+        if daemon != "ceph-osd":
+            with mounts.paused(daemon):
+                yield
+            return
+        addresses = json.loads(run("ceph", "osd", "dump", "--format", "json"))["osds"][0]["public_addrs"]["addrvec"]
+        ports = ", ".join(one["addr"].rpartition(":")[2] for one in addresses)
+        for node in NODES:
+            run(*on(node), "nft", f"table ip osd {{ chain output {{ type filter hook output priority 0; tcp dport {{ {ports} }} drop; }}; }}")
+        try:
+            yield
+        finally:
+            for node in NODES:
+                run(*on(node), "nft", "delete table ip osd")
 
     def await_fences(self, how: str) -> None:
         """Waits until `doctor` says this of each node's fence."""

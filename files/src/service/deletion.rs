@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use lease::{Command, FileKey};
 use storage::Storage;
 use tenure_sdk::Deletion;
+use tokio::time::{sleep, timeout};
 
 use super::Service;
 use crate::error::{Error, Result};
@@ -18,6 +19,9 @@ const UNSERVED_RETRY: Duration = Duration::from_millis(500);
 const DELETION_AWAITED: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(2));
 /// A brick of GlusterFS drops the locks of a silent machine within this time, with the default `server.tcp-user-timeout` of 42 s.
 const BRICK_UNLOCKS_WITHIN: Duration = Duration::from_secs(45);
+/// It drops them sooner if the machine is back and answers a keepalive probe with a reset. These times cover its defaults of 20 s and 2 s.
+const BRICK_PROBES_AFTER: Duration = Duration::from_secs(20);
+const BRICK_PROBES_EVERY: Duration = Duration::from_secs(3);
 
 impl Service {
     /// Waits until a file can lose a name without a hang.
@@ -28,9 +32,15 @@ impl Service {
         let is_on_gluster =
             self.shares.of_volume(file.volume).is_some_and(|slot| matches!(slot.storage(), Some(Storage::Gluster(_))));
         let (Some(near), file) = (self.near.as_ref().filter(|_| is_on_gluster), file.clone()) else { return };
-        if let Some((_, Some(since))) = near.read(move |state| state.since_interrupted_rename(&file)).await {
-            tokio::time::sleep(BRICK_UNLOCKS_WITHIN.saturating_sub(since)).await;
-        }
+        let Some((_, Some(since))) = near.read(move |state| state.since_interrupted_rename(&file)).await else { return };
+        let all_machines_are_back = async {
+            sleep(BRICK_PROBES_AFTER.saturating_sub(since)).await;
+            while !self.shares.members().is_some_and(|members| members.iter().all(|member| member.status.is_some())) {
+                sleep(UNSERVED_RETRY).await;
+            }
+            sleep(BRICK_PROBES_EVERY).await;
+        };
+        timeout(BRICK_UNLOCKS_WITHIN.saturating_sub(since), all_machines_are_back).await.ok();
     }
 
     /// Carries out the table's order. If only other nodes serve the file's share, the table is asked to pass it on.
@@ -49,7 +59,7 @@ impl Service {
                 // No client waits for the result, and the log has a failure.
                 return self.delete(&share, deletion.file, &deletion.name).await.unwrap_or_default();
             }
-            tokio::time::sleep(UNSERVED_RETRY).await;
+            sleep(UNSERVED_RETRY).await;
             // Below rule level 5 the cluster refuses it.
             if self.shares.is_served_elsewhere(volume) && self.table.call(&decline).await.is_ok() {
                 return;
@@ -64,7 +74,7 @@ impl Service {
                 Ok(()) | Err(storage::Error::NotFound | storage::Error::PathNotFound) => break Ok(()),
                 // The table tells another node to delete it.
                 Err(storage::Error::Unavailable) if !self.allows() => return Err(Error::Unavailable),
-                Err(storage::Error::Unavailable) => tokio::time::sleep(UNSERVED_RETRY).await,
+                Err(storage::Error::Unavailable) => sleep(UNSERVED_RETRY).await,
                 Err(error) => {
                     tracing::warn!(%file, name, %error, "cannot delete a file that has lost its last open; the file remains");
                     break Err(error.into());
@@ -105,7 +115,7 @@ impl Service {
             if near.read(move |state| state.owes_deletion(&file)).await.is_none_or(|(_, is_owed)| !is_owed) {
                 return;
             }
-            tokio::time::sleep(pause).await;
+            sleep(pause).await;
         }
     }
 
