@@ -23,6 +23,8 @@ fn busy(config: &mut Config) {
     config.checkpoint_interval = Duration::from_millis(50);
     config.snapshot_entries = 20;
     config.keep_entries = 10;
+    // A tick would change the table, whose hash has the log time.
+    config.scan_interval = Duration::from_secs(30);
     config.heartbeat = Duration::from_millis(10);
     config.election_timeout_min = Duration::from_millis(30);
     config.election_timeout_max = Duration::from_millis(60);
@@ -54,6 +56,10 @@ async fn standing(node: &Coordinator) -> (u64, StateHash) {
 async fn stopped(folder: &Path) -> (TestCluster, u64, StateHash) {
     let mut cluster = TestCluster::durable_with(1, folder, busy).await;
     let node = cluster.node(NODE);
+    // Otherwise each restarted node would raise the rules, and so change its table.
+    let mut progress = node.progress();
+    let raised = progress.wait_for(|now| now.rule_level == node.config().rule_level);
+    drop(tokio::time::timeout(Duration::from_secs(30), raised).await.expect("the rules are raised").expect("it runs"));
     let server = TestServer::new(1, 1);
     server.ask(node, Command::StartServer { ttl: Duration::from_secs(600) }).await.expect("an answer").expect("a first life");
     let (client, connection) = (ClientGuid::from_u128(1), ConnectionId::new(1));
@@ -62,7 +68,6 @@ async fn stopped(folder: &Path) -> (TestCluster, u64, StateHash) {
     for file in 1..=60 {
         grant(&server, node, session, file).await;
     }
-    let mut progress = node.progress();
     let kept = progress.wait_for(|now| now.kept.purged.is_some_and(|index| index > 20) && now.kept.checkpoint >= Some(60));
     drop(tokio::time::timeout(Duration::from_secs(30), kept).await.expect("it is kept").expect("it runs"));
     for file in 61..=70 {
