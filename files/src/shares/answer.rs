@@ -1,6 +1,7 @@
 //! Answers the probes of other nodes.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,10 +14,8 @@ use super::{PROBES_MAX, Slot};
 /// A step of a probe that takes longer may have waited for the eviction of the other mount, which loses what that mount has written.
 const OUTAGE_MIN: Duration = Duration::from_secs(2);
 
-/// The defects that a step of a probe has found. Fails if they may come from an outage, so that the next probe decides.
-pub(super) fn without_outage(defects: Vec<Defect>, begun: Instant) -> storage::Result<Vec<Defect>> {
-    if defects.is_empty() || begun.elapsed() < OUTAGE_MIN { Ok(defects) } else { Err(storage::Error::Unavailable) }
-}
+/// On CephFS a defect counts if another probe finds one again so long after the first. The eviction of a mount can spoil a quick probe too.
+const FOUND_AGAIN: Range<Duration> = OUTAGE_MIN..Duration::from_secs(30);
 
 /// The results of all probes of the mount that a share's path leads to, whichever node began them.
 #[derive(Debug, Default)]
@@ -26,11 +25,26 @@ pub(super) struct Findings {
     pub(super) mount: Option<Arc<Mount>>,
     /// A probe can miss stale data by chance, so one that passes does not take these back.
     pub(super) defects: BTreeSet<Defect>,
+    /// When a probe of CephFS first found a defect that no later one has confirmed.
+    suspected_at: Option<Instant>,
     /// Files that stay open between this node's turns, by the number of their probe.
     turns: VecDeque<(u64, ProbeTurns)>,
 }
 
 impl Findings {
+    /// The defects that a step of a probe has found. Fails if they may come from an outage, so that the next probe decides.
+    pub(super) fn without_outage(&mut self, defects: Vec<Defect>, begun: Instant) -> storage::Result<Vec<Defect>> {
+        let is_on_ceph = self.mount.as_ref().is_some_and(|mount| mount.is_of_ceph());
+        let counts = defects.is_empty() || begun.elapsed() < OUTAGE_MIN && (!is_on_ceph || self.is_found_again(Instant::now()));
+        if counts { Ok(defects) } else { Err(storage::Error::Unavailable) }
+    }
+
+    fn is_found_again(&mut self, now: Instant) -> bool {
+        let first = self.suspected_at.filter(|first| now - *first < FOUND_AGAIN.end).unwrap_or(now);
+        self.suspected_at = Some(first);
+        FOUND_AGAIN.contains(&(now - first))
+    }
+
     /// True if they are of the folder with this device and inode.
     pub(super) fn are_of(&self, identity: (u64, u64)) -> bool {
         self.cause.as_ref().is_some_and(|(known, _)| *known == identity)
@@ -72,7 +86,8 @@ impl Slot {
                 turns.iter().position(|(number, _)| *number == probe).and_then(|index| turns.remove(index))
             };
             let turns = kept.map_or_else(|| Probe::join_turns(&path, probe), |(_, turns)| Ok(turns))?;
-            let defects = without_outage(turns.take(&mount, turn)?, begun)?;
+            let found = turns.take(&mount, turn)?;
+            let defects = lock().without_outage(found, begun)?;
             let coherent = defects.is_empty();
             lock().defects.extend(defects);
             if coherent && turn + 2 < TURNS {
@@ -103,8 +118,15 @@ mod tests {
     fn only_a_quick_step_of_a_probe_proves_a_defect() {
         let (now, stale) = (Instant::now(), vec![Defect::StaleData]);
         let long_ago = now.checked_sub(OUTAGE_MIN).expect("the machine has run for that long");
-        assert_eq!(without_outage(stale.clone(), now + OUTAGE_MIN), Ok(stale.clone()));
-        assert_eq!(without_outage(stale, long_ago), Err(storage::Error::Unavailable));
-        assert_eq!(without_outage(Vec::new(), long_ago), Ok(Vec::new()));
+        assert_eq!(Findings::default().without_outage(stale.clone(), now + OUTAGE_MIN), Ok(stale.clone()));
+        assert_eq!(Findings::default().without_outage(stale, long_ago), Err(storage::Error::Unavailable));
+        assert_eq!(Findings::default().without_outage(Vec::new(), long_ago), Ok(Vec::new()));
+    }
+
+    #[test]
+    fn a_defect_of_cephfs_counts_when_it_is_found_again_after_a_while() {
+        let (mut findings, start) = (Findings::default(), Instant::now());
+        let verdicts = [0, 1, 100, 103].map(|second| findings.is_found_again(start + Duration::from_secs(second)));
+        assert_eq!(verdicts, [false, false, false, true]);
     }
 }

@@ -7,7 +7,6 @@ use rpc::proto::v1 as pb;
 use storage::{Caches, Changed, Defect, DropOnThreads, Probe, ProbeTurns, TURNS};
 
 use super::Supervisor;
-use crate::shares::answer::without_outage;
 use crate::shares::folder::{Folder, Probes};
 use crate::shares::ids;
 use crate::shares::members::Member;
@@ -96,7 +95,7 @@ impl Supervisor<'_> {
         if may_lack_a_brick && !defects.is_empty() {
             return Err("the mount may have lacked a brick during the probe".to_owned());
         }
-        let defects = without_outage(defects, begun).map_err(|error| error.to_string())?;
+        let defects = self.slot.findings().without_outage(defects, begun).map_err(|error| error.to_string())?;
         folder.caches = Caches { data: folder.caches.data.max(caches.data), names: folder.caches.names.max(caches.names) };
         // Every probe sees other inode numbers, and their cause may be the member's mount. So the node does not remember that defect.
         self.slot.findings().defects.extend(defects.iter().filter(|defect| **defect != Defect::InodesDiffer));
@@ -122,7 +121,7 @@ impl Supervisor<'_> {
             let (mount, defects);
             mount = Arc::clone(&folder.mount);
             (defects, files) = self.on_file_system(move || Ok((files.0.take(&mount, turn), files))).await?;
-            let defects = without_outage(defects?, std::mem::replace(&mut begun, Instant::now()))?;
+            let defects = self.slot.findings().without_outage(defects?, std::mem::replace(&mut begun, Instant::now()))?;
             self.slot.findings().defects.extend(&defects);
             if !defects.is_empty() || turn + 1 == TURNS {
                 break;
