@@ -59,6 +59,8 @@ class Lab(Cluster):
     def reboot(self, node: int, seconds: float = 0) -> None:
         """A machine with ceph-fuse loses power, and comes back with a new mount. Ceph still has the old one's session."""
         point, daemon = self.points[node - 1].parent, self.mount_daemon(node)
+        # Otherwise the node would live for a moment without its mount, and answer with I/O errors.
+        self.running[node].send_signal(signal.SIGSTOP)
         os.kill(daemon, signal.SIGKILL)
         self.kill_with_watchers(node)
         ip(*(f"-n m{node} addr flush to {address}" for address in POOL))
