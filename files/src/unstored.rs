@@ -63,7 +63,7 @@ struct Progress {
     is_leaving: bool,
 }
 
-/// The node's knowledge of the open's state in the table.
+/// The state of an open's writes in the replicated table, as far as this node knows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum InTable {
     Unstored,
@@ -142,7 +142,7 @@ impl Unstored {
         self.orders.get().filter(|orders| orders.knows_writes())
     }
 
-    /// False if the table may lack the report.
+    /// Reports the opens' writes to the table. Returns false if the report may not have arrived.
     pub(crate) async fn report(&self, writes: Writes, opens: Vec<WrittenOpen>) -> bool {
         let Some(orders) = self.active_orders() else { return writes != Writes::Lost || opens.is_empty() };
         for part in opens.chunks(OPENS_PER_ORDER_MAX) {

@@ -47,7 +47,7 @@ pub enum FenceOrder {
     LoseWrites,
 }
 
-/// Whether the storage has the answered changes of a durable open (docs/outages.md).
+/// The state of a durable open's answered changes on the storage (docs/outages.md).
 ///
 /// The open outlives its machine, and the cache of that machine's mount does not.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

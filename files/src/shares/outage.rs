@@ -63,7 +63,7 @@ impl Outage {
         self.rounds_alone >= ROUNDS_ALONE_MIN
     }
 
-    /// From when on the wait of a call that began at `begun` counts against this node.
+    /// A call's wait counts against this node from its start, or from the end of a common outage.
     pub fn blamed_since(self, begun: Instant) -> Instant {
         self.common_until.map_or(begun, |until| until.max(begun))
     }

@@ -49,7 +49,7 @@ pub(crate) struct Handle {
     pub(crate) position: u64,
     /// Another path by which its client may reconnect it, such as the one from before a rename (rule level 12).
     pub(crate) former_path: Option<Arc<str>>,
-    /// Whether the storage has its changes (rule level 19).
+    /// The state of this handle's answered changes on the storage (rule level 19).
     pub(crate) writes: Writes,
 }
 

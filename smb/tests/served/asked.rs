@@ -79,7 +79,7 @@ impl Counted {
         }
     }
 
-    /// The same for an operation that needs the file `old NUMBER`.
+    /// This variant serves an operation that needs the file `old NUMBER`.
     async fn until_with_old_files(
         &mut self,
         expected: RangeInclusive<u64>,

@@ -22,7 +22,7 @@ use crate::serve::program;
 
 /// How long a node may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
-/// The same for a node that Raft's messages do not reach, unless its fence would cut its power.
+/// A node that Raft cannot reach has only this time to answer, unless its fence would cut its power.
 const UNREACHED_ANSWER_WITHIN: Duration = Duration::from_millis(200);
 /// In a test, the node has this time to close its files, so that its mounts write their data back.
 const WRITE_BACK_WITHIN: Duration = Duration::from_secs(2);

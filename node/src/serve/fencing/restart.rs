@@ -50,7 +50,7 @@ impl FenceNode {
     /// None if the previous process has stopped in order, was reported dead, or was fenced.
     async fn mounts_of_lost_process(&self, server: ServerId, shares: &Shares) -> Option<Mounts> {
         loop {
-            // The table takes the previous incarnation for alive until it runs out, or this process begins one.
+            // The previous incarnation counts as alive until it expires or this process starts a new one.
             let has_begun = shares.has_incarnation();
             match self.lost_mounts(server).await {
                 Some((mounts, is_alive)) if mounts.is_some() || has_begun || !is_alive => return mounts,

@@ -25,7 +25,7 @@ const SEEDS: u64 = 2000;
 enum Fault {
     /// The storage hangs for all nodes, and a client moves to another node.
     StorageAway,
-    /// It hangs for this node alone, and a client moves.
+    /// The storage hangs for this node alone, and a client moves to another node.
     MountHangs,
     /// The machine has no network.
     Cable,
