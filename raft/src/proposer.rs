@@ -357,3 +357,31 @@ async fn sleep_until(moment: Option<Instant>) {
         None => std::future::pending().await,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::TestCluster;
+
+    /// The disk of a node can fail between its election and its first applied entry.
+    #[tokio::test]
+    async fn the_proposer_of_a_new_leader_ends_with_the_state_machine() {
+        let mut cluster = TestCluster::in_memory(1).await;
+        let mut leader = cluster.node(cluster.leader().await).peer();
+        leader.leadership.wait_for(|leadership| leadership.mine.is_some()).await.unwrap();
+        let (_, progress) = watch::channel(Progress::default());
+        let (_proposer, task) = proposer(Terms {
+            raft: leader.raft,
+            leadership: leader.leadership,
+            progress,
+            settings: Settings::default(),
+            scan_interval: Duration::from_secs(1),
+            clock: Monotonic::default(),
+            batches_in_flight_max: 1,
+            commits: Arc::default(),
+            stop: CancellationToken::new(),
+        });
+        tokio::time::timeout(Duration::from_secs(10), task).await.expect("the proposer does not spin");
+        cluster.stop_all().await;
+    }
+}

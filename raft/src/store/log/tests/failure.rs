@@ -245,6 +245,15 @@ async fn an_entry_larger_than_a_segment_gets_a_segment_of_its_own() {
     }
 }
 
+/// openraft takes an empty answer for a heartbeat, and asks again. The follower would stay behind.
+#[tokio::test]
+async fn a_limited_read_that_begins_before_a_purge_has_the_remaining_entries() {
+    let mut store = open(&MemoryDisk::new()).unwrap();
+    append(&mut store, (0..4).map(|index| entry(1, index, 10)).collect()).await.unwrap();
+    store.purge(log_id(1, 2)).await.unwrap();
+    assert_eq!(store.get_log_reader().await.limited_get_log_entries(1, 4).await.unwrap(), [entry(1, 3, 10)]);
+}
+
 #[tokio::test]
 async fn a_limited_read_is_limited_and_never_empty() {
     let disk = MemoryDisk::new();
