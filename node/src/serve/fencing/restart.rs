@@ -39,6 +39,16 @@ impl FenceNode {
         self.has_settled_restart.store(true, Ordering::Relaxed);
     }
 
+    /// Settles the mounts of an SMB server that this node ran before its restart, and no longer
+    /// runs. Returns false if the table cannot be read.
+    pub(super) async fn settle_former_server(&self, server: ServerId) -> bool {
+        let Some((lost, _)) = self.lost_mounts(server).await else { return false };
+        if let Some(mounts) = lost.filter(|mounts| mounts.node == self.coordinator.node()) {
+            self.settle_mounts(server, mounts).await;
+        }
+        true
+    }
+
     /// The declared mounts if an incarnation is in quarantine, and whether the server has an incarnation. None without a leader.
     async fn lost_mounts(&self, server: ServerId) -> Option<(Option<Mounts>, bool)> {
         let mut table = self.table(Consistency::Linearizable).await.ok()?;

@@ -100,9 +100,9 @@ impl FenceNode {
     }
 
     pub(super) async fn await_calls(&self, request: pb::AwaitCallsRequest) -> pb::AwaitCallsResponse {
-        // A node that was restarted with another server, or with none, has no call of the old one.
         let Some((_, shares)) = self.front.as_ref().filter(|(server, _)| server.get() == request.server) else {
-            return pb::AwaitCallsResponse::default();
+            let is_settled = self.settle_former_server(ServerId::new(request.server)).await;
+            return pb::AwaitCallsResponse { any_file: !is_settled, ..Default::default() };
         };
         let Busy { files, of_lost, volumes, longest } =
             shares.await_calls(request.lost_incarnation.map(Incarnation::new), UNFENCED_WAIT_MAX).await;
