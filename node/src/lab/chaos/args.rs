@@ -31,6 +31,9 @@ pub(crate) struct Chaos {
     /// Multiplies the pauses of the clients of --files; 0.1 finds the races of one workload quickly
     #[arg(long, value_name = "FACTOR", default_value = "1", value_parser = pace, requires = "files")]
     pub(crate) pace: f64,
+    /// How long a client of --files may wait for a final answer, apart from faults of its own node or of all nodes
+    #[arg(long, value_name = "TIME", default_value = "60s", requires = "files")]
+    pub(crate) wait_max: Period,
     /// Only check the history of an earlier run with --files again
     #[arg(long, value_name = "FILE", requires = "files", conflicts_with_all = ["attach", "folder"])]
     pub(crate) check: Option<PathBuf>,
@@ -147,6 +150,8 @@ pub(crate) enum Workload {
     Handles,
     /// Write under a lease through each fault
     LeasedWrites,
+    /// Copy files through each fault, end each with a FLUSH or COMMIT, and read it back later
+    Copies,
 }
 
 /// Something that can go wrong.

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tenure::history::Moment;
@@ -24,6 +25,10 @@ pub(super) const ADMIT_WITHIN: Duration = Duration::from_secs(15);
 /// The pause before a client first repeats a request or a connection, and the longest pause.
 pub(super) const RETRY_AFTER: Duration = Duration::from_millis(50);
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(1);
+/// A client that pauses for longer between two tries has given up, so its wait has ended.
+const PAUSE_IN_WAIT_MAX: Duration = Duration::from_secs(2);
+/// The history has no shorter waits.
+const RECORDED_WAIT_MIN: Duration = Duration::from_secs(1);
 /// The status of a request that has worked, in both protocols.
 pub(super) const SUCCESS: &str = "SUCCESS";
 
@@ -103,6 +108,17 @@ impl Backoff {
     }
 }
 
+/// A run of requests and connections of which none has had a final answer.
+#[derive(Debug)]
+struct Wait {
+    begun: Moment,
+    /// The end of the latest try.
+    ended: Moment,
+    /// The node of the first try, as in [`Event::node`].
+    node: u64,
+    path: String,
+}
+
 /// One client machine.
 #[derive(Debug)]
 pub(super) struct Actor {
@@ -120,6 +136,7 @@ pub(super) struct Actor {
     /// The index of the address that it prefers, and of the one that it uses.
     home: usize,
     place: usize,
+    wait: Mutex<Option<Wait>>,
 }
 
 impl Actor {
@@ -130,8 +147,8 @@ impl Actor {
         let has_pool = !world.run.cluster.pool.is_empty();
         let route = if has_pool && dice.random() { Route::Pool } else { Route::Roams };
         let patience = if has_pool && route == Route::Roams && dice.random() { HASTY_ANSWER_WITHIN } else { ANSWER_WITHIN };
-        let world = Arc::clone(world);
-        Actor { world, name, dice, expected, route, is_stranger: false, has_repeated: false, patience, home, place: home }
+        let (world, wait) = (Arc::clone(world), Mutex::default());
+        Actor { world, name, dice, expected, route, is_stranger: false, has_repeated: false, patience, home, place: home, wait }
     }
 
     /// Fixes the client's route. Without a pool, a client that was to use one roams.
@@ -202,9 +219,27 @@ impl Actor {
     }
 
     pub(super) fn note_between(&self, (begun, ended): (Moment, Moment), path: &str, what: What) {
-        let node = if self.route == Route::Pool { 0 } else { self.place as u64 + 1 };
         let (client, share) = (self.name.clone(), Some(self.world.share));
-        self.world.run.log.add(Event { client, node, begun, ended, share, path: path.to_owned(), what });
+        self.world.run.log.add(Event { client, node: self.node(), begun, ended, share, path: path.to_owned(), what });
+    }
+
+    fn node(&self) -> u64 {
+        if self.route == Route::Pool { 0 } else { self.place as u64 + 1 }
+    }
+
+    /// Adds a request or a connection that ends now to the client's wait.
+    pub(super) fn note_try(&self, begun: Moment, path: &str) {
+        let mut wait = self.wait.lock();
+        self.record_wait(wait.take_if(|wait| wait.ended + PAUSE_IN_WAIT_MAX < begun));
+        let wait = wait.get_or_insert_with(|| Wait { begun, ended: begun, node: self.node(), path: path.to_owned() });
+        wait.ended = self.now();
+    }
+
+    fn record_wait(&self, wait: Option<Wait>) {
+        if let Some(Wait { begun, ended, node, path }) = wait.filter(|wait| wait.ended.since(wait.begun) >= RECORDED_WAIT_MIN) {
+            let (client, share) = (self.name.clone(), Some(self.world.share));
+            self.world.run.log.add(Event { client, node, begun, ended, share, path, what: What::Waited });
+        }
     }
 
     /// Records a test of a rule that needs no other client's events. `problem` says how the rule is broken.
@@ -214,15 +249,20 @@ impl Actor {
 
     pub(super) fn note_unanswered(&self, begun: Moment, request: &'static str, path: &str) {
         self.note(begun, path, What::Request { request: request.into(), status: None, expected: true });
+        self.note_try(begun, path);
     }
 
     /// Records an answer, and says what it means. `also` has further statuses that this one request can cause.
     pub(super) fn judge(&self, begun: Moment, (request, path): (&'static str, &str), status: &str, also: Expected) -> Answer {
         let expected = status == SUCCESS || self.expected.contains(&status) || also.contains(&status);
         self.note(begun, path, What::Request { request: request.into(), status: Some(status.to_owned()), expected });
+        self.note_try(begun, path);
+        if super::check::TRY_AGAIN.contains(&status) {
+            return Err(Failed::Unanswered);
+        }
+        self.record_wait(self.wait.lock().take());
         match status {
             SUCCESS => Ok(()),
-            _ if super::check::TRY_AGAIN.contains(&status) => Err(Failed::Unanswered),
             _ if expected => Err(Failed::Refused(status.to_owned())),
             _ => Err(Failed::Unclear),
         }

@@ -63,8 +63,8 @@ pub(super) async fn play(chaos: &Chaos, timeline: &Timeline, enough: &Cancellati
     }
     let run = Run::new(cluster, Log::new(happenings.recorder.clone()), Pacer::new(chaos.pace, chaos.driven), seed);
     timeline.tell(format!("SMB and NFS clients work in the folder {} of each share. Remove it afterwards.", run.top));
-    let clients = Clients::begin(&run, chaos).await?;
-    let mut driver = Driver { run: Arc::clone(&run), clients, happenings: happenings.clone(), timeline, faults: 0 };
+    let (clients, wait_max) = (Clients::begin(&run, chaos).await?, chaos.wait_max.0);
+    let mut driver = Driver { run: Arc::clone(&run), clients, happenings: happenings.clone(), timeline, faults: 0, wait_max };
     let ended = if chaos.driven {
         driver.obey(enough).await
     } else {
@@ -98,6 +98,7 @@ struct Driver<'a> {
     happenings: Happenings,
     timeline: &'a Timeline,
     faults: usize,
+    wait_max: Duration,
 }
 
 impl Driver<'_> {
@@ -170,7 +171,7 @@ impl Driver<'_> {
         if !self.clients.each_gets_through().await {
             return Ok(false);
         }
-        let (log, circumstances) = (self.run.log.clone(), Circumstances::of(&self.happenings.so_far()));
+        let (log, circumstances) = (self.run.log.clone(), Circumstances::of(&self.happenings.so_far(), self.wait_max));
         let holds = move || check::check(&log.so_far(), &circumstances).findings.iter().all(|finding| finding.at >= before);
         Ok(tokio::task::spawn_blocking(holds).await?)
     }

@@ -43,11 +43,12 @@ pub(super) enum Rule {
     OwnLease,
     Granted,
     UnexpectedError,
+    LongWait,
     Recovery,
 }
 
 /// Each rule, what it demands, and what counts as a test of it.
-const RULES: [(Rule, &str, &str); 18] = [
+const RULES: [(Rule, &str, &str); 19] = [
     (Rule::StaleRead, "no stale read", "reads of a version that was written through another node"),
     (Rule::StaleMetadata, "no stale metadata", "looks at a size, a time, an ACL or an extended attribute after its change"),
     (Rule::LostWrite, "no lost write", "answered writes and appends that were read back at the end"),
@@ -65,6 +66,7 @@ const RULES: [(Rule, &str, &str); 18] = [
     (Rule::OwnLease, "a writer keeps its own lease", "leases of writers that have reconnected"),
     (Rule::Granted, "a share grants what it promises", "requests for persistent handles, and counts of delegations"),
     (Rule::UnexpectedError, "no unexpected error", "answers"),
+    (Rule::LongWait, "no long wait", "waits of over a second for a final answer"),
     (Rule::Recovery, "everything recovers", "checks before the first fault and after the last"),
 ];
 
@@ -139,7 +141,7 @@ pub(super) fn check<'a>(events: &[Event], circumstances: &'a Circumstances) -> V
     let mut by_path: BTreeMap<_, Vec<&Event>> = BTreeMap::new();
     for event in events {
         check_alone(event, &mut verdict);
-        if !matches!(event.what, What::Request { .. }) {
+        if !matches!(event.what, What::Request { .. } | What::Waited) {
             by_path.entry((event.share, &event.path)).or_default().push(event);
         }
     }
@@ -158,6 +160,7 @@ fn check_alone(event: &Event, verdict: &mut Verdict<'_>) {
         What::Request { status: Some(status), expected, .. } => {
             (Rule::UnexpectedError, *expected || TRY_AGAIN.contains(&status.as_str()))
         }
+        What::Waited => (Rule::LongWait, verdict.circumstances.unexcused_wait(event) <= verdict.circumstances.wait_max),
         What::Reconnected { lost, .. } => (Rule::LostHandle, lost.is_none()),
         What::LockTested { kept } => (Rule::LostLock, *kept),
         What::Cached { folder, broken } => (if *folder { Rule::FolderLease } else { Rule::FileLease }, *broken),

@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use tenure::history::Moment;
 
 use super::super::event::Outcome::{Done, Refused, Unknown};
@@ -5,6 +7,8 @@ use super::super::event::{Event, Outcome, What};
 use super::{Circumstances, RULES, Rule, check};
 use crate::lab::chaos::args::ShareKind;
 use crate::lab::chaos::record::{Happened, Happening};
+
+const WAIT_MAX: Duration = Duration::from_secs(10);
 
 fn second(second: u64) -> Moment {
     Moment(second * 1_000_000)
@@ -86,7 +90,7 @@ fn broken(mut events: Vec<Event>, happenings: &[Happening]) -> Vec<Rule> {
     events.sort_by_key(|event| event.begun);
     let saved = serde_json::to_string(&(events, happenings)).expect("a history is JSON");
     let (events, happenings): (Vec<Event>, Vec<Happening>) = serde_json::from_str(&saved).expect("a history can be read");
-    check(&events, &Circumstances::of(&happenings)).findings.iter().map(|finding| finding.check).collect()
+    check(&events, &Circumstances::of(&happenings, WAIT_MAX)).findings.iter().map(|finding| finding.check).collect()
 }
 
 #[test]
@@ -132,6 +136,7 @@ fn each_rule_rejects_a_wrong_history() {
         (Rule::UnexpectedError, vec![answered_to("CLOSE", "IO")]),
         (Rule::UnexpectedError, vec![answered("EXIST")]),
         (Rule::UnexpectedError, vec![answered("DISK_FULL")]),
+        (Rule::LongWait, vec![event(1, 1, 12, What::Waited)]),
         (Rule::Recovery, vec![event(0, 1, 1, What::Recovered { what: "free".to_owned(), problem: Some("no".to_owned()) })]),
     ];
     assert!(RULES.iter().all(|(rule, ..)| wrong.iter().any(|(tried, _)| tried == rule)));
@@ -179,12 +184,23 @@ fn a_rule_counts_only_the_cases_that_could_have_broken_it() {
 fn an_early_share_may_lose_only_a_handle_from_just_before_a_fault() {
     let early = |event| Event { share: Some(ShareKind::Early), ..event };
     let killed = run(false, None, &[("kill", 10, 12)]);
-    let circumstances = Circumstances::of(&killed);
+    let circumstances = Circumstances::of(&killed, WAIT_MAX);
     let allowed = check(&[early(lost_handle(10, false, false))], &circumstances);
     assert_eq!((allowed.findings, allowed.scores.iter().map(|score| score.excused).sum()), (Vec::new(), 1_u64));
     let wrong = vec![early(lost_handle(5, false, false)), early(lost_handle(10, true, false)), lost_handle(10, false, false)];
     assert_eq!(broken(wrong, &killed), [Rule::LostHandle; 3]);
     assert_eq!(broken(vec![early(lost_handle(10, false, false))], &run(true, None, &[("stop", 10, 12)])), [Rule::LostHandle]);
+}
+
+#[test]
+fn a_wait_counts_except_during_a_fault_of_the_clients_own_node_or_of_all_nodes() {
+    let seconds = |node, attached, faults: &[_]| {
+        Circumstances::of(&run(attached, None, faults), WAIT_MAX).unexcused_wait(&event(node, 10, 40, What::Waited)).as_secs()
+    };
+    let cable = [("cable", 5, 30)];
+    assert_eq!([0, 1, 2].map(|node| seconds(node, true, &cable)), [30, 10, 30]);
+    assert_eq!(seconds(2, true, &[("osd-away", 1, 2), ("osd-away", 15, 20), ("kill-all", 35, 50), ("kill-all", 60, 70)]), 20);
+    assert_eq!(seconds(2, false, &[("kill", 12, 30), ("pause", 20, 25)]), 12, "overlapping faults count once");
 }
 
 #[test]
@@ -244,6 +260,6 @@ fn changes_of_names_may_race_only_until_the_upgrade_to_transactions() {
 fn refusals_of_healthy_nodes_are_counted_by_the_latest_fault() {
     let refused = |node, at| Event { node, ended: second(at), ..answered("FILE_NOT_AVAILABLE") };
     let events = [refused(1, 2), refused(2, 2), refused(0, 2), refused(1, 30)];
-    let counts = Circumstances::of(&run(true, None, &[("kill", 1, 3)])).not_available(&events);
+    let counts = Circumstances::of(&run(true, None, &[("kill", 1, 3)]), WAIT_MAX).not_available(&events);
     assert_eq!(Vec::from_iter(counts), [("kill".to_owned(), 1), ("no fault".to_owned(), 1)]);
 }

@@ -44,6 +44,9 @@ pub(super) enum Outcome {
 pub(super) enum What {
     /// A request on the wire. It has no status if no answer came. `expected` says that the workload can cause this status.
     Request { request: Cow<'static, str>, status: Option<String>, expected: bool },
+    /// The client had no final answer during the whole event, although it kept trying. The event
+    /// has the node at which the wait began.
+    Waited,
     /// The server has sent a lease break.
     Break,
     /// The client has given the file a version that no other write has, by a write, a rename over it or a new attribute.
@@ -104,6 +107,7 @@ impl fmt::Display for What {
         let either = |condition: &bool, yes: &'static str, no: &'static str| if *condition { yes } else { no };
         match self {
             What::Request { request, status, .. } => write!(f, "{request}: {}", status.as_deref().unwrap_or("no answer")),
+            What::Waited => write!(f, "gets no final answer"),
             What::Break => write!(f, "gets a lease break"),
             What::Wrote { version, outcome } => write!(f, "writes version {version}: {outcome}"),
             What::Read { version: Some(version), .. } => write!(f, "reads version {version}"),

@@ -92,10 +92,10 @@ impl Nfs {
     pub(super) async fn connect(&mut self) {
         let mut backoff = Backoff::new();
         while self.link.is_none() || self.session.is_none() {
-            let is_new = self.session.is_none();
-            if Box::pin(self.try_connect()).await.is_ok()
-                && !(is_new && Box::pin(self.test_open()).await == Err(Failed::Unanswered))
-            {
+            let (is_new, begun) = (self.session.is_none(), self.actor.now());
+            let connected = Box::pin(self.try_connect()).await;
+            self.actor.note_try(begun, "");
+            if connected.is_ok() && !(is_new && Box::pin(self.test_open()).await == Err(Failed::Unanswered)) {
                 continue;
             }
             // The slot of a new session may still wait for a reply to another request than the caller's.

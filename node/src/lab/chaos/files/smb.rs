@@ -84,7 +84,9 @@ impl Smb {
 
     /// Tries once to connect to the client's present node.
     pub(super) async fn try_connect(&mut self) -> io::Result<()> {
+        let begun = self.actor.now();
         let opened = timeout(ADMIT_WITHIN, Connection::open(&self.actor, self.guid, &mut self.session)).await;
+        self.actor.note_try(begun, "");
         self.connection = Some(opened??);
         Ok(())
     }

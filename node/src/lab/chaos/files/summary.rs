@@ -58,6 +58,8 @@ pub(in super::super) struct Summary {
     leader_changes: usize,
     leaderless_ms: Spread,
     longest_wait_ms: u64,
+    /// The figure that `--wait-max` bounds.
+    longest_unexcused_wait_ms: u64,
     /// The folder of the run and the nodes' logs, if there are findings.
     pub(in super::super) kept: Option<PathBuf>,
     pub(in super::super) logs: Vec<PathBuf>,
@@ -80,11 +82,12 @@ fn result(score: &Score) -> String {
 impl Summary {
     pub(super) fn of(chaos: &Chaos, recorded: &Recorded) -> Summary {
         let Recorded { events, reigns, happenings, .. } = recorded;
-        let circumstances = Circumstances::of(happenings);
+        let circumstances = Circumstances::of(happenings, chaos.wait_max.0);
         let verdict = check::check(events, &circumstances);
         let shares = Vec::from_iter(events.iter().filter_map(|event| event.share).collect::<BTreeSet<_>>());
         let answered = || requests(events).filter(|event| matches!(event.what, What::Request { status: Some(_), .. }));
         let (operations, nfs_operations) = (answered().count(), answered().filter(|event| event.client.starts_with("nfs")).count());
+        let waits = events.iter().filter(|event| event.what == What::Waited).map(|wait| circumstances.unexcused_wait(wait));
         Summary {
             held: verdict.findings.is_empty(),
             allowed_losses: verdict.scores.iter().filter(|score| score.rule == Rule::LostHandle).map(|score| score.excused).sum(),
@@ -106,6 +109,7 @@ impl Summary {
             leader_changes: interregna(reigns).count(),
             leaderless_ms: Spread::leaderless(reigns),
             longest_wait_ms: requests(events).map(|event| millis(event.ended.since(event.begun))).max().unwrap_or_default(),
+            longest_unexcused_wait_ms: millis(waits.max().unwrap_or_default()),
             kept: None,
             logs: Vec::new(),
             report: chaos.report.clone(),
@@ -152,6 +156,7 @@ impl Summary {
             ("not promised at the time", listed(excused.collect(), "nothing")),
             ("healthy nodes not available", counted(&self.not_available)),
             ("longest wait for an answer", time(self.longest_wait_ms)),
+            ("longest unexcused wait", time(self.longest_unexcused_wait_ms)),
         ];
         if !self.folders.is_empty() {
             named.push(("storage", listed(self.folders.iter().map(|folder| folder.display().to_string()).collect(), "")));

@@ -1,6 +1,7 @@
 //! The workloads. Each prepares its files on a share, and adds the loops of its clients.
 
 mod cached;
+mod copies;
 mod data;
 mod delegations;
 mod handles;
@@ -78,6 +79,7 @@ impl Work {
                 Workload::Metadata => Box::pin(metadata::add(work)),
                 Workload::Handles => Box::pin(handles::add_keepers(work)),
                 Workload::LeasedWrites => Box::pin(handles::add_writers(work)),
+                Workload::Copies => Box::pin(copies::add(work)),
             };
             added.await?;
         }

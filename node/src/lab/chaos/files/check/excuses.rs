@@ -19,6 +19,8 @@ enum Effect {
     Outage,
     /// A node can be fenced, or reset its mount's connections. Its clients are then told that writes may be lost.
     CutOff,
+    /// No node can serve, so every client waits.
+    StopsAll,
     /// A node's disk is full.
     NoRoom,
     /// The node that stops runs the other build.
@@ -26,9 +28,9 @@ enum Effect {
 }
 
 /// Each kind of fault, by the first word of its name.
-const KINDS: [(&str, &[Effect]); 23] = [
+const KINDS: [(&str, &[Effect]); 24] = [
     ("kill", &[Effect::Outage]),
-    ("kill-all", &[Effect::Outage]),
+    ("kill-all", &[Effect::Outage, Effect::StopsAll]),
     ("full", &[Effect::Outage, Effect::NoRoom]),
     ("pause", &[Effect::Outage, Effect::CutOff]),
     ("pause-mount", &[Effect::Outage, Effect::CutOff]),
@@ -37,14 +39,15 @@ const KINDS: [(&str, &[Effect]); 23] = [
     ("cable", &[Effect::Outage, Effect::CutOff]),
     ("storage-cable", &[Effect::Outage, Effect::CutOff]),
     ("reboot", &[Effect::Outage, Effect::CutOff]),
-    ("unknown", &[Effect::Outage, Effect::CutOff]),
+    ("reboot-all", &[Effect::Outage, Effect::CutOff, Effect::StopsAll]),
+    ("unknown", &[Effect::Outage, Effect::CutOff, Effect::StopsAll]),
     ("stop", &[Effect::Orderly]),
     ("restart", &[Effect::Orderly]),
     ("drain", &[Effect::Orderly]),
     ("catalog", &[Effect::Orderly]),
-    ("osd-away", &[Effect::Orderly]),
-    ("mds-away", &[Effect::Orderly]),
-    ("monitors-away", &[Effect::Orderly]),
+    ("osd-away", &[Effect::Orderly, Effect::StopsAll]),
+    ("mds-away", &[Effect::Orderly, Effect::StopsAll]),
+    ("monitors-away", &[Effect::Orderly, Effect::StopsAll]),
     ("upgrade", &[Effect::Orderly]),
     ("upgrade-older", &[Effect::Orderly, Effect::OtherBuild]),
     ("reset", &[]),
@@ -85,11 +88,13 @@ pub(in super::super) struct Circumstances {
     old_rule_level: Option<u32>,
     /// When the cluster has reached this build's rule level.
     upgraded: Option<Moment>,
+    /// The bound for [`Circumstances::unexcused_wait`].
+    pub(super) wait_max: Duration,
 }
 
 impl Circumstances {
-    pub(in super::super) fn of(happenings: &[Happening]) -> Circumstances {
-        let mut own = Circumstances::default();
+    pub(in super::super) fn of(happenings: &[Happening], wait_max: Duration) -> Circumstances {
+        let mut own = Circumstances { wait_max, ..Circumstances::default() };
         for Happening { at, what } in happenings {
             match what {
                 Happened::Run { attached, old_rule_level, .. } => {
@@ -131,6 +136,23 @@ impl Circumstances {
         is_allowed || (self.lacks_transactions(event.ended) && needs_transactions(rule, earlier, event))
     }
 
+    /// The part of a client's wait during which the cluster could have served that client.
+    pub(in super::super) fn unexcused_wait(&self, wait: &Event) -> Duration {
+        // This command's own faults overlap, so any of them may have cost the majority.
+        let excuses = |fault: &&Fault| {
+            !self.is_attached
+                || fault.effects.contains(&Effect::StopsAll)
+                || fault.nodes.is_empty()
+                || fault.nodes.contains(&wait.node)
+        };
+        let (mut counted_until, mut unexcused) = (wait.begun, Duration::ZERO);
+        for fault in self.faults.iter().filter(excuses) {
+            unexcused += fault.begun.min(wait.ended).since(counted_until);
+            counted_until = counted_until.max(fault.ended);
+        }
+        unexcused + wait.ended.since(counted_until)
+    }
+
     /// Counts the answers `FILE_NOT_AVAILABLE` of nodes that no fault has hit, by the latest fault.
     pub(in super::super) fn not_available(&self, events: &[Event]) -> BTreeMap<String, usize> {
         let mut counts = BTreeMap::new();
@@ -146,13 +168,15 @@ impl Circumstances {
 
     /// True if a fence may have taken the unstored writes of the open that this request is for.
     fn may_have_lost_writes(&self, request: &str, event: &Event) -> bool {
-        // Only the workload `handles` has durable handles on shares that do not sync each write. A damaged one fails on every node.
-        let may_be_damaged =
-            event.path.starts_with("kept/") && event.share != Some(ShareKind::Available) && !event.client.starts_with("nfs");
+        // Only these workloads have durable handles on shares that do not sync each write.
+        // A damaged handle fails on every node.
+        let is_durable = ["kept/", "copies/"].iter().any(|folder| event.path.starts_with(folder));
+        let may_be_damaged = is_durable && event.share != Some(ShareKind::Available) && !event.client.starts_with("nfs");
         // The check does not know the node behind an address of the pool.
         let is_hit = |fault: &Fault| event.node == 0 || fault.nodes.is_empty() || fault.nodes.contains(&event.node);
         let mut cut_offs = self.near(event.ended).filter(|fault| self.is_attached && fault.effects.contains(&Effect::CutOff));
-        cut_offs.any(|fault| may_be_damaged && ["WRITE", "CLOSE"].contains(&request) || request == "CLOSE" && is_hit(fault))
+        cut_offs
+            .any(|fault| may_be_damaged && ["WRITE", "FLUSH", "CLOSE"].contains(&request) || request == "CLOSE" && is_hit(fault))
     }
 
     fn meets(&self, effect: Effect, from: Moment, until: Moment) -> bool {

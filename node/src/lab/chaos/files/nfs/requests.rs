@@ -6,6 +6,7 @@ use super::wire::{self, Operations, Results};
 use super::{ENDED_BEFORE, File, Nfs};
 
 const WRITE_LOCK: u32 = 2;
+const UNSTABLE: u32 = 0;
 const FILE_SYNC: u32 = 2;
 const SIZE_ATTRIBUTE: u32 = 1 << 4;
 
@@ -38,6 +39,26 @@ impl Nfs {
         let mut results = self.call(("WRITE", path), &[], &write.words(&[FILE_SYNC]).opaque(data)).await?;
         let count = results.of(wire::WRITE).and_then(Results::word);
         self.actor.decoded(path, count.filter(|count| *count as usize == data.len())).map(drop)
+    }
+
+    /// Sends a WRITE that the node may keep in its cache, and returns the write verifier.
+    pub(in super::super) async fn write_unstable(&mut self, offset: u64, data: &[u8]) -> Answer<u64> {
+        let File { path, handle, state, .. } = self.file()?;
+        let write = Operations::at(&handle).then(wire::WRITE).fixed(&state).long(offset).words(&[UNSTABLE]).opaque(data);
+        let mut results = self.call(("WRITE", &path), &[], &write).await?;
+        let mut verifier = || {
+            results.of(wire::WRITE)?.word().filter(|count| *count as usize == data.len())?;
+            results.skip(4)?.long()
+        };
+        self.actor.decoded(&path, verifier())
+    }
+
+    /// Commits the whole file, and returns the write verifier.
+    pub(in super::super) async fn commit(&mut self) -> Answer<u64> {
+        let File { path, handle, .. } = self.file()?;
+        let commit = Operations::at(&handle).then(wire::COMMIT).long(0).words(&[0]);
+        let mut results = self.call(("COMMIT", &path), &[], &commit).await?;
+        self.actor.decoded(&path, results.of(wire::COMMIT).and_then(Results::long))
     }
 
     pub(in super::super) async fn size(&mut self) -> Answer<u64> {

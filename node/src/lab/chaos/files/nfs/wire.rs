@@ -3,6 +3,7 @@
 use super::super::actor::SUCCESS;
 
 pub(super) const CLOSE: u32 = 4;
+pub(super) const COMMIT: u32 = 5;
 pub(super) const DELEGRETURN: u32 = 8;
 pub(super) const GETATTR: u32 = 9;
 pub(super) const GETFH: u32 = 10;

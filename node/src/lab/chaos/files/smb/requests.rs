@@ -3,6 +3,7 @@
 use smb::wire::buffer::BufferResponse;
 use smb::wire::close::{CloseFlags, CloseRequest};
 use smb::wire::create::CreateOptions;
+use smb::wire::flush::FlushRequest;
 use smb::wire::info::directory::{DirectoryClass, Listing};
 use smb::wire::info::file::Standard;
 use smb::wire::info::set::Rename;
@@ -60,6 +61,10 @@ impl Smb {
         };
         let message = self.on_file(("WRITE", Command::Write), &[], &body).await?;
         self.decoded(WriteResponse::decode(&message).ok().filter(|response| response.count as usize == data.len())).map(drop)
+    }
+
+    pub(in super::super) async fn flush(&mut self) -> Answer {
+        self.on_file(("FLUSH", Command::Flush), &[], &|file_id, message| FlushRequest { file_id }.encode(message)).await.map(drop)
     }
 
     async fn query(&mut self, info_type: InfoType, class: u8, additional: u32) -> Answer<Vec<u8>> {
