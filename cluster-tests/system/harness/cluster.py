@@ -381,9 +381,9 @@ class Cluster(contextlib.ExitStack):
         peers = ", ".join(host for host in self.hosts if host != self.host(node))
         side = {"input": "saddr", "output": "daddr"}
         chains = "".join(f"chain {hook} {{ type filter hook {hook} priority 0; ip {side[hook]} {{ {peers} }} drop; }}; " for hook in hooks)
-        run(*on(node), "nft", f"table ip cut {{ {chains}}}")
+        run(*self.machines[node - 1], "nft", f"table ip cut {{ {chains}}}")
         yield
-        run(*on(node), "nft", "delete table ip cut")
+        run(*self.machines[node - 1], "nft", "delete table ip cut")
         self.settle()
 
     def mount_daemon(self, node: int) -> int:

@@ -5,6 +5,7 @@ import errno
 import itertools
 import os
 import signal
+import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from multiprocessing.connection import Client
@@ -13,6 +14,7 @@ from pathlib import Path
 from harness import guest_calls
 from harness.host import PATIENCE, Result, equal, folder, start, until
 from harness.machines import ip
+from harness.options import OPTIONS
 
 BOOT = """#!/bin/bash
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin
@@ -22,7 +24,7 @@ mount -t tmpfs none /run
 mkdir -p /run/host /run/lib/modules
 mount -t hostfs none /run/host -o {own}
 exec >/run/host/output 2>&1
-cp -rs /usr/lib/uml/modules/* /run/lib/modules
+cp -rs {kernel}/usr/lib/uml/modules/* /run/lib/modules
 depmod -b /run
 modprobe -qa -d /run cifs ipv6 af_packet nls_utf8 cmac hmac md5 sha256 sha512 gcm ccm aes ecb ctr ghash drbg seqiv
 ip link set lo up
@@ -40,17 +42,24 @@ cd {Path(__file__).resolve().parents[1]}
 """
 
 
+def boot(number: int, script: str, taps: list[str], *options: str) -> tuple[subprocess.Popen[bytes], Path]:
+    """Starts a guest like `guest`, on taps that exist. Returns its kernel's process too."""
+    own = folder("guest")
+    (own / "init").write_text(BOOT.format(own=own, number=number, kernel=OPTIONS.kernel) + script)
+    (own / "init").chmod(0o755)
+    links = [f"vec{index}:transport=tap,ifname={tap},depth=128,gro=1" for index, tap in enumerate(taps)]
+    usual = f"root=/dev/root rootfstype=hostfs ro mem=1G uml_dir={own} con=null con0=null,fd:1 init={own}/init"
+    kernel = start(own / "console", "setsid", OPTIONS.kernel / "usr/bin/linux.uml", *usual.split(), *links, *options)
+    until("the guest has started", (own / "output").exists)
+    return kernel, own
+
+
 @contextlib.contextmanager
 def guest(number: int, script: str) -> Iterator[Path]:
     """Runs a script as the first process of 10.0.0.NUMBER. Returns the folder that the guest has as /run/host, with the script's `output`."""
-    own = folder("guest")
-    (own / "init").write_text(BOOT.format(own=own, number=number) + script)
-    (own / "init").chmod(0o755)
     ip(f"tuntap add tap{number} mode tap", f"link set tap{number} master lan up")
-    options = f"root=/dev/root rootfstype=hostfs ro mem=1G uml_dir={own} vec0:transport=tap,ifname=tap{number},depth=128,gro=1 con=null con0=null,fd:1"
-    kernel = start(own / "console", "setsid", "linux.uml", *options.split(), f"init={own}/init")
+    kernel, own = boot(number, script, [f"tap{number}"])
     try:
-        until("the guest has started", (own / "output").exists)
         yield own
     finally:
         os.killpg(kernel.pid, signal.SIGKILL)

@@ -20,6 +20,8 @@ class Options:
     storage: list[str] = field(default_factory=lambda: ["local"])
     rounds: int = 1
     old: Path | None = None
+    kernel: Path = Path("/")
+    keep: bool = False
     mounts: list[Path] = field(default_factory=list)
     kills: int = 0
     torture: bool = False
@@ -28,6 +30,7 @@ class Options:
     workloads: list[str] | None = None
     faults: list[str] | None = None
     pace: float = 1
+    wait_max: int = 60
     seed: int = 1
     check: Path | None = None
     delay: float = 0
@@ -58,21 +61,24 @@ def parser(description: str) -> argparse.ArgumentParser:
     flags.add_argument("--programs", type=Path, metavar="FOLDER", help="the folder that cargo has built into; by default target/debug")
     flags.add_argument("--only", metavar="TEXT", help="run only the checks with this in their name")
     flags.add_argument("--jobs", type=int, metavar="N", help="run so many tests at once, in the order in which they are named; by default 1")
-    flags.add_argument("--storage", type=words, metavar="KINDS", help="for tests that run on any: some of local (the default), fuse, gluster, ceph")
+    flags.add_argument("--storage", type=words, metavar="KINDS", help="for tests that run on any: some of local (the default), fuse, gluster, ceph; history/trial also has ceph-kernel")
     flags.add_argument("--rounds", type=int, metavar="N", help="how often each fault or figure is timed; from 20 on, failover has to reach its bars; from 2 on, smb/clients copies 1 GiB")
     flags.add_argument("--old", type=existing_file, metavar="PROGRAM", help="another build of tenure, to upgrade from or to compare with")
+    flags.add_argument("--kernel", type=lambda text: Path(text).resolve(), metavar="FOLDER", help="guests boot the package user-mode-linux that is unpacked there")
+    flags.add_argument("--keep", action="store_true", help="keep the logs and the history of a test that passes too")
 
     group = flags.add_argument_group("storage/coherence")
     group.add_argument("--mounts", type=lambda text: [Path(point) for point in text.split(",")], metavar="A,B,C", help="instead of --storage: an empty folder on your own three mounts")
     group.add_argument("--kills", type=int, metavar="SECONDS", help="also kill nodes under load for so long")
     group.add_argument("--torture", action="store_true", help="also run smbtorture's lease, oplock, lock and durable suites")
 
-    group = flags.add_argument_group("history/trial (docs/history.md)")
+    group = flags.add_argument_group("history/trial and history/linux (docs/history.md)")
     group.add_argument("--seconds", type=int, metavar="N", help="how long faults strike on each storage; by default 60")
     group.add_argument("--shares", type=words, metavar="NAMES", help="only these kinds of share")
     group.add_argument("--workloads", type=words, metavar="NAMES", help="only these workloads of `tenure chaos --files`")
     group.add_argument("--faults", type=words, metavar="NAMES", help="only these faults, or none; also for failover/fences")
     group.add_argument("--pace", type=float, metavar="FACTOR", help="multiplies the clients' pauses; 0.1 finds the races of one workload quickly")
+    group.add_argument("--wait-max", type=int, metavar="SECONDS", help="how long a client may wait, as for `tenure chaos`; by default 60")
     group.add_argument("--seed", type=int, metavar="N", help="chooses the faults, their nodes and their lengths")
     group.add_argument("--check", type=existing_file, metavar="FILE", help="only check a history.jsonl again")
 

@@ -83,7 +83,7 @@ def in_namespaces(job: str, binary: Path) -> int:
         code = subprocess.call(command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True)
         held.seek(0)
         print(f"{held.read()}{job} took {time.monotonic() - begun:.0f} s\n", end="", flush=True)
-    if code in (0, NONE_CHOSEN):
+    if code in (0, NONE_CHOSEN) and not OPTIONS.keep:
         shutil.rmtree(own)
     else:
         print(f"the logs of {job} are in {own}", file=sys.stderr)

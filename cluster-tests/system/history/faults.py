@@ -51,7 +51,13 @@ def cut_storage(lab: Lab, node: int, seconds: float) -> None:
 
 
 def reboot(lab: Lab, node: int, seconds: float) -> None:
-    lab.reboot(node, seconds)
+    lab.reboot(node, seconds=seconds)
+    lab.settle()
+    lab.await_fences("Ceph evicts client.")
+
+
+def reboot_all(lab: Lab, _: int, seconds: float) -> None:
+    lab.reboot(*NODES, seconds=seconds)
     lab.settle()
     lab.await_fences("Ceph evicts client.")
 
@@ -83,9 +89,10 @@ ALL: dict[str, Callable[[Lab, int, float], None]] = {
     "monitors-away": partial(away, "ceph-mon"),
     "storage-cable": cut_storage,
     "reboot": reboot,
+    "reboot-all": reboot_all,
 }
-OF_CEPH = ("osd-away", "mds-away", "monitors-away", "storage-cable", "reboot")
+OF_CEPH = ("osd-away", "mds-away", "monitors-away", "storage-cable", "reboot", "reboot-all")
 
 
 def usual(storage: str) -> list[str]:
-    return [kind for kind in ALL if (kind, storage) != ("pause-mount", "local") and (storage == "ceph" or kind not in OF_CEPH)]
+    return [kind for kind in ALL if (kind, storage) != ("pause-mount", "local") and (storage.startswith("ceph") or kind not in OF_CEPH)]

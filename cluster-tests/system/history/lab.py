@@ -34,6 +34,8 @@ class Lab(Cluster):
         (self.own / "users").write_text(f"alice:{SECRET}:S-1-5-{'-'.join(map(str, ALICE))}\nbob:{SECRET}\n")
         ip(*(f"-n m{node} route add {mounts.ADDRESS} via 10.0.0.100" for node in NODES))
         self.points = mounts.below(storage(self.machines))
+        # The command that mounts the storage, for each machine that is off.
+        self.mount_commands: dict[int, list[str]] = {}
 
     def serve(self, shares: list[str]) -> None:
         self.settle()
@@ -56,27 +58,41 @@ class Lab(Cluster):
         for node in nodes:
             self.running.pop(node).wait(PATIENCE)
 
-    def reboot(self, node: int, seconds: float = 0) -> None:
-        """A machine with ceph-fuse loses power, and comes back with a new mount. Ceph still has the old one's session."""
-        point, daemon = self.points[node - 1].parent, self.mount_daemon(node)
-        # Otherwise the node would live for a moment without its mount, and answer with I/O errors.
-        self.running[node].send_signal(signal.SIGSTOP)
+    def power_off(self, node: int) -> None:
+        """The machine falls silent, and loses what its mount has not stored. The storage keeps that mount's session."""
+        daemon = self.mount_daemon(node)
+        self.mount_commands[node] = Path(f"/proc/{daemon}/cmdline").read_text().rstrip("\0").split("\0")
+        ip(f"link set port{node} nomaster")
         os.kill(daemon, signal.SIGKILL)
         self.kill_with_watchers(node)
         ip(*(f"-n m{node} addr flush to {address}" for address in POOL))
-        run("umount", "--lazy", point)
-        time.sleep(seconds)
-        start(self.own / "mounts.log", *on(node), "ceph-fuse", "-f", point)
-        until("CephFS is mounted again", point.is_mount)
+        run("umount", "--lazy", self.points[node - 1].parent)
+        # The sockets would still send what the node has answered without its mount.
+        run(*on(node), "ss", "--kill", "--tcp", "state", "connected")
+
+    def power_on(self, node: int) -> None:
+        ip(f"link set port{node} master lan")
+        start(self.own / "mounts.log", *on(node), *self.mount_commands.pop(node))
+        until("the storage is mounted again", self.points[node - 1].parent.is_mount, 2 * PATIENCE)
         self.start(node)
+
+    def reboot(self, *nodes: int, seconds: float = 0) -> None:
+        """The machines lose their power at once, and get it back after so many seconds."""
+        for node in nodes:
+            self.running[node].send_signal(signal.SIGSTOP)
+        for node in nodes:
+            self.power_off(node)
+        time.sleep(seconds)
+        for node in nodes:
+            self.power_on(node)
 
     @contextlib.contextmanager
     def without_storage_network(self, node: int) -> Iterator[None]:
-        run(*on(node), "nft", f"table ip storage {{ chain output {{ type filter hook output priority 0; ip daddr {mounts.ADDRESS} drop; }}; }}")
+        run(*self.machines[node - 1], "nft", f"table ip storage {{ chain output {{ type filter hook output priority 0; ip daddr {mounts.ADDRESS} drop; }}; }}")
         try:
             yield
         finally:
-            run(*on(node), "nft", "delete table ip storage")
+            run(*self.machines[node - 1], "nft", "delete table ip storage")
         self.settle()
 
     @contextlib.contextmanager
@@ -92,12 +108,12 @@ class Lab(Cluster):
         addresses = json.loads(run("ceph", "osd", "dump", "--format", "json"))["osds"][0]["public_addrs"]["addrvec"]
         ports = ", ".join(one["addr"].rpartition(":")[2] for one in addresses)
         for node in NODES:
-            run(*on(node), "nft", f"table ip osd {{ chain output {{ type filter hook output priority 0; tcp dport {{ {ports} }} drop; }}; }}")
+            run(*self.machines[node - 1], "nft", f"table ip osd {{ chain output {{ type filter hook output priority 0; tcp dport {{ {ports} }} drop; }}; }}")
         try:
             yield
         finally:
             for node in NODES:
-                run(*on(node), "nft", "delete table ip osd")
+                run(*self.machines[node - 1], "nft", "delete table ip osd")
 
     def await_fences(self, how: str) -> None:
         """Waits until `doctor` says this of each node's fence."""

@@ -14,9 +14,13 @@ from harness.runner import Checks
 
 from history import faults, upgrade
 from history.driver import Check
+from history.kernel import KernelLab
 from history.lab import SHARES, STORAGES, Lab
 
 FAULT_SECONDS = (0.3, 0.6, 1, 2, 4, 6, 8)
+# A run of at least `LONG_RUN` seconds also has faults that outlast the time after which a node is fenced.
+LONG_FAULT_SECONDS, LONG_RUN = 16, 300
+KERNEL = "ceph-kernel"
 # A long run checks its history after so many seconds, and ends early if a rule is broken.
 CHECK_EVERY = 120
 
@@ -25,6 +29,7 @@ def strike(lab: Lab, check: Check, kinds: list[str]) -> None:
     """Deals the kinds of faults like cards, so that a run has each of them before it has one twice."""
     dice, deck = random.Random(OPTIONS.seed), list[str]()
     end, check_at = time.monotonic() + OPTIONS.seconds, time.monotonic() + CHECK_EVERY
+    lengths = FAULT_SECONDS + (LONG_FAULT_SECONDS,) * (OPTIONS.seconds >= LONG_RUN)
     while time.monotonic() < end:
         if time.monotonic() > check_at:
             if not check.tell("check"):
@@ -32,8 +37,8 @@ def strike(lab: Lab, check: Check, kinds: list[str]) -> None:
             check_at = time.monotonic() + CHECK_EVERY
         time.sleep(dice.uniform(2, 5))
         if deck := deck or dice.sample(kinds, len(kinds)):
-            kind, node, seconds = deck.pop(), dice.choice(NODES), dice.choice(FAULT_SECONDS)
-            with check.fault(kind, *(NODES if kind == "kill-all" else [node])):
+            kind, node, seconds = deck.pop(), dice.choice(NODES), dice.choice(lengths)
+            with check.fault(kind, *(NODES if kind.endswith("-all") else [node])):
                 faults.ALL[kind](lab, node, seconds)
         ended = [node for node, process in lab.running.items() if process.poll() is not None]
         assert not ended, f"these nodes have ended by themselves: {ended}"
@@ -49,13 +54,13 @@ def trial(storage: str) -> None:
     random.seed(OPTIONS.seed)
     print(f"        seed {OPTIONS.seed}", flush=True)
     shares, older = OPTIONS.shares or list(SHARES), str(OPTIONS.old) if OPTIONS.old else None
-    flags = ["--seed", str(OPTIONS.seed), "--pace", str(OPTIONS.pace), "--share", ",".join(shares)]
+    flags = ["--seed", str(OPTIONS.seed), "--pace", str(OPTIONS.pace), "--share", ",".join(shares), "--wait-max", f"{OPTIONS.wait_max}s"]
     flags += [f"--workloads={name}" for name in OPTIONS.workloads or ()]
-    with Lab(STORAGES[storage], older) as lab:
+    with KernelLab(older) if storage == KERNEL else Lab(STORAGES[storage], older) as lab:
         lab.serve(shares)
         if older:
             flags += ["--old-rule-level", str(upgrade.newest_level(lab, older))]
-        elif storage == "ceph":
+        elif storage.startswith("ceph"):
             lab.await_fences("Ceph evicts client.")
         try:
             with Check(lab.program, lab.own / "history.html", flags, partial(lab.ask, "file", "who")) as check:
@@ -70,19 +75,22 @@ def trial(storage: str) -> None:
 
 def validate() -> None:
     """`tenure chaos` knows the names of the workloads, and refuses others itself."""
-    require_known("--storage", OPTIONS.storage, STORAGES)
+    require_known("--storage", OPTIONS.storage, [*STORAGES, KERNEL])
     require_known("--shares", OPTIONS.shares, SHARES)
     require_known("--faults", OPTIONS.faults, faults.ALL)
     if [] in (OPTIONS.shares, OPTIONS.workloads):
         raise UsageError("a run needs a share and a workload, as in: --shares plain --workloads names")
     if "local" in OPTIONS.storage and "pause-mount" in (OPTIONS.faults or ()):
         raise UsageError("pause-mount needs a mount's daemon, as in: history/trial --storage gluster --faults pause-mount")
-    if (asked := set(OPTIONS.faults or ()) & set(faults.OF_CEPH)) and set(OPTIONS.storage) != {"ceph"}:
+    if (asked := set(OPTIONS.faults or ()) & set(faults.OF_CEPH)) and not set(OPTIONS.storage) <= {"ceph", KERNEL}:
         raise UsageError(f"{min(asked)} needs CephFS, as in: history/trial --storage ceph --faults {min(asked)}")
+    if {"ceph", KERNEL} <= set(OPTIONS.storage):
+        raise UsageError(f"each kind of CephFS needs a run of its own, as in: history/trial --storage {KERNEL}")
 
 
 def recheck(file: Path) -> None:
     command = [os.environ["TENURE_BINARY"], "chaos", "--files", "--check", str(file), "--report", str(folder("report") / "history.html")]
+    command += ["--wait-max", f"{OPTIONS.wait_max}s"]
     assert subprocess.run(command, check=False).returncode == 0, "the history breaks a rule"
 
 
