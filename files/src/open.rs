@@ -88,7 +88,7 @@ pub struct Open {
     has_locked: AtomicBool,
     has_audited_write: AtomicBool,
     kept: AtomicBool,
-    /// Only of a durable open with the right to write.
+    /// Tracks unstored writes. Only a durable open with the right to write has a value here.
     writes: OnceLock<Arc<TrackedOpen>>,
     position: AtomicU64,
     deleting: AtomicBool,

@@ -164,14 +164,15 @@ impl Service {
         self.changes.close();
         async {
             self.changes.wait().await;
-            // Otherwise the incarnation runs out, and the cluster treats the node as lost.
+            // An orderly stop tells the table that no write is lost. If that is not certain, the
+            // node lets its incarnation expire, and the cluster treats the node as lost.
             if self.shares.fencing.unstored.store_all().await {
                 self.table.clone().stop().await;
             }
         }
     }
 
-    /// How much longer than usual [`stop`](Service::stop) may take, because durable opens have unstored writes.
+    /// The extra time that [`stop`](Service::stop) may need to sync the writes of durable opens.
     #[doc(hidden)]
     pub fn stores_within(&self) -> Duration {
         if self.shares.unstored_opens() == 0 { Duration::ZERO } else { crate::unstored::STORES_WITHIN }

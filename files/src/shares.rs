@@ -108,7 +108,8 @@ pub struct Slot {
     findings: Arc<Mutex<answer::Findings>>,
     storage: Mutex<Option<storage::Storage>>,
     write_cache: Mutex<Option<storage::WriteCache>>,
-    /// This is not one of the clients' threads, so that a long queue is not taken for a file system that hangs.
+    /// Runs the supervisor's calls. They do not share the clients' threads, so that a long queue is
+    /// not mistaken for a file system that hangs.
     supervisor_thread: Threads,
     try_threads: Threads,
     outage: Mutex<Outage>,

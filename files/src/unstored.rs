@@ -1,6 +1,8 @@
-//! The changes of durable opens that the storage may not have yet, and the reports that the table gets of them (docs/outages.md).
+//! Tracks the changes of durable opens that the storage may not have yet, and reports them to the
+//! table (docs/outages.md).
 //!
-//! The table may take an open's writes for unstored when they are stored. It must never have an open as stored while the storage lacks one of its writes.
+//! The table may list an open as unstored although its writes are stored. The table must never list
+//! an open as stored while the storage lacks one of its writes.
 
 mod damage;
 mod reconnected;
@@ -25,14 +27,16 @@ use crate::shares::FenceOrders;
 /// The durable opens of all incarnations of one node.
 #[derive(Debug, Default)]
 pub(crate) struct Unstored {
-    /// Sends orders to the Raft log. A file service outside a node has none, and tracks no open.
+    /// Sends orders to the Raft log. A file service outside a node leaves this empty, and tracks no
+    /// open.
     pub(crate) orders: OnceLock<Arc<dyn FenceOrders>>,
-    /// The opens that need a sync or a report. An entry keeps its descriptor, because only that gets the error of a failed write.
+    /// The opens that need a sync or a report. Each entry keeps the open's descriptor, because only
+    /// that descriptor receives the error of a failed write-back.
     pending: Mutex<BTreeMap<(OpenId, SessionId), Arc<TrackedOpen>>>,
     wake: Notify,
-    /// Held for writing during a report of `Stored`, so that a report of `Unstored` cannot overtake it.
+    /// Held for writing during a report of `Stored`, so that no report of `Unstored` overtakes it.
     reporting: RwLock<()>,
-    /// The number of opens in that report.
+    /// The number of opens in the report of `Stored` that is under way.
     being_reported: AtomicUsize,
 }
 
@@ -52,14 +56,15 @@ pub(crate) struct TrackedOpen {
 
 #[derive(Debug)]
 struct Progress {
-    /// The number of changes that were answered without a sync, and how many of them a sync has covered since.
+    /// The number of changes that were answered without a sync. `synced` counts how many of them a
+    /// sync has covered since.
     changes: u64,
     synced: u64,
     changed_at: Instant,
     in_table: InTable,
-    /// The error of a sync that no client has asked for.
+    /// The error of a background sync.
     failure: Option<storage::Error>,
-    /// The open has lost its session, and a task stores its writes.
+    /// The open has lost its session, and a task is syncing its writes.
     is_leaving: bool,
 }
 
@@ -67,9 +72,11 @@ struct Progress {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum InTable {
     Unstored,
-    /// A change needs a report of `Unstored` before its answer.
+    /// The table may list the open as stored. So a change needs a report of `Unstored` before its
+    /// answer.
     MaybeStored,
-    /// A report of `Stored` got no answer, and can still arrive at any time. So each further change is synced before its answer.
+    /// A report of `Stored` got no answer, and can still reach the table at any time. So each
+    /// further change is synced before its answer.
     Uncertain,
 }
 
@@ -96,7 +103,8 @@ impl TrackedOpen {
         })
     }
 
-    /// The number of unsynced changes so far. A sync that begins afterwards covers them.
+    /// The number of changes that were answered without a sync. A sync that begins after this call
+    /// covers them all.
     pub(crate) fn changes(&self) -> u64 {
         self.progress.lock().changes
     }
@@ -106,7 +114,8 @@ impl TrackedOpen {
         progress.synced = progress.synced.max(changes);
     }
 
-    /// The error of a sync in the background. That sync has taken the error which close(2) would have reported.
+    /// The error of a background sync. CLOSE has to return it, because the sync has consumed the
+    /// error that close(2) would have reported.
     pub(crate) fn failure(&self) -> Option<storage::Error> {
         self.progress.lock().failure
     }
@@ -121,7 +130,8 @@ impl TrackedOpen {
         if self.progress.lock().synced < changes && self.failure().is_none() {
             let sync = move || handle.flush_with_attributes().and_then(|()| handle.check_syncs_since(SyncMark::default()));
             match self.share.run(Cost::Long, sync).await {
-                // Another node has deleted the file, or the file system has no fsync(2). No later sync could do more.
+                // Another node has deleted the file, or the file system has no fsync(2). No later
+                // sync could do more.
                 Ok(()) | Err(storage::Error::NotFound | storage::Error::InvalidParameter | storage::Error::Unsupported) => {
                     self.note_synced(changes);
                 }
@@ -137,7 +147,7 @@ impl TrackedOpen {
 }
 
 impl Unstored {
-    /// None below rule level 19.
+    /// The sender of orders. None below rule level 19, where the table does not track writes.
     pub(crate) fn active_orders(&self) -> Option<&Arc<dyn FenceOrders>> {
         self.orders.get().filter(|orders| orders.knows_writes())
     }
@@ -153,7 +163,7 @@ impl Unstored {
         true
     }
 
-    /// Queues an open. The sweep syncs and reports it once it is idle.
+    /// Queues an open for the sweep, which syncs and reports the open once it is idle.
     pub(crate) fn add(&self, tracked: &Arc<TrackedOpen>) {
         let mut pending = self.pending.lock();
         if pending.is_empty() {
@@ -168,7 +178,8 @@ impl Unstored {
         let _removed = self.pending.lock().remove(&tracked.key());
     }
 
-    /// Notes a change that is about to be answered without a sync. False if the report has failed. The caller then has to sync the change.
+    /// Notes a change that is about to be answered without a sync. False if the table may still
+    /// list the open as stored. The caller then has to sync the change.
     pub(crate) async fn note_change(&self, tracked: &Arc<TrackedOpen>) -> bool {
         let in_table = {
             let mut progress = tracked.progress.lock();
@@ -189,7 +200,7 @@ impl Unstored {
         in_table == InTable::Unstored
     }
 
-    /// Tells the table of those opens that have had no change since their last sync.
+    /// Reports each open as stored that has had no change since its last sync.
     async fn report_stored(&self, opens: Vec<Arc<TrackedOpen>>) {
         if opens.is_empty() {
             return;
@@ -216,7 +227,7 @@ impl Unstored {
         self.being_reported.store(0, Ordering::SeqCst);
     }
 
-    /// The number of opens that the table does not have as stored yet.
+    /// The number of opens that the table does not list as stored yet.
     pub(crate) fn count(&self) -> usize {
         self.pending.lock().len() + self.being_reported.load(Ordering::SeqCst)
     }

@@ -17,7 +17,7 @@ use crate::time::LogTime;
 pub const MOUNTS_MAX: usize = 1024;
 /// The size of the description of one mount.
 pub const MOUNT_BYTES_MAX: usize = 2048;
-/// Opens that one [`FenceOrder::NoteWrites`] can name.
+/// The most opens that one [`FenceOrder::NoteWrites`] can name.
 pub const OPENS_PER_ORDER_MAX: usize = 512;
 
 /// A step in the protection of the storage against one server.
@@ -41,7 +41,8 @@ pub enum FenceOrder {
     },
     /// The server's machine cannot reach the storage. All its files leave the quarantine.
     Fenced,
-    /// The server reports the state of these opens' writes (rule level 19). It cannot report [`Writes::Doubted`].
+    /// The server reports the state of these opens' writes (rule level 19). The state cannot be
+    /// [`Writes::Doubted`].
     NoteWrites(Writes, Vec<WrittenOpen>),
     /// The server's mounts may have lost the writes of its opens in quarantine (rule level 19).
     LoseWrites,
@@ -49,15 +50,18 @@ pub enum FenceOrder {
 
 /// The state of a durable open's answered changes on the storage (docs/outages.md).
 ///
-/// The open outlives its machine, and the cache of that machine's mount does not.
+/// A durable open survives the loss of its machine. The write cache of that machine's mount does
+/// not.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Writes {
-    /// The cache may have changes that the storage lacks. Each open begins in this state, which costs no log entry.
+    /// The cache may have changes that the storage lacks. Each open begins in this state, which
+    /// costs no log entry.
     #[default]
     Unstored,
-    /// The storage has all changes. The server reports `Unstored` before it answers the next one.
+    /// The storage has all changes. The server reports `Unstored` before it answers another change.
     Stored,
-    /// The open had unstored changes when it left this server. The end of its file's quarantine decides whether they are lost.
+    /// The open had unstored changes when it left this server. The way in which the file's
+    /// quarantine ends decides whether the changes are lost.
     Doubted(ServerId),
     /// Changes may be lost. The open is *damaged*: its changes, flushes and its close fail.
     Lost,
@@ -66,11 +70,11 @@ pub enum Writes {
 /// A durable open that can change its file's data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WrittenOpen {
-    /// Its file.
+    /// The open's file.
     pub file: FileKey,
-    /// Its id.
+    /// The open's id.
     pub open: OpenId,
-    /// The session through which the server has written. None for an open that waits for its client.
+    /// The session through which the server has written. None if the report is not of one session.
     pub session: Option<SessionId>,
 }
 
@@ -119,7 +123,8 @@ pub struct Quarantine {
 }
 
 impl Writes {
-    /// The state as the log and snapshots store it: a number for the variant, and the server of `Doubted`.
+    /// The state as the log and snapshots store it: a number for the variant, and the server of
+    /// `Doubted`.
     pub(crate) fn to_numbers(self) -> (u32, u64) {
         match self {
             Writes::Unstored => (0, 0),

@@ -78,6 +78,7 @@ pub const MEMBERSHIP_SINCE: u32 = 16;
 pub const QUOTAS_SINCE: u32 = 17;
 /// From this rule level on the table knows [`NfsCommand`](crate::NfsCommand), and every node reads the compact index of NFS file handles.
 pub const DELEGATIONS_SINCE: u32 = 18;
-/// From this rule level on the table knows the [`Writes`](crate::Writes) of each durable open, and nodes try the storage for each other.
+/// From this rule level on the table knows the [`Writes`](crate::Writes) of each durable open, and
+/// nodes answer `TryStorage`.
 #[doc(hidden)]
 pub const OUTAGES_SINCE: u32 = 19;

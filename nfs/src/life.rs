@@ -55,7 +55,8 @@ impl Life {
     }
 
     pub(crate) fn verifier(&self, share: &Share) -> u64 {
-        // After an eviction the node opens the share anew, and the old mount's writes may be lost.
+        // An eviction may lose the old mount's writes. The node then opens the share anew, so the
+        // generation changes the verifier, and clients resend their uncommitted writes.
         *self.verifiers.lock().entry(share.config().volume).or_insert_with(rand::random) ^ share.generation()
     }
 

@@ -55,7 +55,8 @@ pub struct NfsServer {
 #[derive(Debug, Clone)]
 pub struct Clients(Arc<Port>);
 
-// Programs of commit 9c60619e may rely on this. The port's mutex guards only a flag.
+// Programs written against commit 9c60619e may rely on these traits. They are sound, because the
+// port's mutex guards only a flag.
 impl std::panic::UnwindSafe for Clients {}
 impl std::panic::RefUnwindSafe for Clients {}
 

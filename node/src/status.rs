@@ -170,7 +170,7 @@ impl ClusterReport {
         self.members.iter().filter(lacks).map(|member| member.node.as_str()).collect()
     }
 
-    /// The members that have a problem with a share which begins with this text.
+    /// The members that report a share problem whose text begins with `start`.
     fn with_problem(&self, start: &str) -> Vec<&str> {
         let has_it = |member: &&MemberReport| {
             member.shares.iter().flat_map(|share| &share.problems).any(|problem| problem.starts_with(start))

@@ -23,7 +23,7 @@ fn busy(config: &mut Config) {
     config.checkpoint_interval = Duration::from_millis(50);
     config.snapshot_entries = 20;
     config.keep_entries = 10;
-    // A tick would change the table, whose hash has the log time.
+    // Ticks are rare here, because each changes the log time, which is part of the table's hash.
     config.scan_interval = Duration::from_secs(30);
     config.heartbeat = Duration::from_millis(10);
     config.election_timeout_min = Duration::from_millis(30);
@@ -46,7 +46,7 @@ async fn grant(server: &TestServer, node: &Coordinator, session: SessionId, file
 
 /// A node's term and the hash of its table.
 async fn standing(node: &Coordinator) -> (u64, StateHash) {
-    // A node leads a moment before it has applied its whole log.
+    // A node becomes leader before it has applied its whole log. This read waits for the rest.
     node.read(Consistency::Linearizable, |_| ()).await.expect("the node leads");
     let status = node.status().await.expect("the node runs");
     (status.term, node.state_hash().await.expect("the node runs").1)
@@ -56,7 +56,8 @@ async fn standing(node: &Coordinator) -> (u64, StateHash) {
 async fn stopped(folder: &Path) -> (TestCluster, u64, StateHash) {
     let mut cluster = TestCluster::durable_with(1, folder, busy).await;
     let node = cluster.node(NODE);
-    // Otherwise each restarted node would raise the rules, and so change its table.
+    // The rule level has to be final. Otherwise a restarted node would raise it, and so change its
+    // table.
     let mut progress = node.progress();
     let raised = progress.wait_for(|now| now.rule_level == node.config().rule_level);
     drop(tokio::time::timeout(Duration::from_secs(30), raised).await.expect("the rules are raised").expect("it runs"));

@@ -46,7 +46,7 @@ pub fn near_dialer(
 
 /// The start of a problem of a share that is served although its mount has a defect. Tools show such a problem as BAD.
 pub const ENDANGERS_DATA: &str = "clients can read old data or lose writes: ";
-/// The start of a problem of a share whose calls hang. Tools show such a problem as BAD too.
+/// The start of the problem text of a share whose calls hang. Tools show that problem as BAD.
 #[doc(hidden)]
 pub const HANGS: &str = "its file system does not answer";
 

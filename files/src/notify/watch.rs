@@ -33,7 +33,7 @@ pub struct Watch {
     turn: Turn<()>,
 }
 
-// Programs of commit 9c60619e may rely on this.
+// Programs written against commit 9c60619e may rely on `Watch` being `UnwindSafe`.
 impl std::panic::UnwindSafe for Watch {}
 
 #[derive(Debug)]

@@ -1,4 +1,7 @@
-//! Keeps the promise that a successful flush makes: every answered change of the open is on the storage, through any failover (docs/outages.md).
+//! Syncs an open's changes, or reports them to the table as unstored (docs/outages.md).
+//!
+//! A successful flush must mean that the storage has every answered change of the open, even after
+//! a failover.
 
 use std::sync::Arc;
 
@@ -22,7 +25,8 @@ pub(super) enum NeededSync {
 }
 
 impl NeededSync {
-    /// Syncs a change that began at `mark`. With `with_names`, a new name of the file is synced too. It blocks.
+    /// Syncs a change that began at `mark`. With `with_names`, a new name of the file is synced
+    /// too. The call blocks.
     pub(super) fn store(self, handle: &Handle, mark: SyncMark, with_names: bool) -> storage::Result<()> {
         match self {
             NeededSync::None => return Ok(()),
@@ -36,7 +40,8 @@ impl NeededSync {
 }
 
 impl Open {
-    /// True if each change has to be on disk before its answer: the open says so, or its share is to survive its node (LS-186).
+    /// True if each change has to be on disk before its answer. That holds for a write-through
+    /// open, and on a continuously available share (LS-186).
     pub(super) fn writes_through(&self) -> bool {
         self.options.contains(CreateOptions::WRITE_THROUGH) || self.share.config().continuously_available
     }
@@ -45,11 +50,11 @@ impl Open {
         if self.writes_through() {
             return if matches!(operation, Operation::Write { .. }) { NeededSync::Data } else { NeededSync::Attributes };
         }
-        // An NFS client sends its writes again after a failover, but no change of the size.
+        // After a failover, an NFS client resends its writes, but not a change of the size.
         if self.is_posix && matches!(operation, Operation::Resize { .. }) { NeededSync::Data } else { NeededSync::None }
     }
 
-    /// Syncs an NFS client's allocation or hole. The client does not repeat those after a failover.
+    /// Syncs an NFS client's allocation or hole, since the client resends neither after a failover.
     pub(super) async fn store_for_nfs(&self, caller: &mut Caller<'_>, mark: SyncMark) -> Result<()> {
         if self.is_posix && !self.writes_through() {
             self.run(caller, Cost::Long, move |handle| NeededSync::Data.store(handle, mark, false)).await?;
@@ -57,7 +62,7 @@ impl Open {
         Ok(())
     }
 
-    /// Begins to track the writes of an open that outlives its connection.
+    /// Begins to track the writes of an open that can outlive its connection.
     pub(crate) fn track_writes(&self, caller: &Caller<'_>, is_reconnected: bool) {
         let unstored = &caller.service.shares.fencing.unstored;
         let writes = self.kind() == Kind::File && self.access.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA);
@@ -75,7 +80,7 @@ impl Open {
         self.writes.get()
     }
 
-    /// Returns once the table knows that a change is unstored, or the storage has it.
+    /// Reports a change to the table as unstored. Syncs the change instead if the report fails.
     pub(super) async fn note_unstored(&self, caller: &mut Caller<'_>, mark: SyncMark) -> Result<()> {
         if let Some(tracked) = self.tracked()
             && !caller.service.shares.fencing.unstored.note_change(tracked).await
@@ -87,7 +92,8 @@ impl Open {
 
     /// Fails if writes that this open has made through an earlier session may be lost.
     ///
-    /// The reconnect itself succeeds, because Linux' client would answer a refusal by opening the file anew, and its program would get no error.
+    /// The reconnect itself succeeds. After a refused reconnect, the Linux client would open the
+    /// file anew, and the application would get no error.
     pub(super) async fn check_earlier_writes(&self, caller: &mut Caller<'_>) -> Result<()> {
         let Some(tracked) = self.tracked() else { return Ok(()) };
         let is_damaged = if let Some(known) = tracked.damage_so_far() {

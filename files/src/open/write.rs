@@ -43,7 +43,7 @@ impl Open {
         if data.is_empty() {
             return Ok(());
         }
-        // Every change of an open that writes through is synced in `Open::change`.
+        // `Open::change` already syncs every change of an open that writes through.
         let through = through && !self.writes_through();
         let cost = Cost::short_if(!through && data.len() <= SHORT_BYTES_MAX);
         // Where the end is shows when it is written: until then it may be anywhere.

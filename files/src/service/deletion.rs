@@ -17,17 +17,20 @@ use crate::share::{Cost, Share};
 const UNSERVED_RETRY: Duration = Duration::from_millis(500);
 /// How long a client waits for such a deletion, and how often the service looks.
 const DELETION_AWAITED: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(2));
-/// A brick of GlusterFS drops the locks of a silent machine within this time, with the default `server.tcp-user-timeout` of 42 s.
+/// A brick of GlusterFS drops the locks of a silent machine within this time, with the default
+/// `server.tcp-user-timeout` of 42 s.
 const BRICK_UNLOCKS_WITHIN: Duration = Duration::from_secs(45);
-/// It drops them sooner if the machine is back and answers a keepalive probe with a reset. These times cover its defaults of 20 s and 2 s.
+/// A brick drops a machine's locks sooner if the machine is back and answers a keepalive probe with
+/// a reset. These two times cover the brick's keepalive defaults of 20 s and 2 s.
 const BRICK_PROBES_AFTER: Duration = Duration::from_secs(20);
 const BRICK_PROBES_EVERY: Duration = Duration::from_secs(3);
 
 impl Service {
-    /// Waits until a file can lose a name without a hang.
+    /// Waits until the file can be unlinked without the risk of a hang.
     ///
-    /// A brick of GlusterFS parks an unlink behind the lock of another machine's rename. It does not wake that unlink when it drops the locks of a
-    /// lost machine. The call would then block its folder for good, and keep the process from ending.
+    /// A brick of GlusterFS parks an unlink behind the lock of another machine's rename. If that
+    /// machine is lost, the brick drops the lock but never wakes the unlink. The unlink would then
+    /// block its folder for good, and keep the process from ending.
     pub(crate) async fn await_brick_locks(&self, file: &FileKey) {
         let is_on_gluster =
             self.shares.of_volume(file.volume).is_some_and(|slot| matches!(slot.storage(), Some(Storage::Gluster(_))));

@@ -27,7 +27,8 @@ pub(crate) struct NamesMark(Option<u64>);
 struct Doubt {
     number: u64,
     intent: Arc<Intent>,
-    /// Another request has taken the name, so the storage shows that request's change.
+    /// Another request has removed or renamed the name. The storage therefore shows the change of
+    /// that request, and not of this intent.
     has_lost_race: bool,
 }
 

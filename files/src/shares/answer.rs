@@ -14,7 +14,8 @@ use super::{PROBES_MAX, Slot};
 /// A step of a probe that takes longer may have waited for the eviction of the other mount, which loses what that mount has written.
 const OUTAGE_MIN: Duration = Duration::from_secs(2);
 
-/// On CephFS a defect counts if another probe finds one again so long after the first. The eviction of a mount can spoil a quick probe too.
+/// On CephFS a defect counts only if a second probe finds a defect within this range of time after
+/// the first. The reason is that the eviction of a mount can spoil even a quick probe.
 const FOUND_AGAIN: Range<Duration> = OUTAGE_MIN..Duration::from_secs(30);
 
 /// The results of all probes of the mount that a share's path leads to, whichever node began them.
@@ -25,14 +26,15 @@ pub(super) struct Findings {
     pub(super) mount: Option<Arc<Mount>>,
     /// A probe can miss stale data by chance, so one that passes does not take these back.
     pub(super) defects: BTreeSet<Defect>,
-    /// When a probe of CephFS first found a defect that no later one has confirmed.
+    /// When a probe of CephFS found the first defect of the present series. See [`FOUND_AGAIN`].
     suspected_at: Option<Instant>,
     /// Files that stay open between this node's turns, by the number of their probe.
     turns: VecDeque<(u64, ProbeTurns)>,
 }
 
 impl Findings {
-    /// The defects that a step of a probe has found. Fails if they may come from an outage, so that the next probe decides.
+    /// Passes on the defects that a step of a probe has found. Fails if an outage may have caused
+    /// them, so that the next probe decides.
     pub(super) fn without_outage(&mut self, defects: Vec<Defect>, begun: Instant) -> storage::Result<Vec<Defect>> {
         let is_on_ceph = self.mount.as_ref().is_some_and(|mount| mount.is_of_ceph());
         let counts = defects.is_empty() || begun.elapsed() < OUTAGE_MIN && (!is_on_ceph || self.is_found_again(Instant::now()));

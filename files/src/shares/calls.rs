@@ -56,7 +56,8 @@ struct Change {
     is_overtaken: bool,
 }
 
-/// A change through an open, a sync or a change of names. It is under way until this is dropped.
+/// A change through an open, a sync, or a change of names. The call counts as under way until this
+/// guard is dropped.
 #[derive(Debug)]
 pub(crate) struct Call {
     calls: Arc<Calls>,
@@ -84,7 +85,7 @@ impl Calls {
         known.void_before.is_none_or(|before| asked >= before).then(|| self.add_change(&mut known, file, session))
     }
 
-    /// Notes the sync of an open that has lost its session.
+    /// Registers the sync of an open that has lost its session.
     pub(crate) fn begin_sync(self: &Arc<Self>, file: &FileKey, session: SessionId) -> Call {
         self.add_change(&mut self.0.lock(), file, session)
     }
@@ -95,7 +96,7 @@ impl Calls {
         Call { calls: Arc::clone(self), number: known.last_number }
     }
 
-    /// Notes a change of names on a remote mount, so that operators learn its path if it hangs.
+    /// Registers a change of names on a remote mount, so that operators learn its path if it hangs.
     pub(crate) fn begin_name_change(self: &Arc<Self>, volume: &Volume, path: impl FnOnce() -> Arc<str>) -> Option<Call> {
         let change = volume.mount().is_remote().then(|| (volume.id(), path(), Instant::now()))?;
         let mut known = self.0.lock();

@@ -23,7 +23,9 @@ const RETURN_WITHIN: Duration = Duration::from_millis(100);
 const CUT_OFF_AHEAD: Duration = Duration::from_millis(1200);
 /// A probe has found a false defect right after a busy GlusterFS mount had reconnected. The node ignores defects for this time, which is a guess.
 const BRICK_USED_WITHIN: Duration = Duration::from_secs(15);
-/// A node that catches up with the log must still answer the leader in time. It then syncs the opens of all its sessions.
+/// How long the node waits to read from the table which sessions have ended. A node that is
+/// catching up with the log must still answer the leader in time. After a timeout, the node syncs
+/// the opens of all its sessions.
 const READ_WITHIN: Duration = Duration::from_millis(50);
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 
@@ -35,7 +37,7 @@ pub trait FenceOrders: Debug + Send + Sync {
     /// True once the cluster follows the rule level at which the table knows [`Writes`].
     fn knows_writes(&self) -> bool;
 
-    /// Reports the state of these opens' writes. False if the outcome is unknown.
+    /// Reports the state of the opens' writes to the table. False if the outcome is unknown.
     fn note_writes(&self, writes: Writes, opens: Vec<WrittenOpen>) -> BoxFuture<'_, bool>;
 }
 
@@ -45,7 +47,8 @@ pub(crate) struct Fencing {
     pub(super) suspension: watch::Sender<Suspension>,
     pub(crate) unstored: Arc<Unstored>,
     pub(crate) damage: Mutex<Damage>,
-    /// True while the table has any file in quarantine. It is sent anew at each change of a quarantine.
+    /// True while the table has any file in quarantine. Each change of a quarantine wakes the
+    /// receivers, even if the value stays the same.
     pub(crate) has_quarantine: watch::Sender<bool>,
 }
 
@@ -90,7 +93,7 @@ pub struct Busy {
     pub of_lost: bool,
     /// The volumes of all those calls.
     pub volumes: BTreeSet<VolumeId>,
-    /// The age of the oldest call, counted from the end of the last outage of all nodes.
+    /// The age of the oldest call. Time before the end of the last outage of all nodes is left out.
     pub longest: Duration,
 }
 
@@ -101,7 +104,7 @@ impl Slot {
         self.storage.lock().clone()
     }
 
-    /// The cache of the mount on which the node has last served the share.
+    /// The write cache of the mount on which the node has last served the share.
     #[doc(hidden)]
     pub fn write_cache(&self) -> Option<WriteCache> {
         *self.write_cache.lock()
@@ -186,14 +189,15 @@ impl Shares {
         self.fencing.calls.work_before(Instant::now()).into_iter().map(|(volume, _)| volume).collect()
     }
 
-    /// When the oldest work began that is under way on one of the chosen remote volumes.
+    /// The start of the oldest call that is under way on one of the chosen remote volumes.
     #[doc(hidden)]
     pub fn oldest_work(&self, is_chosen: impl Fn(VolumeId) -> bool) -> Option<Instant> {
         let all = self.fencing.calls.work_before(Instant::now());
         all.into_iter().filter(|(volume, _)| is_chosen(*volume)).map(|(_, begun)| begun).min()
     }
 
-    /// True if the node has no incarnation, or the cluster may have given that one's files to other nodes.
+    /// True if the running node has no incarnation, or if the cluster may have given the
+    /// incarnation's files to other nodes.
     #[doc(hidden)]
     pub fn has_lost_incarnation(&self) -> bool {
         self.running.get().is_some() && self.service().is_none_or(|service| service.is_lost())
@@ -205,7 +209,8 @@ impl Shares {
         self.service().is_some()
     }
 
-    /// Logs the opens that the table has newly marked as damaged. `all` has each with its file's volume and path.
+    /// Logs the opens that the table has newly marked as damaged. `all` has every damaged open,
+    /// with the volume and the path of its file.
     #[doc(hidden)]
     pub fn note_damaged(&self, all: &[(OpenId, VolumeId, Arc<str>)]) {
         let mut damage = self.fencing.damage.lock();
@@ -228,7 +233,8 @@ impl Shares {
         self.fencing.damage.lock().count
     }
 
-    /// Begins to store the writes of the sessions that the table has ended. The node may not have heard of their end otherwise.
+    /// Begins to sync the opens of the sessions that the table has ended. The node reads the table,
+    /// because no notice of a session's end may have reached it yet.
     async fn store_writes_of_ended_sessions(&self) {
         let (Fencing { unstored, calls, .. }, Some(running)) = (&self.fencing, self.running.get()) else { return };
         let sessions = unstored.sessions();
@@ -283,7 +289,8 @@ impl Service {
         share.volume.mount().is_remote() && (is_suspended || share.is_withdrawn() || self.is_lost() || self.shares.is_cut_off())
     }
 
-    /// Returns once the storage has the writes of a session that is about to end, or the table knows that they are lost.
+    /// Syncs the opens of a session that is about to end. Returns once the storage has their
+    /// writes, or the table knows that the writes are lost. On a local disk it does not wait.
     pub(crate) async fn store_writes_of(&self, session: SessionId) {
         let Fencing { unstored, calls, .. } = &self.shares.fencing;
         unstored.sync_orphaned(calls, |other| other == session);
@@ -293,7 +300,8 @@ impl Service {
         }
     }
 
-    /// Returns once no change of a connection's client can land, or be lost in silence, after that client has gone on elsewhere.
+    /// Returns once a connection's client can safely go on through another node. None of its
+    /// changes can then land late, or be lost in silence.
     pub(crate) async fn await_changes_of(&self, connection: ConnectionId) {
         let fencing = &self.shares.fencing;
         fencing.unstored.sync_orphaned(&fencing.calls, |_| false);

@@ -1,6 +1,7 @@
 //! Finds out whether a share's storage hangs for this node alone, or for all (docs/outages.md).
 //!
-//! Only the first is a reason to move addresses or to fence. A node that merely has no call under way proves nothing, so the nodes try a write.
+//! Only a hang of this node alone is a reason to move addresses or to fence. An idle node does not
+//! prove that the storage works. So each node makes a *try*: it writes and syncs a new file.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,32 +18,33 @@ use super::{Member, Shares, Slot};
 use crate::share::Share;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// The nodes try the storage while a call has been under way for so long.
+/// The nodes begin their tries once a call has been under way for this long.
 const TRY_AFTER: Duration = Duration::from_secs(2);
 const TRY_WITHIN: Duration = Duration::from_secs(2);
 /// How long another node may take for its try and its answer.
 const ANSWER_WITHIN: Duration = Duration::from_millis(2500);
-/// Rounds in a row in which only this node's try has to hang. At the start and the end of an outage, one node is ahead of another.
+/// The number of rounds in a row in which only this node's try must hang before the node is blamed.
+/// One round proves nothing, because an outage begins and ends sooner for some nodes.
 const ROUNDS_ALONE_MIN: u32 = 3;
-/// Tries of one share that may hang at a time. Each keeps a thread.
+/// The most tries of one share that may hang at a time. Each try blocks a thread.
 pub(super) const TRIES_MAX: usize = 4;
 
-/// The result of one try by each node.
+/// The result of a round, in which each node makes one try.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Round {
     /// The storage has answered this node.
     Answers,
-    /// It has answered only other nodes.
+    /// The storage has answered only other nodes.
     HangsAlone,
-    /// It has not answered this node, and nothing shows that the node is at fault.
+    /// The storage has not answered this node, and nothing shows that the node is at fault.
     HangsForAll,
 }
 
-/// The rounds of one share so far.
+/// A summary of the rounds of one share so far.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Outage {
     rounds_alone: u32,
-    /// The start of the oldest call, while this node's tries hang.
+    /// The start of the oldest call that hangs. None while the storage answers this node's tries.
     hangs_since: Option<Instant>,
     /// The end of the last round in which the storage has hung for all nodes.
     common_until: Option<Instant>,
@@ -63,31 +65,35 @@ impl Outage {
         self.rounds_alone >= ROUNDS_ALONE_MIN
     }
 
-    /// A call's wait counts against this node from its start, or from the end of a common outage.
+    /// The time from which a call's wait counts against this node. That is the call's start, or the
+    /// end of the last outage of all nodes if that is later.
     pub fn blamed_since(self, begun: Instant) -> Instant {
         self.common_until.map_or(begun, |until| until.max(begun))
     }
 }
 
 impl Slot {
-    /// How long the share's storage has not answered this node. Zero during the first [`Share::HANGS_AFTER`].
+    /// How long the share's storage has not answered this node. Zero during the first
+    /// [`Share::HANGS_AFTER`].
     fn hangs_for(&self) -> Duration {
         let since = self.outage.lock().hangs_since.into_iter().chain(self.supervisor_thread.oldest_job()).min();
         since.map(|since| since.elapsed()).filter(|waited| *waited >= Share::HANGS_AFTER).unwrap_or_default()
     }
 
-    /// When the oldest call began that the node has under way for the share, for a client or for itself.
+    /// The start of the share's oldest call that is under way, for a client or for the node itself.
     #[doc(hidden)]
     pub fn oldest_call(&self) -> Option<Instant> {
         let of_clients = self.served_now().and_then(|share| share.volume.threads().oldest_job());
         [of_clients, self.supervisor_thread.oldest_job(), self.try_threads.oldest_job()].into_iter().flatten().min()
     }
 
-    /// The result of writing and syncing a new file. None if that has not ended in time.
+    /// Writes and syncs a new file, or calls statvfs(3) if the share is read-only or not served.
+    /// None if the try has not ended in time.
     async fn try_storage(&self, node: &str) -> Option<storage::Result<()>> {
         let (path, node) = (self.config().path.clone(), node.to_owned());
         let is_writable = self.served_now().is_some_and(|share| !share.volume.is_read_only());
-        // A share that is not served may be a bare mount point, in which the node must leave no folder.
+        // The path of a share that is not served may be a bare mount point. The node must not
+        // create a folder there.
         let work = move || if is_writable { storage::try_storage(&path, &node) } else { Ok(rustix::fs::statvfs(&path).map(drop)?) };
         if self.try_threads.are_all_busy() {
             sleep(TRY_WITHIN).await;
@@ -98,7 +104,7 @@ impl Slot {
 }
 
 impl Shares {
-    /// Carries out `TryStorage`.
+    /// Answers another node's `TryStorage` request. True if the try has succeeded in time.
     #[doc(hidden)]
     pub async fn try_storage(&self, share: u64) -> bool {
         let (Some(slot), Some(running)) = (self.with_id(share).filter(|slot| slot.is_working()), self.running.get()) else {
@@ -107,7 +113,8 @@ impl Shares {
         slot.try_storage(&running.node).await == Some(Ok(()))
     }
 
-    /// Says whether a daemon of Ceph answers no node. Calls for its objects hang, and a try for another object may still succeed.
+    /// Notes whether a daemon of Ceph answers no node. Calls for that daemon's objects then hang,
+    /// while a try that uses another daemon can succeed. So a hang is not this node's fault.
     #[doc(hidden)]
     pub fn note_ceph_daemon_away(&self, is_away: bool) {
         self.is_ceph_daemon_away.store(is_away, Ordering::Relaxed);
@@ -123,7 +130,7 @@ impl Shares {
         self.outage_of(volume).hangs_alone()
     }
 
-    /// The longest time for which a share has hung for this node alone.
+    /// The longest time for which a share now hangs for this node alone. None if no share does.
     #[doc(hidden)]
     pub fn longest_hang_alone(&self) -> Option<Duration> {
         let outages = self.iter().map(|slot| *slot.outage.lock()).filter(|outage| outage.hangs_alone());
@@ -135,7 +142,8 @@ impl Shares {
         self.outage_of(volume).blamed_since(begun)
     }
 
-    /// Runs until it is dropped. Shares on one mount have their rounds together.
+    /// Runs rounds for each share that has a slow call, until the future is dropped. Shares on one
+    /// mount have their rounds together.
     pub(super) async fn watch_for_outages(&self) {
         loop {
             sleep(LOOK_EVERY).await;
@@ -162,12 +170,13 @@ impl Shares {
         let works_for = async |member: &Member| {
             let serves = member.share(share).is_some_and(|theirs| theirs.served && !theirs.hangs);
             let request = pb::TryStorageRequest { share: share.get() };
-            // A node of an older version cannot be asked for a try.
+            // A node of an older version lacks `TryStorage`, so its status has to do.
             let is_older = running.near.rule_level() < OUTAGES_SINCE;
             serves && (is_older || others.try_storage(&member.address, request).await.is_ok_and(|answer| answer.works))
         };
         let (own, elsewhere) = tokio::join!(slot.try_storage(&running.node), join_all(members.iter().map(works_for)));
-        // A busy mount of CephFS is slow to write, and still answers the supervisor. An eviction would throw its data away.
+        // A busy mount of CephFS is slow to write, but still answers the supervisor. The node is
+        // not blamed for that, because an eviction would discard the mount's unstored writes.
         let is_stuck = slot.supervisor_thread.oldest_job().is_some_and(|begun| begun.elapsed() >= TRY_AFTER);
         let is_excused =
             matches!(slot.storage(), Some(Storage::Ceph(_))) && (!is_stuck || self.is_ceph_daemon_away.load(Ordering::Relaxed));
@@ -178,7 +187,8 @@ impl Shares {
         }
     }
 
-    /// How long a call to a share has hung, and a sentence for operators: what hangs, and whether other nodes have the same trouble.
+    /// How long a call to a share has hung, and a sentence for operators. The sentence says what
+    /// hangs, and whether the storage works for other nodes.
     #[doc(hidden)]
     pub fn hang_of(&self, slot: &Slot) -> Option<(Duration, String)> {
         let (waited, volume) = (slot.hangs_for(), slot.config().volume);

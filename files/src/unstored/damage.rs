@@ -6,18 +6,18 @@ use std::time::{Duration, Instant};
 
 use lease::{OpenId, VolumeId};
 
-/// Files that `tenure doctor` names. The log has all of them.
+/// The most files that `tenure doctor` names. The log has all damaged files.
 const NAMED_MAX: usize = 20;
-/// How long it names them.
+/// How long `tenure doctor` names a damaged file.
 const NAMED_FOR: Duration = Duration::from_secs(24 * 3600);
 
 /// The damaged opens that this node has heard of since its start.
 #[derive(Debug, Default)]
 pub(crate) struct Damage {
     pub(crate) count: u64,
-    /// Those that the node has logged, and that the table may still have.
+    /// The opens that the node has logged, and that the table may still have.
     logged: BTreeSet<OpenId>,
-    /// The newest, newest first.
+    /// The files that `tenure doctor` names, newest first.
     named: VecDeque<(Instant, VolumeId, Arc<str>)>,
 }
 
@@ -37,7 +37,7 @@ impl Damage {
         self.logged.retain(|open| opens.contains(open));
     }
 
-    /// A sentence for each named file of a volume.
+    /// A warning for each recently damaged file of a volume.
     pub(crate) fn warnings(&self, volume: VolumeId) -> Vec<String> {
         let named = self.named.iter().filter(|(at, of, _)| *of == volume && at.elapsed() < NAMED_FOR);
         let warning = |(at, _, path): &(Instant, _, Arc<str>)| {

@@ -1,4 +1,4 @@
-//! Finds out whether the writes are stored that a reconnected open has made through its earlier session.
+//! Finds out whether a reconnected open has lost writes of its earlier session.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,23 +10,26 @@ use super::TrackedOpen;
 use crate::error::{Error, Result};
 use crate::service::Service;
 
-/// How often the open looks again while this node syncs its earlier writes, or has no leader.
+/// How often the open checks again while this node syncs the earlier writes, or has no leader.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// Each change of a quarantine wakes the open sooner.
+/// How often the open checks again while its file is in quarantine. Each change of a quarantine
+/// wakes the open sooner.
 const LOOK_IN_QUARANTINE_EVERY: Duration = Duration::from_secs(1);
 
 impl TrackedOpen {
-    /// None while the table does not know.
+    /// True if writes of the earlier session may be lost. None until the node has the verdict.
     pub(crate) fn damage_so_far(&self) -> Option<bool> {
         self.is_damaged.get().copied()
     }
 
-    /// Waits until the earlier session's node has stored its writes or is fenced. True if they may be lost.
+    /// Waits until the earlier session's node has synced the open's writes, or is fenced. True if
+    /// the writes may be lost.
     pub(crate) async fn is_damaged(&self, service: &Service) -> Result<bool> {
         self.is_damaged.get_or_try_init(|| self.await_verdict(service)).await.copied()
     }
 
-    /// Queues the open for the sweep once the verdict is known. An earlier report of `Stored` would be of another mount than the one in doubt.
+    /// Queues the open for the sweep once it is known to be undamaged. Before that, a sync of this
+    /// mount would prove nothing about the writes in the earlier session's mount.
     pub(crate) async fn queue_after_verdict(self: Arc<Self>, service: Arc<Service>) {
         if self.closed.run_until_cancelled(self.is_damaged(&service)).await == Some(Ok(false)) {
             service.shares.fencing.unstored.add(&self);

@@ -1,4 +1,5 @@
-//! Stores the writes of durable opens: when they are idle, when they lose their session, and when the node stops.
+//! Syncs the writes of durable opens: when an open is idle, when it loses its session, and when the
+//! node stops.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,18 +15,20 @@ use super::{TrackedOpen, Unstored};
 use crate::shares::Calls;
 
 const SWEEP_EVERY: Duration = Duration::from_millis(250);
-/// The node syncs an open after so long without a change. Most files are closed sooner, and never need it.
+/// The node syncs an open after this long without a change. Most files are closed sooner, and never
+/// need that sync.
 const IDLE_AFTER: Duration = Duration::from_secs(3);
-/// Syncs of idle opens that run at a time on one volume. Clients need the other threads.
+/// The most syncs of idle opens at a time on one volume. Clients need the other threads.
 const SYNCS_MAX: usize = 4;
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 /// How long a node that stops waits for its syncs.
 const LAST_SYNCS_WITHIN: Duration = Duration::from_secs(7);
-/// How long it needs for them and for its reports. Its service manager allows little more.
+/// How long a node that stops may take for its syncs and its reports together. The service manager
+/// allows little more.
 pub(crate) const STORES_WITHIN: Duration = Duration::from_secs(9);
 
 impl TrackedOpen {
-    /// True if it is idle, or if its client has flushed all its changes.
+    /// True if the open is idle, or if its client has flushed all its changes.
     fn is_due(&self) -> bool {
         let progress = self.progress.lock();
         let is_flushed = progress.changes > 0 && progress.synced == progress.changes;
@@ -38,7 +41,8 @@ impl Unstored {
         self.pending.lock().values().cloned().collect()
     }
 
-    /// Runs until it is dropped. Each volume has a future of its own, so that one that hangs delays no other.
+    /// Syncs and reports the opens that are due, until the future is dropped. Each volume has a
+    /// future of its own, so that a volume that hangs delays no other.
     pub(crate) async fn sweep(self: &Arc<Self>, calls: &Arc<Calls>) {
         let (mut running, mut busy, mut ticks) = (FuturesUnordered::new(), BTreeSet::new(), interval(SWEEP_EVERY));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -71,7 +75,7 @@ impl Unstored {
         self.report_stored(opens).await;
     }
 
-    /// Returns once the storage has the open's changes, or the table has it as damaged.
+    /// Returns once the storage has the open's changes, or the table lists the open as damaged.
     async fn sync_or_report(&self, tracked: &TrackedOpen) {
         if !tracked.sync().await {
             self.report_lost(vec![tracked.open.clone()]).await;
@@ -84,9 +88,11 @@ impl Unstored {
         self.pending.lock().keys().map(|(_, session)| *session).collect()
     }
 
-    /// Begins to sync each open that this node has dropped without a CLOSE, or whose session `has_ended`.
+    /// Begins to sync each open that this node has dropped without a CLOSE, or whose session
+    /// `has_ended`.
     ///
-    /// On a remote mount each sync counts among the `calls`. So its file stays in quarantine until the table knows the result.
+    /// On a remote mount, each sync is registered in `calls`. So the file stays in quarantine until
+    /// the sync has succeeded, or the table knows of its failure.
     pub(crate) fn sync_orphaned(self: &Arc<Self>, calls: &Arc<Calls>, has_ended: impl Fn(SessionId) -> bool) {
         let is_active = self.active_orders().is_some();
         for tracked in self.all_pending().into_iter().filter(|tracked| tracked.closed.is_cancelled() || has_ended(tracked.session))
@@ -95,7 +101,8 @@ impl Unstored {
                 self.remove(&tracked);
                 continue;
             }
-            // The lock is held until the call is registered. Otherwise `await_calls` could miss this sync.
+            // The lock is held until the call is registered. Otherwise `await_calls` could miss
+            // this sync.
             let mut progress = tracked.progress.lock();
             if std::mem::replace(&mut progress.is_leaving, true) {
                 continue;
@@ -106,15 +113,17 @@ impl Unstored {
                 unstored.sync_or_report(&tracked).await;
                 drop(call);
                 unstored.report_stored(vec![Arc::clone(&tracked)]).await;
-                // The open is still pending if the report has failed, or if a late request has changed the file. The sweep then tries again.
+                // The open is still pending if the report has failed, or if a late request has
+                // changed the file. The sweep then tries again.
                 tracked.progress.lock().is_leaving = false;
             });
         }
     }
 
-    /// Stores all writes before the node stops. The table takes an orderly stop for proof of that, so it first learns of those that remain.
+    /// Syncs all opens before the node stops, and reports as damaged each that stays unsynced.
     ///
-    /// False if it may not have learnt of them.
+    /// The table takes an orderly stop as proof that no other write is lost. So the node must not
+    /// stop in order if this returns false: the report of the damage may not have arrived.
     pub(crate) async fn store_all(&self) -> bool {
         let opens = self.all_pending();
         if self.active_orders().is_none() || opens.is_empty() {
@@ -132,7 +141,7 @@ impl Unstored {
             tracing::error!("the node stops with unstored writes, and cannot tell the cluster of them");
             return false;
         }
-        // Without this report the opens are only taken for unstored.
+        // This report may fail without harm: the table then goes on listing the opens as unstored.
         timeout_at(deadline, self.report_stored(opens)).await.ok();
         true
     }

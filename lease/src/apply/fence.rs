@@ -138,7 +138,8 @@ impl Step<'_> {
                 && self.state.rule_level() >= OUTAGES_SINCE
             {
                 for stream in self.state.index().streams_of(subject.file_key()).collect::<Vec<_>>() {
-                    // A fence or `LoseWrites` has already marked the lost writes. So the server has stored the others.
+                    // A fence or `LoseWrites` has already marked the lost writes. So the server has
+                    // synced each open that is still in doubt.
                     self.end_doubt(server, &stream, Writes::Unstored);
                     self.make_up_for_quarantine(&stream, self.state.now().since(since));
                 }

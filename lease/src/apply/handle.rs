@@ -136,14 +136,15 @@ impl Step<'_> {
         let file = hash.and_then(|hash| self.state.file_of_open(open, hash)).map(crate::state::Keyed::key).cloned();
         let file = file.expect("an open with a deadline has a file");
         if self.state.rule_level() >= OUTAGES_SINCE && self.state.is_quarantined(|| Scope::of_file(&file, None)) {
-            // The client cannot go on before the fence, so that wait must not cost it the open.
+            // The client cannot go on during the quarantine, so its open must not time out.
             let now = self.state.now();
             return self.state.edit_file(&file).edit_handle(open, |handle| handle.until = Some(now.after(handle.timeout)));
         }
         self.close_open(&file, open, None);
     }
 
-    /// Gives the opens that wait for their clients the time back that their file has spent in quarantine.
+    /// Extends the timeout of each open that waits for its client by the time that the file has
+    /// spent in quarantine.
     pub(super) fn make_up_for_quarantine(&mut self, file: &FileKey, waited: Duration) {
         let handles = self.state.file(file).into_iter().flat_map(File::handles);
         let adrift: Vec<OpenId> = handles.filter(|(_, handle)| handle.until.is_some()).map(|(open, _)| open).collect();

@@ -136,7 +136,8 @@ impl State {
         let removes_without_open = intent.change == NameChange::Remove && intent.through.is_none();
         let is_owed = || self.file(&intent.file).is_some_and(|file| file.deletion_owed().is_some());
         if removes_without_open && self.rule_level() >= OUTAGES_SINCE && is_owed() {
-            // The client that has closed the last open is told of a successful deletion, so this one must not be.
+            // The deletion succeeds for the client that has closed the last open. So it must not
+            // succeed for this client too.
             return Err(Rejection::BeingDeleted);
         }
         let Some(name) = intent.new_name() else { return Ok(()) };

@@ -113,7 +113,7 @@ impl Step<'_> {
     pub(super) fn server_died(&mut self, server: ServerId, removed: &BTreeSet<IpAddr>) -> Outcome {
         self.forget_loans(server, removed);
         if self.state.has_lost_incarnation(server) {
-            // The watcher cannot speak for an earlier process, whose mounts may be gone.
+            // The watcher knows nothing of an earlier process, whose mounts may be gone.
             self.lose_doubted_writes(server);
         }
         // The watcher reports a death only after the last thread has ended, so all calls have returned.

@@ -1,4 +1,5 @@
-//! Decides which durable opens have lost writes with their machine (rule level 19, docs/outages.md).
+//! Decides which durable opens have lost writes with their machine (rule level 19,
+//! docs/outages.md).
 
 use super::Step;
 use crate::fencing::{Writes, WrittenOpen};
@@ -6,7 +7,7 @@ use crate::id::{FileKey, OpenId, ServerId, SessionId};
 use crate::state::{FenceRecord, Keyed, Scope};
 
 impl Step<'_> {
-    /// Takes a server's report of one open.
+    /// Applies a server's report of one open's writes.
     pub(super) fn note_writes(&mut self, server: ServerId, WrittenOpen { file, open, session }: &WrittenOpen, reported: Writes) {
         let Some(known) = self.state.writes_of(file, *open) else { return };
         let present_session = self.state.file(file).and_then(|file| file.open(*open)?.session);
@@ -22,7 +23,8 @@ impl Step<'_> {
         }
     }
 
-    /// A session is about to end before its server could sync its opens. Those with unstored writes then wait for that server's word.
+    /// Quarantines the files to which a session has unstored writes. The session is about to end,
+    /// and its server has had no chance to sync them.
     pub(super) fn quarantine_unstored(&mut self, session: SessionId) {
         let mut opens = self.unstored_opens_of(session);
         opens.sort();
@@ -41,7 +43,7 @@ impl Step<'_> {
         unstored.map(|(file, open)| (file.clone(), open)).collect()
     }
 
-    /// Ends the doubt about the writes that a server has made to one stream.
+    /// Sets `outcome` for each open of a stream whose writes through this server are in doubt.
     pub(super) fn end_doubt(&mut self, server: ServerId, stream: &FileKey, outcome: Writes) {
         let doubted = self.state.file(stream).map(|file| self.state.opens_with_writes(file, Writes::Doubted(server)));
         for open in doubted.unwrap_or_default() {
@@ -49,7 +51,7 @@ impl Step<'_> {
         }
     }
 
-    /// Marks the opens as damaged that have left this server with unstored writes.
+    /// Marks each open as damaged that has left this server with unstored writes.
     pub(super) fn lose_doubted_writes(&mut self, server: ServerId) {
         let file = |(_, record): (_, &FenceRecord)| {
             if let FenceRecord::Quarantined(Scope::File(subject), _) = record { Some(subject.file_key()) } else { None }
@@ -60,7 +62,7 @@ impl Step<'_> {
         }
     }
 
-    /// Marks the opens as damaged that a fenced server still has with unstored writes.
+    /// Marks each open as damaged that has unstored writes and is still on this fenced server.
     pub(super) fn lose_writes_of_sessions(&mut self, server: ServerId) {
         let opens = self.state.index().sessions_of(server, None).flat_map(|session| self.unstored_opens_of(session));
         for (file, open) in opens.collect::<Vec<_>>() {

@@ -309,7 +309,7 @@ pub(super) struct Handle {
     pub(super) position: u64,
     #[prost(string, optional, tag = "12")]
     pub(super) former_path: Option<String>,
-    /// With `doubted_server`, see [`Writes::to_numbers`](crate::Writes::to_numbers).
+    /// This field and `doubted_server` hold [`Writes::to_numbers`](crate::Writes::to_numbers).
     #[prost(uint32, tag = "13")]
     pub(super) writes: u32,
     #[prost(uint64, tag = "14")]

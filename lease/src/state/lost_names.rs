@@ -1,7 +1,9 @@
-//! The names that files have lately lost. They show whether a dead node or another client has removed a name.
+//! The names that files have lately lost. They show whether a dead node or another client has
+//! removed a name.
 //!
-//! A server looks a name up before it sends its intent, and another client can take the name in between. If the server then dies, the storage
-//! alone would show its change as done.
+//! A server looks a name up before it sends its intent. Another client can remove the name in
+//! between. If the server then dies, the storage alone would suggest that the server made the
+//! change.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -13,19 +15,22 @@ use crate::id::FileKey;
 use crate::intent::{Intent, NameChange};
 use crate::time::LogTime;
 
-/// Names that a node remembers. An intent in doubt is resolved within seconds of the change that it has raced with.
+/// The most lost names that a node remembers. That is enough, because an intent in doubt is
+/// resolved within seconds of the change that it has raced with.
 const LOST_NAMES_MAX: usize = 1 << 16;
-/// Interrupted renames that it remembers. A server has far fewer under way.
+/// The most interrupted renames that a node remembers. A server has far fewer under way.
 const INTERRUPTED_MAX: usize = 1024;
 
-/// This is no part of the replicated state. A restart empties it, and the log's replay fills it again.
+/// Lost names and interrupted renames. They are not part of the replicated state: a restart forgets
+/// them, and the replay of the log adds them again.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LostNames {
     /// The hash of each name, oldest first.
     order: VecDeque<u64>,
     /// How often each hash is in `order`, and whether the file still lacks that name.
     names: BTreeMap<u64, (u32, bool)>,
-    /// The files that a silent server was renaming, with the time at which the table gave it up. The newest is last.
+    /// The files that a silent server was renaming, newest last. Each has the time at which the
+    /// table ended that server's incarnation.
     interrupted: VecDeque<(FileKey, LogTime)>,
 }
 
@@ -56,7 +61,7 @@ impl State {
         }
     }
 
-    /// Notes the names that a finished change has taken and given.
+    /// Notes the names that a finished change has removed and added.
     pub(crate) fn note_names_of(&mut self, intent: &Intent) {
         if matches!(intent.change, NameChange::Remove | NameChange::Rename(_)) {
             self.note_name_lost(&intent.file, &intent.path);
@@ -77,13 +82,15 @@ impl State {
         interrupted.drain(..interrupted.len().saturating_sub(INTERRUPTED_MAX));
     }
 
-    /// The time since the table gave a silent server up that was renaming or replacing this file.
+    /// The time since the table ended the incarnation of a silent server that was renaming or
+    /// replacing this file.
     #[doc(hidden)]
     pub fn since_interrupted_rename(&self, file: &FileKey) -> Option<Duration> {
         self.lost_names.interrupted.iter().rfind(|(renamed, _)| renamed == file).map(|(_, at)| self.now().since(*at))
     }
 
-    /// True if another request has taken the name that this NFS request in doubt was to remove or rename.
+    /// True if this intent is an NFS client's removal or rename, and another request has already
+    /// removed or renamed the name.
     #[doc(hidden)]
     pub fn has_lost_race(&self, intent: &Intent) -> bool {
         let takes_name = intent.asked_by.is_some() && matches!(intent.change, NameChange::Remove | NameChange::Rename(_));

@@ -11,7 +11,8 @@ use crate::state::{File, Keyed, State};
 const WRITE_THROUGH: u32 = 0x2;
 
 impl State {
-    /// The state of an open's writes. None if it needs none: it is not durable, cannot write, writes through, or is an NFS client's.
+    /// The state of an open's writes. None if the table does not track them: the open is not
+    /// durable, cannot write, writes through, or belongs to an NFS client.
     #[doc(hidden)]
     pub fn writes_of(&self, file: &FileKey, open: OpenId) -> Option<Writes> {
         let file = self.file(file).filter(|file| !file.directory() && self.rule_level() >= OUTAGES_SINCE)?;
@@ -35,7 +36,7 @@ impl State {
         file.handles().map(|(open, _)| open).filter(|open| self.writes_of(file.key(), *open) == Some(writes)).collect()
     }
 
-    /// The opens of a volume that have unstored writes. It looks at every file of the table.
+    /// The opens of a volume that have unstored writes. The call scans every file of the table.
     #[doc(hidden)]
     pub fn unstored_opens(&self, volume: VolumeId) -> Vec<WrittenOpen> {
         let mut opens = Vec::new();

@@ -1,4 +1,4 @@
-//! Which durable opens lose writes with their machine, and how long they wait for their clients.
+//! Tests which durable opens lose writes with their machine, and how long opens wait for clients.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::{
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A client of server 1, which has a remote mount, has a durable open of file 1 for writing.
+/// A client with a durable open of file 1 for writing. Its server, number 1, has a remote mount.
 struct Writing {
     world: World,
     session: SessionId,

@@ -56,7 +56,8 @@ fn run(path: &Path, rules: u32, update: bool) -> Result<(), String> {
     }
 }
 
-/// The levels of the promised commits, and the newest. `ALL_RULE_LEVELS=1` plays the scripts under the others too.
+/// The rule levels of the commits that must stay compatible, and the newest level.
+/// `ALL_RULE_LEVELS=1` plays the scripts under all other levels too.
 const USUAL_LEVELS: [u32; 5] = [2, 6, 11, 18, RULE_LEVEL];
 
 #[test]

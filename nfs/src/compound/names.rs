@@ -46,7 +46,8 @@ impl Compound {
         let Some(request) = self.repeated.filter(|_| status == of_repeat) else { return Err(status) };
         match self.life.service.change_for(request).await? {
             Some(AskedChange::Done(_)) => Ok(()),
-            // A node is about to find out whether the lost one or another client has changed the name.
+            // The table does not know yet whether the lost node or another client has changed the
+            // name. A node is about to find out.
             Some(_) => Err(Status::DELAY),
             None => Err(status),
         }

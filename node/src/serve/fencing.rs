@@ -4,11 +4,11 @@
 //! | --- | --- | --- |
 //! | `own` | each node | declares the node's mounts in the table, and stops using them during a fence |
 //! | `leader` | the leader | asks a node for its calls, fences it, and releases its files |
-//! | `decision` | the leader | decides that from the node's answer, without I/O |
+//! | `decision` | the leader | chooses the leader's next step from the node's answer, without I/O |
 //! | `restart` | each node | finds out what has become of the mounts of its previous process |
 //! | `reach` | each node | asks for its own fence when it alone has lost its network to Ceph |
-//! | `absent` | each node | evicts the mounts of a machine that has gone off after its node had ended |
-//! | `abort` | each node | starts the node anew when the kernel's CephFS client would send old calls again |
+//! | `absent` | each node | evicts the mounts of a machine that lost power after its node ended |
+//! | `abort` | each node | restarts the process before the kernel's CephFS client resends calls |
 //! | `cut_off` | each node | resets the connections of its GlusterFS mounts when it loses the cluster |
 //! | `write_back` | each node | syncs its mounts when a fence may be near |
 //! | `stalled` | each node | asks for its own fence when its `ceph-fuse` has stalled |

@@ -110,7 +110,8 @@ pub(super) async fn live(
     }
 }
 
-/// systemd starts only those services again that have failed.
+/// The exit of a node that is to restart. It is a failure, because systemd restarts only a service
+/// that has failed.
 fn restart_by_manager(node: NodeId) -> Failure {
     Failure::Refused(format!("{node} stopped on request; its service manager should restart it"))
 }

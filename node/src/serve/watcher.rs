@@ -33,7 +33,7 @@ use crate::config::Config;
 
 /// How often the node looks whether the members have changed, and how soon it starts a watcher that has ended.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Mounts that the watcher syncs. Their paths have to fit into one packet.
+/// The most mounts that the watcher syncs. Their paths have to fit into one packet.
 const MOUNTS_MAX: usize = 64;
 
 /// One packet from the node to its watcher, as JSON. Both run the same program.
@@ -55,11 +55,12 @@ struct Facts {
     addresses: Vec<String>,
     others: Vec<String>,
     tls: Option<PathBuf>,
-    /// A folder on each remote mount. Such a mount can keep written data after the end of the process.
+    /// One folder on each remote mount. The watcher syncs these mounts, because they can still hold
+    /// unstored writes after the node's death.
     mounts: Vec<String>,
 }
 
-/// The parts of the node from which the facts come.
+/// The parts of the node that supply the [`Facts`].
 struct Node {
     holdings: watch::Receiver<Holdings>,
     shares: Option<Arc<Shares>>,
@@ -73,7 +74,8 @@ pub(super) struct Watcher {
 }
 
 impl Watcher {
-    /// A node without an SMB server has no shares and no pool. The report of its death still saves an election timeout.
+    /// A node without an SMB server has no shares and no pool. The report of its death still saves
+    /// an election timeout.
     pub(super) fn start(config: &Config, front: Option<&(Arc<Shares>, Arc<Pool>)>, near: NearTable) -> Watcher {
         let server = config.smb.as_ref().map_or(0, |smb| smb.server.get());
         let holdings = front.map_or_else(|| watch::channel(Holdings::default()).1, |(_, pool)| pool.holdings());

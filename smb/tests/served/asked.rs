@@ -79,7 +79,8 @@ impl Counted {
         }
     }
 
-    /// This variant serves an operation that needs the file `old NUMBER`.
+    /// Repeats an operation until its number of log entries is in `expected`. Before each round, it
+    /// creates the files `old NUMBER` that the operation needs.
     async fn until_with_old_files(
         &mut self,
         expected: RangeInclusive<u64>,

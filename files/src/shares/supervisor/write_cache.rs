@@ -1,6 +1,8 @@
-//! Notices that a local disk has lost its cache since a node last served it, as in a power cut (docs/outages.md).
+//! Notices that a local disk has lost its write cache since a node last served the share, as in a
+//! power cut (docs/outages.md).
 //!
-//! All nodes of such a share run on one machine, so no fence and no quarantine tells the table of that loss.
+//! All nodes of a share on a local disk run on one machine. So no fence and no quarantine tells the
+//! table of the loss.
 
 use lease::Writes;
 use storage::WriteCache;
@@ -8,7 +10,8 @@ use storage::WriteCache;
 use super::{Folder, Supervisor};
 
 impl Supervisor<'_> {
-    /// Has the table mark the opens as damaged whose unstored writes were in another cache. The node serves the share only after that.
+    /// Reports opens as damaged if their unstored writes were in an earlier write cache. The node
+    /// serves the share only afterwards, so that no client goes on without an error.
     pub(super) async fn check_write_cache(&self, folder: &Folder) -> storage::Result<()> {
         let device = folder.identity.0;
         let cache = self.on_file_system(move || Ok(WriteCache::of(device))).await?;
@@ -28,7 +31,8 @@ impl Supervisor<'_> {
             let volume = self.slot.config().volume;
             let opens =
                 running.near.read_newest(move |state| state.unstored_opens(volume)).await.ok_or(storage::Error::Unavailable)?;
-            // If another node has noted the new cache meanwhile, these opens may be of the clients that it serves now.
+            // Another node may have noted the new cache meanwhile, and serve clients already. Their
+            // opens may be in the list, and must not be reported as damaged.
             if self.on_path(WriteCache::last_of).await? == last && !unstored.report(Writes::Lost, opens).await {
                 return Err(storage::Error::Unavailable);
             }

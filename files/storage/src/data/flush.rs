@@ -35,7 +35,8 @@ impl Handle {
         self.late_errors.sync(|| self.check_write_back(file, file.sync_all())).inspect_err(|_| self.volume.forget_data(self.id))
     }
 
-    /// Adds the errors that a sync leaves out. `ceph-fuse` reports an earlier write-back that has failed, as at an eviction, only to close(2).
+    /// Adds the errors that a sync leaves out. `ceph-fuse` reports the failure of an earlier
+    /// write-back, as at an eviction, only to close(2).
     fn check_write_back(&self, file: &File, synced: std::io::Result<()>) -> Result<()> {
         synced?;
         if self.volume.mount().is_of_ceph() { mount::close(file.try_clone()?) } else { Ok(()) }

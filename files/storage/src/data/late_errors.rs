@@ -14,8 +14,8 @@ use crate::threads::inline::SyscallMutex;
 /// The failed syncs of one descriptor.
 #[derive(Debug, Default)]
 pub(crate) struct LateErrors {
-    /// Held during a sync, so that no later sync ends before the error of this one is recorded. It has the number of the last
-    /// successful sync of data.
+    /// Held during a sync, so that no later sync ends before the error of this one is recorded. The
+    /// value is the number of the last successful sync of data.
     syncing: SyscallMutex<u64>,
     /// The number of the last sync of data that has begun.
     begun: AtomicU64,
@@ -34,7 +34,8 @@ impl LateErrors {
         self.record(sync)
     }
 
-    /// Syncs the descriptor's data, unless a sync that began after this call has done so. All writes that wait for one sync thus share the next.
+    /// Syncs the descriptor's data, unless a sync that began after this call has succeeded. So all
+    /// writes that arrive during one sync share the next sync.
     pub(crate) fn sync_data(&self, sync: impl FnOnce() -> Result<()>) -> Result<()> {
         let (too_early, mark) = (self.begun.load(Ordering::SeqCst), self.mark());
         let mut succeeded = self.syncing.lock();

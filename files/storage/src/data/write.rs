@@ -109,7 +109,8 @@ impl Handle {
         if let Err(error) = published
             && self.volume.mount().is_of_ceph()
         {
-            // That close has taken the error of an earlier write-back, which a later sync would no longer report.
+            // The close(2) in `publish` may have consumed the error of an earlier write-back. A
+            // later sync would no longer report that error.
             self.late_errors.note(error);
         }
         if !Mutation::KeepsReadAhead.is_on() {

@@ -67,7 +67,8 @@ impl CephMount {
         Ok(mounts_of_device(&self.device)?.iter().any(|mount| mount.point == self.point))
     }
 
-    /// True if this mount's session has no client any more at the mount point, as after a reboot. It blocks while the mount hangs.
+    /// True if the mount point no longer leads to this mount's session, as after a reboot. The call
+    /// blocks while the mount hangs.
     pub fn is_gone(&self) -> Result<bool> {
         let present = all_mounts()?.into_iter().rfind(|mount| mount.point == self.point);
         let Some(present) = present.filter(|mount| mount.file_system == FileSystem::Ceph) else { return Ok(true) };

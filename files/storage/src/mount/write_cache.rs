@@ -1,4 +1,7 @@
-//! Tells whether a mount's unstored writes have survived since a node last used it, and whether its storage takes writes now (docs/outages.md).
+//! Identifies the write cache of a mount, and tries whether a storage takes writes
+//! (docs/outages.md).
+//!
+//! A cache with another id than before means that the mount's unstored writes may be lost.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -15,17 +18,19 @@ use crate::mount;
 use crate::names::hidden_folder::{self, HIDDEN};
 use crate::volume::open_root;
 
-/// A file in the hidden folder of a share on a local disk. It has the id of the cache through which nodes have last served the share.
+/// A file in the hidden folder of a share on a local disk. The file has the id of the cache through
+/// which nodes have last served the share.
 const LAST_CACHE: &str = "last-cache";
-/// The hexadecimal digits of that id.
+/// The number of hexadecimal digits in the id of a cache.
 const ID_DIGITS: u64 = 16;
 
-/// The id of the cache in which a mounted file system keeps unstored writes. A reboot or a new mount changes it, and a container does not.
+/// The id of the cache in which a mounted file system keeps unstored writes. A reboot or a new
+/// mount changes the id. A new container does not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WriteCache(pub u64);
 
 impl WriteCache {
-    /// The cache of the file system with this device number. It does not call that file system.
+    /// The cache of the file system with this device number. No call goes to that file system.
     pub fn of(device: u64) -> WriteCache {
         WriteCache::of_device_name(&format!("{}:{}", major(device), minor(device)))
     }
@@ -33,7 +38,8 @@ impl WriteCache {
     /// `device` is written as `major:minor`.
     fn of_device_name(device: &str) -> WriteCache {
         let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
-        // Linux reuses device numbers. But it makes these folders anew for each mount, with a new inode number.
+        // Linux reuses device numbers. But Linux makes these folders of `/sys` anew for each mount,
+        // with a new inode number.
         let folders = match std::fs::read_link(format!("/sys/dev/block/{device}")) {
             Ok(disk) => {
                 ["/sys/fs/ext4", "/sys/fs/xfs"].map(|kind| Path::new(kind).join(disk.file_name().unwrap_or_default())).to_vec()
@@ -44,18 +50,21 @@ impl WriteCache {
         WriteCache(xxhash_rust::xxh3::xxh3_64(format!("{boot} {device} {}", mounted.unwrap_or_default()).as_bytes()))
     }
 
-    /// Stores what the cache holds. Fails with [`Error::NotFound`] if its mount is gone. It blocks while the mount hangs.
+    /// Syncs the mount that has this cache. Fails with [`Error::NotFound`] if the mount is gone.
+    /// The call blocks while the mount hangs.
     pub fn sync(self) -> Result<()> {
         let mount =
             all_mounts()?.into_iter().find(|mount| WriteCache::of_device_name(&mount.device) == self).ok_or(Error::NotFound)?;
         match File::open(mount.point).map_err(Error::from) {
-            // The node's user may have rights only below the mount's top. The mount is there, and writes back by itself.
+            // The node's user may have rights only below the mount point. The mount still exists,
+            // and writes its data back by itself.
             Err(Error::AccessDenied) => Ok(()),
             top => Ok(syncfs(top?)?),
         }
     }
 
-    /// The cache through which nodes have last served the share at this path. None if no node has noted one.
+    /// The cache through which nodes have last served the share at this path. None if no node has
+    /// noted one.
     pub fn last_of(share: &Path) -> Result<Option<WriteCache>> {
         let mut text = Vec::new();
         match open_in(hidden_folder::directory(open_root(share)?, HIDDEN)?, LAST_CACHE, OFlags::RDONLY) {
@@ -75,9 +84,11 @@ impl WriteCache {
     }
 }
 
-/// Writes and syncs a new file in the share at this path, and removes it. No cache can answer that.
+/// Writes, syncs and removes a new file in the share at this path. A sync has to reach the storage,
+/// so no cache can hide an outage.
 ///
-/// Each node has a folder of its own, so that it does not wait for another's mount. Each try has a new file, which Ceph puts on other OSDs.
+/// Each node has a folder of its own, so that it does not wait for another node's mount. Each try
+/// has a new file, so that Ceph spreads the tries over its OSDs.
 pub fn try_storage(share: &Path, node: &str) -> Result<()> {
     let folder = hidden_folder::directory(hidden_folder::directory(open_root(share)?, HIDDEN)?, &format!("tries-of-{node}"))?;
     let name = format!("{:016x}", rand::random::<u64>());

@@ -1,7 +1,10 @@
-//! A node starts its process anew if the kernel's CephFS client has calls under way that a fence may overtake.
+//! Restarts the node's process if the kernel's CephFS client has calls under way that could land
+//! after a fence.
 //!
-//! With `recover_session=clean`, that client makes a new session after its eviction, and sends its pending deletions, renames and truncations again.
-//! It drops such a request only if a fatal signal ends the thread that waits for it. execve(2) does that, and needs no service manager.
+//! With `recover_session=clean`, the kernel makes a new session after an eviction. It then resends
+//! its pending deletions, renames and truncations. The kernel drops a pending request only if a
+//! fatal signal ends the calling thread. execve(2) ends all other threads in that way, and needs no
+//! service manager.
 
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
@@ -16,11 +19,12 @@ use crate::exit::Failure;
 use crate::telemetry::stderr;
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// A mount that still reaches Ceph answers sooner. The kernel needs several seconds for its new session.
+/// A call that is older than this counts as stuck. A mount that still reaches Ceph answers sooner.
+/// The kernel needs several seconds for a new session, so the restart comes first.
 const RETURNS_WITHIN: Duration = Duration::from_secs(1);
 
 impl FenceNode {
-    /// Returns when the node has to start anew.
+    /// Returns when the node has to restart its process, so that no call lands late.
     pub(in crate::serve) async fn until_calls_must_end(&self) {
         let Some((_, shares)) = &self.front else { return std::future::pending().await };
         let resends = |volume| {
@@ -39,13 +43,15 @@ impl FenceNode {
     }
 }
 
-/// Replaces this process by a new one with the same arguments. It returns only if that fails, and the caller then has to end the process.
+/// Replaces this process by a new one with the same arguments. Returns only if execve(2) fails. The
+/// caller then has to end the process.
 pub(in crate::serve) fn start_anew() -> Failure {
     tracing::warn!(
         "the node may be fenced while calls wait in the kernel's CephFS client; it starts anew, so that they cannot land late"
     );
     stderr::flush();
-    // The second path works after an upgrade has replaced the program's file, but gives the process the name `exe`.
+    // `/proc/self/exe` works after an upgrade has replaced the program's file. It is only the
+    // fallback, because it gives the process the name `exe`.
     let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| PathBuf::from("/proc/self/exe"));
     let mut arguments = std::env::args_os();
     let error = Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec();

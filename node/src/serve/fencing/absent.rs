@@ -1,6 +1,8 @@
-//! Evicts the mounts of a machine that has lost its power after its node had stopped, or was reported dead.
+//! Evicts the mounts of a machine that has lost its power after its node had stopped or was
+//! reported dead.
 //!
-//! No file is in quarantine then, so the leader fences nobody. But Ceph keeps the mounts' capabilities for a minute, and other mounts wait for them.
+//! No file is in quarantine then, so the leader fences nobody. But Ceph keeps the capabilities of
+//! the lost mounts for a minute, and other mounts wait for them.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
@@ -17,13 +19,17 @@ use tokio::time::timeout;
 use super::FenceNode;
 use super::mounts::Mounts;
 
-/// A machine that lives refuses a connection sooner. This leaves time for one repeated SYN.
+/// A running machine refuses a connection within this time, even if one SYN has to be resent.
 const REFUSES_WITHIN: Duration = Duration::from_millis(1500);
 
 impl FenceNode {
-    /// The caller has a slow call, although all daemons of Ceph answer. `evicted` has the sessions that this node has dealt with.
+    /// Evicts the mounts of each machine that is off and has no file in quarantine.
     ///
-    /// The node never runs the fence's command here, because an operator may be working on that machine.
+    /// The node calls this when it has a slow call although all daemons of Ceph answer. `evicted`
+    /// has the client ids whose eviction this node has already attempted.
+    ///
+    /// The node never runs the fence command here, because an operator may be working on the
+    /// machine.
     pub(super) async fn evict_absent(&self, (own, shares): (ServerId, &Shares), evicted: &mut BTreeSet<u64>) {
         let Ok(table) = self.table(Consistency::Linearizable).await else { return };
         let absent = table.servers.iter().filter(|(server, fencing)| {
@@ -58,9 +64,11 @@ impl FenceNode {
         connected.map_or(true, |connected| connected.is_err_and(|error| error.kind() == ErrorKind::HostUnreachable))
     }
 
-    /// Marks the opens on CephFS as damaged that have unstored writes and still wait for their clients. False if the table may not know.
+    /// Marks each open on CephFS as damaged that has unstored writes and still waits for its
+    /// client. False if the report may not have reached the table.
     ///
-    /// A reconnect waits for the old mount to write the file back. So the writes of the opens that have been reconnected are stored.
+    /// A reconnect waits for the old mount to write the file back. So a reconnected open has its
+    /// earlier writes stored.
     async fn lose_waiting_writes(&self, own: ServerId, shares: &Shares) -> bool {
         let on_ceph = shares.iter().filter(|slot| matches!(slot.storage(), Some(Storage::Ceph(_))));
         let volumes: Vec<VolumeId> = on_ceph.map(|slot| slot.config().volume).collect();

@@ -101,7 +101,8 @@ impl Ceph {
         Ok(all.flat_map(|MetadataServers { fs_name, ranks }| ranks.into_iter().map(move |rank| (fs_name.clone(), rank))).collect())
     }
 
-    /// Listing a session takes the same rights as evicting it.
+    /// The mount's session with one rank, if it has one. Listing a session takes the same rights as
+    /// evicting it, so a success also proves the node's key.
     async fn session_with(&self, mount: &CephMount, (file_system, rank): (String, u32)) -> Result<Option<CephSession>, String> {
         let (server, filter) = (format!("mds.{file_system}:{rank}"), format!("id={}", mount.client));
         let sessions: Vec<Session> = self.read(&["tell", &server, "client", "ls", &filter]).await?;
@@ -111,7 +112,7 @@ impl Ceph {
         }))
     }
 
-    /// Finds a session of the mount. Fails if an eviction would not keep the mount from the OSDs.
+    /// Finds a session of the mount. Fails if an eviction would not put the mount on the blocklist.
     pub(super) async fn find(&self, mount: &CephMount) -> Result<CephSession, String> {
         let ((), ranks) = tokio::try_join!(self.check_cluster(mount), self.ranks())?;
         let mut problem = format!("no metadata server knows client.{}", mount.client);
@@ -133,19 +134,22 @@ impl Ceph {
         Ok(())
     }
 
-    /// Returns once the OSDs' map blocks the mount, or no metadata server has a session of it.
+    /// Evicts a mount. Returns once the mount is on the blocklist, or no metadata server has a
+    /// session of it.
     ///
-    /// It sets `has_reached` once Ceph's monitors have answered. Until then no eviction can have begun, so dropping the future takes it back.
+    /// `has_reached` is set once a command has succeeded, which proves that Ceph's monitors answer.
+    /// Until then the caller assumes that dropping the future cancels the eviction.
     pub(super) async fn evict(&self, mount: &CephMount, session: &CephSession, has_reached: &AtomicBool) -> Result<(), String> {
         self.check_cluster(mount).await?;
         let ranks = self.ranks().inspect_ok(|_| has_reached.store(true, Ordering::SeqCst));
         let first = self.evict_at(mount, session).inspect_ok(|()| has_reached.store(true, Ordering::SeqCst));
-        // The first attempt also fails if the file system has fewer ranks by now.
+        // A failure of the first attempt is not final, because the session's rank may be gone.
         let (ranks, first) = tokio::join!(ranks, first);
         if first.is_ok() && self.is_blocked(session).await? {
             return Ok(());
         }
-        // `client evict` succeeds too if the rank has no such session. Another rank may have one, and the mount may have a new address.
+        // `client evict` also succeeds if the rank has no session of the mount. Another rank may
+        // have one, and the mount may have a new address.
         let ranks = ranks?.into_iter().filter(|(file_system, _)| *file_system == session.file_system);
         let found = try_join_all(ranks.map(|rank| self.session_with(mount, rank))).await?;
         let Some(found) = found.into_iter().flatten().next() else { return Ok(()) };
@@ -160,7 +164,8 @@ impl Ceph {
         self.run(&["tell", &session.server(), "client", "evict", &format!("id={}", mount.client)]).await.map(drop)
     }
 
-    /// The JSON form of the list is two documents in some releases, so this reads the plain one.
+    /// True if the session's address is on the blocklist. This reads the plain output, because some
+    /// releases of Ceph print two documents as JSON.
     async fn is_blocked(&self, session: &CephSession) -> Result<bool, String> {
         let list = self.run(&["osd", "blocklist", "ls"]).await?;
         Ok(list.lines().any(|line| line.split(' ').next() == Some(&session.address)))

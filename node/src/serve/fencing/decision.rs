@@ -1,23 +1,25 @@
-//! The leader's next step for one node, as a pure function of what it knows (docs/fencing.md).
+//! Decides the leader's next step for one node, as a pure function of the facts (docs/fencing.md).
 //!
-//! A fence is a power cut for the node's mounts. It is right only if that machine has failed, and not the storage.
+//! A fence is like a power cut for the node's mounts. So a fence is right only if the machine has
+//! failed, and wrong if the storage has.
 
 use std::time::Duration;
 
 use super::UNFENCED_WAIT_MAX;
 
-/// The leader fences a node whose incarnation goes on, but whose call has hung or whose answer has been missing for so long.
+/// How long a node with a live incarnation may stay silent, or have a call that hangs, before the
+/// leader fences it.
 ///
-/// By then the nodes have found out whether the storage hangs for the others too.
+/// By then the nodes have found out whether the storage hangs for the other nodes too.
 pub(super) const HANG_MAX: Duration = Duration::from_secs(13);
 
 /// The leader's knowledge of a node whose files are in quarantine.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Facts {
     pub(super) fences: Fences,
-    /// The node's incarnation has ended without its word, and no other has begun.
+    /// The node's incarnation has ended without an orderly stop, and no other has begun.
     pub(super) is_lost: bool,
-    /// How long its files have been in quarantine.
+    /// How long the node's files have been in quarantine.
     pub(super) waited: Duration,
     pub(super) answer: Answer,
 }
@@ -27,7 +29,7 @@ pub(super) struct Facts {
 pub(super) struct Fences {
     /// A fence protects at least one mount.
     pub(super) has_any: bool,
-    /// One ends the calls that the node has under way.
+    /// A fence would end the calls that the node has under way.
     pub(super) ends_calls: bool,
 }
 
@@ -35,12 +37,14 @@ pub(super) struct Fences {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Answer {
     Silent,
-    /// No call can change a file in quarantine, and the storage has the writes of the opens that have left the node.
+    /// No call can change a file in quarantine, and the storage has the writes of the opens that
+    /// have left the node.
     NoCalls,
     Calls {
-        /// The age of the oldest. The time in which the storage has hung for all nodes does not count.
+        /// The age of the oldest call. Time in which the storage has hung for all nodes is left
+        /// out.
         longest: Duration,
-        /// The node's own tries of the storage hang, and those of another node succeed.
+        /// The node's own tries of the storage hang, while another node's tries succeed.
         hangs_alone: bool,
     },
 }
@@ -48,7 +52,7 @@ pub(super) enum Answer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Step {
     Wait,
-    /// Ends the quarantine on the node's word.
+    /// Ends the quarantine, because the node has answered that it has no calls.
     Release,
     Fence,
     /// Ends the quarantine without a fence, although a write may land late or be lost.
@@ -60,7 +64,7 @@ pub(super) fn decide(Facts { fences, is_lost, waited, answer }: Facts) -> Step {
         Answer::NoCalls => Step::Release,
         Answer::Calls { longest, hangs_alone: true } if fences.ends_calls && longest >= HANG_MAX => Step::Fence,
         Answer::Calls { longest, .. } if !fences.has_any && longest >= UNFENCED_WAIT_MAX => Step::GiveUp,
-        // A node whose incarnation goes on is only slow, at first.
+        // A node with a live incarnation may only be slow, so it gets `HANG_MAX` to answer.
         Answer::Silent if (is_lost || waited >= HANG_MAX) && fences.has_any => Step::Fence,
         Answer::Silent if is_lost || waited >= HANG_MAX => Step::GiveUp,
         Answer::Calls { .. } | Answer::Silent => Step::Wait,

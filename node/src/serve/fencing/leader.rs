@@ -22,7 +22,8 @@ use crate::serve::program;
 
 /// How long a node may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
-/// A node that Raft cannot reach has only this time to answer, unless its fence would cut its power.
+/// How long a node may take to answer if Raft cannot reach it. A node whose fence would cut its
+/// power gets [`ANSWER_WITHIN`] instead.
 const UNREACHED_ANSWER_WITHIN: Duration = Duration::from_millis(200);
 /// In a test, the node has this time to close its files, so that its mounts write their data back.
 const WRITE_BACK_WITHIN: Duration = Duration::from_secs(2);
@@ -85,7 +86,7 @@ impl FenceNode {
         }
     }
 
-    /// The calls of a server's node. None if that does not answer.
+    /// Asks a server's node for its calls to the storage. None if the node does not answer.
     async fn ask(&self, (server, mounts): (ServerId, &Mounts), lost: Option<Incarnation>) -> Option<pb::AwaitCallsResponse> {
         let (node, may_lose_power) = (mounts.node, mounts.has_command && !mounts.are_evictable());
         let request = pb::AwaitCallsRequest { server: server.get(), lost_incarnation: lost.map(Incarnation::get) };
@@ -97,7 +98,8 @@ impl FenceNode {
         self.others.clone().within(within).await_calls(&member.member.address, request).await.ok()
     }
 
-    /// Returns if a lost node reports no calls before Ceph has received its eviction, as when the monitors are away.
+    /// Returns if a lost node reports no calls before its eviction has reached Ceph, as when the
+    /// monitors are away. Otherwise the future never ends.
     async fn until_needless(&self, of: (ServerId, &Mounts), lost: Option<Incarnation>, can_hit: &AtomicBool) {
         while lost.is_some() && !can_hit.load(Ordering::SeqCst) {
             sleep(RETRY_AFTER).await;
@@ -172,9 +174,11 @@ impl Case {
                 sleep(if self.has_failed { RETRY_AFTER } else { ASK_EVERY }).await;
                 Ok(())
             }
-            // A fence that has begun is tried until it works, or the node has no calls.
+            // The leader retries a fence that has begun, until it works or the node has no calls.
             Step::Fence | Step::GiveUp | Step::Wait => {
-                // While the leader waited for its answer, the node may have stopped in order or begun anew, or an operator may have confirmed the fence.
+                // The table may have changed while the leader waited for the answer. The node may
+                // have stopped in order or begun a new incarnation. An operator may have confirmed
+                // the fence.
                 let mut table = self.node.table(Consistency::Stale).await?;
                 let is_same = |now: Fencing| is_pending(&now) && (now.phase, now.fences) == (fencing.phase, fencing.fences);
                 if !table.servers.remove(&self.server).is_some_and(is_same) || table.alive.contains(&self.server) != is_alive {
@@ -231,7 +235,7 @@ impl Case {
 
     /// Evicts the node's mounts of CephFS, and runs the command if that is not enough. Says what it has done.
     ///
-    /// It sets `can_hit` once dropping the future may no longer stop the fence.
+    /// `can_hit` is set once dropping the future may no longer stop the fence.
     async fn run_fence(&mut self, mounts: &Mounts, can_hit: &AtomicBool) -> Result<String, String> {
         let sessions = mounts.ceph.iter().filter_map(|(mount, session)| Some((mount, session.as_ref()?)));
         let evictions = join_all(sessions.map(|(mount, session)| self.node.ceph.evict(mount, session, can_hit))).await;

@@ -9,7 +9,8 @@ use prost::Message;
 use raft::types::NodeId;
 use smb::files::{CephMount, WriteCache};
 
-/// Caches that fit into a node's first record. After a crash, a node with more checks only these.
+/// The most caches that fit into a node's first record. After a crash, a node with more mounts
+/// syncs only the caches in the record.
 const CACHES_MAX: usize = 200;
 
 /// The mounts of one node.
@@ -21,7 +22,7 @@ pub(super) struct Mounts {
     /// The node's file has a command that fences it. A leader without one must not take the node for unprotected.
     pub(super) has_command: bool,
     pub(super) ceph: Vec<(CephMount, Option<CephSession>)>,
-    /// The caches of all its remote mounts. A node of rule level 18 declares none.
+    /// The write caches of all the node's remote mounts. A node of rule level 18 declares none.
     pub(super) caches: BTreeSet<WriteCache>,
 }
 
@@ -33,7 +34,8 @@ pub(super) struct CephSession {
     /// As in the blocklist: `10.0.0.1:0/1234`.
     #[prost(string, tag = "2")]
     pub(super) address: String,
-    /// A rank of the metadata servers that has the session. The kernel's client need not have one with rank 0.
+    /// A rank of the metadata servers that has the session. The kernel's client need not have a
+    /// session with rank 0.
     #[prost(uint32, tag = "3")]
     pub(super) rank: u32,
 }

@@ -97,7 +97,7 @@ impl FenceNode {
         let is_due = own.phase == FencePhase::Fenced || own.phase == FencePhase::Armed && own.mounts != records;
         if is_due
             && !is_lost
-            // The node needs the old declaration until it knows what has become of those mounts.
+            // The restart check still reads the previous process's mounts from the table.
             && self.has_settled_restart.load(Ordering::Relaxed)
             && self.has_rule_level()
             && let Err(problem) = self.order(server, FenceOrder::Declare(records)).await

@@ -1,7 +1,9 @@
-//! A node that has lost its network to Ceph asks for its own fence, and lets another node lead.
+//! A node that has lost its network to Ceph hands over its leadership and asks for its own fence.
 //!
-//! Its mount keeps its capabilities, so calls can hang on every node, and the node itself may have none. Only connections tell who is at fault:
-//! a daemon that sends its banner to most nodes and not to this one.
+//! The node's mount keeps its capabilities. So calls can hang on every other node, while this node
+//! may have no call at all. Only new connections show which node is at fault. A daemon *greets* a
+//! node by sending Ceph's banner. A node is cut off if a daemon greets most nodes, but not this
+//! one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -22,34 +24,38 @@ use super::ceph::CEPH_PORTS;
 use super::{FenceNode, connections};
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// How often the node reads the machine's connections while all is well. That is slow on a server with many clients.
+/// How often the node lists the machine's connections. The listing is slow on a server with many
+/// clients.
 const LIST_EVERY: Duration = Duration::from_secs(5);
 const GREETS_WITHIN: Duration = Duration::from_secs(1);
 /// How long another node may take for its connections and its answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// A call counts as slow after this time.
 const SLOW_AFTER: Duration = Duration::from_secs(2);
-/// A shorter cut only delays clients, whereas an eviction loses what the mount has not stored.
+/// How long the node may be cut off before it asks for its fence. A shorter cut only delays
+/// clients, whereas an eviction loses the mount's unstored writes.
 const CUT_MAX: Duration = Duration::from_secs(7);
-/// The node forgets a peer that no connection has led to for so long, unless it is cut off from it.
+/// The node forgets a peer after this long without a connection, unless it is cut off from the
+/// peer.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(30);
 const MONITOR_PORTS: [u16; 2] = [3300, 6789];
 const DAEMONS_MAX: usize = 256;
-/// Both versions of Ceph's protocol begin with this.
+/// Both versions of Ceph's protocol begin with these bytes.
 const BANNER: [u8; 6] = *b"ceph v";
 
 /// The peers of this machine's connections that have a port of Ceph.
 #[derive(Debug, Default)]
 struct Peers {
-    /// When a connection last led to each, and whether it has sent Ceph's banner at the first try.
+    /// For each peer: when it last had a connection, and whether it greeted at the first attempt.
     known: BTreeMap<SocketAddr, (Instant, bool)>,
     listed_at: Option<Instant>,
-    /// Since when each daemon has greeted most nodes in every round, and this one in none.
+    /// For each daemon: since when it has greeted most nodes in every round, and never this node.
     cut_since: BTreeMap<SocketAddr, Instant>,
 }
 
 impl Peers {
-    /// Notes a round that began at `begun`. True if the node has been cut off from a daemon for too long.
+    /// Notes a round that began at `begun`. True if the node has been cut off from a daemon for too
+    /// long.
     fn note_round(&mut self, cut: &BTreeSet<SocketAddr>, begun: Instant, now: Instant) -> bool {
         self.cut_since = cut.iter().map(|daemon| (*daemon, self.cut_since.get(daemon).copied().unwrap_or(begun))).collect();
         self.cut_since.values().any(|since| now - *since >= CUT_MAX)
@@ -63,14 +69,14 @@ impl Peers {
         let greeting = greet(connected.iter().filter(|peer| !self.known.contains_key(peer)).copied().collect()).await;
         for peer in connected {
             let (seen, is_daemon) = self.known.entry(peer).or_insert((now, greeting.contains(&peer)));
-            // Any other peer is forgotten after a while, and so gets another try.
+            // A peer that has not greeted is forgotten after a while, and so gets another attempt.
             *seen = if *is_daemon { now } else { *seen };
         }
         self.known.retain(|peer, (seen, _)| now - *seen < FORGOTTEN_AFTER || self.cut_since.contains_key(peer));
         self.listed_at = Some(now);
     }
 
-    /// The daemons that do not greet this node. While all is well, it asks only one.
+    /// The daemons that do not greet this node. Without `asks_all`, only one daemon is asked.
     async fn silent(&self, asks_all: bool) -> BTreeSet<SocketAddr> {
         let daemons = self.known.iter().filter(|(_, (_, is_daemon))| *is_daemon).map(|(peer, _)| *peer);
         let asked: BTreeSet<SocketAddr> = daemons.take(if asks_all { DAEMONS_MAX } else { 1 }).collect();
@@ -82,7 +88,8 @@ fn has_port_of_ceph(peer: SocketAddr) -> bool {
     CEPH_PORTS.contains(&peer.port()) || MONITOR_PORTS.contains(&peer.port())
 }
 
-/// Those of the daemons that send Ceph's banner in time. The node sends them nothing.
+/// Connects to the daemons, and returns each that sends Ceph's banner in time. The node sends no
+/// data.
 pub(super) async fn greet(daemons: BTreeSet<SocketAddr>) -> BTreeSet<SocketAddr> {
     let asked: Vec<SocketAddr> = daemons.into_iter().filter(|daemon| has_port_of_ceph(*daemon)).take(DAEMONS_MAX).collect();
     join_all(asked.into_iter().map(if_it_greets)).await.into_iter().flatten().collect()
@@ -101,7 +108,7 @@ pub(super) fn has_slow_call(shares: &Shares) -> bool {
 }
 
 impl FenceNode {
-    /// Runs until the process ends.
+    /// Checks whether this node reaches Ceph, until the process ends.
     pub(super) async fn watch_reach(self: Arc<Self>, server: ServerId, shares: Arc<Shares>) {
         let (mut peers, mut silent, mut evicted) = (Peers::default(), BTreeSet::new(), BTreeSet::new());
         loop {
@@ -120,7 +127,8 @@ impl FenceNode {
             }
             let (witnesses, is_slow_elsewhere) = self.greet_elsewhere(&members, &silent).await;
             shares.note_ceph_daemon_away(witnesses.values().any(|count| *count == 0));
-            // One witness is too few. A node that is cut off itself still reaches the daemons on its own machine.
+            // A majority has to reach the daemon. One witness is too few, because a node that is
+            // cut off still reaches the daemons on its own machine.
             let cut = witnesses.into_iter().filter(|(_, count)| 2 * count > members.len() + 1).map(|(daemon, _)| daemon).collect();
             if peers.note_round(&cut, begun, Instant::now()) {
                 // Only a leader that reaches Ceph can evict a mount.
@@ -141,7 +149,7 @@ impl FenceNode {
         members.filter(|member| member.node != self.coordinator.node()).map(|member| member.member.address).collect()
     }
 
-    /// The number of other nodes that each daemon greets, and whether one of them has a slow call.
+    /// Returns how many other nodes each daemon greets, and whether any other node has a slow call.
     async fn greet_elsewhere(&self, members: &[String], daemons: &BTreeSet<SocketAddr>) -> (BTreeMap<SocketAddr, usize>, bool) {
         let request = pb::GreetCephRequest { daemons: daemons.iter().map(ToString::to_string).collect() };
         let (others, asked) = (self.others.clone().within(ANSWER_WITHIN), members.iter().filter(|_| !daemons.is_empty()));
@@ -154,7 +162,8 @@ impl FenceNode {
         )
     }
 
-    /// Asks for this node's fence. It does nothing if the node serves no share on an evictable mount, as after a fence.
+    /// Asks for this node's fence. Does nothing if the node serves no share on an evictable mount,
+    /// as after a fence.
     async fn ask_for_own_fence(&self, server: ServerId, shares: &Shares, cut: &BTreeSet<SocketAddr>) {
         let (Some(mounts), Some(daemon)) = (self.armed_mounts(server).await, cut.first()) else { return };
         let mut storages = shares.iter().filter(|slot| slot.served_now().is_some()).filter_map(|slot| slot.storage());

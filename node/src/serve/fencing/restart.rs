@@ -1,7 +1,9 @@
-//! A node whose previous process has ended without a word finds out what has become of that process's mounts.
+//! Finds out what has become of the mounts of a previous process that ended without an orderly
+//! stop.
 //!
-//! After a crash they are still there, and a sync stores their writes. After a reboot their writes are lost, and Ceph keeps their sessions for a minute.
-//! The node's files stay in quarantine until this is settled.
+//! After a crash the mounts are still there, and a sync stores their writes. After a reboot their
+//! writes are lost, and Ceph keeps their sessions for a minute. The node's files stay in quarantine
+//! until the node has synced the mounts, or reported the loss.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,18 +21,20 @@ use super::mounts::{CephSession, Mounts};
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 const RETRY_AFTER: Duration = Duration::from_secs(2);
-/// Mounts that the node looks at at a time. Each may hang.
+/// The most mounts that the node checks at a time. Each check may hang.
 const THREADS_MAX: usize = 16;
 
 impl FenceNode {
-    /// Returns once the node may say that its previous process has no calls.
+    /// Syncs the mounts of the previous process, or reports their loss. Only afterwards may the
+    /// node answer that the previous process has no calls.
     pub(super) async fn settle_restart(self: Arc<Self>, server: ServerId, shares: Arc<Shares>) {
         let mut settle = std::pin::pin!(async {
             if let Some(mounts) = self.mounts_of_lost_process(server, &shares).await {
                 self.settle_mounts(server, mounts).await;
             }
         });
-        // A mount can hang without limit. A finished fence ends this wait, so that the node can declare its mounts again.
+        // A mount can hang without limit. So the wait also ends with the quarantine, as after a
+        // fence. The node can then declare its mounts again.
         while tokio::time::timeout(RETRY_AFTER, &mut settle).await.is_err() {
             if shares.has_incarnation() && self.lost_mounts(server).await.is_some_and(|(lost, _)| lost.is_none()) {
                 break;
@@ -49,7 +53,8 @@ impl FenceNode {
         true
     }
 
-    /// The declared mounts if an incarnation is in quarantine, and whether the server has an incarnation. None without a leader.
+    /// Returns the server's declared mounts if one of its incarnations is in quarantine, and
+    /// whether the server has a live incarnation. None without a leader.
     async fn lost_mounts(&self, server: ServerId) -> Option<(Option<Mounts>, bool)> {
         let mut table = self.table(Consistency::Linearizable).await.ok()?;
         let own = table.servers.remove(&server).unwrap_or_default();
@@ -57,10 +62,12 @@ impl FenceNode {
         Some((Mounts::decode(&own.mounts).filter(|_| is_lost), table.alive.contains(&server)))
     }
 
-    /// None if the previous process has stopped in order, was reported dead, or was fenced.
+    /// The mounts of the previous process. None if that process has stopped in order, was reported
+    /// dead, or was fenced.
     async fn mounts_of_lost_process(&self, server: ServerId, shares: &Shares) -> Option<Mounts> {
         loop {
-            // The previous incarnation counts as alive until it expires or this process starts a new one.
+            // The previous incarnation counts as alive until it expires or this process starts a
+            // new one.
             let has_begun = shares.has_incarnation();
             match self.lost_mounts(server).await {
                 Some((mounts, is_alive)) if mounts.is_some() || has_begun || !is_alive => return mounts,
@@ -73,7 +80,8 @@ impl FenceNode {
         let threads = &Threads::new(THREADS_MAX);
         let evicted = mounts.ceph.iter().map(|(mount, session)| self.evict_if_gone(threads, mount, session.as_ref()));
         let has_lost_a_mount = join_all(evicted).await.contains(&true);
-        // On the kernel's CephFS client, a sync also waits for the requests whose callers were killed.
+        // On the kernel's CephFS client, a sync also waits for the requests whose callers were
+        // killed.
         let synced = join_all(mounts.caches.iter().map(|&cache| threads.run(move || cache.sync()))).await;
         if (has_lost_a_mount || synced.iter().any(Result::is_err)) && self.knows_outages() {
             while let Err(problem) = self.order(server, FenceOrder::LoseWrites).await {
@@ -83,7 +91,8 @@ impl FenceNode {
         }
     }
 
-    /// Evicts the session of a mount that is gone, since other mounts wait for its capabilities. True if the mount may have lost writes.
+    /// Evicts the session of a mount that is gone, since other mounts wait for its capabilities.
+    /// True if the mount may have lost writes.
     async fn evict_if_gone(&self, threads: &Threads, mount: &CephMount, session: Option<&CephSession>) -> bool {
         let looked = mount.clone();
         let is_gone = threads.run(move || looked.is_gone()).await;

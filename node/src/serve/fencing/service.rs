@@ -28,7 +28,7 @@ type Answer<T> = Result<Response<T>, Status>;
 struct Service(Arc<FenceNode>);
 
 impl FenceNode {
-    /// These services, and those of the catalog.
+    /// The routes of the fence service, the storage service and the catalog's services.
     pub(in crate::serve) fn routes(self: &Arc<Self>) -> Routes {
         let service = Service(Arc::clone(self));
         self.catalog.routes().add_service(FenceServiceServer::new(service.clone())).add_service(StorageServiceServer::new(service))

@@ -1,6 +1,8 @@
-//! A seeded simulation of the leader's decisions, with a mount that buffers, hangs and sends its calls again.
+//! A seeded simulation of the leader's decisions, with a mount that buffers, hangs and resends its
+//! calls.
 //!
-//! It runs [`decide`] and [`Outage`]. The rest of the node is a model, in which each [`Flaw`] puts one mended fault back.
+//! The simulation runs the real [`decide`] and [`Outage`]. The rest of the node is a model. Each
+//! [`Flaw`] adds one bug to the model, which the simulation has to find.
 
 use std::time::{Duration, Instant};
 
@@ -20,7 +22,7 @@ const SESSION_TIMEOUT: u64 = 60;
 const WAIT_MAX: u64 = 20;
 const SEEDS: u64 = 2000;
 
-/// The fault of one run. It begins at time 0, when the node has a call under way.
+/// The fault of one run. The fault begins at time 0, when the node has a call under way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {
     /// The storage hangs for all nodes, and a client moves to another node.
@@ -31,7 +33,7 @@ enum Fault {
     Cable,
     /// The machine has no power, and comes back with a new mount.
     Power,
-    /// The node is paused while Ceph's monitors are away, which they stay.
+    /// The node is paused, and Ceph's monitors are away for the whole run.
     PauseWithoutMonitors,
 }
 
@@ -39,9 +41,9 @@ enum Fault {
 enum Flaw {
     /// Another node without a slow call counts as proof that the storage works.
     TrustsIdleNodes,
-    /// The node lets its calls wait in a mount that sends them again after an eviction.
+    /// The node lets its calls wait in a mount that resends them after an eviction.
     KeepsCallsInKernel,
-    /// A node that is back with a new mount leaves the old one's session.
+    /// A node that is back with a new mount does not evict the old mount's session.
     KeepsOldSession,
     /// The leader stops asking a node once its fence has begun.
     StopsAsking,
@@ -106,7 +108,8 @@ impl Run {
                 return Err(Violation::LandsLate);
             }
         } else if self.resends && may_be_fenced && self.flaw != Some(Flaw::KeepsCallsInKernel) {
-            // The kernel drops the request of a thread that has ended. Its first copy is harmless once the mount is evicted.
+            // The kernel drops the request of a thread that has ended. The copy that was already
+            // sent is harmless once the mount is evicted.
             self.resends = false;
         }
         if self.fault == Fault::Power && now == self.ends_at + EVICTION && self.flaw != Some(Flaw::KeepsOldSession) {

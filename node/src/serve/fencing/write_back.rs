@@ -38,7 +38,7 @@ fn kernel_mounts(shares: &Shares) -> BTreeSet<PathBuf> {
     shares.iter().filter_map(|slot| point(slot.storage()?)).collect()
 }
 
-/// It blocks while the mount hangs.
+/// Syncs the mount that has this path. The call blocks while the mount hangs.
 pub(in crate::serve) fn sync(point: &Path) -> std::io::Result<()> {
     Ok(rustix::fs::syncfs(std::fs::File::open(point)?)?)
 }

@@ -47,7 +47,8 @@ pub(crate) async fn watch_parent(parent: u32) -> Result<(), Failure> {
     let addresses = facts.addresses.iter().filter_map(|address| address.parse::<PoolAddress>().ok());
     let removed = addresses.filter(|address| pool::remove(address).is_ok()).map(|address| address.ip.to_string()).collect();
     if has_lost_writes(&facts.mounts).await {
-        // The cluster then fences the machine, and marks the opens with unstored writes as damaged.
+        // A report without an incarnation lets that incarnation expire. The cluster then fences the
+        // machine, and marks the opens with unstored writes as damaged.
         facts.incarnation = None;
     }
     let told = CancellationToken::new();
@@ -61,9 +62,10 @@ pub(crate) async fn watch_parent(parent: u32) -> Result<(), Failure> {
     reported.map_err(|why| Failure::Refused(format!("the node has died, and its watcher could not tell the cluster: {why}")))
 }
 
-/// Syncs the mounts. True if one reports an error, or does not answer at all.
+/// Syncs the mounts. True if a mount reports an error, or does not answer at all.
 ///
-/// A mount that is only slow to sync counts as intact, because its eviction would throw away the very writes that it is storing.
+/// A mount that is only slow to sync counts as intact, because an eviction would discard the writes
+/// that it is storing.
 async fn has_lost_writes(folders: &[String]) -> bool {
     let threads = &Threads::new(4 * folders.len().max(1));
     let is_broken = async |folder: &String| {

@@ -171,7 +171,7 @@ fn domain(registry: &mut Registry, state: AccountState) {
     }
 }
 
-/// The durable opens whose writes are at risk, or lost.
+/// Registers the metrics of durable opens whose writes are at risk or lost.
 fn durable_writes(registry: &mut Registry, shares: Option<&smb::Shares>) {
     let (unstored, damaged) = shares.map(|shares| (shares.unstored_opens(), shares.damaged_opens())).unwrap_or_default();
     gauge(registry, "opens_with_unstored_writes", "Durable opens of this node that a power cut would damage", unstored);

@@ -96,10 +96,10 @@ impl Admin {
     }
 
     calls! { StorageServiceClient:
-        /// Has one node write and sync a file in a share.
+        /// Asks one node to write and sync a file in a share.
         #[doc(hidden)]
         try_storage(TryStorageRequest) -> TryStorageResponse;
-        /// Has one node connect to daemons of Ceph.
+        /// Asks one node which of these daemons of Ceph it reaches.
         #[doc(hidden)]
         greet_ceph(GreetCephRequest) -> GreetCephResponse;
     }

@@ -245,7 +245,8 @@ async fn an_entry_larger_than_a_segment_gets_a_segment_of_its_own() {
     }
 }
 
-/// openraft takes an empty answer for a heartbeat, and asks again. The follower would stay behind.
+/// openraft takes an empty answer for a heartbeat, and asks again. So an empty read would leave the
+/// follower behind.
 #[tokio::test]
 async fn a_limited_read_that_begins_before_a_purge_has_the_remaining_entries() {
     let mut store = open(&MemoryDisk::new()).unwrap();
