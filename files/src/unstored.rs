@@ -50,8 +50,31 @@ pub(crate) struct TrackedOpen {
     /// Cancelled when the open is closed, or has lost its session.
     closed: CancellationToken,
     progress: Mutex<Progress>,
+    /// Shared with a CLOSE, which must not keep the descriptor open while it waits for a sync.
+    pub(crate) syncs: Arc<BackgroundSyncs>,
     /// True if writes of an earlier session may be lost. Empty until the table knows.
     is_damaged: OnceCell<bool>,
+}
+
+/// The syncs of one open that no client has asked for.
+#[derive(Debug, Default)]
+pub(crate) struct BackgroundSyncs {
+    /// Held from the start of a sync until its error is recorded.
+    under_way: tokio::sync::Mutex<()>,
+    failure: OnceLock<storage::Error>,
+}
+
+impl BackgroundSyncs {
+    /// The error of a failed sync. CLOSE has to return it, because the sync has consumed the error
+    /// that close(2) would have reported.
+    pub(crate) fn failure(&self) -> Option<storage::Error> {
+        self.failure.get().copied()
+    }
+
+    /// Returns once no sync is under way.
+    pub(crate) async fn until_idle(&self) {
+        drop(self.under_way.lock().await);
+    }
 }
 
 #[derive(Debug)]
@@ -62,8 +85,6 @@ struct Progress {
     synced: u64,
     changed_at: Instant,
     in_table: InTable,
-    /// The error of a background sync.
-    failure: Option<storage::Error>,
     /// The open has lost its session, and a task is syncing its writes.
     is_leaving: bool,
 }
@@ -89,7 +110,6 @@ impl TrackedOpen {
             synced: 0,
             changed_at: Instant::now(),
             in_table: if is_reconnected { InTable::MaybeStored } else { InTable::Unstored },
-            failure: None,
             is_leaving: false,
         };
         Arc::new(TrackedOpen {
@@ -99,6 +119,7 @@ impl TrackedOpen {
             handle: Arc::clone(&open.handle),
             closed: open.closed.clone(),
             progress: Mutex::new(progress),
+            syncs: Arc::default(),
             is_damaged: OnceCell::new_with((!is_reconnected).then_some(false)),
         })
     }
@@ -114,35 +135,30 @@ impl TrackedOpen {
         progress.synced = progress.synced.max(changes);
     }
 
-    /// The error of a background sync. CLOSE has to return it, because the sync has consumed the
-    /// error that close(2) would have reported.
-    pub(crate) fn failure(&self) -> Option<storage::Error> {
-        self.progress.lock().failure
-    }
-
     fn key(&self) -> (OpenId, SessionId) {
         (self.open.open, self.session)
     }
 
     /// Syncs the changes so far. False if the storage may have lost some.
     async fn sync(&self) -> bool {
+        let _syncing = self.syncs.under_way.lock().await;
         let (changes, handle) = (self.changes(), Arc::clone(&self.handle));
-        if self.progress.lock().synced < changes && self.failure().is_none() {
+        if self.progress.lock().synced < changes && self.syncs.failure().is_none() {
             let sync = move || handle.flush_with_attributes().and_then(|()| handle.check_syncs_since(SyncMark::default()));
             match self.share.run(Cost::Long, sync).await {
-                // Another node has deleted the file, or the file system has no fsync(2). No later
-                // sync could do more.
-                Ok(()) | Err(storage::Error::NotFound | storage::Error::InvalidParameter | storage::Error::Unsupported) => {
-                    self.note_synced(changes);
-                }
+                // On a file system without fsync(2), no later sync could do more.
+                Ok(()) | Err(storage::Error::InvalidParameter | storage::Error::Unsupported) => self.note_synced(changes),
+                // Another node has deleted the file. CephFS keeps a deleted file while it is open,
+                // so there this error means that the mount has lost its session.
+                Err(storage::Error::NotFound) if !self.share.volume.mount().is_of_ceph() => self.note_synced(changes),
                 Err(error) => {
                     let (share, path) = (self.share.config(), self.handle.table_path());
                     tracing::error!(share = share.name, %path, %error, "a file cannot be synced, so answered writes may be lost");
-                    self.progress.lock().failure = Some(error);
+                    self.syncs.failure.get_or_init(|| error);
                 }
             }
         }
-        self.failure().is_none()
+        self.syncs.failure().is_none()
     }
 }
 

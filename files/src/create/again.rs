@@ -64,6 +64,9 @@ impl Share {
         }
         let file = found.as_ref().map(|handle| handle.key());
         let request = Reconnect { session: caller.session, open, file, create_guid, persistent, lease };
+        if path.is_none() && !persistent && self.volume.mount().is_of_ceph() {
+            found = open_before_reconnect(caller, self, request.clone()).await?;
+        }
         let mut reconnected = caller.service.table.reconnect(request.clone()).await;
         if let (Err(CallError::Rejected(Rejection::InvalidParameter)), Some(path)) = (&reconnected, &path)
             && let Some(file) = file_known_as(caller, &request, path).await?
@@ -73,6 +76,21 @@ impl Share {
         let Reconnected { open: id, lease, oplock, durable, before, index, .. } = reconnected?;
         caller.waiter.note_granted(Some((id, index)));
         serve_again(caller, self, Regranted { id, create_guid, before, lease, oplock, durable: Some(durable) }, (path, found)).await
+    }
+}
+
+/// Opens the file of a reconnect that names no path, while the table still keeps the open.
+///
+/// On CephFS that waits until the client's old mount has stored the file. If that mount is evicted
+/// instead, only the opens that the table still keeps are marked as damaged (docs/outages.md).
+async fn open_before_reconnect(caller: &mut Caller<'_>, share: &Share, request: Reconnect) -> Result<Option<Box<Handle>>> {
+    let service = Arc::clone(&caller.service);
+    let Some(near) = &service.near else { return Ok(None) };
+    let known = near.read_newest(move |state| state.paths_for_reconnect(&request)).await.ok_or(Error::Unavailable)?;
+    let Some((file, paths)) = known else { return Ok(None) };
+    match caller.wait_for_storage(service.open_known(share, &file, paths)).await {
+        Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied) => Ok(None),
+        handle => Ok(Some(Box::new(handle?))),
     }
 }
 

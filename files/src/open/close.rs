@@ -37,7 +37,7 @@ impl Open {
             self.set_deleting(Box::pin(self.ask(caller, &Operation::Dispose { delete: false })).await.is_err());
         }
         self.tracked().inspect(|tracked| caller.service.shares.fencing.unstored.remove(tracked));
-        let failure = self.tracked().and_then(|tracked| tracked.failure()).filter(|_| !self.deletes());
+        let syncs = self.tracked().filter(|_| !self.deletes()).map(|tracked| Arc::clone(&tracked.syncs));
         self.closed.cancel();
         caller.waiter.note_closing(&self);
         let is_deferred = self.may_defer_close() && caller.service.defer_close(caller.session, &self).await;
@@ -53,6 +53,11 @@ impl Open {
                 tracing::error!(%file, %error, "the file system reports at the close of a file that a write has failed");
             })?;
         }
+        // A sync in the background may just have taken the error that close(2) would have reported.
+        if let Some(syncs) = syncs.as_ref().filter(|_| check) {
+            caller.wait_for_storage(syncs.until_idle()).await;
+        }
+        let failure = syncs.and_then(|syncs| syncs.failure());
         ended.and(failure.map_or(Ok(()), |error| Err(error.into())))
     }
 

@@ -58,7 +58,9 @@ impl Inode {
         let Some(request) = caller.waiter.nfs_request().filter(|_| is_alike) else { return Ok(false) };
         match caller.service.change_for(request).await? {
             Some(AskedChange::Done(file)) => return Ok(file == self.id()),
-            Some(AskedChange::InDoubt) => {}
+            // With early answers the table does not hear of each new file, so the entry may be
+            // another client's. A needless EEXIST does less harm than two owners of one lock file.
+            Some(AskedChange::InDoubt) if !self.share.config().early_answers => {}
             Some(_) | None => return Ok(false),
         }
         let (file, folder) = (self.key(), self.entry.named().link().folder);

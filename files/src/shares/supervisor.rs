@@ -1,5 +1,6 @@
 //! Compares the folder of one share with the other nodes, begins to serve it, and stops when it is not the right one any more.
 
+mod calls;
 mod compare;
 mod serve;
 mod write_cache;
@@ -352,28 +353,6 @@ impl Supervisor<'_> {
             MIGRATIONS.run_detached(move || serve::migrate(&share));
         }
         Ok(())
-    }
-
-    async fn on_path<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&Path) -> storage::Result<T> + Send + 'static,
-    ) -> storage::Result<T> {
-        let path = self.slot.config().path.clone();
-        self.on_file_system(move || work(&path)).await
-    }
-
-    /// Waits for the file system. If that takes long, operators and the address pool learn that it hangs.
-    async fn on_file_system<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> storage::Result<T> + Send + 'static,
-    ) -> storage::Result<T> {
-        let mut working = std::pin::pin!(self.slot.supervisor_thread.run(work));
-        if let Ok(done) = timeout(Share::HANGS_AFTER, &mut working).await {
-            return done;
-        }
-        tracing::warn!(share = self.slot.config().name, "the share's file system does not answer");
-        self.slot.state.send_modify(|state| (state.hangs, state.problems) = (true, vec![rpc::HANGS.to_owned()]));
-        working.await
     }
 
     /// Shows the state to clients and operators, and logs each new problem.

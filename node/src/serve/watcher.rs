@@ -119,10 +119,10 @@ fn spawn() -> io::Result<(Child, UnixDatagram)> {
     Ok((command.stdin(theirs).stdout(Stdio::null()).spawn()?, UnixDatagram::from_std(own.into())?))
 }
 
-/// The folder of one served share on each remote mount.
+/// The folder of one share on each remote mount. A share that is no longer served counts too,
+/// because its mount may have lost writes.
 fn remote_mounts(shares: &Shares) -> Vec<String> {
-    let remote =
-        shares.iter().filter(|slot| slot.served_now().is_some() && slot.storage().is_some_and(|kind| kind != Storage::Local));
+    let remote = shares.iter().filter(|slot| slot.storage().is_some_and(|kind| kind != Storage::Local));
     let folders: BTreeMap<_, _> =
         remote.filter_map(|slot| Some((slot.write_cache()?, slot.config().path.to_str()?.to_owned()))).collect();
     folders.into_values().take(MOUNTS_MAX).collect()

@@ -7,6 +7,7 @@ use rustix::fs::{AtFlags, CWD, Mode, OFlags, StatxFlags, fgetxattr, open, statx}
 use rustix::io::Errno;
 
 use super::mount_table::{FileSystem, MountEntry, all_mounts, mounts_of_device};
+use super::write_cache::WriteCache;
 use crate::error::Result;
 
 /// The storage behind a mount.
@@ -67,11 +68,14 @@ impl CephMount {
         Ok(mounts_of_device(&self.device)?.iter().any(|mount| mount.point == self.point))
     }
 
-    /// True if the mount point no longer leads to this mount's session, as after a reboot. The call
-    /// blocks while the mount hangs.
-    pub fn is_gone(&self) -> Result<bool> {
+    /// True if this mount's session has no client any more, as after a reboot. `caches` are those
+    /// that the machine had together with the mount. The call blocks while the mount hangs.
+    pub fn is_gone(&self, caches: &[WriteCache]) -> Result<bool> {
         let present = all_mounts()?.into_iter().rfind(|mount| mount.point == self.point);
-        let Some(present) = present.filter(|mount| mount.file_system == FileSystem::Ceph) else { return Ok(true) };
+        let Some(present) = present.filter(|mount| mount.file_system == FileSystem::Ceph) else {
+            // A new container may lack a mount that its host still has.
+            return Ok(!caches.contains(&WriteCache::of_device_name(&self.device)));
+        };
         match open(&self.point, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty()) {
             // The mount's daemon has ended.
             Err(Errno::NOTCONN) => Ok(true),

@@ -36,7 +36,7 @@ impl WriteCache {
     }
 
     /// `device` is written as `major:minor`.
-    fn of_device_name(device: &str) -> WriteCache {
+    pub(super) fn of_device_name(device: &str) -> WriteCache {
         let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
         // Linux reuses device numbers. But Linux makes these folders of `/sys` anew for each mount,
         // with a new inode number.

@@ -13,7 +13,7 @@ use lease::{FenceOrder, FencePhase, OPENS_PER_ORDER_MAX, ServerId, State, Volume
 use raft::Consistency;
 use smb::Shares;
 use smb::files::Storage;
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
 use super::FenceNode;
@@ -43,9 +43,9 @@ impl FenceNode {
             }
             for (mount, session) in sessions {
                 let (node, client) = (mounts.node, mount.client);
-                evicted.insert(client);
                 self.tell(match self.ceph.evict(mount, session, &AtomicBool::new(false)).await {
                     Ok(()) => {
+                        evicted.insert(client);
                         format!("the machine of {node} is silent, and calls wait: this node has evicted its mount client.{client}")
                     }
                     Err(why) => {
@@ -60,7 +60,9 @@ impl FenceNode {
     async fn is_off(&self, mounts: &Mounts) -> bool {
         let members = self.coordinator.status().await.map(|status| status.members).unwrap_or_default();
         let Some(member) = members.into_iter().find(|member| member.node == mounts.node) else { return false };
-        let connected = timeout(REFUSES_WITHIN, TcpStream::connect(&member.member.address)).await;
+        // A slow name server says nothing about the machine.
+        let Ok(addresses) = lookup_host(&member.member.address).await.map(Vec::from_iter) else { return false };
+        let connected = timeout(REFUSES_WITHIN, TcpStream::connect(addresses.as_slice())).await;
         connected.map_or(true, |connected| connected.is_err_and(|error| error.kind() == ErrorKind::HostUnreachable))
     }
 

@@ -78,7 +78,7 @@ impl FenceNode {
 
     async fn settle_mounts(&self, server: ServerId, mounts: Mounts) {
         let threads = &Threads::new(THREADS_MAX);
-        let evicted = mounts.ceph.iter().map(|(mount, session)| self.evict_if_gone(threads, mount, session.as_ref()));
+        let evicted = mounts.ceph.iter().map(|(mount, session)| self.evict_if_gone(threads, mount, session.as_ref(), &mounts));
         let has_lost_a_mount = join_all(evicted).await.contains(&true);
         // On the kernel's CephFS client, a sync also waits for the requests whose callers were
         // killed.
@@ -93,9 +93,9 @@ impl FenceNode {
 
     /// Evicts the session of a mount that is gone, since other mounts wait for its capabilities.
     /// True if the mount may have lost writes.
-    async fn evict_if_gone(&self, threads: &Threads, mount: &CephMount, session: Option<&CephSession>) -> bool {
-        let looked = mount.clone();
-        let is_gone = threads.run(move || looked.is_gone()).await;
+    async fn evict_if_gone(&self, threads: &Threads, mount: &CephMount, session: Option<&CephSession>, all: &Mounts) -> bool {
+        let (looked, caches) = (mount.clone(), Vec::from_iter(all.caches.iter().copied()));
+        let is_gone = threads.run(move || looked.is_gone(&caches)).await;
         let Some(session) = session.filter(|_| is_gone == Ok(true)) else { return is_gone != Ok(false) };
         let (client, mut has_told) = (mount.client, false);
         while let Err(why) = self.ceph.evict(mount, session, &AtomicBool::new(false)).await {
