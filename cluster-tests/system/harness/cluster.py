@@ -169,7 +169,8 @@ class Cluster(contextlib.ExitStack):
         if self.user == AS_USER:
             run("chown", "-R", f"{NODE_UID}:{NODE_UID}", self.state(node), self.config(node))
         place = self.machines[node - 1] if self.machines else ()
-        bind = ("unshare", "--mount", "sh", "-c", f'mount --bind {self.points[node - 1]} {self.root} && exec "$@"', "sh") if self.points else ()
+        # The mount may still be reconnecting to its storage.
+        bind = ("unshare", "--mount", "sh", "-c", f'until mount --bind {self.points[node - 1]} {self.root}; do sleep 1; done; exec "$@"', "sh") if self.points else ()
         words = (*place, "setsid", *bind, *self.user, *self.through, *through)
         self.running[node] = start(self.config(node).with_suffix(".log"), *words, self.programs[node], "serve", "--config", self.config(node))
 

@@ -1,10 +1,10 @@
-"""Runs a program in a guest as if it were a local process.
+"""Runs a program in a guest as if it were a process of the host, or the other way round.
 
-    python3 remote.py ADDRESS PROGRAM...    on the host
-    python3 remote.py                       in the guest
+    python3 remote.py                       where the programs are to run
+    python3 remote.py ADDRESS PROGRAM...    on the other side
 
-The host's process has the program's output and exit code. It passes SIGTERM on, and the program is
-killed when that process ends.
+The second command has the program's output and exit code. It passes SIGTERM on, and the program is
+killed when that command ends.
 """
 
 import contextlib
@@ -19,16 +19,16 @@ PORT = 7001
 
 
 def attend(link: Connection) -> None:
-    process = subprocess.Popen(link.recv(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    process = subprocess.Popen(link.recv(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     sending = threading.Lock()
 
-    def send(message: bytes | int) -> None:
+    def send(message: tuple[int, bytes] | int) -> None:
         with sending, contextlib.suppress(OSError):
             link.send(message)
 
-    def pass_output_on() -> None:
-        for line in process.stdout or ():
-            send(line)
+    def pass_output_on(descriptor: int) -> None:
+        for line in (process.stdout if descriptor == 1 else process.stderr) or ():
+            send((descriptor, line))
 
     def pass_signals_on() -> None:
         with contextlib.suppress(EOFError, OSError):
@@ -36,11 +36,13 @@ def attend(link: Connection) -> None:
                 process.send_signal(link.recv())
         process.kill()
 
-    (output := threading.Thread(target=pass_output_on, daemon=True)).start()
-    threading.Thread(target=pass_signals_on, daemon=True).start()
+    outputs = [threading.Thread(target=pass_output_on, args=[descriptor], daemon=True) for descriptor in (1, 2)]
+    for thread in (*outputs, threading.Thread(target=pass_signals_on, daemon=True)):
+        thread.start()
     code = process.wait()
-    # A child of the program may keep the pipe open.
-    output.join(1)
+    for output in outputs:
+        # A child of the program may keep the pipe open.
+        output.join(1)
     send(code)
 
 
@@ -55,8 +57,8 @@ def run(address: str, *command: str) -> int:
     link = Client((address, PORT))
     link.send(command)
     signal.signal(signal.SIGTERM, lambda number, _: link.send(number))
-    while isinstance(message := link.recv(), bytes):
-        os.write(1, message)
+    while isinstance(message := link.recv(), tuple):
+        os.write(*message)
     return int(message)
 
 

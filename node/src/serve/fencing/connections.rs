@@ -13,6 +13,8 @@ const FLAGS: u16 = 1 | 4;
 const REQUEST_BYTES: u32 = 72;
 const IPPROTO_TCP: u8 = 6;
 const ESTABLISHED: &str = "01";
+/// The timer that runs while the kernel cannot send, as when the peer's window is closed.
+const PROBE_TIMER: &str = "04";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Connection {
@@ -24,6 +26,8 @@ pub(super) struct Connection {
 struct Row {
     connection: Connection,
     is_established: bool,
+    /// The kernel has had to send data again, or cannot send any.
+    is_stuck: bool,
     unacknowledged: u64,
     unread: u64,
 }
@@ -31,6 +35,14 @@ struct Row {
 /// The unacknowledged bytes of each connection that has any. It blocks.
 pub(super) fn unacknowledged() -> io::Result<BTreeMap<Connection, u64>> {
     Ok(all()?.into_iter().filter(|row| row.unacknowledged > 0).map(|row| (row.connection, row.unacknowledged)).collect())
+}
+
+/// The unacknowledged bytes of each connection whose data does not get through. It blocks.
+///
+/// A busy connection that works has unacknowledged bytes too, so those alone prove nothing.
+pub(super) fn stuck() -> io::Result<BTreeMap<Connection, u64>> {
+    let stuck = all()?.into_iter().filter(|row| row.is_stuck && row.unacknowledged > 0);
+    Ok(stuck.map(|row| (row.connection, row.unacknowledged)).collect())
 }
 
 /// The bytes that have arrived and that their process has not read, for each connection that has any. It blocks.
@@ -55,7 +67,9 @@ fn parse(line: &str) -> Option<Row> {
     let (local, peer, state, queues) = (address(fields.next()?)?, address(fields.next()?)?, fields.next()?, fields.next()?);
     let (sent, received) = queues.split_once(':')?;
     let (unacknowledged, unread) = (u64::from_str_radix(sent, 16).ok()?, u64::from_str_radix(received, 16).ok()?);
-    Some(Row { connection: Connection { local, peer }, is_established: state == ESTABLISHED, unacknowledged, unread })
+    let (timer, retransmissions) = (fields.next()?, u32::from_str_radix(fields.next()?, 16).ok()?);
+    let is_stuck = timer.starts_with(PROBE_TIMER) || retransmissions > 0;
+    Some(Row { connection: Connection { local, peer }, is_established: state == ESTABLISHED, is_stuck, unacknowledged, unread })
 }
 
 /// The kernel prints an address as words in the machine's byte order.
@@ -95,8 +109,19 @@ impl Connection {
 mod tests {
     use std::io::Write as _;
     use std::net::{TcpListener, TcpStream};
+    use std::time::{Duration, Instant};
 
-    use super::{Connection, peers, unacknowledged, unread};
+    use super::{Connection, parse, peers, stuck, unacknowledged, unread};
+
+    #[test]
+    fn data_that_is_only_on_its_way_is_not_stuck() {
+        let is_stuck =
+            |timers| parse(&format!("0: 0100000A:C000 01004C0A:C001 01 000000E4:00000000 {timers} 0 0")).map(|row| row.is_stuck);
+        assert_eq!(
+            ["01:00000014 00000000", "01:00000028 00000001", "04:00000028 00000000"].map(is_stuck),
+            [false, true, true].map(Some)
+        );
+    }
 
     #[test]
     fn a_connection_whose_peer_takes_nothing_is_listed() {
@@ -106,6 +131,11 @@ mod tests {
         while stream.write(&vec![0; 1 << 16]).is_ok() {}
         let connection = Connection { local: stream.local_addr().expect("its end"), peer: stream.peer_addr().expect("the other") };
         assert!(unacknowledged().expect("the kernel lists them").contains_key(&connection));
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while !stuck().expect("the kernel lists them").contains_key(&connection) {
+            assert!(Instant::now() < deadline, "the connection is not listed as stuck");
+            std::thread::sleep(Duration::from_millis(20));
+        }
         assert!(peers().expect("the kernel lists them").contains(&connection.peer));
         let unread = unread().expect("the kernel lists them");
         assert!(unread.contains_key(&Connection { local: connection.peer, peer: connection.local }));

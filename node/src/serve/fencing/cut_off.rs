@@ -53,24 +53,21 @@ impl LostBricks {
 /// Runs until the process ends.
 pub(super) async fn watch(shares: Arc<Shares>) {
     let addresses = tokio::sync::watch::Sender::new(BTreeMap::new());
-    let (mut before, mut has_warned) = (BTreeMap::new(), false);
+    let mut has_warned = false;
     let reset = async {
         let mut lost = LostBricks { peers: BTreeSet::new(), cut_off_at: Instant::now() };
         loop {
             sleep(LOOK_EVERY).await;
             lost.look(&shares).await;
             if addresses.borrow().is_empty() || !shares.is_cut_off() || shares.volumes_at_work().is_empty() {
-                before.clear();
                 continue;
             }
             let bricks: BTreeSet<IpAddr> = addresses.borrow().values().flatten().copied().collect();
-            let mut now = spawn_blocking(connections::unacknowledged).await.ok().and_then(Result::ok).unwrap_or_default();
-            now.retain(|Connection { peer, .. }, _| {
+            let mut stuck = spawn_blocking(connections::stuck).await.ok().and_then(Result::ok).unwrap_or_default();
+            stuck.retain(|Connection { peer, .. }, _| {
                 bricks.contains(&peer.ip().to_canonical()) && BRICK_PORTS.contains(&peer.port())
             });
-            for (connection, bytes) in
-                now.iter().filter(|(connection, bytes)| before.get(*connection).is_some_and(|had| had <= *bytes))
-            {
+            for (connection, bytes) in stuck {
                 let brick = connection.peer;
                 match connection.reset() {
                     Ok(()) => {
@@ -83,7 +80,6 @@ pub(super) async fn watch(shares: Arc<Shares>) {
                     Err(_) => {}
                 }
             }
-            before = now;
         }
     };
     tokio::join!(reset, resolve(&shares, &addresses));

@@ -126,10 +126,10 @@ impl Verdict<'_> {
     }
 
     /// Counts an event that tests a rule by itself.
-    fn judge(&mut self, rule: Rule, event: &Event, holds: bool) {
-        self.tested(rule, holds || !self.circumstances.excuses(rule, &[], event));
+    fn judge(&mut self, rule: Rule, earlier: &[&Event], event: &Event, holds: bool) {
+        self.tested(rule, holds || !self.circumstances.excuses(rule, earlier, event));
         if !holds {
-            self.broken(rule, &[], event, "");
+            self.broken(rule, earlier, event, "");
         }
     }
 }
@@ -139,8 +139,12 @@ pub(super) fn check<'a>(events: &[Event], circumstances: &'a Circumstances) -> V
     let scores = RULES.map(|(rule, title, tested_by)| Score { rule, title, tested: 0, tested_by, violations: 0, excused: 0 });
     let mut verdict = Verdict { scores: scores.to_vec(), findings: Vec::new(), circumstances };
     let mut by_path: BTreeMap<_, Vec<&Event>> = BTreeMap::new();
+    let mut last_creates = BTreeMap::new();
     for event in events {
-        check_alone(event, &mut verdict);
+        check_alone(event, last_creates.get(&event.client).copied(), &mut verdict);
+        if event.is_create() {
+            last_creates.insert(&event.client, event);
+        }
         if !matches!(event.what, What::Request { .. } | What::Waited) {
             by_path.entry((event.share, &event.path)).or_default().push(event);
         }
@@ -154,8 +158,9 @@ pub(super) fn check<'a>(events: &[Event], circumstances: &'a Circumstances) -> V
     verdict
 }
 
+/// `create` has opened the file that the event's client has open.
 #[expect(clippy::wildcard_enum_match_arm, reason = "other rules check the other events")]
-fn check_alone(event: &Event, verdict: &mut Verdict<'_>) {
+fn check_alone(event: &Event, create: Option<&Event>, verdict: &mut Verdict<'_>) {
     let (rule, holds) = match &event.what {
         What::Request { status: Some(status), expected, .. } => {
             (Rule::UnexpectedError, *expected || TRY_AGAIN.contains(&status.as_str()))
@@ -169,7 +174,7 @@ fn check_alone(event: &Event, verdict: &mut Verdict<'_>) {
         What::Recovered { problem, .. } => (Rule::Recovery, problem.is_none()),
         _ => return,
     };
-    verdict.judge(rule, event, holds);
+    verdict.judge(rule, create.filter(|_| rule == Rule::UnexpectedError).as_slice(), event, holds);
 }
 
 fn check_holds(events: &[&Event], verdict: &mut Verdict<'_>) {

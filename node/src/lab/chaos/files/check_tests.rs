@@ -216,16 +216,28 @@ fn only_a_node_that_is_cut_off_may_fail_a_close() {
     for happenings in [run(true, None, &[("kill", 0, 1)]), run(false, None, &[("pause", 0, 1)])] {
         assert_eq!(broken(close(), &happenings), [Rule::UnexpectedError]);
     }
-    let elsewhere = |path: &str| vec![Event { node: 2, path: path.to_owned(), ..answered_to("CLOSE", "UNEXPECTED_IO_ERROR") }];
-    assert_eq!(broken(elsewhere("file"), &run(true, None, &[("cable", 0, 1)])), [Rule::UnexpectedError]);
-    assert_eq!(broken(elsewhere("kept/file"), &run(true, None, &[("cable", 0, 1)])), [], "a damaged handle fails on every node");
-    assert_eq!(broken(elsewhere("kept/file"), &run(true, None, &[("osd-away", 0, 1)])), [Rule::UnexpectedError]);
+    let elsewhere = vec![Event { node: 2, ..answered_to("CLOSE", "UNEXPECTED_IO_ERROR") }];
+    assert_eq!(broken(elsewhere, &run(true, None, &[("cable", 0, 1)])), [Rule::UnexpectedError]);
 }
 
 #[test]
-fn an_orderly_fault_may_not_break_a_writers_own_lease() {
+fn a_durable_handle_may_fail_only_if_it_was_open_while_a_node_was_cut_off() {
+    let request = |at, request: &'static str, status: &str| {
+        let what = What::Request { request: request.into(), status: Some(status.to_owned()), expected: status == "SUCCESS" };
+        Event { path: "copies/1".to_owned(), ..event(2, at, at, what) }
+    };
+    let copy = |opened| vec![request(opened, "CREATE", "SUCCESS"), request(50, "FLUSH", "UNEXPECTED_IO_ERROR")];
+    assert_eq!(broken(copy(1), &run(true, None, &[("cable", 2, 3)])), []);
+    for (opened, fault) in [(20, ("cable", 2, 3)), (1, ("cable", 60, 61)), (1, ("osd-away", 2, 3)), (1, ("kill", 2, 3))] {
+        assert_eq!(broken(copy(opened), &run(true, None, &[fault])), [Rule::UnexpectedError], "{fault:?}");
+    }
+}
+
+#[test]
+fn only_a_node_that_is_cut_off_may_break_a_writers_own_lease() {
     let is_broken = |attached, old, faults: &[_]| !broken(vec![failed(Rule::OwnLease, 10)], &run(attached, old, faults)).is_empty();
     assert!(!is_broken(true, None, &[("pause", 8, 9)]));
+    assert!(["kill", "kill-all", "reset"].iter().all(|kind| is_broken(true, None, &[(kind, 8, 9)])));
     assert!(!is_broken(true, Some(11), &[("upgrade-older", 8, 9)]));
     assert!(is_broken(true, Some(18), &[("upgrade-older", 8, 9)]));
     assert!(is_broken(true, Some(11), &[("upgrade", 8, 9)]));

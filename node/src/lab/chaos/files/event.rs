@@ -27,6 +27,13 @@ pub(super) struct Event {
     pub(super) what: What,
 }
 
+impl Event {
+    /// True for the request with which an SMB client opens a file anew.
+    pub(super) fn is_create(&self) -> bool {
+        matches!(&self.what, What::Request { request, .. } if request == "CREATE")
+    }
+}
+
 /// What a client knows about a change that it has asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -178,7 +185,7 @@ impl Log {
 
     /// Copies the events that can break a rule, in the order in which they began.
     pub(super) fn so_far(&self) -> Vec<Event> {
-        let matters = |event: &&Event| !matches!(event.what, What::Request { expected: true, .. });
+        let matters = |event: &&Event| event.is_create() || !matches!(event.what, What::Request { expected: true, .. });
         let mut events: Vec<Event> = self.events.lock().iter().filter(matters).cloned().collect();
         events.sort_by_key(|event| event.begun);
         events

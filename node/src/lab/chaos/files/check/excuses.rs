@@ -122,7 +122,7 @@ impl Circumstances {
             (Rule::UnexpectedError, What::Request { request, status: Some(status), .. }) => {
                 let is_io_error = ["UNEXPECTED_IO_ERROR", "IO"].contains(&status.as_str());
                 NO_ROOM.contains(&status.as_str()) && self.meets(Effect::NoRoom, event.begun, event.ended)
-                    || is_io_error && self.may_have_lost_writes(request, event)
+                    || is_io_error && self.may_have_lost_writes(request, earlier.first().copied(), event)
             }
             // A lock goes through the log, so the handle of a granted lock is no longer an early one.
             (Rule::LostHandle, What::Reconnected { opened, locked: false, .. }) => {
@@ -166,17 +166,23 @@ impl Circumstances {
         counts
     }
 
-    /// True if a fence may have taken the unstored writes of the open that this request is for.
-    fn may_have_lost_writes(&self, request: &str, event: &Event) -> bool {
+    /// True if a fence may have taken the unstored writes of the open that `create` has made.
+    fn may_have_lost_writes(&self, request: &str, create: Option<&Event>, event: &Event) -> bool {
         // Only these workloads have durable handles on shares that do not sync each write.
-        // A damaged handle fails on every node.
         let is_durable = ["kept/", "copies/"].iter().any(|folder| event.path.starts_with(folder));
-        let may_be_damaged = is_durable && event.share != Some(ShareKind::Available) && !event.client.starts_with("nfs");
+        let may_be_damaged =
+            is_durable && event.share != Some(ShareKind::Available) && ["WRITE", "FLUSH", "CLOSE"].contains(&request);
         // The check does not know the node behind an address of the pool.
-        let is_hit = |fault: &Fault| event.node == 0 || fault.nodes.is_empty() || fault.nodes.contains(&event.node);
-        let mut cut_offs = self.near(event.ended).filter(|fault| self.is_attached && fault.effects.contains(&Effect::CutOff));
-        cut_offs
-            .any(|fault| may_be_damaged && ["WRITE", "FLUSH", "CLOSE"].contains(&request) || request == "CLOSE" && is_hit(fault))
+        let is_hit = |fault: &Fault, node| {
+            self.is_attached
+                && fault.effects.contains(&Effect::CutOff)
+                && (node == 0 || fault.nodes.is_empty() || fault.nodes.contains(&node))
+        };
+        // A damaged handle fails on every node, however late its client comes back.
+        let was_open =
+            |fault: &Fault| create.is_some_and(|create| fault.begun <= event.ended && create.begun <= fault.ended + AFTERMATH);
+        may_be_damaged && self.faults.iter().any(|fault| was_open(fault) && is_hit(fault, 0))
+            || request == "CLOSE" && self.near(event.ended).any(|fault| is_hit(fault, event.node))
     }
 
     fn meets(&self, effect: Effect, from: Moment, until: Moment) -> bool {
@@ -192,16 +198,19 @@ impl Circumstances {
         self.old_rule_level.is_some_and(|old| old < rule_level)
     }
 
-    /// True if a write can land after its client has moved. Such a write has to break all leases.
+    /// True if a write can land after its client has moved, on a node that cannot read the table.
+    /// Such a write has to break all leases.
     fn may_land_late(&self, at: Moment) -> bool {
         let is_old = self.starts_below(OWN_LEASE_SINCE);
-        let is_abrupt =
-            |fault: &Fault| !fault.effects.contains(&Effect::Orderly) || (is_old && fault.effects.contains(&Effect::OtherBuild));
         if self.is_attached {
-            return self.near(at).last().is_some_and(is_abrupt);
+            let has = |fault: &Fault, effect| fault.effects.contains(&effect);
+            return self
+                .near(at)
+                .last()
+                .is_some_and(|fault| has(fault, Effect::CutOff) || is_old && has(fault, Effect::OtherBuild));
         }
         // This command's own faults follow each other so closely that any of them may have moved the client.
-        is_old || self.near(at).next().is_none() || self.near(at).any(is_abrupt)
+        is_old || self.near(at).next().is_none() || self.near(at).any(|fault| !fault.effects.contains(&Effect::Orderly))
     }
 
     fn lacks_transactions(&self, at: Moment) -> bool {

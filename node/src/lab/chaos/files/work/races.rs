@@ -13,8 +13,8 @@ use super::{Work, make_folder};
 
 const SPOOL: &str = "jobs/spool";
 const TAKEN: &str = "jobs/taken";
-/// The statuses of a loser.
-const NAME_LOST: Expected = &["OBJECT_NAME_COLLISION", "EXIST"];
+/// The statuses of a loser. A node deletes a new file again if its maker's connection has ended.
+const NAME_LOST: Expected = &["OBJECT_NAME_COLLISION", "DELETE_PENDING", "EXIST"];
 const JOB_LOST: Expected = &["OBJECT_NAME_NOT_FOUND", "SHARING_VIOLATION", "DELETE_PENDING", "NOENT", "ACCESS"];
 /// The claims whose names share a folder.
 const CLAIMS_PER_FOLDER: usize = 50;
