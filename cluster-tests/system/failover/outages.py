@@ -8,7 +8,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from harness.host import equal, has, logged, run, until
+from harness import mounts
+from harness.host import equal, has, logged, run, start, until
 from harness.machines import NODES, ip
 from harness.raw import outcome
 from harness.raw_smb import Returning
@@ -19,6 +20,8 @@ from history.lab import HOSTS, POOL, STORAGES, Lab
 ALONE = "it times failovers"
 # Longer than any time after which a node or the leader acts on a call that hangs.
 OUTAGE_SECONDS = 25
+# Longer than the time after which Ceph closes a silent session.
+MINUTE_AND_MORE = 70
 # How long clients may wait for a machine that has lost its storage network or its power.
 WAIT_MAX = 20
 
@@ -129,6 +132,85 @@ def a_machine_goes_off_after_its_node_has_died(lab: Lab) -> None:
     lab.settle()
 
 
+def is_whole_or_has_failed(lab: Lab, file: DurableFile) -> None:
+    """A client that is told of success has all its data in the storage."""
+    statuses = file.finish()
+    if statuses[1] == "OK":
+        equal((lab.points[0] / file.returning.share / file.name).read_bytes(), file.data)
+    print(f"        WRITE, FLUSH and CLOSE on {file.returning.share}: {', '.join(statuses)}", flush=True)
+
+
+def the_pool_is_full(lab: Lab) -> None:
+    def set_quota(objects: int) -> None:
+        run("ceph", "osd", "pool", "set-quota", "contents", "max_objects", str(objects))
+        until("the pool's flag follows its quota", lambda: ("full_quota" in run("ceph", "osd", "pool", "ls", "detail")) == bool(objects))
+
+    files = writing_on_n2(lab, "full")
+    before = (holders(lab), blocklist())
+    with ThreadPoolExecutor() as clients:
+        set_quota(1)
+        writes = [clients.submit(lambda file: (file.append(), file.flush()), file) for file in files]
+        time.sleep(OUTAGE_SECONDS)
+        print(f"        {lab.status()['summary']}", flush=True)
+        set_quota(0)
+        print(f"        WRITE and FLUSH to the full pool: {[write.result() for write in writes]}", flush=True)
+    lab.settle()
+    for file in files:
+        is_whole_or_has_failed(lab, file)
+    equal(([file.reconnects for file in files], (holders(lab), blocklist())), ([0, 0], before))
+    equal(DurableFile("available", POOL[1], "after-full").finish(), ["OK"] * 3)
+
+
+def two_machines_are_away_for_a_minute(lab: Lab) -> None:
+    copy, available = writing_on_n2(lab, "minority")
+    with lab.fault("network", 2):
+        ip("link set port3 nomaster")
+        time.sleep(MINUTE_AND_MORE)
+        ip("link set port3 master lan")
+    equal(available.finish(), ["OK"] * 3)
+    equal((lab.points[0] / "available" / available.name).read_bytes(), available.data)
+    is_whole_or_has_failed(lab, copy)
+    lab.await_fences("Ceph evicts client.")
+
+
+def all_machines_lose_their_power(lab: Lab) -> None:
+    files = writing_on_n2(lab, "all")
+    lab.reboot(*NODES)
+    goes_on_in_time(*files, time.monotonic())
+    lab.settle()
+    equal((lab.points[0] / "available" / "all").read_bytes(), files[1].data)
+    lab.await_fences("Ceph evicts client.")
+
+
+def a_second_metadata_server_has_the_share(lab: Lab) -> None:
+    start(lab.own / "mds.log", "ceph-mds", "--id", "b", "-f")
+    run("ceph", "fs", "set", "shared", "max_mds", "2")
+    until("both metadata servers are active", lambda: run("ceph", "mds", "stat").count("up:active") == 2)
+    os.setxattr(lab.points[0] / "available", "ceph.dir.pin", b"1")
+    until("the second one has the share", lambda: "/available" in run("ceph", "tell", "mds.shared:1", "get", "subtrees"))
+    files, before = writing_on_n2(lab, "ranks"), blocklist()
+    with lab.fault("network", 2):
+        goes_on_in_time(*files, time.monotonic())
+        assert any(line.startswith(f"{HOSTS[1]}:") for line in set(blocklist()) - set(before))
+    equal((lab.points[0] / "available" / "ranks").read_bytes(), files[1].data)
+
+
+def a_local_disk_stalls() -> None:
+    point = mounts.ext4()
+    with Lab(lambda _: [point] * 3) as lab, ThreadPoolExecutor() as clients:
+        lab.serve(["plain", "available"])
+        files, before = writing_on_n2(lab, "stalled"), holders(lab)
+        run("fsfreeze", "--freeze", point)
+        try:
+            writes = [clients.submit(file.append) for file in files]
+            time.sleep(OUTAGE_SECONDS)
+            has(lab.status()["summary"], "the storage hangs on")
+        finally:
+            run("fsfreeze", "--unfreeze", point)
+        equal([write.result() for write in writes], ["OK"] * 2)
+        equal(([(file.finish(), file.reconnects) for file in files], holders(lab)), ([(["OK"] * 3, 0)] * 2, before))
+
+
 def checks() -> Checks:
     """The checks share one site, because Ceph is slow to start."""
     with Lab(STORAGES["ceph"]) as lab:
@@ -136,6 +218,9 @@ def checks() -> Checks:
         lab.await_fences("Ceph evicts client.")
         for node, address in zip(NODES, POOL, strict=True):
             lab.move(address, node)
-        of_storage = (an_osd_is_away, the_metadata_server_is_away, ceph_evicts_a_mount_by_itself)
-        for check in (*of_storage, the_leader_loses_its_storage_network, a_machine_is_back_at_once, a_machine_goes_off_after_its_node_has_died):
+        of_storage = (an_osd_is_away, the_metadata_server_is_away, the_pool_is_full, ceph_evicts_a_mount_by_itself)
+        of_one = (the_leader_loses_its_storage_network, a_machine_is_back_at_once, a_machine_goes_off_after_its_node_has_died)
+        of_several = (two_machines_are_away_for_a_minute, all_machines_lose_their_power)
+        for check in (*of_storage, *of_one, *of_several, a_second_metadata_server_has_the_share):
             yield check.__name__, partial(check, lab)
+    yield "a_local_disk_stalls", a_local_disk_stalls

@@ -32,6 +32,15 @@ def local() -> list[Path]:
     return [folder("local")] * 3
 
 
+def ext4() -> Path:
+    """A small file system of its own, for a test that stalls it."""
+    image, point = folder("image") / "ext4", folder("disk")
+    run("truncate", "-s", "32M", image)
+    run("mkfs.ext4", "-q", "-b", "4096", image)
+    run("mount", "-o", "loop", image, point)
+    return point
+
+
 def fuse() -> list[Path]:
     backing = folder("backing")
     return [view(backing) for _ in range(3)]

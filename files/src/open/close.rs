@@ -147,8 +147,9 @@ impl Open {
                 service.table.fetch_owed();
                 return Err(Error::Unavailable);
             }
-            Ok(None) => {
-                // Another machine has renamed it, and the table knows its path.
+            Ok(None) | Err(storage::Error::Unavailable) => {
+                // Another machine has renamed the file, and the table knows its path. Or another
+                // node keeps the folder's lock during an outage of the storage.
                 return caller.wait_for_storage(service.delete(&self.share, self.key.clone(), &self.handle.table_path())).await;
             }
             Ok(Some(synced)) => {

@@ -34,7 +34,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 const SLOW_AFTER: Duration = Duration::from_secs(2);
 /// How long the node may be cut off before it asks for its fence. A shorter cut only delays
 /// clients, whereas an eviction loses the mount's unstored writes.
-const CUT_MAX: Duration = Duration::from_secs(7);
+pub(super) const CUT_MAX: Duration = Duration::from_secs(7);
 /// The node forgets a peer after this long without a connection, unless it is cut off from the
 /// peer.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(30);

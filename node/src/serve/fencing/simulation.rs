@@ -11,6 +11,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use smb::{Outage, Round};
 
 use super::decision::{Answer, Facts, Fences, Step, decide};
+use super::reach::CUT_MAX;
 
 /// Times of the model, in seconds.
 const SILENCE: u64 = 5;
@@ -35,6 +36,8 @@ enum Fault {
     Power,
     /// The node is paused, and Ceph's monitors are away for the whole run.
     PauseWithoutMonitors,
+    /// The node leads, and has lost only its network to Ceph.
+    LeaderWithoutStorage,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,6 +50,8 @@ enum Flaw {
     KeepsOldSession,
     /// The leader stops asking a node once its fence has begun.
     StopsAsking,
+    /// A leader that cannot reach Ceph keeps its leadership.
+    KeepsLeadership,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,8 +78,8 @@ struct Run {
 
 impl Run {
     fn new(dice: &mut StdRng, flaw: Option<Flaw>) -> Run {
-        use Fault::{Cable, MountHangs, PauseWithoutMonitors, Power, StorageAway};
-        let fault = [StorageAway, MountHangs, Cable, Power, PauseWithoutMonitors][dice.random_range(0..5)];
+        use Fault::{Cable, LeaderWithoutStorage, MountHangs, PauseWithoutMonitors, Power, StorageAway};
+        let fault = [StorageAway, MountHangs, Cable, Power, PauseWithoutMonitors, LeaderWithoutStorage][dice.random_range(0..6)];
         let longest = if fault == PauseWithoutMonitors { 15 } else { 90 };
         let (ends_at, resends, start, outage) = (dice.random_range(1..longest), dice.random(), Instant::now(), Outage::default());
         Run {
@@ -96,7 +101,7 @@ impl Run {
     }
 
     fn is_silent(&self, now: u64) -> bool {
-        now < self.ends_at && !matches!(self.fault, Fault::StorageAway | Fault::MountHangs)
+        now < self.ends_at && !matches!(self.fault, Fault::StorageAway | Fault::MountHangs | Fault::LeaderWithoutStorage)
     }
 
     /// One second of the node and its mount.
@@ -148,7 +153,9 @@ impl Run {
         }
         let fences = Fences { has_any: true, ends_calls: true };
         let step = decide(Facts { fences, is_lost, waited: Duration::from_secs(now), answer: self.answer(now) });
-        let reaches_ceph = self.fault != Fault::PauseWithoutMonitors;
+        let has_handed_over = now >= CUT_MAX.as_secs() && self.flaw != Some(Flaw::KeepsLeadership);
+        let is_cut_off = self.fault == Fault::LeaderWithoutStorage && now < self.ends_at && !has_handed_over;
+        let reaches_ceph = self.fault != Fault::PauseWithoutMonitors && !is_cut_off;
         match (self.fence_began, step) {
             (Some(began), _) if reaches_ceph && now >= began + EVICTION => (self.evicted, self.released) = (true, true),
             (Some(_), Step::Release) => self.released = !reaches_ceph && self.flaw != Some(Flaw::StopsAsking),
@@ -193,6 +200,7 @@ fn each_mended_fault_is_found_when_it_is_put_back() {
         (Flaw::KeepsCallsInKernel, Violation::LandsLate),
         (Flaw::KeepsOldSession, Violation::WaitsTooLong),
         (Flaw::StopsAsking, Violation::WaitsTooLong),
+        (Flaw::KeepsLeadership, Violation::WaitsTooLong),
     ] {
         assert_eq!(first_violation(Some(flaw)).map(|(_, found)| found), Some(violation), "{flaw:?}");
     }
