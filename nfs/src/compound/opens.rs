@@ -159,6 +159,8 @@ impl Compound {
         let made = match (folder.create(caller, name, how.guarded, request).await, found) {
             // The verifier fits, and the open of the client's first try is in the way.
             (Err(Error::Rejected(Rejection::SharingViolation)), Some(found)) if is_held(&found) => return Ok((found, None, true)),
+            // The node of the first try is removing the file that it has made.
+            (Err(Error::Rejected(Rejection::DeletePending)), _) if self.repeated.is_some() => return Err(Status::DELAY),
             (made, _) => made?,
         };
         let (inode, is_new) = (made.open.inode_in(&folder.share), made.action == CreateAction::Created || how.guarded);

@@ -30,7 +30,7 @@ impl FenceNode {
     ///
     /// The node never runs the fence command here, because an operator may be working on the
     /// machine.
-    pub(super) async fn evict_absent(&self, (own, shares): (ServerId, &Shares), evicted: &mut BTreeSet<u64>) {
+    pub(super) async fn evict_absent(&self, own: ServerId, shares: &Shares, evicted: &mut BTreeSet<u64>) {
         let Ok(table) = self.table(Consistency::Linearizable).await else { return };
         let absent = table.servers.iter().filter(|(server, fencing)| {
             **server != own && !table.alive.contains(server) && fencing.phase == FencePhase::Armed && fencing.quarantine.is_none()

@@ -137,12 +137,12 @@ impl Ceph {
     /// Evicts a mount. Returns once the mount is on the blocklist, or no metadata server has a
     /// session of it.
     ///
-    /// `has_reached` is set once a command has succeeded, which proves that Ceph's monitors answer.
+    /// `may_have_begun` is set once a command has succeeded, which proves that Ceph's monitors answer.
     /// Until then the caller assumes that dropping the future cancels the eviction.
-    pub(super) async fn evict(&self, mount: &CephMount, session: &CephSession, has_reached: &AtomicBool) -> Result<(), String> {
+    pub(super) async fn evict(&self, mount: &CephMount, session: &CephSession, may_have_begun: &AtomicBool) -> Result<(), String> {
         self.check_cluster(mount).await?;
-        let ranks = self.ranks().inspect_ok(|_| has_reached.store(true, Ordering::SeqCst));
-        let first = self.evict_at(mount, session).inspect_ok(|()| has_reached.store(true, Ordering::SeqCst));
+        let ranks = self.ranks().inspect_ok(|_| may_have_begun.store(true, Ordering::SeqCst));
+        let first = self.evict_at(mount, session).inspect_ok(|()| may_have_begun.store(true, Ordering::SeqCst));
         // A failure of the first attempt is not final, because the session's rank may be gone.
         let (ranks, first) = tokio::join!(ranks, first);
         if first.is_ok() && self.is_blocked(session).await? {

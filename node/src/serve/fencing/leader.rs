@@ -87,7 +87,7 @@ impl FenceNode {
     }
 
     /// Asks a server's node for its calls to the storage. None if the node does not answer.
-    async fn ask(&self, (server, mounts): (ServerId, &Mounts), lost: Option<Incarnation>) -> Option<pb::AwaitCallsResponse> {
+    async fn ask(&self, server: ServerId, mounts: &Mounts, lost: Option<Incarnation>) -> Option<pb::AwaitCallsResponse> {
         let (node, may_lose_power) = (mounts.node, mounts.has_command && !mounts.are_evictable());
         let request = pb::AwaitCallsRequest { server: server.get(), lost_incarnation: lost.map(Incarnation::get) };
         if node == self.coordinator.node() {
@@ -100,10 +100,17 @@ impl FenceNode {
 
     /// Returns if a lost node reports no calls before its eviction has reached Ceph, as when the
     /// monitors are away. Otherwise the future never ends.
-    async fn until_needless(&self, of: (ServerId, &Mounts), lost: Option<Incarnation>, can_hit: &AtomicBool) {
-        while lost.is_some() && !can_hit.load(Ordering::SeqCst) {
+    async fn until_node_has_no_calls(
+        &self,
+        server: ServerId,
+        mounts: &Mounts,
+        lost: Option<Incarnation>,
+        may_have_begun: &AtomicBool,
+    ) {
+        while lost.is_some() && !may_have_begun.load(Ordering::SeqCst) {
             sleep(RETRY_AFTER).await;
-            if answer_of(self.ask(of, lost).await.as_ref()) == Answer::NoCalls && !can_hit.load(Ordering::SeqCst) {
+            if answer_of(self.ask(server, mounts, lost).await.as_ref()) == Answer::NoCalls && !may_have_begun.load(Ordering::SeqCst)
+            {
                 return;
             }
         }
@@ -143,7 +150,7 @@ impl Case {
             }
             return self.fence(&mounts, fencing).await;
         }
-        let calls = self.node.ask((self.server, &mounts), lost).await;
+        let calls = self.node.ask(self.server, &mounts, lost).await;
         let answer = answer_of(calls.as_ref());
         if let Some(calls) = calls.as_ref().filter(|calls| answer != Answer::NoCalls && !calls.any_file && !is_under_way) {
             let except = calls.files.iter().filter_map(|file| convert::file_key(Some(file)).ok()).collect();
@@ -201,12 +208,12 @@ impl Case {
         // The entry shows that a majority follows this leader. So two halves of a cluster never fence each other.
         self.enter(FenceOrder::Begin).await?;
         // An earlier attempt, or an earlier leader, may have reached Ceph.
-        let can_hit = AtomicBool::new(fencing.phase == FencePhase::UnderWay);
+        let may_have_begun = AtomicBool::new(fencing.phase == FencePhase::UnderWay);
         let (leader, server) = (Arc::clone(&self.node), self.server);
         let done = tokio::select! {
             biased;
-            done = self.run_fence(mounts, &can_hit) => Some(done),
-            () = leader.until_needless((server, mounts), lost, &can_hit) => None,
+            done = self.run_fence(mounts, &may_have_begun) => Some(done),
+            () = leader.until_node_has_no_calls(server, mounts, lost, &may_have_begun) => None,
             // That kills the fence's program, which could otherwise hit a machine that has come back.
             () = leader.until_relieved_of(server, number) => return Ok(()),
         };
@@ -235,16 +242,16 @@ impl Case {
 
     /// Evicts the node's mounts of CephFS, and runs the command if that is not enough. Says what it has done.
     ///
-    /// `can_hit` is set once dropping the future may no longer stop the fence.
-    async fn run_fence(&mut self, mounts: &Mounts, can_hit: &AtomicBool) -> Result<String, String> {
+    /// `may_have_begun` is set once dropping the future may no longer stop the fence.
+    async fn run_fence(&mut self, mounts: &Mounts, may_have_begun: &AtomicBool) -> Result<String, String> {
         let sessions = mounts.ceph.iter().filter_map(|(mount, session)| Some((mount, session.as_ref()?)));
-        let evictions = join_all(sessions.map(|(mount, session)| self.node.ceph.evict(mount, session, can_hit))).await;
+        let evictions = join_all(sessions.map(|(mount, session)| self.node.ceph.evict(mount, session, may_have_begun))).await;
         let evicted = evictions.into_iter().collect::<Result<Vec<()>, String>>().map(|all| all.len() as u64);
         let said = |number| format!("Ceph has evicted {}", count(number, "mount"));
         match (evicted, mounts.has_command) {
             (Ok(number), has_command) if number > 0 && (mounts.are_evictable() || !has_command) => Ok(said(number)),
             (_, true) => {
-                can_hit.store(true, Ordering::SeqCst);
+                may_have_begun.store(true, Ordering::SeqCst);
                 self.run_command(mounts.node).await
             }
             (Ok(_), false) => Err("it has no fence".to_owned()),

@@ -61,7 +61,7 @@ impl Peers {
         self.cut_since.values().any(|since| now - *since >= CUT_MAX)
     }
 
-    async fn list(&mut self, members: &[String]) {
+    async fn refresh(&mut self, members: &[String]) {
         let (now, connected) =
             (Instant::now(), spawn_blocking(connections::peers).await.ok().and_then(Result::ok).unwrap_or_default());
         let is_node = |peer: &SocketAddr| members.iter().any(|member| member.ends_with(&format!(":{}", peer.port())));
@@ -118,12 +118,12 @@ impl FenceNode {
             }
             let (members, begun) = (self.other_members().await, Instant::now());
             if peers.listed_at.is_none_or(|at| at.elapsed() >= LIST_EVERY) {
-                peers.list(&members).await;
+                peers.refresh(&members).await;
             }
             let is_slow = has_slow_call(&shares);
             silent = peers.silent(is_slow || !silent.is_empty()).await;
             if is_slow && silent.is_empty() && peers.known.values().any(|(_, is_daemon)| *is_daemon) {
-                self.evict_absent((server, &shares), &mut evicted).await;
+                self.evict_absent(server, &shares, &mut evicted).await;
             }
             let (witnesses, is_slow_elsewhere) = self.greet_elsewhere(&members, &silent).await;
             shares.note_ceph_daemon_away(witnesses.values().any(|count| *count == 0));
