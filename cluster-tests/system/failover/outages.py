@@ -129,7 +129,10 @@ def a_machine_goes_off_after_its_node_has_died(lab: Lab) -> None:
         ip("link set port2 master lan")
         with contextlib.suppress(OSError):
             held.close()
+    # The node would do that itself, but this test cannot start it on a mount that fails.
+    run("ceph", "osd", "blocklist", "clear")
     lab.settle()
+    lab.await_fences("Ceph evicts client.")
 
 
 def is_whole_or_has_failed(lab: Lab, file: DurableFile) -> None:
@@ -182,7 +185,7 @@ def all_machines_lose_their_power(lab: Lab) -> None:
     lab.await_fences("Ceph evicts client.")
 
 
-def a_second_metadata_server_has_the_share(lab: Lab) -> None:
+def a_machine_is_lost_with_two_metadata_servers(lab: Lab) -> None:
     start(lab.own / "mds.log", "ceph-mds", "--id", "b", "-f")
     run("ceph", "fs", "set", "shared", "max_mds", "2")
     until("both metadata servers are active", lambda: run("ceph", "mds", "stat").count("up:active") == 2)
@@ -221,6 +224,6 @@ def checks() -> Checks:
         of_storage = (an_osd_is_away, the_metadata_server_is_away, the_pool_is_full, ceph_evicts_a_mount_by_itself)
         of_one = (the_leader_loses_its_storage_network, a_machine_is_back_at_once, a_machine_goes_off_after_its_node_has_died)
         of_several = (two_machines_are_away_for_a_minute, all_machines_lose_their_power)
-        for check in (*of_storage, *of_one, *of_several, a_second_metadata_server_has_the_share):
+        for check in (*of_storage, *of_one, *of_several, a_machine_is_lost_with_two_metadata_servers):
             yield check.__name__, partial(check, lab)
     yield "a_local_disk_stalls", a_local_disk_stalls
