@@ -287,10 +287,12 @@ impl Compound {
             Box::pin(self.end_wish()).await?;
         }
         // A fence has caused the error, so the client can repeat the request. A failed COMMIT has changed the write verifier.
-        if done == Err(Status::IO)
-            && op != Op::Close
-            && export.as_ref().is_some_and(|export| self.life.service.is_cut_off_from(&export.share))
-        {
+        let is_of_fence = |share| match done {
+            Err(Status::IO) => op != Op::Close && self.life.service.is_cut_off_from(share),
+            Err(Status::STALE | Status::NOENT) => self.life.service.may_miss_files_of(share),
+            _ => false,
+        };
+        if export.as_ref().is_some_and(|export| is_of_fence(&export.share)) {
             done = Err(Status::DELAY);
         }
         done = done.map_err(|status| status.with_cause(waiter.no_room));

@@ -7,7 +7,7 @@ from functools import partial
 from pathlib import Path
 
 from harness.host import run, until
-from harness.options import OPTIONS
+from harness.options import OPTIONS, require_known
 from harness.runner import Checks
 from history.lab import HOSTS, STORAGES, Lab
 
@@ -47,6 +47,10 @@ def compare(storage: str) -> None:
     medians = [[statistics.median(times) for times in zip(*own, strict=True)] for own in zip(*rounds, strict=True)]
     for name, (copied, stored) in zip(loads, medians, strict=True):
         print(f"        {LARGE_MIB} MiB, {name}: copied in {copied:.2f} s ({copied / medians[0][0]:.2f} times), stored in {stored:.2f} s", flush=True)
+
+
+def validate() -> None:
+    require_known("--storage", OPTIONS.storage, STORAGES)
 
 
 def checks() -> Checks:

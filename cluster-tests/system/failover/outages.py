@@ -129,7 +129,7 @@ def a_machine_goes_off_after_its_node_has_died(lab: Lab) -> None:
         ip("link set port2 master lan")
         with contextlib.suppress(OSError):
             held.close()
-    # The node would do that itself, but this test cannot start it on a mount that fails.
+    # A node takes its mount off the blocklist, but this test cannot start one on a mount that fails.
     run("ceph", "osd", "blocklist", "clear")
     lab.settle()
     lab.await_fences("Ceph evicts client.")

@@ -50,7 +50,11 @@ def boot(number: int, script: str, taps: list[str], *options: str) -> tuple[subp
     links = [f"vec{index}:transport=tap,ifname={tap},depth=128,gro=1" for index, tap in enumerate(taps)]
     usual = f"root=/dev/root rootfstype=hostfs ro mem=1G uml_dir={own} con=null con0=null,fd:1 init={own}/init"
     kernel = start(own / "console", "setsid", OPTIONS.kernel / "usr/bin/linux.uml", *usual.split(), *links, *options)
-    until("the guest has started", (own / "output").exists)
+    try:
+        until("the guest has started", (own / "output").exists)
+    except AssertionError:
+        os.killpg(kernel.pid, signal.SIGKILL)
+        raise
     return kernel, own
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from harness.guest import Linux, booted
 from harness.host import equal
 from harness.machines import holders
-from harness.options import OPTIONS
+from harness.options import OPTIONS, require_known
 from harness.runner import Checks
 
 from history import verifier
@@ -44,6 +44,10 @@ def contents_survive_kills(storage: str) -> None:
     print(f"        Linux {release}, {kills} kills: {verified} MiB verified, failed calls: {dict(errors) or 'none'}", flush=True)
     equal([wrong for tally in tallies for wrong in tally.wrong], [])
     assert kills and all(tally.verified_bytes for tally in tallies), "a program has verified nothing"
+
+
+def validate() -> None:
+    require_known("--storage", OPTIONS.storage, STORAGES)
 
 
 def checks() -> Checks:

@@ -9,6 +9,7 @@ from harness.guest import guest
 from harness.host import equal, run, until
 from harness.kinds import on_machines
 from harness.machines import NODES, V4, holders, ip, on
+from harness.options import OPTIONS
 
 QUERY_NETWORK_INTERFACE_INFO, RSS = 0x1401FC, 1
 # The cluster and the pool are in 10.0.0.0/24. Each node has a further link to each of these networks.
@@ -92,7 +93,7 @@ def check_linux_copies_over_two_links_and_loses_one() -> None:
             ip("link set eth2of1 down")
             has_said("noticed")
             # An older client goes on choosing the lost channel, and waits until it can bind that to the session again.
-            if tuple(map(int, run("linux.uml", "--version").split(".")[:2])) < SKIPS_LOST_CHANNELS:
+            if tuple(map(int, run(OPTIONS.kernel / "usr/bin/linux.uml", "--version").split(".")[:2])) < SKIPS_LOST_CHANNELS:
                 ip("link set eth2of1 up")
             has_said("survived")
         for name in ("first", "second"):

@@ -65,7 +65,7 @@ impl Share {
         let file = found.as_ref().map(|handle| handle.key());
         let request = Reconnect { session: caller.session, open, file, create_guid, persistent, lease };
         if path.is_none() && !persistent && self.volume.mount().is_of_ceph() {
-            found = open_before_reconnect(caller, self, request.clone()).await?;
+            await_old_mount(caller, self, request.clone()).await?;
         }
         let mut reconnected = caller.service.table.reconnect(request.clone()).await;
         if let (Err(CallError::Rejected(Rejection::InvalidParameter)), Some(path)) = (&reconnected, &path)
@@ -83,15 +83,15 @@ impl Share {
 ///
 /// On CephFS that waits until the client's old mount has stored the file. If that mount is evicted
 /// instead, only the opens that the table still keeps are marked as damaged (docs/outages.md).
-async fn open_before_reconnect(caller: &mut Caller<'_>, share: &Share, request: Reconnect) -> Result<Option<Box<Handle>>> {
+async fn await_old_mount(caller: &mut Caller<'_>, share: &Share, request: Reconnect) -> Result<()> {
     let service = Arc::clone(&caller.service);
-    let Some(near) = &service.near else { return Ok(None) };
+    let Some(near) = &service.near else { return Ok(()) };
     let known = near.read_newest(move |state| state.paths_for_reconnect(&request)).await.ok_or(Error::Unavailable)?;
-    let Some((file, paths)) = known else { return Ok(None) };
-    match caller.wait_for_storage(service.open_known(share, &file, paths)).await {
-        Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied) => Ok(None),
-        handle => Ok(Some(Box::new(handle?))),
+    if let Some((file, paths)) = known {
+        // The reconnect opens the file again, by its client's name, and handles any error there.
+        drop(caller.wait_for_storage(service.open_known(share, &file, paths)).await);
     }
+    Ok(())
 }
 
 /// The file of the open that a reconnect names, if its client may know it by this path. A rename may have been made without the client's knowledge,
@@ -159,7 +159,10 @@ async fn serve_again(
     };
     let (handle, reader, known) = match caller.wait_for_storage(opened).await {
         Ok(opened) => opened,
-        Err(error @ (Io(_) | Busy | Exhausted | Unavailable)) if durable.is_some() => {
+        Err(error)
+            if durable.is_some()
+                && (matches!(error, Io(_) | Busy | Exhausted | Unavailable) || service.may_miss_files_of(share)) =>
+        {
             // The file may well be there. With the end of the session, the table keeps the open for the client's next try.
             caller.waiter.disconnect();
             return Err(error.into());

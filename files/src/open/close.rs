@@ -158,7 +158,7 @@ impl Open {
             }
             // A directory in which something was made meanwhile stays, and who wanted it gone is not told (MS-FSA 2.1.5.5).
             Err(storage::Error::NotEmpty) => caller.audit_open(self, "undelete", None),
-            Err(storage::Error::NotFound) => {}
+            Err(storage::Error::NotFound) if !service.may_miss_files_of(&self.share) => {}
             Err(error) => {
                 caller.audit_open(self, "delete", None);
                 tracing::warn!(file = %self.key, %error, "cannot delete a file at its last close; the file remains");

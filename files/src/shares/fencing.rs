@@ -289,6 +289,13 @@ impl Service {
         share.volume.mount().is_remote() && (is_suspended || share.is_withdrawn() || self.is_lost() || self.shares.is_cut_off())
     }
 
+    /// True if a call to this share may have failed with `ENOENT` although its file exists. An
+    /// evicted `ceph-fuse` gives that error for each stat.
+    #[doc(hidden)]
+    pub fn may_miss_files_of(&self, share: &Share) -> bool {
+        share.volume.mount().is_of_ceph() && self.is_cut_off_from(share)
+    }
+
     /// Syncs the opens of a session that is about to end. Returns once the storage has their
     /// writes, or the table knows that the writes are lost. On a local disk it does not wait.
     pub(crate) async fn store_writes_of(&self, session: SessionId) {

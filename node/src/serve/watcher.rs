@@ -119,12 +119,15 @@ fn spawn() -> io::Result<(Child, UnixDatagram)> {
     Ok((command.stdin(theirs).stdout(Stdio::null()).spawn()?, UnixDatagram::from_std(own.into())?))
 }
 
-/// The folder of one share on each remote mount. A share that is no longer served counts too,
-/// because its mount may have lost writes.
+/// The folder of one share on each remote mount. While any writes are unstored, a share that is no
+/// longer served counts too, because its mount may have lost them.
 fn remote_mounts(shares: &Shares) -> Vec<String> {
     let remote = shares.iter().filter(|slot| slot.storage().is_some_and(|kind| kind != Storage::Local));
+    let (served, others): (Vec<_>, Vec<_>) = remote.partition(|slot| slot.served_now().is_some());
+    // The last folder of a mount stays in the map, and that of a served share is sure to exist.
+    let slots = others.into_iter().filter(|_| shares.unstored_opens() > 0).chain(served);
     let folders: BTreeMap<_, _> =
-        remote.filter_map(|slot| Some((slot.write_cache()?, slot.config().path.to_str()?.to_owned()))).collect();
+        slots.filter_map(|slot| Some((slot.write_cache()?, slot.config().path.to_str()?.to_owned()))).collect();
     folders.into_values().take(MOUNTS_MAX).collect()
 }
 

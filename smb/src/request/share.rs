@@ -43,9 +43,11 @@ impl Context {
 
     /// Has the client try again after an error that a fence has caused. FLUSH and CLOSE keep theirs, because answered writes may be lost.
     pub(crate) fn as_outage(&self, share: &Share, status: NtStatus) -> NtStatus {
-        let can_be_repeated =
-            status == NtStatus::UNEXPECTED_IO_ERROR && !matches!(self.header.command, Command::Flush | Command::Close);
-        if can_be_repeated && self.life.service.is_cut_off_from(share) { NtStatus::FILE_NOT_AVAILABLE } else { status }
+        let is_missing = [NtStatus::OBJECT_NAME_NOT_FOUND, NtStatus::OBJECT_PATH_NOT_FOUND].contains(&status);
+        let is_of_fence = status == NtStatus::UNEXPECTED_IO_ERROR && self.life.service.is_cut_off_from(share)
+            || is_missing && self.life.service.may_miss_files_of(share);
+        let can_be_repeated = !matches!(self.header.command, Command::Flush | Command::Close);
+        if is_of_fence && can_be_repeated { NtStatus::FILE_NOT_AVAILABLE } else { status }
     }
 
     /// Counts the answered request, and writes its lines of the audit log.

@@ -26,7 +26,7 @@ impl FenceNode {
     /// Evicts the mounts of each machine that is off and has no file in quarantine.
     ///
     /// The node calls this when it has a slow call although all daemons of Ceph answer. `evicted`
-    /// has the client ids whose eviction this node has already attempted.
+    /// has the client ids that this node has already evicted.
     ///
     /// The node never runs the fence command here, because an operator may be working on the
     /// machine.
@@ -61,8 +61,8 @@ impl FenceNode {
         let members = self.coordinator.status().await.map(|status| status.members).unwrap_or_default();
         let Some(member) = members.into_iter().find(|member| member.node == mounts.node) else { return false };
         // A slow name server says nothing about the machine.
-        let Ok(addresses) = lookup_host(&member.member.address).await.map(Vec::from_iter) else { return false };
-        let connected = timeout(REFUSES_WITHIN, TcpStream::connect(addresses.as_slice())).await;
+        let Ok(Ok(addresses)) = timeout(REFUSES_WITHIN, lookup_host(&member.member.address)).await else { return false };
+        let connected = timeout(REFUSES_WITHIN, TcpStream::connect(Vec::from_iter(addresses).as_slice())).await;
         connected.map_or(true, |connected| connected.is_err_and(|error| error.kind() == ErrorKind::HostUnreachable))
     }
 

@@ -53,13 +53,14 @@ impl LostBricks {
 /// Runs until the process ends.
 pub(super) async fn watch(shares: Arc<Shares>) {
     let addresses = tokio::sync::watch::Sender::new(BTreeMap::new());
-    let mut has_warned = false;
+    let (mut before, mut has_warned) = (BTreeMap::new(), false);
     let reset = async {
         let mut lost = LostBricks { peers: BTreeSet::new(), cut_off_at: Instant::now() };
         loop {
             sleep(LOOK_EVERY).await;
             lost.look(&shares).await;
             if addresses.borrow().is_empty() || !shares.is_cut_off() || shares.volumes_at_work().is_empty() {
+                before.clear();
                 continue;
             }
             let bricks: BTreeSet<IpAddr> = addresses.borrow().values().flatten().copied().collect();
@@ -67,7 +68,11 @@ pub(super) async fn watch(shares: Arc<Shares>) {
             stuck.retain(|Connection { peer, .. }, _| {
                 bricks.contains(&peer.ip().to_canonical()) && BRICK_PORTS.contains(&peer.port())
             });
-            for (connection, bytes) in stuck {
+            // A busy brick can close its window for a moment, so one look is not enough.
+            let earlier = std::mem::replace(&mut before, stuck.clone());
+            for (connection, bytes) in
+                stuck.into_iter().filter(|(connection, bytes)| earlier.get(connection).is_some_and(|had| had <= bytes))
+            {
                 let brick = connection.peer;
                 match connection.reset() {
                     Ok(()) => {

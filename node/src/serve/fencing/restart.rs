@@ -43,14 +43,12 @@ impl FenceNode {
         self.has_settled_restart.store(true, Ordering::Relaxed);
     }
 
-    /// Settles the mounts of an SMB server that this node ran before its restart, and no longer
-    /// runs. Returns false if the table cannot be read.
+    /// Reports the unstored writes of an SMB server as lost that this node ran before its restart,
+    /// and no longer runs. Returns false if the report may not have reached the table.
     pub(super) async fn settle_former_server(&self, server: ServerId) -> bool {
         let Some((lost, _)) = self.lost_mounts(server).await else { return false };
-        if let Some(mounts) = lost.filter(|mounts| mounts.node == self.coordinator.node()) {
-            self.settle_mounts(server, mounts).await;
-        }
-        true
+        let is_own = lost.is_some_and(|mounts| mounts.node == self.coordinator.node());
+        !(is_own && self.knows_outages()) || self.order(server, FenceOrder::LoseWrites).await.is_ok()
     }
 
     /// Returns the server's declared mounts if one of its incarnations is in quarantine, and

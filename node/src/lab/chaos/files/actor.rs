@@ -16,7 +16,7 @@ use super::event::{Event, Outcome, What};
 use super::pace::Pacer;
 use super::world::World;
 
-/// How long a client waits for an answer before it tries another node. No fault lasts as long.
+/// How long a client waits for an answer before it tries another node.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 /// Some clients of a cluster with a pool give up so soon that their request can land after they have left.
 const HASTY_ANSWER_WITHIN: Duration = Duration::from_secs(8);

@@ -158,7 +158,7 @@ pub(super) fn check<'a>(events: &[Event], circumstances: &'a Circumstances) -> V
     verdict
 }
 
-/// `create` has opened the file that the event's client has open.
+/// `create` is the latest CREATE of the event's client.
 #[expect(clippy::wildcard_enum_match_arm, reason = "other rules check the other events")]
 fn check_alone(event: &Event, create: Option<&Event>, verdict: &mut Verdict<'_>) {
     let (rule, holds) = match &event.what {

@@ -209,7 +209,7 @@ impl Circumstances {
                 .last()
                 .is_some_and(|fault| has(fault, Effect::CutOff) || is_old && has(fault, Effect::OtherBuild));
         }
-        // This command's own faults follow each other so closely that any of them may have moved the client.
+        // This command's own faults overlap, so any abrupt one may have cost a node the majority.
         is_old || self.near(at).next().is_none() || self.near(at).any(|fault| !fault.effects.contains(&Effect::Orderly))
     }
 
