@@ -62,7 +62,7 @@ impl FenceNode {
         let Some(member) = members.into_iter().find(|member| member.node == mounts.node) else { return false };
         // A slow name server says nothing about the machine.
         let Ok(Ok(addresses)) = timeout(REFUSES_WITHIN, lookup_host(&member.member.address)).await else { return false };
-        let connected = timeout(REFUSES_WITHIN, TcpStream::connect(Vec::from_iter(addresses).as_slice())).await;
+        let connected = timeout(REFUSES_WITHIN, TcpStream::connect(addresses.collect::<Vec<_>>().as_slice())).await;
         connected.map_or(true, |connected| connected.is_err_and(|error| error.kind() == ErrorKind::HostUnreachable))
     }
 

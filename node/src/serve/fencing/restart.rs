@@ -92,7 +92,7 @@ impl FenceNode {
     /// Evicts the session of a mount that is gone, since other mounts wait for its capabilities.
     /// True if the mount may have lost writes.
     async fn evict_if_gone(&self, threads: &Threads, mount: &CephMount, session: Option<&CephSession>, all: &Mounts) -> bool {
-        let (looked, caches) = (mount.clone(), Vec::from_iter(all.caches.iter().copied()));
+        let (looked, caches) = (mount.clone(), all.caches.iter().copied().collect::<Vec<_>>());
         let is_gone = threads.run(move || looked.is_gone(&caches)).await;
         let Some(session) = session.filter(|_| is_gone == Ok(true)) else { return is_gone != Ok(false) };
         let (client, mut has_told) = (mount.client, false);

@@ -255,6 +255,8 @@ fn changes_of_names_may_race_only_until_the_upgrade_to_transactions() {
         vec![missing(1), failed(Rule::StreamDeleted, 1), lost_handle(1, true, true), raced(1, None, Done), raced(2, None, Done)];
     assert_eq!(broken(races.clone(), &upgraded(11)), []);
     assert_eq!(broken(races, &upgraded(12)).len(), 4);
+    let refused = vec![answered_to("reconnect", "INVALID_PARAMETER")];
+    assert_eq!((broken(refused.clone(), &upgraded(11)), broken(refused, &upgraded(12))), (vec![], vec![Rule::UnexpectedError]));
     let claim = |client| event(client, 1, 2, What::Raced { creates: true, leaves: Some("a".to_owned()), outcome: Done });
     let others = vec![
         claim(1),

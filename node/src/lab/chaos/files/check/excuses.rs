@@ -228,6 +228,11 @@ fn needs_transactions(rule: Rule, earlier: &[&Event], event: &Event) -> bool {
         (Rule::Race, What::Left { before: Some(_), .. }) => {
             earlier.iter().any(|attempt| matches!(attempt.what, What::Raced { outcome: Outcome::Unknown, .. }))
         }
+        // The table has another path for a handle whose rename was interrupted. The rule for lost
+        // handles judges the same answer.
+        (Rule::UnexpectedError, What::Request { request, status: Some(status), .. }) if request == "reconnect" => {
+            status == "INVALID_PARAMETER"
+        }
         // The opens with which a node guards a change of names are in the way of other clients.
         (Rule::UnexpectedError, What::Request { status: Some(status), .. }) => {
             ["saves/", "jobs/", "streams/"].iter().any(|folder| event.path.starts_with(folder))
