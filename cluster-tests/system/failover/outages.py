@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import signal
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -96,7 +97,13 @@ def the_leader_loses_its_storage_network(lab: Lab) -> None:
 
 def a_machine_is_back_at_once(lab: Lab) -> None:
     files, begun = writing_on_n2(lab, "reboot"), time.monotonic()
-    lab.reboot(2)
+    # The machine's kernel acknowledges this write, so its client has nothing to send again and only waits.
+    lab.running[2].send_signal(signal.SIGSTOP)
+    with ThreadPoolExecutor() as clients:
+        write = clients.submit(files[1].append)
+        time.sleep(0.3)
+        lab.reboot(2)
+        equal(write.result(), "OK")
     goes_on_in_time(*files, begun)
     lab.settle()
     sessions = json.loads(run("ceph", "tell", "mds.shared:0", "client", "ls"))
