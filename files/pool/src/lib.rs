@@ -48,8 +48,16 @@ const BACKLOG: u32 = 65_535;
 /// How long a node that is drained or stops waits until it has given its addresses away.
 const DRAIN_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// The local and the client's end of each connection, by the node that has reported it.
-type Reported = BTreeMap<NodeId, Vec<(SocketAddr, SocketAddr)>>;
+/// The last report of each node that had any connections.
+type Reported = BTreeMap<NodeId, Report>;
+
+#[derive(Debug)]
+struct Report {
+    /// The local and the client's end of each connection.
+    connections: Vec<(SocketAddr, SocketAddr)>,
+    /// The node has reported no connections since. After a reboot, these clients may still wait.
+    is_former: bool,
+}
 
 /// A listener for clients, with a long queue.
 #[doc(hidden)]
@@ -201,9 +209,9 @@ impl NearPool for Pool {
         connections.retain(|(local, _)| addresses.iter().any(|address| address.ip == local.ip()));
         let mut reported = self.reported();
         if connections.is_empty() {
-            reported.remove(&node);
+            reported.entry(node).and_modify(|last| last.is_former = true);
         } else {
-            reported.insert(node, connections);
+            reported.insert(node, Report { connections, is_former: false });
         }
     }
 

@@ -110,7 +110,7 @@ impl OwnedAddress {
         for pause in ANNOUNCE_AFTER_MS {
             sleep(Duration::from_millis(pause)).await;
             for reported in self.pool.reported().values_mut() {
-                connections.extend(reported.extract_if(.., |(local, _)| local.ip() == ip));
+                connections.extend(reported.connections.extract_if(.., |(local, _)| local.ip() == ip));
             }
             connections.sort_unstable();
             connections.dedup();

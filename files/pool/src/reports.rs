@@ -2,13 +2,14 @@
 //!
 //! The list is a hint and is not in the log. A client that is missing from it is reset when it next sends something.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
 use rpc::NearTable;
 use rpc::proto::v1 as pb;
 use tenure_sdk::Admin;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use super::Pool;
 
@@ -18,9 +19,6 @@ const PAUSE: Duration = Duration::from_micros(200);
 const REPEAT_EVERY: Duration = Duration::from_secs(1);
 /// The pause after a report that has failed.
 const RETRY: Duration = Duration::from_millis(200);
-/// For so long after a failed report, the node tells that member its own last connections too.
-/// The member may have rebooted, and may take its old addresses again.
-const REMIND_FOR: Duration = Duration::from_secs(60);
 
 /// Runs until it is dropped.
 pub(crate) async fn report_connections(pool: &Pool, near: &NearTable, others: Admin) {
@@ -47,25 +45,17 @@ pub(crate) async fn report_connections(pool: &Pool, near: &NearTable, others: Ad
 /// Sends each change to one member. It never returns.
 async fn report_to(pool: &Pool, near: &NearTable, member: Admin, name: &str, address: &str) {
     let mut holdings = pool.holdings();
-    // After a quick reboot, an empty report would replace the list of the previous process. The
-    // next holder of that process's addresses still needs the list to reset their clients.
-    holdings.wait_for(|holdings| !holdings.held.is_empty()).await.ok();
-    let mut failed_at = None::<Instant>;
     loop {
-        let mut ends: Vec<_> = holdings.borrow_and_update().clients.values().map(|client| (client.local, client.peer)).collect();
-        if failed_at.is_some_and(|at| at.elapsed() < REMIND_FOR) {
-            ends.extend(pool.reported().iter().filter(|(node, _)| node.to_string() == name).flat_map(|(_, theirs)| theirs));
-            // After a partition two nodes remind each other, so each connection comes back.
-            ends.sort_unstable();
-            ends.dedup();
+        let mut ends: BTreeSet<_> =
+            holdings.borrow_and_update().clients.values().map(|client| (client.local, client.peer)).collect();
+        // A rebooted member may take its old addresses again, and has to reset their clients.
+        for (_, theirs) in pool.reported().iter().filter(|(node, theirs)| theirs.is_former && node.to_string() == name) {
+            ends.extend(&theirs.connections);
         }
         let connections: Vec<_> =
             ends.iter().map(|(local, peer)| pb::TcpConnection { local: local.to_string(), peer: peer.to_string() }).collect();
         let pause = PAUSE * u32::try_from(connections.len()).unwrap_or(u32::MAX);
         let sent = member.report_connections(address, pb::ReportConnectionsRequest { node: near.node().get(), connections }).await;
-        if sent.is_err() {
-            failed_at = Some(Instant::now());
-        }
         sleep(pause).await;
         timeout(if sent.is_ok() { REPEAT_EVERY } else { RETRY }, holdings.changed()).await.ok();
     }
