@@ -16,7 +16,8 @@ impl Supervisor<'_> {
         self.on_file_system(move || work(&path)).await
     }
 
-    /// Waits for the file system. If that takes long, operators and the address pool learn that it hangs.
+    /// Waits for the file system. If that takes long, operators and the address pool learn that it
+    /// hangs.
     pub(super) async fn on_file_system<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> storage::Result<T> + Send + 'static,
