@@ -137,7 +137,7 @@ pub struct State {
     changed: Changed,
     address_changes: u64,
     fencing_changes: u64,
-    reported: intents::Reported,
+    pub(crate) reported: intents::Reported,
     lost_names: lost_names::LostNames,
 }
 

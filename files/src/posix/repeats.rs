@@ -65,7 +65,7 @@ impl Inode {
         }
         let (file, folder) = (self.key(), self.entry.named().link().folder);
         caller.service.await_maker(&file, folder).await;
-        let is_unused = !caller.service.read_table(move |state| state.has_heard_of(&file)).await?;
+        let is_unused = caller.service.read_table(move |state| state.has_followed(request) && !state.has_heard_of(&file)).await?;
         if is_unused && (kind != FileType::File || self.attributes(caller).await?.stat.size == 0) {
             match self.remove(caller).await {
                 // The request then finds the name as it is.

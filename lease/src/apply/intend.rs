@@ -108,6 +108,7 @@ impl Step<'_> {
         self.resolve_removals_by(&intent);
         let number = self.state.meta().breaks + 1;
         self.state.meta_mut().breaks = number;
+        self.state.reported.since_intent.get_or_insert(number);
         self.state.set_intent(number, Some(Granted { intent, request, phase }));
     }
 }

@@ -34,4 +34,12 @@ impl State {
             Phase::Young(_) | Phase::Standing | Phase::InDoubt(_) => AskedChange::InDoubt,
         })
     }
+
+    /// True if this node has applied each entry since the request's newest intent. Only then does
+    /// [`has_heard_of`](State::has_heard_of) know the files that other clients have made meanwhile.
+    #[doc(hidden)]
+    pub fn has_followed(&self, request: NfsRequest) -> bool {
+        let newest = self.intents_of_request(request).last().map(|(number, _)| number);
+        newest.zip(self.reported.since_intent).is_some_and(|(number, since)| since <= number)
+    }
 }

@@ -32,7 +32,7 @@ impl Supervisor<'_> {
             let opens =
                 running.near.read_newest(move |state| state.unstored_opens(volume)).await.ok_or(storage::Error::Unavailable)?;
             // Another node may have noted the new cache meanwhile, and serve clients already. Their
-            // opens may be in the list, and must not be reported as damaged.
+            // opens may be among `opens`, and must not be reported as damaged.
             if self.on_path(WriteCache::last_of).await? == last && !unstored.report(Writes::Lost, opens).await {
                 return Err(storage::Error::Unavailable);
             }
