@@ -55,11 +55,14 @@ impl Compound {
     }
 
     pub(super) async fn open(&mut self, caller: &mut Caller<'_>, asked: decode::Open) -> Result<()> {
-        for _ in 0..OPEN_TRIES_MAX {
-            if self.try_open(caller, &asked).await? {
-                return Ok(());
+        for tries in 0..OPEN_TRIES_MAX {
+            match self.try_open(caller, &asked).await {
+                Ok(true) => return Ok(()),
+                Ok(false) => Status::STALE.when(asked.name.is_none())?,
+                // The node that the client has left has removed the file of its cancelled creation meanwhile.
+                Err(Status::NOENT) if self.repeated.is_some() && tries == 0 => {}
+                Err(status) => return Err(status),
             }
-            Status::STALE.when(asked.name.is_none())?;
         }
         Err(Status::DELAY)
     }
