@@ -72,7 +72,11 @@ async fn keep_one(client: &mut Client, prefix: &str) -> Answer {
     }
     client.actor().note(begun, &path, What::Named { there: true, outcome: Outcome::Done, tentative: false });
     test_lock(client, prefix).await?;
-    client.close().await;
+    let closed = client.try_close().await;
+    // A durable handle that has lost its last write with a machine may learn that only at its close.
+    if !is_persistent && client.as_smb().is_some() {
+        closed?;
+    }
     let begun = client.actor().now();
     client.actor().expected = OF_LOOKS;
     let opened = client.open(&path, Opening::READ).await;
