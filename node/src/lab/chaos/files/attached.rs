@@ -51,6 +51,7 @@ pub(super) fn cluster(chaos: &Chaos) -> Result<Cluster, Failure> {
         users: Users { owner: owner.clone(), stranger: stranger.clone(), nt_hash: smb::auth::nt_hash(&password) },
         old_rule_level: chaos.old_rule_level,
         has_late_mounts: false,
+        loses_caches: chaos.flush,
     })
 }
 

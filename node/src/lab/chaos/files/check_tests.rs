@@ -204,6 +204,15 @@ fn a_wait_counts_except_during_a_fault_of_the_clients_own_node_or_of_all_nodes()
 }
 
 #[test]
+fn a_write_that_was_read_may_be_lost_only_if_a_fence_has_kept_it_from_being_answered() {
+    let history = |outcome| vec![wrote(1, 1, 2, 1, Done), wrote(1, 3, 9, 2, outcome), read(4, 5, 2), read(20, 21, 1)];
+    assert_eq!(broken(history(Unknown), &run(true, None, &[("cable", 6, 8)])), []);
+    for (outcome, fault) in [(Done, ("cable", 6, 8)), (Unknown, ("kill", 6, 8)), (Unknown, ("cable", 12, 14))] {
+        assert_eq!(broken(history(outcome), &run(true, None, &[fault])), [Rule::StaleRead], "{fault:?}");
+    }
+}
+
+#[test]
 fn a_full_disk_may_refuse_a_write() {
     assert_eq!(broken(vec![answered("DISK_FULL"), answered("IO")], &run(false, None, &[("full", 0, 5)])), [Rule::UnexpectedError]);
 }

@@ -130,6 +130,12 @@ impl Circumstances {
                     && !event.client.starts_with("nfs")
                     && self.meets(Effect::Outage, *opened, *opened + UNRECORDED_MAX)
             }
+            // A reader can see a write in the cache of a mount that is lost before it has stored that write.
+            (Rule::StaleRead | Rule::LostWrite, What::Read { .. }) => earlier.get(1).is_some_and(|newer| {
+                matches!(newer.what, What::Wrote { outcome: Outcome::Unknown, .. })
+                    && self.is_attached
+                    && self.meets(Effect::CutOff, newer.begun, newer.ended)
+            }),
             (Rule::OwnLease, _) => self.may_land_late(event.ended),
             _ => false,
         };
@@ -182,7 +188,7 @@ impl Circumstances {
         let was_open =
             |fault: &Fault| create.is_some_and(|create| fault.begun <= event.ended && create.begun <= fault.ended + AFTERMATH);
         may_be_damaged && self.faults.iter().any(|fault| was_open(fault) && is_hit(fault, 0))
-            || request == "CLOSE" && self.near(event.ended).any(|fault| is_hit(fault, event.node))
+            || ["FLUSH", "CLOSE"].contains(&request) && self.near(event.ended).any(|fault| is_hit(fault, event.node))
     }
 
     fn meets(&self, effect: Effect, from: Moment, until: Moment) -> bool {

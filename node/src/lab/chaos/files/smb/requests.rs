@@ -60,7 +60,17 @@ impl Smb {
             WriteRequest { offset, file_id, channel: 0, remaining_bytes: 0, flags: WriteFlags::empty(), data }.encode(message);
         };
         let message = self.on_file(("WRITE", Command::Write), &[], &body).await?;
-        self.decoded(WriteResponse::decode(&message).ok().filter(|response| response.count as usize == data.len())).map(drop)
+        self.decoded(WriteResponse::decode(&message).ok().filter(|response| response.count as usize == data.len()))?;
+        // A durable handle flushes only before its close, because it has to learn of a loss by itself.
+        if self.is_durable() { Ok(()) } else { self.secure_writes().await }
+    }
+
+    /// Flushes the open file if a fault could take its answered writes otherwise. After a failure they may be there or not.
+    pub(in super::super) async fn secure_writes(&mut self) -> Answer {
+        if !self.actor.world.run.cluster.loses_caches || self.actor.world.is_available() {
+            return Ok(());
+        }
+        self.flush().await.map_err(|failed| if failed == Failed::Unanswered { failed } else { Failed::Unclear })
     }
 
     pub(in super::super) async fn flush(&mut self) -> Answer {

@@ -72,11 +72,10 @@ async fn keep_one(client: &mut Client, prefix: &str) -> Answer {
     }
     client.actor().note(begun, &path, What::Named { there: true, outcome: Outcome::Done, tentative: false });
     test_lock(client, prefix).await?;
-    let closed = client.try_close().await;
-    // A durable handle that has lost its last write with a machine may learn that only at its close.
-    if !is_persistent && client.as_smb().is_some() {
-        closed?;
+    if let Some(smb) = client.as_smb() {
+        smb.secure_writes().await?;
     }
+    client.close().await;
     let begun = client.actor().now();
     client.actor().expected = OF_LOOKS;
     let opened = client.open(&path, Opening::READ).await;
