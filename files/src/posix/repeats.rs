@@ -76,6 +76,15 @@ impl Inode {
         Ok(false)
     }
 
+    /// The verifier with which an exclusive creation has made this file. None for any other entry.
+    #[doc(hidden)]
+    pub async fn verifier(&self, caller: &mut Caller<'_>) -> Result<Option<[u8; 16]>> {
+        if self.file_type() != FileType::File {
+            return Ok(None);
+        }
+        self.run(caller, Cost::Long, |inode, _| Ok(inode.handle()?.extra(Extra::Maker)?.try_into().ok())).await
+    }
+
     /// Gives a file that [an earlier try has made](Inode::is_of_earlier_try) the verifier of this try, so that its exclusive creation succeeds.
     #[doc(hidden)]
     pub async fn set_verifier(&self, caller: &mut Caller<'_>, verifier: [u8; 16]) -> Result<()> {

@@ -148,13 +148,23 @@ impl Compound {
         // Another client may choose the same verifier.
         let own = |verifier: u64| (u128::from(client.id.0 >> 8) << 64 | u128::from(verifier)).to_be_bytes();
         let mut verifier = how.verifier.map(own);
+        let stored =
+            if let Some(found) = found.as_ref().filter(|_| verifier.is_some()) { found.verifier(caller).await? } else { None };
+        let mut is_own = stored.is_some() && stored == verifier;
         if self.repeated.is_some() {
-            match self.made_before(caller, folder, name, (FileType::File, &[])).await? {
-                Some(made) => made.set_verifier(caller, *verifier.get_or_insert_with(|| own(rand::random()))).await?,
-                None => found = folder.look_for(caller, name).await?,
+            // The name was free at the first try, so a file with a verifier of this client is of that try.
+            let marked = found.clone().filter(|_| stored.is_some_and(|stored| stored[..8] == own(0)[..8]));
+            let made =
+                if marked.is_some() { marked } else { self.made_before(caller, folder, name, (FileType::File, &[])).await? };
+            if let Some(made) = made {
+                made.set_verifier(caller, *verifier.get_or_insert_with(|| own(rand::random()))).await?;
+                is_own = true;
+            } else {
+                found = folder.look_for(caller, name).await?;
             }
         }
-        Status::EXIST.when(found.as_ref().is_some_and(|found| verifier.is_none() || found.file_type() != FileType::File))?;
+        // The table must not hear of an intent to make a file that is there. A repeat would take that file for its own.
+        Status::EXIST.when(found.is_some() && !is_own)?;
         let name_of_open = client.states.lock().next_name(client.id, &asked.owner, None);
         let mut request = self.request(&client, name_of_open, wanted);
         (request.posix.mode, request.posix.verifier) = (permissions, verifier);
