@@ -48,6 +48,12 @@ impl Inode {
         Ok(Some(caller.service.table.standing_intent(sequence)))
     }
 
+    /// Announces nothing if the name is taken. A repeat of the request would otherwise remove an entry that is another client's lock.
+    pub(super) async fn intend_making_if_free(&self, caller: &mut Caller<'_>, name: &Name) -> Result<Option<StandingIntent>> {
+        let is_taken = caller.waiter.nfs_request().is_some() && self.look_for(caller, name).await?.is_some();
+        if is_taken { Ok(None) } else { self.intend_making(caller, name).await }
+    }
+
     /// True if an earlier try of the client's request has made this entry, which has to be of this type and have this target.
     ///
     /// An entry that a lost node has made and not reported may lack its owner and mode. No client was told that it has made it, so the service
