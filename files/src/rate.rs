@@ -2,12 +2,15 @@
 //!
 //! The bucket is our own, because a node's part of a limit changes every second, and a read learns its size only afterwards.
 
+mod turns;
+
 use std::time::Duration;
 
 use lease::{Rejection, SessionId};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
+use self::turns::Turns;
 use crate::budget::Queues;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
@@ -36,7 +39,7 @@ pub struct Rates {
 pub(crate) struct Limiter {
     bucket: Mutex<Bucket>,
     /// The first waiting request of each session queues here.
-    turn: tokio::sync::Mutex<()>,
+    turns: Turns,
     sessions: Queues<SessionId>,
 }
 
@@ -98,18 +101,30 @@ impl Limiter {
 
     /// Waits for the session's turn, and until the limits let a request pass.
     async fn pass(&self, share: &Share, session: SessionId, bytes: u64) {
-        let _turns = (self.sessions.enter(session, 1).await, self.turn.lock().await);
+        let _first_of_session = self.sessions.enter(session, 1).await;
+        let mut turn = self.turns.join(session, time_for(&share.config(), bytes));
         loop {
+            turn.until_first().await;
             let wait = {
                 let mut bucket = self.bucket.lock();
                 match bucket.fill(&share.config(), Instant::now()) {
-                    Duration::ZERO => return bucket.spend(bytes),
+                    Duration::ZERO => {
+                        turn.note_passed();
+                        return bucket.spend(bytes);
+                    }
                     wait => wait,
                 }
             };
             sleep(wait.min(LOOK_EVERY)).await;
         }
     }
+}
+
+/// The nanoseconds of a share's limits that a request uses up.
+fn time_for(config: &ShareSpec, bytes: u64) -> u128 {
+    let of =
+        |amount: u64, limit: Option<u64>| limit.map_or(0, |limit| u128::from(amount) * 1_000_000_000 / u128::from(limit.max(1)));
+    of(1, config.max_iops).max(of(bytes, config.max_bandwidth))
 }
 
 fn is_limited(share: &Share) -> bool {

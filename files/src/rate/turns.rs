@@ -1,0 +1,130 @@
+//! Orders the sessions that wait for a rate limit by weighted fair queueing, so that each gets the same part of it.
+//!
+//! In the order of arrival, a read of 4 KiB would wait behind one read of 8 MiB for each other
+//! session. An NFS request gives up before that, and would begin at the end again.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use lease::SessionId;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+/// A session whose request has given up keeps its place for so long. Linux repeats a request within 15 s.
+const PLACE_KEPT_FOR: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Default)]
+pub(super) struct Turns(Mutex<Queue>);
+
+#[derive(Debug, Default)]
+struct Queue {
+    /// Virtual time: the cost that a session has had served if it has always been waiting.
+    clock: u128,
+    /// The requests by their virtual end, and then by their arrival.
+    waiting: BTreeMap<(u128, u64), Arc<Notify>>,
+    arrivals: u64,
+    places: BTreeMap<SessionId, Place>,
+}
+
+/// The virtual time at which a session's next request begins.
+#[derive(Debug, Clone, Copy)]
+struct Place {
+    start: u128,
+    /// Until then the place may lie behind the clock.
+    kept_until: Option<Instant>,
+}
+
+impl Place {
+    fn counts(self, clock: u128) -> bool {
+        self.start > clock || self.kept_until.is_some_and(|until| Instant::now() < until)
+    }
+}
+
+/// A request in the queue. It leaves when this is dropped.
+#[derive(Debug)]
+pub(super) struct Turn<'a> {
+    turns: &'a Turns,
+    session: SessionId,
+    key: (u128, u64),
+    cost: u128,
+    has_passed: bool,
+    is_next: Arc<Notify>,
+}
+
+impl Turns {
+    /// A session may have only one request in the queue.
+    pub(super) fn join(&self, session: SessionId, cost: u128) -> Turn<'_> {
+        let mut queue = self.0.lock();
+        let start = queue.places.get(&session).filter(|place| place.counts(queue.clock)).map_or(queue.clock, |place| place.start);
+        queue.arrivals += 1;
+        let (key, is_next) = ((start + cost, queue.arrivals), Arc::new(Notify::new()));
+        queue.waiting.insert(key, Arc::clone(&is_next));
+        Turn { turns: self, session, key, cost, has_passed: false, is_next }
+    }
+}
+
+impl Turn<'_> {
+    fn is_first(&self) -> bool {
+        self.turns.0.lock().waiting.first_key_value().is_some_and(|(first, _)| *first == self.key)
+    }
+
+    /// A cheaper request can still overtake it afterwards.
+    pub(super) async fn until_first(&self) {
+        while !self.is_first() {
+            self.is_next.notified().await;
+        }
+    }
+
+    pub(super) fn note_passed(&mut self) {
+        self.has_passed = true;
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        let queue = &mut *self.turns.0.lock();
+        let place = if self.has_passed {
+            queue.clock += self.cost / queue.waiting.len() as u128;
+            Place { start: self.key.0, kept_until: None }
+        } else {
+            Place { start: self.key.0 - self.cost, kept_until: Some(Instant::now() + PLACE_KEPT_FOR) }
+        };
+        queue.waiting.remove(&self.key);
+        queue.places.insert(self.session, place);
+        queue.places.retain(|_, place| place.counts(queue.clock));
+        queue.waiting.first_key_value().inspect(|(_, next)| next.notify_one());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Eight sessions always wait with requests of this cost. Returns the number that pass before a
+    /// further session's request, which gives up and comes back after each of them.
+    fn passed_before(own: u128, others: u128) -> usize {
+        let turns = Turns::default();
+        let mut waiting: Vec<Turn<'_>> = (1..=8).map(|session| turns.join(SessionId::new(session), others)).collect();
+        (0..1000)
+            .take_while(|_| {
+                if turns.join(SessionId::new(9), own).is_first() {
+                    return false;
+                }
+                let mut first = waiting.swap_remove(waiting.iter().position(Turn::is_first).expect("one is first"));
+                first.note_passed();
+                let session = first.session;
+                drop(first);
+                waiting.push(turns.join(session, others));
+                true
+            })
+            .count()
+    }
+
+    #[test]
+    fn a_small_request_goes_first_and_a_large_one_keeps_its_place_when_it_gives_up() {
+        assert_eq!(passed_before(4, 8192), 0);
+        assert_eq!(passed_before(1024, 64), 8 * 1024 / 64);
+    }
+}
