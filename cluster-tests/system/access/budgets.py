@@ -1,13 +1,15 @@
 """One client cannot take a node's memory or descriptors, and a share's rate limits delay requests (docs/limits.md)."""
 
+import os
 import re
+import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import raw_nfs
+from harness import mounts, raw_nfs
 from harness.cluster import EXPORTED, UIDS, Cluster, put
-from harness.host import equal, until
+from harness.host import equal, run, until
 from harness.raw import Connection, outcome
 from harness.raw_nfs import NO_OPEN, SLOTS, Nfs, operation, to, words
 from harness.raw_smb import MAY_LOOK, MAY_READ, Smb
@@ -100,6 +102,36 @@ def check_rate_limits_delay_both_protocols_on_all_nodes_together() -> None:
             equal({smb.read(file) for _ in range(200)} | by_nfs.result(), {b"x" * 4096})
             assert (took := time.monotonic() - begun) > 4.5, f"{keys}: {took:.1f} s"
         cluster.fails("100MiB", "share", "set", "data", "max_bandwidth=fast")
+
+
+def check_an_nfs_client_gets_its_turn_beside_large_reads() -> None:
+    with Cluster() as cluster:
+        cluster.form()
+        put(cluster.open_share("data", "permissions=windows", EXPORTED, "max_bandwidth=1MiB") / "big", "x" * MIB)
+        nfs, readers = Nfs(UIDS["bob"], source=TRUSTED), [Smb("bob", "data") for _ in range(12)]
+        for reader, file in [(reader, reader.open("big")) for reader in readers]:
+            for _ in range(4):
+                reader.ask_to_read(file, MIB)
+        equal([outcome(nfs.read, "data/big") for _ in range(3)], ["OK"] * 3)
+
+
+def check_a_refused_reservation_leaves_its_space_free() -> None:
+    """The file has blocks elsewhere than in the range, which must not count as a part of it."""
+    with Cluster() as cluster:
+        run("mount", "--bind", mounts.ext4(), put(cluster.root / "data", None))
+        cluster.form()
+        top = cluster.open_share("data", "permissions=windows", EXPORTED)
+        file, data = put(top / "f", ""), os.urandom(8 * MIB)
+        file.write_bytes(data)
+        nfs, size = Nfs(UIDS["bob"]), 16 * MIB
+        os.truncate(file, size)
+        os.sync()
+        before, free = file.stat(), shutil.disk_usage(top).free
+        equal(outcome(nfs.on, "data/f", raw_nfs.ALLOCATE, NO_OPEN, words(0, len(data), 0, free + 6 * MIB)), "NOSPC")
+        equal((file.read_bytes(), file.stat().st_mtime_ns), (data.ljust(size, b"\0"), before.st_mtime_ns))
+        assert file.stat().st_blocks <= before.st_blocks + 16, (file.stat(), before)
+        nfs.on("data/f", raw_nfs.ALLOCATE, NO_OPEN, words(0, size, 0, MIB))
+        equal(file.stat().st_size, size + MIB)
 
 
 def check_a_large_file_for_apply_takes_little_memory() -> None:

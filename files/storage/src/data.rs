@@ -5,6 +5,7 @@ pub(crate) mod flush;
 pub(crate) mod host_file;
 pub(crate) mod late_errors;
 pub(crate) mod read;
+mod reserve;
 pub(crate) mod sparse;
 pub(crate) mod stream_move;
 pub(crate) mod streams;

@@ -5,10 +5,9 @@ use std::fs::File;
 use rustix::fs::{FallocateFlags, SeekFrom, fallocate, seek};
 use rustix::io::Errno;
 
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::handle::Handle;
 use crate::metadata::attributes::Attributes;
-use crate::volume::Space;
 
 /// Zeroes that are written at once, in bytes.
 const ZEROES: usize = 1 << 20;
@@ -48,21 +47,6 @@ impl Handle {
                 Ok(if reached == end { to } else { reached })
             }
             Err(errno) => Err(errno.into()),
-        })
-    }
-
-    /// Reserves the space of a range, and extends the file to its end. Fails with [`Error::Unsupported`] if the host cannot promise that space.
-    #[doc(hidden)]
-    pub fn reserve(&self, offset: u64, length: u64) -> Result<()> {
-        let (stat, space) = (self.stat()?, Space::of(self.data()?)?);
-        // The host would take all that it has before it fails, and nobody else could write meanwhile.
-        if length.saturating_sub(stat.allocated) > space.available_units.saturating_mul(space.unit_bytes) {
-            return Err(Error::DiskFull);
-        }
-        self.make_room(offset.saturating_add(length))?;
-        self.change_data(|file| match fallocate(file, FallocateFlags::empty(), offset, length) {
-            Err(Errno::OPNOTSUPP | Errno::NOSYS) => Err(Error::Unsupported),
-            reserved => Ok(reserved?),
         })
     }
 

@@ -4,15 +4,12 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::sync::atomic::Ordering;
 
-use rustix::fs::{FallocateFlags, Statx, Timespec, Timestamps, UTIME_NOW, fallocate, futimens};
+use rustix::fs::{Statx, Timespec, Timestamps, UTIME_NOW, futimens};
 use rustix::io::Errno;
 
 use crate::error::{Error, Result};
 use crate::handle::{Handle, timespec};
-use crate::metadata::identity;
-use crate::metadata::stat::STAT_BLOCK_BYTES;
 use crate::mutation::Mutation;
-use crate::volume::Space;
 
 /// A longer write holds the lock of its file for a noticeable time.
 const SPINS_FROM_BYTES: usize = 64 << 10;
@@ -53,41 +50,6 @@ impl Handle {
         self.change_data(|file| Ok(file.set_len(bytes)?))?;
         let shortened = self.stream.as_ref().filter(|_| bytes < facts.stx_size);
         shortened.map_or(Ok(()), |stream| self.volume.lower_charges(&stream.file, bytes))
-    }
-
-    /// Sets what the host keeps for the stream (MS-FSA 2.1.5.15.1): more than there is keeps room, less cuts the stream off. Room is no data:
-    /// when that was written stays as it was.
-    ///
-    /// Room is best effort: where the file system can not keep any, writes get it when they come.
-    pub fn allocate(&self, bytes: u64) -> Result<()> {
-        let data = self.data()?;
-        let facts = self.refresh(data)?;
-        if bytes < facts.stx_size {
-            return self.set_len(bytes);
-        }
-        self.before_change()?;
-        let before = identity::facts(&self.file)?;
-        // What is kept behind the end stays: cutting it off would take along what somebody writes there at this moment.
-        let missing = bytes.saturating_sub(facts.stx_blocks.saturating_mul(STAT_BLOCK_BYTES));
-        if missing > 0 {
-            let space = Space::of(data)?;
-            if missing > space.available_units.saturating_mul(space.unit_bytes) {
-                // The host would give all that it has before it says so, and nobody else could write meanwhile.
-                return Err(Error::DiskFull);
-            }
-            self.make_room(bytes)?;
-            match fallocate(data, FallocateFlags::KEEP_SIZE, 0, bytes) {
-                Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => {}
-                Err(errno) => return Err(errno.into()),
-            }
-            let mount = self.volume.mount();
-            if mount.attribute_blocks() > 0 && self.refresh(data)?.stx_blocks.saturating_mul(STAT_BLOCK_BYTES) < bytes {
-                // This file has no block for attributes, so one of its data is taken for that. The client has the room that it asked for either way.
-                fallocate(data, FallocateFlags::KEEP_SIZE, bytes, mount.attribute_blocks() * STAT_BLOCK_BYTES).ok();
-            }
-        }
-        // The client has changed something of the file, even where the host had nothing to do.
-        set_written(&self.file, &before)
     }
 
     /// Changes the data, and sees to the time of that: a change to a stream is one to its file (MS-FSA 2.1.1.4).
@@ -143,7 +105,7 @@ impl Handle {
 
 /// Gives a file the time of its last write that it had, and a new change time, if the host lets this process set times: what came before it is
 /// done in any case.
-fn set_written(file: &File, before: &Statx) -> Result<()> {
+pub(super) fn set_written(file: &File, before: &Statx) -> Result<()> {
     let written = Timespec { tv_sec: before.stx_mtime.tv_sec, tv_nsec: before.stx_mtime.tv_nsec.into() };
     match futimens(file, &Timestamps { last_access: timespec(None), last_modification: written }) {
         Ok(()) | Err(Errno::PERM) => Ok(()),
