@@ -1,12 +1,14 @@
-//! The node's budgets of descriptors and of memory, and each client's part of them (docs/limits.md).
+//! The node's budgets, and each client's part of them (docs/limits.md).
 //!
 //! A budget is one for the whole process, as its limit is. A client is one IPv4 address, or one IPv6 network of 64 bits.
 
 mod descriptors;
+mod kept;
 mod listings;
 mod memory;
 mod queues;
 mod readers;
+mod table;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -15,24 +17,32 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use lease::limits::{INTENTS_PER_SERVER_MAX, SESSIONS_PER_SERVER_MAX};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 pub use self::descriptors::{Descriptors, OF_CONNECTION, descriptor_refusals};
 pub(crate) use self::descriptors::{OF_CREATE, OF_SHARE, note_refusal};
+#[doc(hidden)]
+pub use self::kept::{Charged, Kept, OverBudget, budget_refusals, state_in_use};
 pub(crate) use self::listings::ListingTurn;
 use self::listings::Listings;
-pub(crate) use self::memory::memory_limit;
+#[doc(hidden)]
+pub use self::memory::cache_bytes;
+use self::memory::memory_limit;
 pub use self::memory::{Memory, MemoryAccount, memory_in_use, memory_waits};
 pub(crate) use self::queues::Queues;
 pub(crate) use self::readers::{Reader, Readers};
+#[doc(hidden)]
+pub use self::table::table_room;
+pub(crate) use self::table::{Account, Admitted, TableBudget};
 use crate::posix::Searches;
 
 /// A waiting request checks the budget this often even if nothing is freed, because its limit may have risen.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-static LEDGERS: [Ledger; 3] =
-    [const { Ledger { used: AtomicU64::new(0), waiting: AtomicUsize::new(0), freed: Notify::const_new() } }; 3];
+static LEDGERS: [Ledger; BUDGETS] =
+    [const { Ledger { used: AtomicU64::new(0), waiting: AtomicUsize::new(0), freed: Notify::const_new() } }; BUDGETS];
 static CLIENTS: Mutex<BTreeMap<IpAddr, Weak<Client>>> = Mutex::new(BTreeMap::new());
 
 /// Requests and responses each have half of the memory. A request keeps its part while it waits for its response's, so one pool could deadlock.
@@ -41,7 +51,18 @@ enum Budget {
     Descriptors,
     Requests,
     Responses,
+    /// The memory of what clients keep between their requests.
+    State,
+    /// The memory of the names in unfinished listings.
+    Listings,
+    /// The table takes only so many sessions of one node.
+    Sessions,
+    GuestSessions,
+    /// The table remembers only so many changes of names for one node.
+    NfsChanges,
 }
+
+const BUDGETS: usize = Budget::NfsChanges as usize + 1;
 
 struct Ledger {
     used: AtomicU64,
@@ -53,9 +74,11 @@ struct Ledger {
 #[derive(Debug)]
 pub struct Client {
     host: IpAddr,
-    held: [AtomicU64; 3],
-    /// Only the first of the client's waiting requests checks a budget.
+    held: [AtomicU64; BUDGETS],
+    /// Only the first of the client's waiting requests checks a budget. Requests wait only for the first three budgets.
     turns: [tokio::sync::Mutex<()>; 3],
+    /// A separate queue for requests within a connection's allowance, so that they do not wait behind large ones.
+    small_turns: [tokio::sync::Mutex<()>; 3],
     pub(crate) searches: Searches,
     pub(crate) listings: Listings,
 }
@@ -73,8 +96,8 @@ impl Client {
     pub fn at(address: IpAddr) -> Arc<Client> {
         let (host, mut clients) = (host(address), CLIENTS.lock());
         clients.get(&host).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let (held, turns, searches, listings) = Default::default();
-            let client = Arc::new(Client { host, held, turns, searches, listings });
+            let (held, turns, small_turns, searches, listings) = Default::default();
+            let client = Arc::new(Client { host, held, turns, small_turns, searches, listings });
             clients.insert(host, Arc::downgrade(&client));
             client
         })
@@ -149,6 +172,12 @@ impl Budget {
         match self {
             Budget::Descriptors => descriptors::for_clients(descriptors::limit()),
             Budget::Requests | Budget::Responses => memory::for_clients(memory_limit()) / 2,
+            Budget::State => memory_limit() / 4,
+            Budget::Listings => cache_bytes(),
+            // The rest is for the node's own sessions.
+            Budget::Sessions => (SESSIONS_PER_SERVER_MAX - 1024) as u64,
+            Budget::GuestSessions => (SESSIONS_PER_SERVER_MAX / 4) as u64,
+            Budget::NfsChanges => (INTENTS_PER_SERVER_MAX / 2) as u64,
         }
     }
 
@@ -159,7 +188,12 @@ impl Budget {
     }
 
     fn try_take(self, amount: u64, client: Option<&Arc<Client>>) -> Option<Charge> {
-        let (total, own) = (self.total(), client.map_or(0, |client| client.held[self as usize].load(Ordering::Relaxed) + amount));
+        self.try_take_of(self.total(), amount, client)
+    }
+
+    /// Takes an amount as if the budget had this size.
+    fn try_take_of(self, total: u64, amount: u64, client: Option<&Arc<Client>>) -> Option<Charge> {
+        let own = client.map_or(0, |client| client.held[self as usize].load(Ordering::Relaxed) + amount);
         let fits = |used| Some(used + amount).filter(|used| is_fair(total, *used, own));
         self.ledger().used.fetch_update(Ordering::SeqCst, Ordering::SeqCst, fits).ok()?;
         let charge = Charge { budget: self, amount, client: OnceLock::new() };
@@ -169,12 +203,18 @@ impl Budget {
 
     /// Waits until the client may have so much more. Its requests are served in order.
     async fn take(self, amount: u64, client: &Arc<Client>) -> Charge {
-        let (_turn, ledger) = (client.turns[self as usize].lock().await, self.ledger());
+        let _turn = client.turns[self as usize].lock().await;
+        self.retry(|| self.try_take(amount, Some(client))).await
+    }
+
+    /// Repeats an attempt to take some of this budget, whenever it may have more room.
+    async fn retry(self, attempt: impl Fn() -> Option<Charge>) -> Charge {
+        let ledger = self.ledger();
         ledger.waiting.fetch_add(1, Ordering::SeqCst);
         let _waiting = Waiting(ledger);
         loop {
             let freed = pin!(ledger.freed.notified());
-            if let Some(charge) = self.try_take(amount, Some(client)) {
+            if let Some(charge) = attempt() {
                 return charge;
             }
             tokio::time::timeout(LOOK_EVERY, freed).await.ok();

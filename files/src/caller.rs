@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use identity::Token;
 use lease::{CreateGuid, Delegation, FileKey, Limit, NfsRequest, OpenId, Rejection, SessionId};
-use storage::NoRoom;
+use storage::{NoRoom, SmbPath};
 use tenure_sdk::PendingRequest;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::audit::Audited;
-use crate::budget::{self, Client, Descriptors, ListingTurn};
+use crate::budget::{self, Account, Admitted, Charged, Client, Descriptors, Kept, ListingTurn};
 use crate::error::{Error, Result};
 use crate::open::Open;
-use crate::rules::Origin;
+use crate::rules::{Origin, Protocol};
 use crate::service::Service;
 use crate::share::{Cost, Share};
 use crate::traffic::SessionTraffic;
@@ -170,9 +170,32 @@ impl Caller<'_> {
         self.waiter.origin().map(|origin| &origin.client)
     }
 
-    /// Counts the descriptors of an open that the client is about to get as that client's.
+    /// Charges the client for an open that it is about to get.
     pub(crate) fn hold(&self, open: &Open) {
-        self.client().inspect(|client| open.descriptors().assign(client));
+        self.client().inspect(|client| open.charge_to(client));
+    }
+
+    /// Charges the client for something that this node is about to keep.
+    pub(crate) fn charge(&self, kept: Kept) -> Result<Charged> {
+        Ok(self.client().map_or(Ok(Charged::to_nobody()), |client| client.charge(kept))?)
+    }
+
+    /// Fails unless the client may add so many bytes to the lease table. The result has to live until the table has answered.
+    pub(crate) async fn room_in_table(&self, bytes: u64) -> Result<Option<Admitted>> {
+        self.try_room_in_table(bytes).await.inspect_err(|_| self.waiter.origin().into_iter().for_each(Account::note_refusal))
+    }
+
+    /// Does what [`room_in_table`](Caller::room_in_table) does, but does not log a refusal.
+    pub(crate) async fn try_room_in_table(&self, bytes: u64) -> Result<Option<Admitted>> {
+        let Some((origin, near)) = self.waiter.origin().zip(self.service.near.as_ref()) else { return Ok(None) };
+        let account = Account::of(origin, origin.protocol == Protocol::Smb && self.token.is_anonymous());
+        Ok(Some(self.service.shares.table_budget.admit(near, self.service.id(), account, bytes).await?))
+    }
+
+    /// Fails unless the client has room for an open of this path. It comes first, so that a refused request makes no file.
+    pub(crate) async fn room_for_open(&self, path: &SmbPath) -> Result<(Charged, Option<Admitted>)> {
+        let in_table = lease::OPEN_BYTES + path.names().iter().map(|name| name.as_str().len() as u64 + 1).sum::<u64>();
+        Ok((self.charge(Kept::Open(Kept::path_bytes(path)))?, self.room_in_table(in_table).await?))
     }
 
     /// Counts data that the client has read from a share.

@@ -64,6 +64,7 @@ impl Share {
     pub async fn open(self: &Arc<Self>, caller: &mut Caller<'_>, mut wanted: Wanted) -> Result<Created> {
         let audited = self.config().audit.then(|| (wanted.path.clone(), wanted.options.contains(CreateOptions::DELETE_ON_CLOSE)));
         caller.enter(self)?;
+        let _room = caller.room_for_open(&wanted.path).await?;
         self.follow_size(caller).await;
         wanted.path = self.spelled(caller, wanted.path).await?;
         self.follow_exports(&caller.service);

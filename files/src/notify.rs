@@ -23,6 +23,7 @@ use storage::SmbPath;
 pub use watch::{Notification, Watch};
 use watches::Watches;
 
+use crate::budget::Charged;
 use crate::terms::CompletionFilter;
 
 /// What is watched of a share, and who else is told.
@@ -41,9 +42,10 @@ impl Changes {
         tree: bool,
         filter: CompletionFilter,
         budget: usize,
+        charged: Charged,
     ) -> Arc<Watch> {
         // It hears this node at once: what changes from here on may be in no listing.
-        let watch = self.watches.add(directory, |listed| Watch::new(listed, directory.1, (tree, filter), budget));
+        let watch = self.watches.add(directory, |listed| Watch::new(listed, directory.1, (tree, filter), budget, charged));
         if let Some(relay) = &self.relay {
             relay.catch_up().await;
             watch.hear_others();

@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use lease::{CreateGuid, FileKey, LeaseKey, OpenId, Operation};
 use storage::{Handle, Kind, Listing, SmbPath};
-use tokio::sync::{Mutex, OnceCell, OwnedSemaphorePermit};
+use tokio::sync::{Mutex, OnceCell};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::apple::AppleStream;
@@ -35,7 +35,7 @@ pub(crate) use self::hidden::clear_vetoed;
 pub use self::list::ListRequest;
 pub use self::query::Details;
 pub use self::write::{FILE_BYTES_MAX, WriteAt};
-use crate::budget::{Descriptors, Reader};
+use crate::budget::{Charged, Client, Descriptors, Kept, Reader};
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::notify::Watch;
@@ -93,14 +93,16 @@ pub struct Open {
     position: AtomicU64,
     deleting: AtomicBool,
     used: AtomicBool,
-    /// Where it is in listing its directory, and the room that this takes in the share.
-    listing: Mutex<Option<(Listing, Option<OwnedSemaphorePermit>)>>,
+    /// Where it is in listing its directory, and the charge for the names that this keeps.
+    listing: Mutex<Option<(Listing, Option<Charged>)>>,
     /// What it wants to hear of its directory.
     watch: OnceCell<Arc<Watch>>,
     /// One for the file, and one for a named stream.
     descriptors: Descriptors,
     /// The descriptor that it shares with other opens, in place of its own.
     reader: Option<Arc<Reader>>,
+    /// An open that ends with its request has none.
+    charged: parking_lot::Mutex<Option<Charged>>,
 }
 
 impl Open {
@@ -138,6 +140,7 @@ impl Open {
             watch,
             descriptors,
             reader: None,
+            charged: None.into(),
         }
     }
 
@@ -146,8 +149,12 @@ impl Open {
         if reader.is_some() { Open { reader, descriptors: Descriptors::in_use(0), ..self } } else { self }
     }
 
-    pub(crate) fn descriptors(&self) -> &Descriptors {
-        self.reader.as_ref().map_or(&self.descriptors, |reader| &reader.descriptors)
+    /// Counts its descriptors and its memory as this client's. A later call follows a change of its path.
+    #[doc(hidden)]
+    pub fn charge_to(&self, client: &Arc<Client>) {
+        self.reader.as_ref().map_or(&self.descriptors, |reader| &reader.descriptors).assign(client);
+        let acls: usize = self.handle.above().iter().map(Vec::len).sum();
+        *self.charged.lock() = Some(client.charge_anyway(Kept::Open(Kept::path_bytes(&self.handle.path()) + acls)));
     }
 
     /// File or folder. A named stream is a file.

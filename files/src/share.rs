@@ -14,7 +14,6 @@ use identity::Token;
 use lease::SessionId;
 use parking_lot::RwLock;
 use storage::{Abilities, InlineCall, Journal, Setting, SmbPath, Volume};
-use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 pub use self::view::{Connecting, NotConnected};
@@ -26,11 +25,6 @@ use crate::rate::Limiter;
 use crate::rules::ShareSpec;
 use crate::terms::AccessMask;
 use crate::traffic::Traffic;
-
-/// Names that listings hold at a time in all: of 255 characters each they have half a gigabyte.
-const LISTED_MAX: usize = 1 << 20;
-/// The bytes of the node's memory limit for each of those names.
-const MEMORY_PER_LISTED: u64 = 4096;
 
 /// The settings and counters of a share. The node keeps them while it lists the share, served or not.
 #[derive(Debug)]
@@ -46,12 +40,10 @@ pub(crate) struct Registration {
 /// A share that is served.
 #[derive(Debug)]
 pub struct Share {
-    registration: Arc<Registration>,
+    pub(crate) registration: Arc<Registration>,
     pub(crate) volume: Volume,
     /// Who wants to hear what changes in it.
     pub(crate) changes: Arc<Changes>,
-    /// Room for names of directories that clients are in the midst of listing. Who has none reads the directory again for each request.
-    pub(crate) listed: Arc<Semaphore>,
     /// Each write to the volume holds it for reading, so that a snapshot can wait for those under way.
     pub(crate) writing: Arc<tokio::sync::RwLock<()>>,
     pub(crate) readers: Arc<Readers>,
@@ -116,13 +108,12 @@ impl Share {
                 Changes::default()
             }
         };
-        let names = usize::try_from(budget::memory_limit() / MEMORY_PER_LISTED).map_or(LISTED_MAX, |names| names.min(LISTED_MAX));
-        let (listed, descriptors) = (Arc::new(Semaphore::new(names)), Descriptors::in_use(budget::OF_SHARE));
+        let descriptors = Descriptors::in_use(budget::OF_SHARE);
         let (changes, (writing, readers, bundles, withdrawn, base, view)) = (Arc::new(changes), Default::default());
         volume.set_snapshot_folder(config.snapshots.as_ref());
         volume.set_acl_attribute(config.acl_attribute.as_deref());
         let generation = rand::random();
-        Share { registration, volume, changes, listed, writing, readers, bundles, withdrawn, generation, base, view, descriptors }
+        Share { registration, volume, changes, writing, readers, bundles, withdrawn, generation, base, view, descriptors }
     }
 
     /// A random number that changes whenever the node opens the share's volume anew.

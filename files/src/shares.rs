@@ -81,6 +81,7 @@ pub struct Shares {
     running: OnceLock<Running>,
     signals: Arc<Signals>,
     pub(crate) fencing: fencing::Fencing,
+    pub(crate) table_budget: Arc<crate::budget::TableBudget>,
     /// See [`Shares::note_ceph_daemon_away`].
     is_ceph_daemon_away: AtomicBool,
 }
@@ -150,6 +151,7 @@ impl Shares {
             running,
             signals,
             fencing,
+            table_budget: Arc::default(),
             is_ceph_daemon_away: false.into(),
         };
         shares.replace(configs.iter().cloned().map(ShareSpec::from).collect());
@@ -213,7 +215,8 @@ impl Shares {
         Box::pin(async move {
             let signals = self.signals.follow(&near, &others);
             let (members, sweep) = (members::follow(self, &near, &others), self.fencing.unstored.sweep(&self.fencing.calls));
-            tokio::join!(members, supervisor::run_all(self, &cluster, &others), signals, sweep, self.watch_for_outages());
+            let budget = self.table_budget.follow(self, &near, &others);
+            tokio::join!(members, supervisor::run_all(self, &cluster, &others), signals, sweep, self.watch_for_outages(), budget);
         })
     }
 }

@@ -25,7 +25,8 @@
 /// | 17 | every node knows recycle bins, shares for guests only and preferred encryption, and enforces a share's size |
 /// | 18 | lasting opens get [delegations](crate::NfsCommand::Delegate); the table remembers which [NFS request](crate::NfsRequest) has changed a name |
 /// | 19 | the table knows which durable opens have unstored writes; an open does not time out in quarantine; NFS cannot remove a file that a server is deleting |
-pub const RULE_LEVEL: u32 = 19;
+/// | 20 | an open, a file and a client can have more byte-range locks; nodes tell each other their room for the table |
+pub const RULE_LEVEL: u32 = 20;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -82,3 +83,8 @@ pub const DELEGATIONS_SINCE: u32 = 18;
 /// nodes answer `TryStorage`.
 #[doc(hidden)]
 pub const OUTAGES_SINCE: u32 = 19;
+/// From this rule level on a database can keep all of its locks through one open.
+pub(crate) const MANY_LOCKS_SINCE: u32 = 20;
+/// From this rule level on every node answers `ReportTableUse`.
+#[doc(hidden)]
+pub const TABLE_BUDGET_SINCE: u32 = 20;

@@ -51,7 +51,10 @@ pub use levels::{
     MACS_SINCE, NFS_EVICTION_SINCE, PROMISES_SINCE, RULE_LEVEL, SEED_SINCE,
 };
 #[doc(hidden)]
-pub use levels::{MEMBERSHIP_SINCE, OUTAGES_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE};
+pub use levels::{
+    MEMBERSHIP_SINCE, OUTAGES_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE,
+    TABLE_BUDGET_SINCE,
+};
 pub use nfs::{NfsCommand, NfsRequest};
 pub use oplock::{OPLOCK_LEVEL_LEASE, OplockLevel};
 pub use order::Order;
@@ -59,6 +62,8 @@ pub use outcome::{CreateAction, Durable, Grant, GrantV2, Limit, OpenedAs, Outcom
 pub use promise::{Promises, Subject};
 pub use range::{ByteRange, Lock, LockOwner, LockSequence, RangeLock, Unlock};
 pub use settings::{Settings, ShareSettings};
+#[doc(hidden)]
+pub use state::{LOCK_BYTES, OPEN_BYTES};
 pub use time::LogTime;
 
 mod anew;

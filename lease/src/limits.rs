@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::levels::{LONG_PATHS_SINCE, MANY_OPENS_SINCE};
+use crate::levels::{LONG_PATHS_SINCE, MANY_LOCKS_SINCE, MANY_OPENS_SINCE};
 
 /// SMB servers that the cluster knows.
 pub const SERVERS_MAX: usize = 1024;
@@ -24,7 +24,7 @@ pub const OPENS_BELOW_MAX: usize = 1024;
 pub const OPENS_PER_CLIENT_MAX: usize = 262_144;
 /// Leases of one client: less than there can be opens. One open more is granted none.
 pub const LEASES_PER_CLIENT_MAX: usize = 131_072;
-/// Byte-range locks of one client, of NFS or SMB.
+/// Byte-range locks of one client, of NFS or SMB, below rule level 20.
 pub const LOCKS_PER_CLIENT_MAX: usize = 65_536;
 /// Requests of one client that wait.
 pub const PARKED_PER_CLIENT_MAX: usize = 4096;
@@ -46,9 +46,9 @@ pub const DURABLE_TIMEOUT_MAX: Duration = Duration::from_secs(300);
 pub const LONG_TIMEOUT_MAX: Duration = Duration::from_secs(960);
 /// Bytes of the name of a user, in UTF-8.
 pub const USER_BYTES_MAX: usize = 256;
-/// Byte-range locks on one stream of one file.
+/// Byte-range locks on one stream of one file, below rule level 20.
 pub const LOCKS_PER_FILE_MAX: usize = 32_768;
-/// Byte-range locks of one open.
+/// Byte-range locks of one open, below rule level 20.
 pub const LOCKS_PER_OPEN_MAX: usize = 8192;
 /// Ranges that one request locks or unlocks.
 pub const RANGES_PER_REQUEST_MAX: usize = 128;
@@ -102,4 +102,29 @@ pub const fn path_bytes_max(rule_level: u32) -> usize {
 /// Opens of one stream of one file at a level of the rules.
 pub const fn opens_per_file_max(rule_level: u32) -> usize {
     if rule_level >= MANY_OPENS_SINCE { MANY_OPENS_PER_FILE_MAX } else { OPENS_PER_FILE_MAX }
+}
+
+/// The limits of byte-range locks at one level of the rules.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LocksMax {
+    pub(crate) of_open: usize,
+    pub(crate) of_file: usize,
+    pub(crate) of_client: usize,
+    /// Locks that the table compares with the ranges of one request. All clients wait meanwhile.
+    pub(crate) compared: usize,
+}
+
+impl LocksMax {
+    pub(crate) const fn at(rule_level: u32) -> LocksMax {
+        if rule_level >= MANY_LOCKS_SINCE {
+            LocksMax { of_open: 131_072, of_file: 262_144, of_client: 1_048_576, compared: 262_144 }
+        } else {
+            LocksMax {
+                of_open: LOCKS_PER_OPEN_MAX,
+                of_file: LOCKS_PER_FILE_MAX,
+                of_client: LOCKS_PER_CLIENT_MAX,
+                compared: usize::MAX,
+            }
+        }
+    }
 }

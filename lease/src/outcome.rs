@@ -283,15 +283,15 @@ pub enum Limit {
     ParkedOpensPerFile,
     /// [`OPENS_PER_CLIENT_MAX`](crate::limits::OPENS_PER_CLIENT_MAX)
     OpensPerClient,
-    /// [`LOCKS_PER_CLIENT_MAX`](crate::limits::LOCKS_PER_CLIENT_MAX)
+    /// [`LOCKS_PER_CLIENT_MAX`](crate::limits::LOCKS_PER_CLIENT_MAX), and more from rule level 20
     LocksPerClient,
     /// [`PARKED_PER_CLIENT_MAX`](crate::limits::PARKED_PER_CLIENT_MAX)
     ParkedPerClient,
     /// [`GRACE_PERIODS_MAX`](crate::limits::GRACE_PERIODS_MAX)
     GracePeriods,
-    /// [`LOCKS_PER_FILE_MAX`](crate::limits::LOCKS_PER_FILE_MAX)
+    /// [`LOCKS_PER_FILE_MAX`](crate::limits::LOCKS_PER_FILE_MAX), and more from rule level 20
     LocksPerFile,
-    /// [`LOCKS_PER_OPEN_MAX`](crate::limits::LOCKS_PER_OPEN_MAX)
+    /// [`LOCKS_PER_OPEN_MAX`](crate::limits::LOCKS_PER_OPEN_MAX), and more from rule level 20
     LocksPerOpen,
     /// [`RANGES_PER_REQUEST_MAX`](crate::limits::RANGES_PER_REQUEST_MAX)
     RangesPerRequest,

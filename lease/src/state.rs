@@ -35,6 +35,7 @@ mod server;
 mod shards;
 mod share;
 mod shortcuts;
+mod size;
 mod table;
 mod tally;
 mod touched;
@@ -83,6 +84,7 @@ pub(crate) use server::{Answer, Answers, Remembered, Returning, Server};
 pub(crate) use shards::{Filled, group_of};
 #[cfg(test)]
 pub(crate) use shards::{Placed, Shards};
+pub use size::{LOCK_BYTES, OPEN_BYTES};
 pub(crate) use table::{Keyed, Slot, Spread, Table};
 pub(crate) use touched::Changed;
 use touched::Touched;

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use files::{Error, Service, SessionTraffic};
+use files::budget::Charged;
+use files::{Error, Origin, Service, SessionTraffic};
 use futures::{StreamExt, TryStreamExt, stream};
 use lease::{ByteRange, ConnectionId, CreateGuid, NfsClient, NfsOwner, NfsOwnerId, Rejection, SessionId};
 use parking_lot::Mutex;
@@ -15,6 +16,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::lock_wait::{Waits, is_stand_in};
 use crate::repeats::Repeats;
+use crate::session;
 use crate::state::{Other, States};
 use crate::status::Result;
 
@@ -35,6 +37,11 @@ impl ClientId {
     /// The ids that a client of this name can have, before and after restarts.
     pub(crate) fn of_same_name(self) -> std::ops::RangeInclusive<ClientId> {
         ClientId(self.0 & !0xff_ffff)..=ClientId(self.0 | 0xff_ffff)
+    }
+
+    /// The id of one of its sessions. The node finds a client's sessions by the first half.
+    pub(crate) fn session_id(self, own: u64) -> session::SessionId {
+        (u128::from(self.0) << 64 | u128::from(own)).to_be_bytes()
     }
 
     /// The part that changes when the client restarts.
@@ -94,13 +101,18 @@ pub(crate) struct Client {
     pub(crate) minor_version: AtomicU32,
     pub(crate) traffic: SessionTraffic,
     renewed: Mutex<Instant>,
+    /// The machine that pays for its state.
+    pub(crate) machine: Arc<files::budget::Client>,
+    _charged: Vec<Charged>,
 }
 
 impl Client {
-    pub(crate) fn new(id: ClientId, verifier: Option<u64>, principal: Principal, server: IpAddr) -> Client {
-        let (in_table, created, states, waits, repeats, has_left, shares, has_completed_reclaim) = Default::default();
+    pub(crate) fn new(id: ClientId, verifier: Option<u64>, principal: Principal, server: IpAddr) -> Result<Client> {
+        let machine = files::budget::Client::at(principal.address);
+        let charged = machine.charge_session(false)?;
+        let (in_table, created, waits, repeats, has_left, shares, has_completed_reclaim) = Default::default();
         let since = Instant::now();
-        Client {
+        Ok(Client {
             id,
             verifier,
             principal,
@@ -108,7 +120,7 @@ impl Client {
             since,
             in_table,
             created,
-            states,
+            states: States::new(&machine).into(),
             waits,
             repeats,
             has_left,
@@ -117,7 +129,9 @@ impl Client {
             minor_version: 1.into(),
             traffic: SessionTraffic::default(),
             renewed: since.into(),
-        }
+            machine,
+            _charged: charged,
+        })
     }
 
     pub(crate) fn renew(&self) {
@@ -156,6 +170,7 @@ impl Client {
         let (user, connection) = (format!("nfs:{}", self.principal.address), service.next_connection());
         let previous = opens.iter().find_map(|open| open.session);
         let session = service.start_session((guid, connection), &user, previous, None).await?;
+        service.note_owner(guid, &Origin::new(files::Protocol::Nfs, self.principal.address), false);
         let refused = &Mutex::new(BTreeSet::new());
         let take = |open: lease::LastingOpen| async move {
             match service.take_over(session, &open).await {
@@ -186,7 +201,7 @@ impl Client {
             if left.iter().any(is_astray) { Err(Error::Unavailable) } else { Ok(()) }
         };
         if let Err(error) = taken.await {
-            *self.states.lock() = States::default();
+            *self.states.lock() = States::new(&self.machine);
             service.disconnect(connection).await;
             return Err(error.into());
         }

@@ -5,6 +5,7 @@ mod data;
 mod delegations;
 mod listing;
 mod locks;
+mod memory;
 mod names;
 mod opens;
 mod places;
@@ -17,8 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
-use files::budget::Memory;
+use files::budget::{Kept, Memory};
 use files::{Audited, Caller, NoRoom, Origin, SessionTraffic, Waiter, waits};
 use identity::Token;
 use lease::{CreateGuid, Delegation, FileKey, NfsRequest, OpenId};
@@ -30,7 +30,7 @@ pub(crate) use self::listing::Listings;
 use self::places::Current;
 use crate::client::Client;
 use crate::connection::Peer;
-use crate::decode::{Claim, Head, OnFile, Operation, Place, Sequence};
+use crate::decode::{Claim, Head, OnFile, Operation, Sequence};
 use crate::delegation::{Delegated, Stage};
 use crate::life::Life;
 use crate::onc::{self, Call, Credential, HEAD_BYTES};
@@ -158,7 +158,7 @@ pub(crate) async fn run(
     }
     if let Some((session, request)) = &compound.session {
         let fits = compound.out.len() - 4 <= session.limits.cached_bytes as usize;
-        session.slots.finish(request.slot, fits.then(|| Bytes::copy_from_slice(&compound.out[HEAD_BYTES..])));
+        session.slots.finish(request.slot, fits.then(|| &compound.out[HEAD_BYTES..]));
         session.client.renew();
     }
     (compound.out, compound.memory)
@@ -264,6 +264,7 @@ impl Compound {
         let token = export.as_ref().map_or_else(|| Arc::new(Token::anonymous()), |export| Arc::clone(&export.token));
         let session = client.session().ok_or(Status::BADSESSION)?;
         let request = self.identify(&client, &operation).await?;
+        let charged = request.map(|_| client.machine.charge(Kept::NfsChange)).transpose()?;
         self.wish = export.as_ref().and_then(|export| self.begin_wish(&operation, &export.share));
         let (peer, cancel, wish) = (Arc::clone(&self.peer), self.cancel.clone(), self.wish);
         let mut waiter = Patience { peer, cancel, audited: Vec::new(), no_room: None, client: Arc::clone(&client), request, wish };
@@ -297,8 +298,10 @@ impl Compound {
         }
         done = done.map_err(|status| status.with_cause(waiter.no_room));
         let status = done.err().unwrap_or(Status::OK);
-        if let (Some(request), Some((_, sent_as))) = (request.filter(|_| status != Status::BADSESSION), &self.session) {
-            client.repeats.lock().note_answered(request, *sent_as, status);
+        if let (Some((request, charged)), Some((_, sent_as))) =
+            (request.zip(charged).filter(|_| status != Status::BADSESSION), &self.session)
+        {
+            client.repeats.lock().note_answered(request, *sent_as, status, charged);
         }
         export.inspect(|export| self.audit(&export.share, (&asked, waiter.audited), status));
         if status == Status::BADSESSION {
@@ -315,24 +318,10 @@ impl Compound {
         let handles = self.current.as_ref().map(|current| (self.saved.as_ref().map(|saved| saved.handle), current.handle));
         let request = handles.and_then(|handles| repeats::request_of(client.id, operation, handles));
         let Some(request) = request.filter(|_| self.life.service.has_delegations()) else { return Ok(None) };
-        if client.repeats.lock().may_be_repeated(request) {
+        if client.repeats.lock().may_be_repeated(request, &client.machine)? {
             self.repeated = Box::pin(self.life.service.change_for(request)).await?.map(|_| request);
         }
         Ok(Some(request))
-    }
-
-    /// Waits until the node has memory for the reply, if this operation can make it long.
-    async fn await_memory(&mut self, operation: &Operation, is_last: bool) -> Result<()> {
-        let (Operation::File(OnFile::Read { count: bytes, .. }) | Operation::Place(Place::ReadDir { bytes_max: bytes, .. })) =
-            operation
-        else {
-            return Ok(());
-        };
-        if self.memory.is_none() {
-            let bytes = if is_last { self.room().min(*bytes as usize) } else { self.room() };
-            self.memory = Some(self.cancel.run_until_cancelled(self.peer.memory.for_response(bytes)).await.ok_or(Status::DELAY)?);
-        }
-        Ok(())
     }
 
     async fn on_file(&mut self, caller: &mut Caller<'_>, op: Op, operation: OnFile) -> Result<()> {
@@ -365,7 +354,7 @@ impl Compound {
                 Box::pin(self.lock(caller, (range, reclaim, waits), state, new_owner)).await
             }
             OnFile::TestLock { range, owner } => Box::pin(self.test_lock(caller, range, &owner)).await,
-            OnFile::Unlock { range, state } => self.unlock(range, state).await,
+            OnFile::Unlock { range, state } => self.unlock(caller, range, state).await,
             OnFile::Range(operation) => Box::pin(self.on_range(caller, operation)).await,
             OnFile::Xattr(operation) => Box::pin(self.on_xattr(caller, operation)).await,
         };

@@ -25,6 +25,8 @@ use crate::xdr::{Reader, Writer, word};
 const LAST_FRAGMENT: u32 = 1 << 31;
 /// The longest record of a machine that no share admits. It only gets a refusal.
 const STRANGER_BYTES_MAX: usize = 4096;
+/// The memory of a request's task and of a short reply.
+pub(crate) const REQUEST_BYTES: usize = 16 << 10;
 /// How long a client may take to read a reply, and a machine that no share admits to send a request.
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -130,7 +132,7 @@ async fn answer_all(
         let mark = timeout(silence_max, read.read_u32()).await??;
         // A record in several fragments does not tell its length.
         let expected = if mark & LAST_FRAGMENT == 0 { most } else { most.min((mark & !LAST_FRAGMENT) as usize) };
-        let memory = peer.memory.for_request(expected).await;
+        let memory = peer.memory.for_request(expected + REQUEST_BYTES).await;
         let record = timeout(silence_max, read_record(&mut read, mark, most)).await??;
         let (length, mut reader) = (record.len(), Reader::new(record));
         if refusal.is_none() && peer.takes_reply(reader.clone()) {
@@ -148,11 +150,12 @@ async fn answer_all(
                 Ok(call) => Box::pin(compound::run(life, peer, call, (reader, length))).await,
                 Err(reply) => (reply, None),
             };
-            drop(memory);
+            // A long reply has its own memory.
+            let memory = of_reply.unwrap_or(memory);
             if send(&write, reply).await.is_err() {
                 stop.cancel();
             }
-            drop((turn, of_reply));
+            drop((turn, memory));
         });
     }
 }

@@ -71,13 +71,15 @@ impl Life {
     /// Adds a client, unless one has its id. Returns the one that has the id then.
     pub(crate) fn register(&self, client: Client) -> Result<Arc<Client>> {
         let mut clients = self.clients.lock();
-        let neighbours = clients.values().filter(|other| other.principal.address == client.principal.address).count();
+        let neighbours = clients.values().filter(|other| Arc::ptr_eq(&other.machine, &client.machine)).count();
         Status::DELAY.when(clients.len() >= CLIENTS_MAX || neighbours >= CLIENTS_PER_ADDRESS_MAX)?;
         Ok(Arc::clone(clients.entry(client.id).or_insert_with(|| Arc::new(client))))
     }
 
     pub(crate) fn sessions_of(&self, client: &Arc<Client>) -> Vec<Arc<Session>> {
-        self.sessions.lock().values().filter(|session| Arc::ptr_eq(&session.client, client)).cloned().collect()
+        let sessions = self.sessions.lock();
+        let with_id = sessions.range(client.id.session_id(0)..=client.id.session_id(u64::MAX)).map(|(_, session)| session);
+        with_id.filter(|session| Arc::ptr_eq(&session.client, client)).cloned().collect()
     }
 
     /// Calls a client through any of its sessions. None if it cannot be reached now.
@@ -103,7 +105,9 @@ impl Life {
         if clients.get(&client.id).is_some_and(|known| Arc::ptr_eq(known, client)) {
             clients.remove(&client.id);
         }
-        self.sessions.lock().retain(|_, session| !Arc::ptr_eq(&session.client, client));
+        for session in self.sessions_of(client) {
+            self.sessions.lock().remove(&session.id);
+        }
     }
 
     /// Lets a client go. Its opens and locks wait in the table for its lease time.
@@ -126,6 +130,8 @@ impl Life {
     /// Ends a client with its opens and locks.
     pub(crate) async fn end(&self, client: &Arc<Client>) {
         self.forget(client);
+        let unconfirmed = client.repeats.lock().take_unconfirmed();
+        unconfirmed.into_iter().for_each(|request| self.service.forget_change(request));
         self.revoke(client, |_| true).await;
         self.detach(client).await;
     }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use files::budget::Kept;
 use files::posix::Inode;
 use files::{Origin, Protocol, Waiter};
 use identity::Token;
@@ -126,13 +127,14 @@ impl Life {
         if waits.len() >= WAITS_MAX || waits.get(&key).is_some_and(|wait| !wait.cancel.is_cancelled()) {
             return;
         }
+        let Some(charged) = client.machine.charge_if_room(Kept::Waiting) else { return };
         let (stand_in, cancel) = (client.owner(rand::random::<u64>() | STAND_IN), client.has_left.child_token());
         let (open, ended, asked) = (refused.open.clone(), CancellationToken::new(), Instant::now());
         waits.insert(key.clone(), Wait { stand_in, open, is_granted: false, asked, cancel: cancel.clone(), ended: ended.clone() });
         let (life, client, ended) = (Arc::clone(self), Arc::clone(client), ended.drop_guard());
         tokio::spawn(self.ended.clone().run_until_cancelled_owned(async move {
             life.see_through(&client, (key, refused), (stand_in, cancel)).await;
-            drop(ended);
+            drop((ended, charged));
         }));
     }
 

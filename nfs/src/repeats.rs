@@ -3,9 +3,11 @@
 //! The table remembers each change under a hash of its request, until the node knows that the client has the reply.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use files::budget::{Charged, Client, Kept};
 use lease::NfsRequest;
 use xxhash_rust::xxh3::Xxh3;
 
@@ -14,7 +16,7 @@ use crate::decode::{OnFile, Operation, Sequence};
 use crate::handle::FileHandle;
 use crate::op::Op;
 use crate::session::SessionId;
-use crate::status::Status;
+use crate::status::{Result, Status};
 use crate::xdr::Writer;
 
 /// A client repeats its requests as soon as it has its new session.
@@ -55,34 +57,48 @@ pub(crate) struct Repeats {
     /// The node has taken the client over at this time.
     pub(crate) since: Option<Instant>,
     /// The requests that have come soon after that. Each is true once it has a result other than DELAY.
-    early: BTreeMap<u64, bool>,
-    /// The requests whose replies may not have reached the client, by their slots.
-    unconfirmed: Vec<((SessionId, u32), Instant, NfsRequest)>,
+    early: BTreeMap<u64, (bool, Charged)>,
+    unconfirmed: Vec<Unconfirmed>,
+}
+
+/// A request whose reply may not have reached the client.
+#[derive(Debug)]
+struct Unconfirmed {
+    request: NfsRequest,
+    slot: (SessionId, u32),
+    answered: Instant,
+    _charged: Charged,
 }
 
 impl Repeats {
     /// True if another node may have carried this request out.
-    pub(crate) fn may_be_repeated(&mut self, request: NfsRequest) -> bool {
-        if self.since.is_some_and(|since| since.elapsed() < REPEATED_WITHIN) && self.early.len() < EARLY_MAX {
-            self.early.entry(request.hash).or_insert(false);
+    pub(crate) fn may_be_repeated(&mut self, request: NfsRequest, machine: &Arc<Client>) -> Result<bool> {
+        let is_early = self.since.is_some_and(|since| since.elapsed() < REPEATED_WITHIN);
+        if is_early && self.early.len() < EARLY_MAX && !self.early.contains_key(&request.hash) {
+            self.early.insert(request.hash, (false, machine.charge(Kept::NfsRecord(0))?));
         }
-        self.early.get(&request.hash) == Some(&false)
+        Ok(self.early.get(&request.hash).is_some_and(|(is_answered, _)| !is_answered))
     }
 
-    pub(crate) fn note_answered(&mut self, request: NfsRequest, sent_as: Sequence, status: Status) {
+    pub(crate) fn note_answered(&mut self, request: NfsRequest, sent_as: Sequence, status: Status, charged: Charged) {
         if status != Status::DELAY {
-            self.early.entry(request.hash).and_modify(|is_answered| *is_answered = true);
+            self.early.entry(request.hash).and_modify(|(is_answered, _)| *is_answered = true);
             // The client has the reply to an earlier request of this kind, and one record in the table stands for both now.
-            self.unconfirmed.retain(|(.., other)| *other != request);
-            self.unconfirmed.push(((sent_as.session, sent_as.slot), Instant::now(), request));
+            self.unconfirmed.retain(|other| other.request != request);
+            let (slot, answered) = ((sent_as.session, sent_as.slot), Instant::now());
+            self.unconfirmed.push(Unconfirmed { request, slot, answered, _charged: charged });
         }
     }
 
     /// The requests whose replies the client has got, as its new request shows.
     pub(crate) fn confirmed_by(&mut self, new: Sequence) -> Vec<NfsRequest> {
-        let has_arrived =
-            |(slot, since, _): &mut (_, Instant, _)| *slot == (new.session, new.slot) || since.elapsed() > ARRIVED_AFTER;
-        self.unconfirmed.extract_if(.., has_arrived).map(|(.., request)| request).collect()
+        let has_arrived = |sent: &mut Unconfirmed| sent.slot == (new.session, new.slot) || sent.answered.elapsed() > ARRIVED_AFTER;
+        self.unconfirmed.extract_if(.., has_arrived).map(|sent| sent.request).collect()
+    }
+
+    /// All requests that the table still remembers, for a client that has ended.
+    pub(crate) fn take_unconfirmed(&mut self) -> Vec<NfsRequest> {
+        self.unconfirmed.drain(..).map(|sent| sent.request).collect()
     }
 }
 
@@ -96,13 +112,15 @@ mod tests {
             request_of(ClientId(7), &Operation::File(OnFile::Remove(name.into())), (None, FileHandle::Root)).unwrap()
         };
         let sent_as = |slot| Sequence { session: [0; 16], number: 1, slot, cache: true };
+        let machine = &Client::at([127, 0, 0, 1].into());
+        let charge = || machine.charge(Kept::NfsChange).unwrap();
         let mut repeats = Repeats { since: Some(Instant::now()), ..Repeats::default() };
-        assert!(repeats.may_be_repeated(remove("a")));
-        repeats.note_answered(remove("a"), sent_as(0), Status::DELAY);
+        assert!(repeats.may_be_repeated(remove("a"), machine).unwrap());
+        repeats.note_answered(remove("a"), sent_as(0), Status::DELAY, charge());
         repeats.since = None;
-        assert!(repeats.may_be_repeated(remove("a")) && !repeats.may_be_repeated(remove("b")));
-        repeats.note_answered(remove("a"), sent_as(0), Status::OK);
-        assert!(!repeats.may_be_repeated(remove("a")));
+        assert!(repeats.may_be_repeated(remove("a"), machine).unwrap() && !repeats.may_be_repeated(remove("b"), machine).unwrap());
+        repeats.note_answered(remove("a"), sent_as(0), Status::OK, charge());
+        assert!(!repeats.may_be_repeated(remove("a"), machine).unwrap());
         assert_eq!(repeats.confirmed_by(sent_as(0)), [remove("a")]);
         assert_eq!(repeats.confirmed_by(sent_as(0)), []);
     }

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use files::Service;
-use files::budget::Descriptors;
+use files::budget::{Client, Descriptors, Kept, host};
 use identity::auth::{ServerNames, Users};
 use lease::OpenId;
 use parking_lot::Mutex;
@@ -160,21 +160,22 @@ async fn accept(listener: TcpListener, port: Arc<Port>) {
         // Without a life the connection is dropped, and the client tries again.
         let Some(life) = port.lives.borrow().clone() else { continue };
         let Some(descriptors) = Descriptors::for_connection(pool.descriptors_of(&stream), &peer) else { continue };
-        let mut counted = counts.lock();
-        if counted.values().sum::<usize>() >= CONNECTIONS_MAX || counted.get(&peer.ip()) >= Some(&CONNECTIONS_PER_ADDRESS_MAX) {
+        let Ok(charged) = Client::at(peer.ip()).charge(Kept::Connection) else { continue };
+        let (host, mut counted) = (host(peer.ip()), counts.lock());
+        if counted.values().sum::<usize>() >= CONNECTIONS_MAX || counted.get(&host) >= Some(&CONNECTIONS_PER_ADDRESS_MAX) {
             tracing::debug!(%peer, "refusing an NFS connection: there are too many");
             continue;
         }
-        *counted.entry(peer.ip()).or_default() += 1;
+        *counted.entry(host).or_default() += 1;
         let (pool, counts) = (Arc::clone(pool), Arc::clone(&counts));
         tokio::spawn(async move {
             let serve = |stream, leaving| connection::serve(stream, &life, leaving);
             if let Err(error) = pool.serve(stream, &life.service, CancellationToken::new(), serve).await {
                 tracing::debug!(%peer, %error, "an NFS connection could not be served");
             }
-            drop(descriptors);
+            drop((descriptors, charged));
             counts.lock().retain(|address, count| {
-                *count -= usize::from(*address == peer.ip());
+                *count -= usize::from(*address == host);
                 *count > 0
             });
         });

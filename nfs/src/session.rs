@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use files::budget::{Charged, Kept};
 use parking_lot::Mutex;
 
 use crate::callback::BackChannel;
@@ -73,14 +74,19 @@ pub(crate) struct Session {
 }
 
 #[derive(Debug)]
-pub(crate) struct Slots(Mutex<Vec<Slot>>);
+pub(crate) struct Slots {
+    slots: Mutex<Vec<Slot>>,
+    charged: Charged,
+}
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Default)]
 struct Slot {
     /// Of its last request. None before the first.
     number: Option<u32>,
     is_busy: bool,
     reply: Option<Bytes>,
+    /// For a reply that is longer than the session has paid for.
+    charged: Option<Charged>,
 }
 
 /// A request is new to its slot, or the client has sent it before.
@@ -93,35 +99,40 @@ pub(crate) enum Turn {
 }
 
 impl Slots {
-    pub(crate) fn new(count: u32) -> Slots {
-        Slots(Mutex::new(vec![Slot::default(); count as usize]))
+    pub(crate) fn new(count: u32, machine: &Arc<files::budget::Client>) -> Result<Slots> {
+        let charged = machine.charge(Kept::NfsSession(count))?;
+        Ok(Slots { slots: Mutex::new((0..count).map(|_| Slot::default()).collect()), charged })
     }
 
     pub(crate) fn begin(&self, request: Sequence) -> Result<Turn> {
-        let mut slots = self.0.lock();
+        let mut slots = self.slots.lock();
         let slot = slots.get_mut(request.slot as usize).ok_or(Status::BADSLOT)?;
         Status::DELAY.when(slot.is_busy)?;
         if slot.number == Some(request.number) {
             return Ok(Turn::Repeated(slot.reply.clone()));
         }
         Status::SEQ_MISORDERED.when(request.number != slot.number.unwrap_or(0).wrapping_add(1))?;
-        *slot = Slot { number: Some(request.number), is_busy: true, reply: None };
+        *slot = Slot { number: Some(request.number), is_busy: true, ..Slot::default() };
         Ok(Turn::New)
     }
 
-    pub(crate) fn finish(&self, slot: u32, reply: Option<Bytes>) {
-        if let Some(slot) = self.0.lock().get_mut(slot as usize) {
-            (slot.is_busy, slot.reply) = (false, reply);
+    /// Caches the reply, unless it is long and the client has no room. A repeat then gets `RETRY_UNCACHED_REP`, and is not carried out again.
+    pub(crate) fn finish(&self, slot: u32, reply: Option<&[u8]>) {
+        let excess = reply.map_or(0, |reply| reply.len().saturating_sub(Kept::SHORT_REPLY_BYTES));
+        let charged = (excess > 0).then(|| self.charged.if_room(Kept::Buffer(excess))).flatten();
+        let reply = reply.filter(|_| excess == 0 || charged.is_some()).map(Bytes::copy_from_slice);
+        if let Some(slot) = self.slots.lock().get_mut(slot as usize) {
+            (slot.is_busy, slot.reply, slot.charged) = (false, reply, charged);
         }
     }
 
     /// True if the client has sent a further request in the slot of this one.
     pub(crate) fn has_passed(&self, request: Sequence) -> bool {
-        self.0.lock().get(request.slot as usize).is_none_or(|slot| slot.number != Some(request.number))
+        self.slots.lock().get(request.slot as usize).is_none_or(|slot| slot.number != Some(request.number))
     }
 
     pub(crate) fn are_busy(&self) -> bool {
-        self.0.lock().iter().any(|slot| slot.is_busy)
+        self.slots.lock().iter().any(|slot| slot.is_busy)
     }
 }
 
@@ -131,12 +142,13 @@ mod tests {
 
     #[test]
     fn a_repeated_request_gets_its_reply_and_is_not_carried_out_again() {
-        let (slots, request) = (Slots::new(2), |slot, number| Sequence { session: [0; 16], number, slot, cache: true });
+        let slots = Slots::new(2, &files::budget::Client::at([127, 0, 0, 1].into())).unwrap();
+        let request = |slot, number| Sequence { session: [0; 16], number, slot, cache: true };
         assert_eq!(slots.begin(request(2, 1)), Err(Status::BADSLOT));
         assert_eq!(slots.begin(request(0, 0)), Err(Status::SEQ_MISORDERED));
         assert_eq!(slots.begin(request(0, 1)), Ok(Turn::New));
         assert_eq!(slots.begin(request(0, 1)), Err(Status::DELAY));
-        slots.finish(0, Some("reply".into()));
+        slots.finish(0, Some(b"reply"));
         assert_eq!(slots.begin(request(0, 1)), Ok(Turn::Repeated(Some("reply".into()))));
         assert_eq!(slots.begin(request(0, 3)), Err(Status::SEQ_MISORDERED));
         assert_eq!(slots.begin(request(0, 2)), Ok(Turn::New));

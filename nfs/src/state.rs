@@ -9,9 +9,11 @@
 //! The table does not keep sequence numbers. After a failover the node takes the one that the client sends.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Instant;
 
+use files::budget::{Charged, Client, Kept};
 use files::{AccessMask, Open, index_number};
 use lease::{Delegation, FileKey, LastingOpen, OpenId};
 use xxhash_rust::xxh3::xxh3_64;
@@ -174,14 +176,23 @@ fn check_number(known: &mut Option<u32>, sent: u32) -> Result<()> {
     Status::OLD_STATEID.when(ahead < 0).and(Status::BAD_STATEID.when(ahead > 0))
 }
 
-#[derive(Debug, Default)]
+/// A stateid of locks.
+#[derive(Debug)]
+struct LockState {
+    number: Option<u32>,
+    /// The hash of the owner of the open through which the client has made it.
+    open_owner: [u8; 4],
+    /// The name of the locks' owner, for callbacks. Another node's are unknown.
+    name: Option<(Vec<u8>, Charged)>,
+    charged: Charged,
+}
+
+#[derive(Debug)]
 pub(crate) struct States {
+    machine: Arc<Client>,
     pub(crate) opens: BTreeMap<OpenKey, OpenState>,
     by_other: BTreeMap<Other, OpenKey>,
-    /// The sequence number and the open owner for each stateid of locks.
-    locks: BTreeMap<(FileKey, Other), (Option<u32>, [u8; 4])>,
-    /// The names of the owners of these locks, for callbacks. Another node's are unknown.
-    lock_owners: BTreeMap<(FileKey, Other), Vec<u8>>,
+    locks: BTreeMap<(FileKey, Other), LockState>,
     part_last: u8,
     pub(crate) delegations: Delegations,
     /// The stateids that the node has closed without the client's request, and when. The client has yet to free them.
@@ -189,6 +200,11 @@ pub(crate) struct States {
 }
 
 impl States {
+    pub(crate) fn new(machine: &Arc<Client>) -> States {
+        let (opens, by_other, locks, part_last, delegations, lost) = Default::default();
+        States { machine: Arc::clone(machine), opens, by_other, locks, part_last, delegations, lost }
+    }
+
     /// Takes over an open that another node has made.
     pub(crate) fn adopt(&mut self, open: &LastingOpen) {
         let (name, mut other) = (open.name.to_bytes(), [0; 12]);
@@ -296,7 +312,10 @@ impl States {
     /// The stateids of the locks that were made through an open.
     pub(crate) fn locks_under(&self, (file, owner): &OpenKey) -> Vec<StateId> {
         let of_file = self.locks.range((file.clone(), [0; 12])..=(file.clone(), [255; 12]));
-        of_file.filter(|(_, (_, of))| of == owner).map(|((_, other), _)| StateId { number: 0, other: *other }).collect()
+        of_file
+            .filter(|(_, state)| state.open_owner == *owner)
+            .map(|((_, other), _)| StateId { number: 0, other: *other })
+            .collect()
     }
 
     /// The states of all owners on a file.
@@ -320,10 +339,13 @@ impl States {
             // Another node has given it. The table does not say through which open.
             let adopted = self.of_file(file).filter(|(_, state)| state.is_adopted && id.other[8..] == file_hash(file));
             let owner = adopted.max_by_key(|(_, state)| state.modes().0).ok_or(Status::BAD_STATEID)?.0.1;
-            self.add_locks(id, &(file.clone(), owner))?;
+            // A client without room for the record still has to be able to unlock.
+            if self.add_locks(id, &(file.clone(), owner)).is_err() {
+                return Ok((file.clone(), owner));
+            }
         }
-        let (number, owner) = self.locks.get_mut(&key).ok_or(Status::BAD_STATEID)?;
-        check_number(number, id.number).map(|()| (file.clone(), *owner))
+        let state = self.locks.get_mut(&key).ok_or(Status::BAD_STATEID)?;
+        check_number(&mut state.number, id.number).map(|()| (file.clone(), state.open_owner))
     }
 
     /// The file of a stateid. For one of locks, the time grows with the number of the client's opens.
@@ -337,29 +359,38 @@ impl States {
     /// Registers a stateid of locks, unless the client has it already.
     pub(crate) fn add_locks(&mut self, id: StateId, (file, owner): &OpenKey) -> Result<()> {
         Status::DELAY.when(self.locks.len() >= LOCK_STATES_MAX)?;
-        self.locks.entry((file.clone(), id.other)).or_insert((None, *owner));
+        if let Entry::Vacant(free) = self.locks.entry((file.clone(), id.other)) {
+            free.insert(LockState {
+                number: None,
+                open_owner: *owner,
+                name: None,
+                charged: self.machine.charge(Kept::NfsRecord(0))?,
+            });
+        }
         Ok(())
     }
 
     /// Notes the name of a lock's owner if the client has sent it. Returns the name.
     pub(crate) fn lock_owner(&mut self, id: StateId, file: &FileKey, sent: Option<&[u8]>) -> Option<Vec<u8>> {
-        let key = (file.clone(), id.other);
-        self.lock_owners.extend(sent.map(|name| (key.clone(), name.to_vec())));
-        self.lock_owners.get(&key).cloned()
+        let state = self.locks.get_mut(&(file.clone(), id.other))?;
+        if let Some(name) = sent {
+            state.name = state.charged.if_room(Kept::Buffer(name.len())).map(|charged| (name.to_vec(), charged));
+        }
+        state.name.as_ref().map(|(name, _)| name.clone())
     }
 
     /// A stateid of locks after a change.
-    pub(crate) fn advance_locks(&mut self, id: StateId, file: &FileKey) -> Result<StateId> {
-        let (number, _) = self.locks.get_mut(&(file.clone(), id.other)).ok_or(Status::BAD_STATEID)?;
-        Ok(StateId { number: advance(number), ..id })
+    pub(crate) fn advance_locks(&mut self, id: StateId, file: &FileKey) -> StateId {
+        let mut sent = Some(id.number);
+        let known = self.locks.get_mut(&(file.clone(), id.other)).map(|state| &mut state.number);
+        StateId { number: advance(known.unwrap_or(&mut sent)), ..id }
     }
 
     /// Forgets a stateid of locks. Without `even_known`, it stays if the client has got it.
     pub(crate) fn free_locks(&mut self, id: StateId, file: &FileKey, even_known: bool) {
         let key = (file.clone(), id.other);
-        if even_known || self.locks.get(&key).is_some_and(|(number, _)| number.is_none()) {
+        if even_known || self.locks.get(&key).is_some_and(|state| state.number.is_none()) {
             self.locks.remove(&key);
-            self.lock_owners.remove(&key);
         }
     }
 }

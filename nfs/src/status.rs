@@ -67,6 +67,12 @@ impl Status {
     }
 }
 
+impl From<files::budget::OverBudget> for Status {
+    fn from(_: files::budget::OverBudget) -> Status {
+        Status::DELAY
+    }
+}
+
 impl From<FileError> for Status {
     fn from(error: FileError) -> Status {
         match error {

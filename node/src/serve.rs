@@ -75,14 +75,15 @@ pub(crate) fn run(serve: Serve, variables: &[String]) -> Result<(), Failure> {
     ended
 }
 
-/// A panic on any thread ends the process: a node of which a part is gone must not go on. The one exception is the thread of the
-/// checkpoint, where sled panics on some damaged files; there it is caught, and the table is rebuilt from the snapshot and the log.
+/// A panic on any thread ends the process: a node of which a part is gone must not go on. There are two exceptions.
+/// On the thread of the checkpoint, sled panics on some damaged files, and the node rebuilds the table from the snapshot and the log.
+/// A panic in a share's background work ends only that work.
 pub(crate) fn end_on_panic() {
     std::panic::set_hook(Box::new(|panic| {
         let (thread, backtrace) = (std::thread::current(), Backtrace::capture());
         let backtrace = if backtrace.status() == BacktraceStatus::Captured { format!("\n{backtrace}") } else { String::new() };
         stderr::last_line(&format!("thread '{}' {panic}{backtrace}", thread.name().unwrap_or("<unnamed>")));
-        if thread.name() != Some(raft::store::CHECKPOINT_THREAD) {
+        if thread.name() != Some(raft::store::CHECKPOINT_THREAD) && !::smb::files::is_panic_contained() {
             stderr::flush();
             std::process::abort();
         }

@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-const FILES: [&str; 14] = [
+const FILES: [&str; 15] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
@@ -12,6 +12,7 @@ const FILES: [&str; 14] = [
     "proto/tenure/v1/fence.proto",
     "proto/tenure/v1/certificate.proto",
     "proto/tenure/v1/rate.proto",
+    "proto/tenure/v1/budget.proto",
     "proto/tenure/v1/change.proto",
     "proto/tenure/v1/domain.proto",
     "proto/tenure/v1/console.proto",

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use files::budget::Descriptors;
+use files::budget::{Client, Descriptors, Kept};
 use pool::Pool;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -56,6 +56,7 @@ impl Acceptor {
                 }
             };
             let Some(descriptors) = Descriptors::for_connection(self.pool.descriptors_of(&stream), &peer) else { continue };
+            let Ok(charged) = Client::at(peer.ip()).charge(Kept::Connection) else { continue };
             // Without a life the connection is dropped, and the client tries another node.
             if let Some(life) = self.life.borrow().clone() {
                 let (pool, closing) = (Arc::clone(&self.pool), self.closing.clone());
@@ -68,7 +69,7 @@ impl Acceptor {
                     if let Err(error) = pool.serve(stream, &service, closing, serve).await {
                         tracing::debug!(%peer, %error, "a connection could not be served");
                     }
-                    drop((admitted, descriptors));
+                    drop((admitted, descriptors, charged));
                 });
             }
         }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use files::budget::Memory;
+use files::budget::{Memory, cache_bytes};
 use parking_lot::{Mutex, MutexGuard};
 
 /// Smaller buffers than this come from the allocator, which has memory for them at hand. In bytes.
@@ -41,9 +41,9 @@ impl Buffers {
             return;
         }
         buffer.clear();
-        let mut kept = self.kept();
+        let (most, mut kept) = (usize::try_from(cache_bytes()).map_or(KEPT_MAX, |bytes| bytes.min(KEPT_MAX)), self.kept());
         kept.push_back(buffer);
-        while kept.iter().map(Vec::capacity).sum::<usize>() > KEPT_MAX {
+        while kept.iter().map(Vec::capacity).sum::<usize>() > most {
             kept.pop_front();
         }
     }

@@ -5,12 +5,11 @@ mod room;
 mod write;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::io::IoSlice;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use files::budget::{Memory, MemoryAccount};
+use files::budget::{Charged, MemoryAccount};
 use files::{Origin, Protocol};
 use identity::auth::Acceptor;
 use lease::{ClientGuid, ConnectionId, SessionId};
@@ -22,6 +21,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use self::outstanding::Outstanding;
 pub(crate) use self::room::Reserved;
 use self::room::Room;
+pub(crate) use self::write::{Held, Outgoing};
 use crate::buffers::Buffers;
 use crate::config::Config;
 use crate::crypto::{Cipher, PreauthHash, Signer, SigningAlgorithm};
@@ -102,26 +102,8 @@ pub(crate) struct Negotiated {
 pub(crate) struct Setup {
     pub(crate) acceptor: Acceptor,
     pub(crate) preauth: PreauthHash,
-}
-
-/// A frame that waits for the socket, and the room that it takes until it is sent.
-#[derive(Debug)]
-pub(crate) struct Outgoing {
-    prefix: [u8; frame::PREFIX_LENGTH],
-    frame: Vec<u8>,
-    /// How much of both was sent already.
-    sent: usize,
-    _held: Held,
-}
-
-/// The connection's room and the node's memory that a response takes.
-pub(crate) type Held = (Option<Reserved>, Memory);
-
-impl Outgoing {
-    fn unsent(&self) -> [&[u8]; 2] {
-        let rest = self.sent.saturating_sub(self.prefix.len());
-        [self.prefix.get(self.sent..), self.frame.get(rest..)].map(Option::unwrap_or_default)
-    }
+    /// One for each token so far.
+    pub(crate) charged: Vec<Charged>,
 }
 
 impl Connection {
@@ -256,51 +238,6 @@ impl Connection {
             ended.run_until_cancelled(tokio::time::sleep(tcp::UNACKNOWLEDGED_MAX)).await;
             ended.cancel();
         });
-    }
-
-    /// Sends a message: at once, as far as the socket takes it and nothing waits for that, and the rest behind what waits.
-    pub(crate) fn send_frame(&self, message: Vec<u8>, held: Held) -> Result<(), Undelivered> {
-        let prefix = frame::prefix(message.len()).map_err(|_| Undelivered)?;
-        let mut queued = self.queued();
-        let mut sent = 0;
-        if *queued == 0 {
-            sent = self.sender.try_send(&[IoSlice::new(&prefix), IoSlice::new(&message)]).map_err(|_| {
-                self.end();
-                Undelivered
-            })?;
-        }
-        if sent == prefix.len() + message.len() {
-            self.buffers.give_back(message);
-            return Ok(());
-        }
-        self.queue_behind(&mut queued, (prefix, message, sent), held)
-    }
-
-    pub(crate) fn queued(&self) -> MutexGuard<'_, usize> {
-        self.queued.lock()
-    }
-
-    /// Notes that so many frames were handed over.
-    fn note_sent(&self, frames: usize) {
-        *self.queued() -= frames;
-    }
-
-    /// Puts a frame, of which so many bytes were sent already, behind what waits for the socket. A client that has not read so many ends here.
-    fn queue_behind(
-        &self,
-        queued: &mut usize,
-        (prefix, frame, sent): ([u8; frame::PREFIX_LENGTH], Vec<u8>, usize),
-        held: Held,
-    ) -> Result<(), Undelivered> {
-        let sent = self.outgoing.try_send(Outgoing { prefix, frame, sent, _held: held });
-        *queued += usize::from(sent.is_ok());
-        if let Err(error) = &sent {
-            if matches!(error, mpsc::error::TrySendError::Full(_)) && !self.has_ended() {
-                self.refuse(Refusal::Stall, "the client does not read its responses: the send queue is full");
-            }
-            self.end();
-        }
-        sent.map_err(|_| Undelivered)
     }
 
     /// Notes a logon that goes on.

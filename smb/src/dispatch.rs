@@ -32,6 +32,11 @@ use crate::wire::{Command, Header, HeaderFlags, Target};
 /// The length of a frame has 24 bits (MS-SMB2 2.1).
 const FRAME_BYTES_MAX: usize = 1 << 24;
 
+/// These requests have short responses, and others may wait for them. So they must not wait for much memory.
+const GIVING_UP: [Command; 6] =
+    [Command::OplockBreak, Command::Close, Command::Cancel, Command::Echo, Command::TreeDisconnect, Command::Logoff];
+const SHORT_RESPONSE_BYTES: usize = 1024;
+
 /// Requests that have begun: the header of each, where in the frame it lies, and what ends it early.
 type Begun = Vec<(Header, Range<usize>, CancellationToken)>;
 
@@ -48,7 +53,9 @@ async fn receive(
     };
     connection.room.take_more(&mut held, arrived.paid()).await;
     // A credit pays for the request or for its response, whichever is longer.
-    let memory = connection.memory.for_response(arrived.paid().saturating_sub(arrived.frame.len()).min(FRAME_BYTES_MAX)).await;
+    let paid = arrived.paid().saturating_sub(arrived.frame.len()).min(FRAME_BYTES_MAX);
+    let gives_up = matches!(arrived.elements[..], [(Header { command, .. }, _)] if GIVING_UP.contains(&command));
+    let memory = connection.memory.for_response(if gives_up { SHORT_RESPONSE_BYTES } else { paid }).await;
     let Requests { frame, sealed, elements } = arrived;
     let mut requests = Begun::new();
     for (header, range) in elements {

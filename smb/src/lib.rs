@@ -43,8 +43,8 @@ pub use ::files::{
 };
 #[doc(hidden)]
 pub use ::files::{
-    Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Outage, Rates, Round, budget::memory_in_use,
-    budget::memory_waits, is_wanted,
+    Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Outage, Rates, Round, budget::budget_refusals,
+    budget::memory_in_use, budget::memory_waits, budget::state_in_use, budget::table_room, is_wanted,
 };
 pub use clients::{Clients, DIALECT_NAMES};
 pub use config::Config;
@@ -62,7 +62,7 @@ pub mod files {
         index_number, is_on_ceph, short_name,
     };
     #[doc(hidden)]
-    pub use storage::{CephMount, MountTable, Storage, Threads, WriteCache};
+    pub use storage::{CephMount, MountTable, Storage, Threads, WriteCache, is_panic_contained};
 }
 
 /// The address pool: addresses that go to another node with their clients.

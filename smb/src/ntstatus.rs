@@ -1,5 +1,6 @@
 //! The errors of the file service, as NTSTATUS. Exhaustive: a new error has to be given its place here.
 
+use files::budget::OverBudget;
 use files::{Error as ServiceError, FileError as Error};
 use lease::Rejection;
 
@@ -23,6 +24,10 @@ pub(crate) fn status(error: ServiceError) -> NtStatus {
         ServiceError::NoMoreEntries => NtStatus::NO_MORE_FILES,
         ServiceError::PageTooSmall => NtStatus::INFO_LENGTH_MISMATCH,
     }
+}
+
+pub(crate) fn over_budget(_: OverBudget) -> NtStatus {
+    NtStatus::INSUFFICIENT_RESOURCES
 }
 
 /// What a client is told when the table says no (docs/protocol.md has the table).

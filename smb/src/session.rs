@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use files::Share;
+use files::budget::Charged;
 use identity::Token;
 use identity::auth::Acceptor;
 use lease::{ClientGuid, ConnectionId, CreateGuid, LeaseKey, OpenId, SessionId};
@@ -60,6 +61,7 @@ pub(crate) struct Session {
     opens: Mutex<BTreeMap<OpenId, Arc<Open>>>,
     /// Nothing is opened in it any more.
     ended: AtomicBool,
+    _charged: Vec<Charged>,
 }
 
 /// What the connections of one session have in common.
@@ -100,6 +102,7 @@ pub(crate) struct Tree {
     pub(crate) target: Target,
     /// The client was told to encrypt its requests on it, or has done so.
     pub(crate) encrypts: AtomicBool,
+    _charged: Charged,
 }
 
 /// What a tree connect leads to.
@@ -136,6 +139,7 @@ impl Session {
         (user, token): (Arc<str>, Token),
         keys: Keys,
         signing_required: bool,
+        charged: Vec<Charged>,
     ) -> Session {
         let channel = Channel { connection: Arc::clone(connection), signer: Arc::clone(&keys.signer) };
         Session {
@@ -156,6 +160,7 @@ impl Session {
             tree_last: AtomicU32::new(0),
             opens: Mutex::default(),
             ended: AtomicBool::new(false),
+            _charged: charged,
         }
     }
 
@@ -244,13 +249,13 @@ impl Session {
     }
 
     /// Connects to a share, unless there are as many tree connects as may be.
-    pub(crate) fn connect_tree(&self, target: Target, max: usize) -> Result<Arc<Tree>, NtStatus> {
+    pub(crate) fn connect_tree(&self, target: Target, max: usize, charged: Charged) -> Result<Arc<Tree>, NtStatus> {
         let mut trees = self.trees.lock();
         if trees.len() >= max {
             return Err(NtStatus::INSUFFICIENT_RESOURCES);
         }
         let id = self.tree_last.fetch_add(1, Ordering::Relaxed).checked_add(1).ok_or(NtStatus::INSUFFICIENT_RESOURCES)?;
-        let tree = Arc::new(Tree { id, target, encrypts: AtomicBool::new(false) });
+        let tree = Arc::new(Tree { id, target, encrypts: AtomicBool::new(false), _charged: charged });
         trees.insert(id, Arc::clone(&tree));
         Ok(tree)
     }

@@ -5,7 +5,7 @@ from functools import partial
 
 from harness.client import ALL
 from harness.cluster import AS_ROOT, AS_USER, EXPORTED, NODE_UID, UIDS, Cluster, put
-from harness.host import equal, has, until
+from harness.host import PATIENCE, equal, has, run, until
 from harness.raw import outcome
 from harness.raw_nfs import Nfs
 from harness.raw_smb import DISPOSITION, Smb
@@ -66,5 +66,19 @@ def bins(permissions: str) -> None:
         has(cluster.do("share", "show", "data", on=2), "2s")
 
 
+def deep_folders() -> None:
+    """A walk that recursed has overflowed its stack at this depth."""
+    with Cluster() as cluster:
+        cluster.form()
+        top, folders = cluster.open_share("data", "permissions=windows", "recycle=2s"), "d/" * 600
+        run("mkdir", "-p", top / folders)
+        bob = Smb("bob", "data")
+        bob.put(f"{folders}file")
+        delete(bob, f"{folders}file")
+        until("the file has left the bin", lambda: not (top / ".recycle/bob" / folders / "file").exists())
+        until("its folders have left too", lambda: not os.listdir(top / ".recycle/bob"), 3 * PATIENCE)
+
+
 def checks() -> Checks:
-    return ((f"bins with {kind} permissions", partial(bins, kind)) for kind in ("unix", "windows"))
+    yield from ((f"bins with {kind} permissions", partial(bins, kind)) for kind in ("unix", "windows"))
+    yield "a file in deep folders leaves its bin", deep_folders

@@ -11,8 +11,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{Budget, Charge, Client};
 
-/// The bytes of requests, and of responses, that a connection has outside the budget. So a small request, such as the answer to a break, need not wait.
+/// The bytes of requests, and of responses, for which a connection may overdraw the budget by a
+/// quarter. So a small request, such as the answer to a break, need not wait behind large ones.
 const ALLOWANCE: usize = 68 << 10;
+/// A message of up to so many bytes may overdraw it by half. The requests that fill the budget may be waiting for such an answer.
+const TINY_BYTES: usize = 2048;
 /// How soon the node reads its limit again. An operator can change a cgroup's while the node runs.
 const LIMIT_LASTS: Duration = Duration::from_secs(2);
 
@@ -30,7 +33,7 @@ pub struct MemoryAccount {
 #[derive(Debug, Default)]
 pub struct Memory {
     _of_allowance: Option<OwnedSemaphorePermit>,
-    _of_budget: Option<Charge>,
+    of_budget: Option<Charge>,
 }
 
 impl MemoryAccount {
@@ -51,39 +54,61 @@ impl MemoryAccount {
     }
 
     async fn take(&self, budget: Budget, allowance: &Arc<Semaphore>, bytes: usize) -> Memory {
-        let small = u32::try_from(bytes).ok().filter(|_| bytes <= ALLOWANCE);
-        if let Some(permit) = small.and_then(|bytes| Arc::clone(allowance).try_acquire_many_owned(bytes).ok()) {
-            return Memory { _of_allowance: Some(permit), _of_budget: None };
-        }
+        let (client, total) = (&self.client, budget.total());
         // The largest message has to fit even under a tiny limit.
-        let amount = (bytes as u64).min(budget.total() / 4);
-        if let Some(charge) = budget.try_take(amount, Some(&self.client)) {
-            return Memory { _of_allowance: None, _of_budget: Some(charge) };
+        let (small, amount) = (u32::try_from(bytes).ok().filter(|_| bytes <= ALLOWANCE), (bytes as u64).min(total / 4));
+        let overdraw =
+            |total: u64| budget.try_take_of(total + total / if bytes <= TINY_BYTES { 2 } else { 4 }, amount, Some(client));
+        let permit = small.and_then(|bytes| Arc::clone(allowance).try_acquire_many_owned(bytes).ok());
+        if let Some(charge) = if permit.is_some() { overdraw(total) } else { budget.try_take_of(total, amount, Some(client)) } {
+            return Memory { _of_allowance: permit, of_budget: Some(charge) };
         }
+        drop(permit);
         WAITS.fetch_add(1, Ordering::Relaxed);
         let waiting = async {
+            let within_allowance = async {
+                let permit = Arc::clone(allowance).acquire_many_owned(small?).await.ok()?;
+                let _turn = if bytes > TINY_BYTES { Some(client.small_turns[budget as usize].lock().await) } else { None };
+                Some(Memory { _of_allowance: Some(permit), of_budget: Some(budget.retry(|| overdraw(budget.total())).await) })
+            };
             tokio::select! {
-                charge = budget.take(amount, &self.client) => Memory { _of_allowance: None, _of_budget: Some(charge) },
-                Ok(permit) = Arc::clone(allowance).acquire_many_owned(small.unwrap_or_default()), if small.is_some() => {
-                    Memory { _of_allowance: Some(permit), _of_budget: None }
-                }
+                charge = budget.take(amount, client) => Memory { _of_allowance: None, of_budget: Some(charge) },
+                Some(memory) = within_allowance => memory,
             }
         };
         Box::pin(waiting).await
     }
 }
 
-/// The rest is for the table, the caches, and the copies that signing, sealing and the kernel's buffers make.
+impl Memory {
+    /// True if it counts nothing.
+    #[doc(hidden)]
+    pub fn is_uncounted(&self) -> bool {
+        self.of_budget.is_none()
+    }
+}
+
+/// The memory that each kind of cache may take.
+pub fn cache_bytes() -> u64 {
+    memory_limit() / 32
+}
+
+/// The rest is for the table, what clients keep, the caches, and the copies that signing, sealing and the kernel's buffers make.
 pub(super) fn for_clients(limit: u64) -> u64 {
     limit / 4
 }
 
 /// The least of the machine's memory, the limits of the process and those of its cgroups, in bytes.
-pub(crate) fn memory_limit() -> u64 {
+pub(super) fn memory_limit() -> u64 {
     static KNOWN: Mutex<Option<(Instant, u64)>> = Mutex::new(None);
     let mut known = KNOWN.lock();
     known.take_if(|(since, _)| since.elapsed() >= LIMIT_LASTS);
-    known.get_or_insert_with(|| (Instant::now(), read_limit())).1
+    let read = || {
+        let limit = read_limit();
+        storage::limit_caches(limit / 16);
+        (Instant::now(), limit)
+    };
+    known.get_or_insert_with(read).1
 }
 
 fn read_limit() -> u64 {

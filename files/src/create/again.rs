@@ -9,6 +9,7 @@ use tenure_sdk::{CallError, Opened, Reconnected};
 
 use super::rights::maximal;
 use super::{Created, Wanted};
+use crate::budget::Kept;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::open::Open;
@@ -49,7 +50,7 @@ impl Share {
         }
         caller.enter(self)?;
         // Checked first, since a refusal after the table's answer would close the open.
-        let _descriptors = caller.await_descriptors().await?;
+        let _room = (caller.charge(Kept::Open(0))?, caller.await_descriptors().await?);
         let path = match path {
             Some(path) if lease.is_some() => Some(self.spelled(caller, path).await?),
             Some(_) | None => None,

@@ -10,6 +10,7 @@ use storage::{Handle, Resolve, Stat};
 use super::rights::{self, Rights};
 use super::{Created, Wanted};
 use crate::audit::Audited;
+use crate::budget::Kept;
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::open::Open;
@@ -27,6 +28,7 @@ impl Share {
 
     async fn find_version(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted, seconds: i64) -> Result<Created> {
         caller.enter(self)?;
+        let _room = caller.charge(Kept::Open(Kept::path_bytes(&wanted.path)))?;
         let mut wanted = wanted.checked(&self.config(), &caller.token)?;
         wanted.path = self.in_volume(wanted.path);
         let (live, token, resolve) = (Arc::clone(self), Arc::clone(&caller.token), caller.service.shares.resolver());

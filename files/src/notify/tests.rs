@@ -31,7 +31,7 @@ impl Folder {
 
     async fn watch(&self, path: &str, tree: bool, filter: CompletionFilter, budget: usize) -> Arc<Watch> {
         let directory = self.volume.open_existing(&at(path)).expect("a directory");
-        self.changes.watch((directory.id(), &directory.path()), tree, filter, budget).await
+        self.changes.watch((directory.id(), &directory.path()), tree, filter, budget, Charged::to_nobody()).await
     }
 }
 
@@ -178,7 +178,7 @@ async fn nodes_hear_of_each_other() {
     let (here, there) = (node(), node());
     let directory = folder.volume.open_existing(&at("a\\b")).expect("a directory");
     there.tell(&[Event::linked(at("a\\b\\before"))]);
-    let watch = here.watch((directory.id(), &directory.path()), false, NAMES, ROOM).await;
+    let watch = here.watch((directory.id(), &directory.path()), false, NAMES, ROOM, Charged::to_nobody()).await;
     there.tell(&Event::renamed(Kind::File, at("a\\b\\f"), at("a\\b\\g")));
     let deadline = std::time::Duration::from_secs(10);
     let mut names = Vec::new();
@@ -208,7 +208,7 @@ async fn a_node_reads_the_journals_at_a_signal() {
     };
     let (here, there) = (node(&own), node(&other));
     let root = folder.volume.open_existing(&SmbPath::default()).expect("the root");
-    let watch = here.watch((root.id(), &root.path()), true, NAMES, ROOM).await;
+    let watch = here.watch((root.id(), &root.path()), true, NAMES, ROOM, Charged::to_nobody()).await;
     let first = other.answer(rpc::proto::v1::AwaitChangesRequest::default()).await;
     let seen = rpc::proto::v1::AwaitChangesRequest { run: first.run, count: first.count };
     there.tell(&[Event::linked(at("a\\new"))]);

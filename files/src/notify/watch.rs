@@ -8,6 +8,7 @@ use tokio::sync::{Mutex as Turn, Notify};
 
 use super::event::{Event, begins_with};
 use super::watches::Listed;
+use crate::budget::{Charged, Kept};
 use crate::terms::{Change, ChangeAction, CompletionFilter};
 
 /// Changes that are kept for one client at most, and how many bytes they may be as they are sent. One that has missed more lists the directory.
@@ -22,6 +23,7 @@ const CHANGE_BYTES: usize = 12;
 #[derive(Debug)]
 pub struct Watch {
     _listed: Listed,
+    charged: Charged,
     tree: bool,
     filter: CompletionFilter,
     budget: usize,
@@ -40,7 +42,7 @@ impl std::panic::UnwindSafe for Watch {}
 struct State {
     /// Where the directory is.
     names: Vec<Name>,
-    changes: Vec<Change>,
+    changes: Vec<(Change, Charged)>,
     /// Bytes of the changes, as they are sent.
     bytes: usize,
     /// More has happened than was kept.
@@ -61,10 +63,16 @@ pub enum Notification {
 }
 
 impl Watch {
-    pub(super) fn new(listed: Listed, path: &SmbPath, (tree, filter): (bool, CompletionFilter), budget: usize) -> Watch {
+    pub(super) fn new(
+        listed: Listed,
+        path: &SmbPath,
+        (tree, filter): (bool, CompletionFilter),
+        budget: usize,
+        charged: Charged,
+    ) -> Watch {
         let state = State { names: path.names().to_vec(), changes: Vec::new(), bytes: 0, overflowed: false, ended: false };
         let (hears_others, state) = (AtomicBool::new(false), Mutex::new(state));
-        Watch { _listed: listed, tree, filter, budget, hears_others, state, told: Notify::new(), turn: Turn::new(()) }
+        Watch { _listed: listed, charged, tree, filter, budget, hears_others, state, told: Notify::new(), turn: Turn::new(()) }
     }
 
     /// From now on it hears what other nodes tell too.
@@ -108,7 +116,7 @@ impl Watch {
         if state.ended {
             return Some(Notification::Ended);
         }
-        let changes = std::mem::take(&mut state.changes);
+        let changes: Vec<Change> = std::mem::take(&mut state.changes).into_iter().map(|(change, _)| change).collect();
         state.bytes = 0;
         if std::mem::take(&mut state.overflowed) {
             return Some(Notification::TooMany);
@@ -121,7 +129,7 @@ impl Watch {
         let mut heard = false;
         for event in events {
             if let Some(name) = self.name_of(&state, event) {
-                state.push(event.action, name, self.budget);
+                state.push(Change { action: event.action, name }, self);
                 heard = true;
             }
         }
@@ -179,23 +187,18 @@ impl Watch {
 }
 
 impl State {
-    fn push(&mut self, action: ChangeAction, name: String, budget: usize) {
-        if self.overflowed {
-            return;
-        }
-        let change = Change { action, name };
+    fn push(&mut self, change: Change, watch: &Watch) {
         // One who has not looked since learns nothing from hearing the same again.
-        let repeats =
-            matches!(action, ChangeAction::Modified | ChangeAction::ModifiedStream) && self.changes.last() == Some(&change);
-        if repeats {
+        let repeats = matches!(change.action, ChangeAction::Modified | ChangeAction::ModifiedStream)
+            && self.changes.last().is_some_and(|(last, _)| *last == change);
+        if self.overflowed || repeats {
             return;
         }
         self.bytes += CHANGE_BYTES + 2 * change.name.encode_utf16().count();
-        if self.changes.len() >= CHANGES_MAX || self.bytes > budget.min(CHANGES_BYTES_MAX) {
-            self.changes = Vec::new();
-            self.overflowed = true;
-            return;
+        let fits = self.changes.len() < CHANGES_MAX && self.bytes <= watch.budget.min(CHANGES_BYTES_MAX);
+        match fits.then(|| watch.charged.if_room(Kept::Change(change.name.len()))).flatten() {
+            Some(charged) => self.changes.push((change, charged)),
+            None => (self.changes, self.overflowed) = (Vec::new(), true),
         }
-        self.changes.push(change);
     }
 }

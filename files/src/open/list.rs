@@ -6,7 +6,7 @@ use identity::Token;
 use storage::{Entry, Handle, Kind, Listing, Name, Pattern};
 
 use super::Open;
-use crate::budget::ListingTurn;
+use crate::budget::{Charged, Kept, ListingTurn};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::notify::Watch;
@@ -80,9 +80,10 @@ impl Open {
             Ok((listing, page, filled))
         });
         let (mut listing, page, filled) = turn.run(listed).await?;
-        let room =
-            u32::try_from(listing.held()).ok().and_then(|names| Arc::clone(&self.share.listed).try_acquire_many_owned(names).ok());
+        let names = Kept::ListedNames(listing.held());
+        let room = caller.client().map_or_else(|| Some(Charged::to_nobody()), |client| client.charge_if_room(names));
         if room.is_none() {
+            // The next request reads the folder again.
             listing.forget();
         }
         *kept = Some((listing, room));
@@ -96,7 +97,12 @@ impl Open {
     /// The watch of this folder. The first call decides what it hears, and how many bytes of changes it keeps, as on Windows.
     pub async fn watch(&self, caller: &mut Caller<'_>, tree: bool, filter: CompletionFilter, budget: usize) -> Result<Arc<Watch>> {
         self.check_listing()?;
-        let begin = async || self.share.changes.watch((self.key.file, &self.handle.path()), tree, filter, budget).await;
+        if let Some(watch) = self.watch.get() {
+            return Ok(Arc::clone(watch));
+        }
+        let path = self.handle.path();
+        let charged = caller.charge(Kept::Watch(Kept::path_bytes(&path)))?;
+        let begin = async || self.share.changes.watch((self.key.file, &path), tree, filter, budget, charged).await;
         Ok(Arc::clone(caller.wait_for_storage(self.watch.get_or_init(begin)).await))
     }
 }

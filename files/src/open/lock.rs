@@ -2,7 +2,8 @@
 
 use std::sync::atomic::Ordering;
 
-use lease::{ByteRange, Lock, LockSequence, RangeLock, Unlock};
+use lease::limits::RANGES_PER_REQUEST_MAX;
+use lease::{ByteRange, LOCK_BYTES, Lock, LockSequence, RangeLock, Unlock};
 
 use super::Open;
 use crate::caller::Caller;
@@ -23,6 +24,8 @@ impl Open {
         if self.is_version() {
             return Ok(());
         }
+        // The table refuses more ranges than that, so they need no room.
+        let _room = caller.room_in_table(locks.len().min(RANGES_PER_REQUEST_MAX) as u64 * LOCK_BYTES).await?;
         self.has_locked.store(true, Ordering::Relaxed);
         let stat = self.stat(caller).await?;
         // A host that has not given the data its place yet, or needs none for it, says less than there is.

@@ -8,6 +8,7 @@ use storage::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmp
 use storage::{Attributes, Handle, Kind, Link, Relocation, SmbPath};
 
 use super::Open;
+use crate::budget::Kept;
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::names::{By, Entry, Retry, is_for_open};
@@ -29,7 +30,10 @@ impl Open {
             return Err(InvalidParameter.into());
         }
         let path = self.new_path(caller, path).await?;
-        self.relocate(caller, &path, (replace, false)).await
+        // The open keeps its new path, on this node and in the table.
+        let grows = Kept::path_bytes(&path) > Kept::path_bytes(&self.handle.path());
+        let _room = if grows { Some(Box::pin(caller.room_for_open(&path)).await?) } else { None };
+        self.relocate(caller, &path, (replace, false)).await.inspect(|()| caller.hold(self))
     }
 
     /// Renames or links the file, and starts again while other clients change the two names.

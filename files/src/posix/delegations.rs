@@ -97,6 +97,7 @@ impl Inode {
     pub async fn open_delegated(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
         caller.enter(&self.share)?;
         let ((name, lease_time), handle) = (request.posix.lasting.ok_or(FileError::InvalidParameter)?, self.handle()?);
+        let _room = caller.room_for_open(&handle.path()).await?;
         let open = lease::Open {
             session: caller.session,
             file: self.key(),
@@ -108,7 +109,7 @@ impl Inode {
             ..lease::Open::default()
         };
         let opened = caller.answer_to(caller.service.table.begin_open(open.lasting(name, lease_time))).await?;
-        self.resume(opened.open, request.access)
+        self.resume(opened.open, request.access).inspect(|open| caller.hold(open))
     }
 }
 

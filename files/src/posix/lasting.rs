@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use lease::{
-    ByteRange, ClientGuid, CreateGuid, FileKey, LASTING_SINCE, LastingOpen, LockOwner, NfsLock, NfsOwner, NfsUnlock, OpenId,
-    Operation, RangeLock, Reconnect, SessionId,
+    ByteRange, ClientGuid, CreateGuid, FileKey, LASTING_SINCE, LOCK_BYTES, LastingOpen, LockOwner, NfsLock, NfsOwner, NfsUnlock,
+    OpenId, Operation, RangeLock, Reconnect, SessionId,
 };
 
 use super::{Entry, Inode};
@@ -83,6 +83,8 @@ impl Inode {
     /// Locks a range. With `wait`, it waits behind the locks and the earlier waiters of both protocols, until the caller cancels.
     #[doc(hidden)]
     pub async fn ask_for_lock(&self, caller: &mut Caller<'_>, (owner, lock): (NfsOwner, RangeLock), wait: bool) -> Result<()> {
+        // A lock in the midst of another cuts that in two.
+        let _room = caller.room_in_table(2 * LOCK_BYTES).await?;
         let stat = self.run(caller, Cost::Short, |inode, _| Ok(inode.handle()?.stat()?)).await?;
         let (name, allocation) = (self.handle()?.table_path(), stat.allocated.max(stat.size));
         let lock = NfsLock { file: self.key(), name, owner, lock, wait, reclaim: false, allocation };
@@ -92,6 +94,19 @@ impl Inode {
     /// Has SMB clients send the locks that they cache of this file.
     pub async fn recall_cached_locks(&self, caller: &mut Caller<'_>) -> Result<()> {
         self.foreign(caller, AccessMask::empty())?.ask(caller, &Operation::Read { range: None }).await.map(drop)
+    }
+}
+
+impl Caller<'_> {
+    /// Unlocks a range for a client. A client without room in the table may still unlock, but not cut a lock in two.
+    #[doc(hidden)]
+    pub async fn unlock_range(&mut self, file: FileKey, owner: NfsOwner, range: ByteRange) -> Result<()> {
+        let (mut room, asked) = (self.try_room_in_table(LOCK_BYTES).await, file.clone());
+        if room.is_err() && self.service.read_table(move |state| state.unlock_splits(&asked, owner, range)).await? {
+            room = Ok(self.room_in_table(LOCK_BYTES).await?);
+        }
+        let _room = room.ok();
+        self.service.unlock_range(file, owner, range).await
     }
 }
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use identity::Token;
 use lease::Rejection;
-use storage::{Kind, Name, Object, SmbPath, Volume};
+use storage::Error::{NotEmpty, NotFound, PathNotFound};
+use storage::{BinContents, Handle, Kind, Name, Object, SmbPath, Volume};
 
 use super::is_of_bins;
 use crate::caller::{Caller, SilentWaiter};
@@ -32,21 +33,57 @@ impl Share {
         outcome
     }
 
+    /// Users choose how deep their folders are. So this neither recurses, nor keeps a descriptor or a path for each level.
     async fn empty_bin(self: &Arc<Self>, caller: &mut Caller<'_>, bin: SmbPath, age: Duration) -> Result<()> {
-        let volume = self.volume.clone();
-        let list = move || match volume.open_exact(&bin)? {
-            Object::File(bin)
-                if bin.kind() == Kind::Directory && bin.with_above()?.last().is_some_and(|own| volume.bin_owner(own).is_some()) =>
-            {
-                bin.expired_in_bin(age)
+        let Some(contents) = self.read_bin(caller, &bin, &bin, age).await? else { return Ok(()) };
+        let (mut path, mut entered, mut outcome) = (bin.clone(), vec![contents], Ok(()));
+        while let Some(folder) = entered.last_mut() {
+            let removed = if let Some(name) = folder.expired.pop() {
+                self.remove_expired(caller, path.join(&name), age).await
+            } else if let Some(name) = folder.folders.pop() {
+                let below = path.join(&name);
+                match self.read_bin(caller, &bin, &below, age).await {
+                    Ok(contents) => {
+                        if let Some(contents) = contents {
+                            entered.push(contents);
+                            path = below;
+                        }
+                        continue;
+                    }
+                    Err(error) => Err(error),
+                }
+            } else {
+                let goes = entered.pop().is_some_and(|done| done.is_old && !done.has_others);
+                let above = path.parent().unwrap_or_default();
+                let done = std::mem::replace(&mut path, above);
+                // The bin itself stays. `NotEmpty` tells the folder above that it keeps an entry.
+                if goes && !entered.is_empty() { self.remove_expired(caller, done, age).await } else { Err(NotEmpty.into()) }
+            };
+            if let Some(folder) = entered.last_mut() {
+                // A new folder that is empty may be about to get a file. One that the node has just emptied goes at once.
+                folder.is_old |= removed.is_ok();
+                folder.has_others |= removed.is_err();
             }
-            Object::File(_) | Object::Special(_) => Ok(Vec::new()),
-        };
-        let mut outcome = Ok(());
-        for path in caller.run(self, Cost::Long, list).await? {
-            outcome = outcome.and(unless_in_use(self.remove_expired(caller, path, age).await));
+            outcome = outcome.and(unless_in_use(removed));
         }
         outcome
+    }
+
+    /// The entries of a bin or of a folder in it. None if the path is no folder, or `bin` is no bin.
+    async fn read_bin(&self, caller: &mut Caller<'_>, bin: &SmbPath, path: &SmbPath, age: Duration) -> Result<Option<BinContents>> {
+        let (volume, depth, path) = (self.volume.clone(), bin.names().len(), path.clone());
+        let is_in_bin = move |volume: &Volume, folder: &Handle| {
+            let descriptors = folder.with_above()?;
+            let of_bin = descriptors.iter().rev().nth(folder.path().names().len() - depth);
+            storage::Result::Ok(of_bin.is_some_and(|descriptor| volume.bin_owner(descriptor).is_some()))
+        };
+        let read = move || match volume.open_exact(&path)? {
+            Object::File(folder) if folder.kind() == Kind::Directory && is_in_bin(&volume, &folder)? => {
+                folder.bin_contents(age).map(Some)
+            }
+            Object::File(_) | Object::Special(_) => Ok(None),
+        };
+        Ok(caller.run(self, Cost::Long, read).await?)
     }
 
     /// Removes one entry as a client would, so that leases break and a file that is in use stays.
@@ -70,7 +107,6 @@ impl Share {
 /// An entry that its user has open, or has changed meanwhile, waits for the next round.
 fn unless_in_use(removed: Result<()>) -> Result<()> {
     use Rejection::{AccessDenied, BeingDeleted, DeletePending, SharingViolation};
-    use storage::Error::{NotEmpty, NotFound, PathNotFound};
     match removed {
         Err(
             Error::File(NotFound | PathNotFound | NotEmpty)
@@ -86,12 +122,7 @@ fn possible_bins(volume: &Volume, top: &[String]) -> storage::Result<Vec<SmbPath
         let mut found = Vec::new();
         for folder in folders {
             match volume.open_existing(&folder).and_then(|folder| folder.entry_names()) {
-                Err(
-                    storage::Error::NotFound
-                    | storage::Error::PathNotFound
-                    | storage::Error::NotDirectory
-                    | storage::Error::AccessDenied,
-                ) => {}
+                Err(NotFound | PathNotFound | storage::Error::NotDirectory | storage::Error::AccessDenied) => {}
                 names => found.extend(names?.iter().filter(|name| is_meant(name)).map(|name| folder.join(name))),
             }
         }

@@ -60,7 +60,12 @@ impl Service {
             }
             if let Some(share) = self.shares.of_volume(volume).and_then(|slot| slot.served_now()) {
                 // No client waits for the result, and the log has a failure.
-                return self.delete(&share, deletion.file, &deletion.name).await.unwrap_or_default();
+                let delete = self.delete(&share, deletion.file.clone(), &deletion.name);
+                if share.registration.contain("a deletion", delete).await.is_none() {
+                    // The file stays. Otherwise the table would pass the order to the next node.
+                    self.report_deleted(deletion.file).await;
+                }
+                return;
             }
             sleep(UNSERVED_RETRY).await;
             // Below rule level 5 the cluster refuses it.

@@ -142,7 +142,16 @@ impl Service {
         let Some(near) = &self.near else { return };
         for (volume, doubts) in near.read(by_volume).await.map(|(_, doubts)| doubts).unwrap_or_default() {
             if let Some(share) = self.shares.of_volume(volume).and_then(|slot| slot.served_now()) {
-                resolving.entry(volume).or_insert_with(|| tokio::spawn(Arc::clone(self).resolve(share, doubts)));
+                let service = Arc::clone(self);
+                let resolve = async move {
+                    let work = service.resolve(Arc::clone(&share), doubts);
+                    if share.registration.contain("the check of a lost node's changes of names", work).await.is_none() {
+                        // The task stays, so that no other begins and meets the same fault.
+                        drop(share);
+                        std::future::pending::<()>().await;
+                    }
+                };
+                resolving.entry(volume).or_insert_with(|| tokio::spawn(resolve));
             }
         }
     }

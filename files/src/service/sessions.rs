@@ -6,9 +6,19 @@ use lease::limits::UNRECORDED_MAX;
 use lease::{Break, Caching, ClientGuid, ConnectionId, Generation, LeaseKey, OpenId, Operation, OplockLevel, SessionId};
 
 use super::Service;
+use crate::budget::Account;
 use crate::error::Result;
+use crate::rules::Origin;
 
 impl Service {
+    /// Notes whose account pays for what a client of the table holds. The caller has just started a session for that client.
+    #[doc(hidden)]
+    pub fn note_owner(&self, client: ClientGuid, origin: &Origin, is_guest: bool) {
+        if self.near.is_some() {
+            self.shares.table_budget.note_owner(client, Account::of(origin, is_guest));
+        }
+    }
+
     /// A number for a connection that no other has in this incarnation.
     pub fn next_connection(&self) -> ConnectionId {
         ConnectionId::new(self.connection_last.fetch_add(1, Ordering::Relaxed) + 1)

@@ -55,14 +55,13 @@ pub enum NotConnected {
 impl Share {
     /// A share on the volume of this one.
     pub(crate) fn beside(self: &Arc<Self>, registration: Arc<Registration>, view: View) -> Share {
-        let (volume, changes, listed) = (self.volume.clone(), Arc::clone(&self.changes), Arc::clone(&self.listed));
+        let (volume, changes) = (self.volume.clone(), Arc::clone(&self.changes));
         let (base, withdrawn) = (Some(Arc::clone(self)), false.into());
         let (writing, bundles) = (Arc::clone(&self.writing), Arc::clone(&self.bundles));
         Share {
             registration,
             volume,
             changes,
-            listed,
             writing,
             bundles,
             withdrawn,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-use super::Share;
+use super::{Registration, Share};
 use crate::shares::Slot;
 
 /// The subject of a warning. A share has at most one warning for each.
@@ -16,6 +16,8 @@ pub(crate) enum Concern {
     Snapshots,
     Recycling,
     Nfs,
+    /// A panic has ended the background work that this text describes.
+    Fault(&'static str),
 }
 
 #[derive(Debug, Default)]
@@ -38,10 +40,26 @@ impl Slot {
 impl Share {
     /// Sets or ends a warning, and logs one that is new.
     pub(crate) fn warn(&self, concern: Concern, warning: Option<String>) {
-        let mut all = self.registration.warnings.0.lock();
+        self.registration.warn(concern, warning);
+    }
+}
+
+impl Registration {
+    /// Runs background work of the share. A panic ends only that work, and leaves a warning until the node restarts.
+    pub(crate) async fn contain<T>(&self, what: &'static str, work: impl Future<Output = T>) -> Option<T> {
+        let done = storage::contain_panics(work).await;
+        if done.is_none() {
+            let warning = format!("a fault in the program has stopped {what}; the node's log has the place. Please report it");
+            self.warn(Concern::Fault(what), Some(warning));
+        }
+        done
+    }
+
+    fn warn(&self, concern: Concern, warning: Option<String>) {
+        let mut all = self.warnings.0.lock();
         let Some(warning) = warning else { return drop(all.remove(&concern)) };
         if all.insert(concern, warning.clone()).as_ref() != Some(&warning) {
-            tracing::warn!(share = self.config().name, "the share is served with a warning: {warning}");
+            tracing::warn!(share = self.spec.read().name, "the share is served with a warning: {warning}");
         }
     }
 }

@@ -172,7 +172,7 @@ impl Shares {
         self.fencing.suspension.borrow().by_fence
     }
 
-    pub(super) fn service(&self) -> Option<Arc<Service>> {
+    pub(crate) fn service(&self) -> Option<Arc<Service>> {
         self.running.get()?.service.borrow().clone()
     }
 

@@ -25,7 +25,7 @@ const PAUSE_SETTLED: Duration = Duration::from_secs(3);
 pub struct Member {
     /// Its node id, as `n2`.
     pub name: String,
-    pub(super) address: String,
+    pub(crate) address: String,
     /// None if it has not answered.
     pub status: Option<pb::StatusResponse>,
     /// The positions of its shares in the status.

@@ -51,7 +51,10 @@ impl Shares {
 
     /// Does the regular work for one share, until it is dropped.
     pub(super) async fn keep_up(&self, slot: &Slot) {
-        tokio::join!(self.review_regularly(slot), self.empty_bins_regularly(slot));
+        tokio::join!(
+            slot.registration.contain("the review of its quotas and snapshots", self.review_regularly(slot)),
+            slot.registration.contain("the emptying of its recycle bins", self.empty_bins_regularly(slot)),
+        );
     }
 
     async fn review_regularly(&self, slot: &Slot) {

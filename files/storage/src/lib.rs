@@ -38,6 +38,8 @@ mod tests;
 mod threads;
 mod volume;
 
+#[doc(hidden)]
+pub use cache::budget::limit_caches;
 pub use cluster::{Cluster, ClusterLock, Term};
 #[doc(hidden)]
 pub use data::host_file::SharedFile;
@@ -78,11 +80,13 @@ pub use names::object::{Object, Special, SpecialKind};
 pub use names::path::{PATH_BYTES_MAX, SmbPath, StreamPart};
 pub use names::pattern::{PATTERN_CHARS_MAX, Pattern};
 #[doc(hidden)]
-pub use names::recycle::{BIN_GROUP, numbered};
+pub use names::recycle::{BIN_GROUP, BinContents, numbered};
 #[doc(hidden)]
 pub use names::rename::Relocation;
 pub use names::short_name::short_name;
 pub use snapshots::{Resolve, Snapshot, SnapshotFolder, is_on_ceph};
+#[doc(hidden)]
+pub use threads::contained::{contain_panics, is_panic_contained};
 pub use threads::inline::{InlineCall, STUCK_AFTER, worker_is_stuck};
 pub use threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
 pub use volume::{Setting, Space, Volume};

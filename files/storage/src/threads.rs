@@ -3,6 +3,7 @@
 //! A call to a file system that hangs cannot be interrupted, and keeps its thread. So these threads are neither the runtime's workers nor its blocking
 //! threads, which Raft needs, and each share may use only some of them.
 
+pub(crate) mod contained;
 pub(crate) mod in_process_lock;
 pub(crate) mod inline;
 mod lanes;
@@ -10,7 +11,7 @@ pub(crate) mod latency;
 pub(crate) mod thread_pool;
 
 use std::collections::BTreeMap;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -73,12 +74,12 @@ impl Threads {
         session: Option<SessionId>,
         work: W,
     ) -> impl Future<Output = T> + use<T, W> {
-        let (done, result) = oneshot::channel();
+        let ((done, result), is_contained) = (oneshot::channel(), contained::is_panic_contained());
         self.submit(
             session,
             Box::new(move || {
                 if !done.is_closed() {
-                    done.send(catch_unwind(AssertUnwindSafe(work))).ok();
+                    done.send(contained::catch(is_contained, work)).ok();
                 }
             }),
         );

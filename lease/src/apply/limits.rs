@@ -2,8 +2,8 @@
 
 use crate::id::{ClientGuid, FileKey, ServerId};
 use crate::limits::{
-    INTENTS_PER_SERVER_MAX, LEASES_PER_CLIENT_MAX, LOCKS_PER_CLIENT_MAX, NAME_BYTES_MAX, OPENS_PER_CLIENT_MAX,
-    PARKED_OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX, path_bytes_max,
+    INTENTS_PER_SERVER_MAX, LEASES_PER_CLIENT_MAX, LocksMax, NAME_BYTES_MAX, OPENS_PER_CLIENT_MAX, PARKED_OPENS_PER_FILE_MAX,
+    PARKED_PER_CLIENT_MAX, path_bytes_max,
 };
 use crate::outcome::{Limit, Rejection};
 use crate::state::{File, State};
@@ -30,7 +30,7 @@ impl State {
     }
 
     pub(super) fn room_for_lock(&self, client: ClientGuid) -> Result<(), Rejection> {
-        below(self.index().owners.of(client).locks, LOCKS_PER_CLIENT_MAX, Limit::LocksPerClient)
+        below(self.index().owners.of(client).locks, LocksMax::at(self.rule_level()).of_client, Limit::LocksPerClient)
     }
 
     /// Refuses one more intent of a server. Those of its earlier incarnations count while they are in doubt.

@@ -7,7 +7,7 @@ use super::demand::{Demands, Taken, Taker};
 use super::free::Wanted;
 use crate::command::{NfsLock, NfsUnlock};
 use crate::id::{FileKey, NfsClient, RequestId};
-use crate::limits::{LOCKS_PER_CLIENT_MAX, LOCKS_PER_FILE_MAX, PARKED_OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX};
+use crate::limits::{LocksMax, PARKED_OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX};
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::range::{ByteRange, LockOwner};
 use crate::state::{Answer, File, Hold, Keyed, LockRecord, Locks, Needs, Own, Replaced, State, Waiting};
@@ -140,10 +140,11 @@ impl Step<'_> {
         let Replaced { gone, new } = locks.replaced(owner, range, exclusive);
         let more = new.len().saturating_sub(gone.len());
         let of_client = self.state.index().nfs_locks.get(&client).map_or(0, std::collections::BTreeSet::len);
-        let limit = if locks.len() + more > LOCKS_PER_FILE_MAX {
+        let most = LocksMax::at(self.state.rule_level());
+        let limit = if locks.len() + more > most.of_file {
             Some(Limit::LocksPerFile)
         } else {
-            (of_client + more > LOCKS_PER_CLIENT_MAX).then_some(Limit::LocksPerClient)
+            (of_client + more > most.of_client).then_some(Limit::LocksPerClient)
         };
         if let Some(limit) = limit {
             self.state.remove_locks(file, &[]);

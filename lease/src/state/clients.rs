@@ -46,7 +46,7 @@ impl State {
             evicted += usize::from(self.session(session).is_some_and(|session| session.evicted));
         }
         let lapses = known.and_then(Client::lapses);
-        let Owned { opens, leases, locks, parked } = owned;
+        let Owned { opens, leases, locks, parked, .. } = owned;
         Some(ClientInfo {
             client,
             connections: connections.len(),

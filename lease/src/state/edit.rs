@@ -31,7 +31,7 @@ impl FileEdit<'_> {
     pub(crate) fn add_open(&mut self, open: OpenRecord) {
         self.digest.add(&RecordOf::Open(self.file.key(), &open));
         self.index.add_open(self.file.key(), &open);
-        self.index.owners.add(open.client, |owned| &mut owned.opens);
+        self.index.owners.add_open(open.client, self.file.name().len());
         self.file.add_open(open);
     }
 
@@ -41,7 +41,7 @@ impl FileEdit<'_> {
         let open = self.file.remove_open(id)?;
         self.digest.subtract(&RecordOf::Open(self.file.key(), &open));
         self.index.remove_open(self.file.key(), &open);
-        self.index.owners.subtract(open.client, |owned| &mut owned.opens);
+        self.index.owners.subtract_open(open.client, self.file.name().len());
         Some(open)
     }
 
@@ -178,6 +178,10 @@ impl FileEdit<'_> {
 
     /// Sets the file's path.
     pub(crate) fn rename(&mut self, name: &Arc<str>) {
+        for open in self.file.opens() {
+            self.index.owners.add_open(open.client, name.len());
+            self.index.owners.subtract_open(open.client, self.file.name().len());
+        }
         self.edit_head(|file| file.rename(Arc::clone(name)));
     }
 

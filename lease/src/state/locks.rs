@@ -155,6 +155,16 @@ impl Locks {
 
     /// The locks that overlap a range.
     pub(crate) fn overlapping(&self, range: ByteRange) -> impl Iterator<Item = &LockRecord> {
+        self.near(range).filter_map(|number| self.records.get(&number)).filter(move |lock| lock.lock.range.overlaps(range))
+    }
+
+    /// True if a request for these ranges would be compared with more than so many locks.
+    pub(crate) fn has_more_near(&self, asked: &[RangeLock], most: usize) -> bool {
+        self.len() * asked.len() > most && asked.iter().flat_map(|lock| self.near(lock.range)).nth(most).is_some()
+    }
+
+    /// The numbers of the locks that may overlap a range.
+    fn near(&self, range: ByteRange) -> impl Iterator<Item = u64> {
         // The last offset at which a lock could begin that overlaps the range.
         let last = match range.length {
             0 => range.offset.checked_sub(1),
@@ -168,7 +178,7 @@ impl Locks {
             let somewhere = (first <= last).then(|| self.places.range((size, first, 0)..=(size, last, u64::MAX)));
             somewhere.into_iter().flatten()
         });
-        near.filter_map(|(_, _, number)| self.records.get(number)).filter(move |lock| lock.lock.range.overlaps(range))
+        near.map(|(_, _, number)| *number)
     }
 
     /// Whether a lock can not be granted. An exclusive lock tolerates no other, not even its owner's; a shared one may also lie on

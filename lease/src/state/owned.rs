@@ -16,35 +16,62 @@ pub(crate) struct Owned {
     pub(crate) locks: usize,
     /// Requests that wait.
     pub(crate) parked: usize,
+    /// The sum of the path lengths of its opens.
+    pub(crate) name_bytes: usize,
 }
 
 /// What each client has that has anything. Derived, and no part of any record.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Owners(BTreeMap<ClientGuid, Owned>);
+pub(crate) struct Owners {
+    by_client: BTreeMap<ClientGuid, Owned>,
+    /// The sum over all clients.
+    name_bytes: usize,
+}
 
 impl Owners {
     pub(crate) fn of(&self, client: ClientGuid) -> Owned {
-        self.0.get(&client).copied().unwrap_or_default()
+        self.by_client.get(&client).copied().unwrap_or_default()
     }
 
     /// Counts something more.
     pub(super) fn add(&mut self, client: ClientGuid, count: impl FnOnce(&mut Owned) -> &mut usize) {
-        *count(self.0.entry(client).or_default()) += 1;
+        *count(self.by_client.entry(client).or_default()) += 1;
     }
 
     /// Counts something less.
     pub(super) fn subtract(&mut self, client: ClientGuid, count: impl FnOnce(&mut Owned) -> &mut usize) {
-        let owned = self.0.get_mut(&client).expect("what is taken away was counted");
+        let owned = self.by_client.get_mut(&client).expect("what is taken away was counted");
         *count(owned) -= 1;
         if *owned == Owned::default() {
-            self.0.remove(&client);
+            self.by_client.remove(&client);
         }
+    }
+
+    pub(crate) fn name_bytes(&self) -> usize {
+        self.name_bytes
+    }
+
+    /// Counts an open of a file whose path has this length.
+    pub(super) fn add_open(&mut self, client: ClientGuid, name_bytes: usize) {
+        let owned = self.by_client.entry(client).or_default();
+        owned.opens += 1;
+        owned.name_bytes += name_bytes;
+        self.name_bytes += name_bytes;
+    }
+
+    /// Undoes [`add_open`](Owners::add_open).
+    pub(super) fn subtract_open(&mut self, client: ClientGuid, name_bytes: usize) {
+        self.name_bytes -= name_bytes;
+        self.subtract(client, |owned| {
+            owned.name_bytes -= name_bytes;
+            &mut owned.opens
+        });
     }
 
     /// Counts what is on a file.
     pub(crate) fn count(&mut self, file: &File) {
         for open in file.opens() {
-            self.add(open.client, |owned| &mut owned.opens);
+            self.add_open(open.client, file.name().len());
         }
         for hold in file.holds() {
             if let HoldId::Lease(lease) = hold.id {
@@ -63,17 +90,19 @@ impl Owners {
 
     /// Adds what was counted elsewhere.
     pub(crate) fn merge(&mut self, other: &Owners) {
-        for (client, more) in &other.0 {
-            let owned = self.0.entry(*client).or_default();
+        for (client, more) in &other.by_client {
+            let owned = self.by_client.entry(*client).or_default();
             owned.opens += more.opens;
             owned.leases += more.leases;
             owned.locks += more.locks;
             owned.parked += more.parked;
+            owned.name_bytes += more.name_bytes;
         }
+        self.name_bytes += other.name_bytes;
     }
 
     /// Who has anything.
     pub(crate) fn clients(&self) -> impl Iterator<Item = ClientGuid> {
-        self.0.keys().copied()
+        self.by_client.keys().copied()
     }
 }

@@ -25,7 +25,7 @@ impl Compound {
         let parts = &mut states.opens.get_mut(key).ok_or(Status::BAD_STATEID)?.parts;
         let Some(part) = parts.iter_mut().find(|part| part.access & access != 0 && part.share == share) else { return Ok(None) };
         if !part.open.as_ref().is_some_and(|open| open.share.is_current()) {
-            part.open = Some(inode.resume(part.id, Part::rights(part.access))?);
+            part.open.insert(inode.resume(part.id, Part::rights(part.access))?).charge_to(&client.machine);
         }
         Ok(part.open.clone())
     }

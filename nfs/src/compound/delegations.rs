@@ -152,7 +152,11 @@ impl Compound {
         let part = &mut delegations.check(id, Some(&file))?.part;
         let open = match part.open.clone().filter(|open| open.share.is_current()) {
             Some(open) => open,
-            None => Arc::clone(part.open.insert(inode.resume(part.id, Part::rights(part.access | READ))?)),
+            None => {
+                let resumed = inode.resume(part.id, Part::rights(part.access | READ))?;
+                resumed.charge_to(&client.machine);
+                Arc::clone(part.open.insert(resumed))
+            }
         };
         delegations.in_use.insert(id.other, Instant::now());
         Ok(open)

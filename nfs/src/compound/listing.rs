@@ -20,6 +20,8 @@ use crate::xdr::Writer;
 const KEPT_FOR: Duration = Duration::from_secs(60);
 const FOLDERS_KEPT_MAX: usize = 256;
 const NAMES_KEPT_MAX: usize = 2 << 20;
+/// The memory of a name of usual length.
+const NAME_BYTES: u64 = 128;
 /// The entries that the server looks at in one step.
 const BATCH: usize = 64;
 /// The end of the list, and the flag that says whether the folder has ended.
@@ -41,10 +43,12 @@ impl Listings {
     }
 
     fn put(&self, folder: FileHandle, names: &Names) {
+        let most =
+            usize::try_from(files::budget::cache_bytes() / NAME_BYTES).map_or(NAMES_KEPT_MAX, |names| names.min(NAMES_KEPT_MAX));
         let mut kept = self.0.lock();
         kept.retain(|(of, since, _)| *of != folder && since.elapsed() < KEPT_FOR);
         while !kept.is_empty()
-            && (kept.len() >= FOLDERS_KEPT_MAX || kept.iter().map(|(.., names)| names.len()).sum::<usize>() > NAMES_KEPT_MAX)
+            && (kept.len() >= FOLDERS_KEPT_MAX || kept.iter().map(|(.., names)| names.len()).sum::<usize>() > most)
         {
             kept.pop_front();
         }

@@ -57,7 +57,7 @@ impl Compound {
             }
             return Err(status);
         }
-        let id = client.states.lock().advance_locks(own, &file)?;
+        let id = client.states.lock().advance_locks(own, &file);
         self.tell_state(id)
     }
 
@@ -119,12 +119,12 @@ impl Compound {
         Err(Status::DENIED)
     }
 
-    pub(super) async fn unlock(&mut self, range: Range, id: StateId) -> Result<()> {
+    pub(super) async fn unlock(&mut self, caller: &mut Caller<'_>, range: Range, id: StateId) -> Result<()> {
         let (client, file, lock, id) = (self.client()?, self.key()?, lock_of(range)?, self.meant(id, false)?);
         Status::BAD_STATEID.when(!id.is_of_locks())?;
         client.states.lock().check(id, &file)?;
-        self.life.service.unlock_range(file.clone(), client.owner(id.lock_owner()), lock.range).await?;
-        let id = client.states.lock().advance_locks(id, &file)?;
+        caller.unlock_range(file.clone(), client.owner(id.lock_owner()), lock.range).await?;
+        let id = client.states.lock().advance_locks(id, &file);
         self.tell_state(id)
     }
 }

@@ -98,7 +98,7 @@ impl Compound {
             }
             known.iter().filter(|client| client.session().is_none()).for_each(|unconfirmed| self.life.forget(unconfirmed));
             let free = (id.0..=id.0 | 0xff).map(ClientId).find(|id| known.iter().all(|client| client.id != *id));
-            self.life.register(Client::new(free.unwrap_or(id), Some(verifier), principal, self.peer.server))?
+            self.life.register(Client::new(free.unwrap_or(id), Some(verifier), principal, self.peer.server)?)?
         };
         let next = client.created.lock().await.as_ref().map_or(1, |(number, _)| number.wrapping_add(1));
         let flags = USE_NON_PNFS | if client.session().is_some() { CONFIRMED } else { 0 };
@@ -119,7 +119,7 @@ impl Compound {
             }
             self.life.detach(&client).await;
         }
-        self.life.register(Client::new(id, None, self.principal(), self.peer.server))
+        self.life.register(Client::new(id, None, self.principal(), self.peer.server)?)
     }
 
     async fn create_session(
@@ -146,11 +146,11 @@ impl Compound {
             None => Status::SEQ_MISORDERED.when(number != 1 && client.verifier.is_some())?,
         }
         Status::NOSPC.when(self.life.sessions_of(&client).len() >= SESSIONS_PER_CLIENT_MAX)?;
+        let (slots, back_channel) = (Slots::new(limits.slots, &client.machine)?, BackChannel::new(self.minor_version, program));
         if !is_confirmed {
             self.confirm(&client).await?;
         }
-        let (slots, back_channel) = (Slots::new(limits.slots), BackChannel::new(self.minor_version, program));
-        let session = Session { id: rand::random(), client: Arc::clone(&client), limits, slots, back: back_channel };
+        let session = Session { id: id.session_id(rand::random()), client: Arc::clone(&client), limits, slots, back: back_channel };
         session.back.bind(&self.peer, flags != 0);
         let (id, mut reply) = (session.id, Vec::new());
         reply.fixed(&id).u32(number).u32(flags);

@@ -286,6 +286,7 @@ async fn reflection_lists_every_service() {
         "grpc.reflection.v1.ServerReflection",
         "tenure.peer.v1.PeerService",
         "tenure.v1.AdminService",
+        "tenure.v1.BudgetService",
         "tenure.v1.CatalogService",
         "tenure.v1.CertificateService",
         "tenure.v1.ChangeService",

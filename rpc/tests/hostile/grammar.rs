@@ -41,6 +41,7 @@ pub(crate) fn grammar() -> &'static Grammar {
             let package = format!(".{}", file.package());
             // The node's program implements the services of these files, and `cluster-tests/tests/processes/bad_input` tries those.
             let is_of_this_crate = ![
+                "budget.proto",
                 "catalog.proto",
                 "certificate.proto",
                 "console.proto",

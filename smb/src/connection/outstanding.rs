@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
+use files::budget::{Charged, Kept};
 use lease::SessionId;
 use tokio_util::sync::CancellationToken;
 
@@ -22,8 +23,8 @@ pub(super) struct Outstanding {
 #[derive(Debug)]
 struct InFlight {
     cancel: CancellationToken,
-    /// It is counted among those that wait.
-    waiting: bool,
+    /// The charge for waiting. None until the request waits.
+    waiting: Option<Charged>,
     /// What it is called since its client was told that it waits.
     async_id: Option<u64>,
     /// The session for which it is carried out even if the connection is lost.
@@ -36,7 +37,7 @@ impl Connection {
     /// Notes a request that begins; what ends it early.
     pub(crate) fn begin_request(&self, message_id: u64, bytes: usize) -> CancellationToken {
         let cancel = CancellationToken::new();
-        let request = InFlight { cancel: cancel.clone(), waiting: false, async_id: None, kept: None, bytes };
+        let request = InFlight { cancel: cancel.clone(), waiting: None, async_id: None, kept: None, bytes };
         self.outstanding.lock().requests.insert(message_id, request);
         cancel
     }
@@ -48,14 +49,17 @@ impl Connection {
         let mut outstanding = self.outstanding.lock();
         let (waiting, waiting_bytes) = (outstanding.waiting, outstanding.waiting_bytes);
         // What the end of the connection has taken is counted no more.
-        let Some(request) = outstanding.requests.get_mut(&message_id).filter(|request| !request.waiting) else { return true };
+        let Some(request) = outstanding.requests.get_mut(&message_id).filter(|request| request.waiting.is_none()) else {
+            return true;
+        };
         let waiting_bytes = waiting_bytes.saturating_add(request.bytes);
         if waiting >= limits.waiting_max || waiting_bytes > bytes_max {
             drop(outstanding);
             self.refuse(Refusal::Waiting, "the client has too many pending requests");
             return false;
         }
-        request.waiting = true;
+        let Ok(charged) = self.origin.client.charge(Kept::Waiting) else { return false };
+        request.waiting = Some(charged);
         outstanding.waiting += 1;
         outstanding.waiting_bytes = waiting_bytes;
         true
@@ -86,7 +90,7 @@ impl Connection {
 
     pub(crate) fn end_request(&self, message_id: u64) {
         let mut outstanding = self.outstanding.lock();
-        if let Some(request) = outstanding.requests.remove(&message_id).filter(|request| request.waiting) {
+        if let Some(request) = outstanding.requests.remove(&message_id).filter(|request| request.waiting.is_some()) {
             outstanding.waiting -= 1;
             outstanding.waiting_bytes -= request.bytes;
         }

@@ -1,18 +1,93 @@
-//! Writes the frames that wait for the socket.
+//! Sends frames, and queues those that the socket does not take at once.
 
 use std::io::IoSlice;
 use std::sync::Arc;
 
+use files::budget::{Charged, Kept, Memory};
+use parking_lot::MutexGuard;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use super::{Connection, Outgoing};
+use super::{Connection, Reserved, Undelivered};
 use crate::limits::Refusal;
+use crate::wire::frame;
 
 /// Frames that are written at once.
 const FRAMES_AT_ONCE: usize = 64;
+/// A client at its limit still has to get its breaks and its opens, so a frame of up to so many bytes is not charged.
+const NOTICE_BYTES_MAX: usize = 512;
+
+/// A frame that waits for the socket, and the room that it takes until it is sent.
+#[derive(Debug)]
+pub(crate) struct Outgoing {
+    prefix: [u8; frame::PREFIX_LENGTH],
+    frame: Vec<u8>,
+    /// How much of both was sent already.
+    sent: usize,
+    _held: Held,
+    /// For a frame that has no memory in `_held`.
+    _charged: Option<Charged>,
+}
+
+/// The connection's room and the node's memory that a response takes.
+pub(crate) type Held = (Option<Reserved>, Memory);
+
+impl Outgoing {
+    fn unsent(&self) -> [&[u8]; 2] {
+        let rest = self.sent.saturating_sub(self.prefix.len());
+        [self.prefix.get(self.sent..), self.frame.get(rest..)].map(Option::unwrap_or_default)
+    }
+}
 
 impl Connection {
+    /// Sends a message: at once, as far as the socket takes it and nothing waits for that, and the rest behind what waits.
+    pub(crate) fn send_frame(&self, message: Vec<u8>, held: Held) -> Result<(), Undelivered> {
+        let prefix = frame::prefix(message.len()).map_err(|_| Undelivered)?;
+        let mut queued = self.queued();
+        let mut sent = 0;
+        if *queued == 0 {
+            sent = self.sender.try_send(&[IoSlice::new(&prefix), IoSlice::new(&message)]).map_err(|_| {
+                self.end();
+                Undelivered
+            })?;
+        }
+        if sent == prefix.len() + message.len() {
+            self.buffers.give_back(message);
+            return Ok(());
+        }
+        self.queue_behind(&mut queued, (prefix, message, sent), held)
+    }
+
+    pub(crate) fn queued(&self) -> MutexGuard<'_, usize> {
+        self.queued.lock()
+    }
+
+    /// Notes that so many frames were handed over.
+    fn note_sent(&self, frames: usize) {
+        *self.queued() -= frames;
+    }
+
+    /// Puts a frame, of which so many bytes were sent already, behind what waits for the socket. A client that has not read so many ends here.
+    pub(super) fn queue_behind(
+        &self,
+        queued: &mut usize,
+        (prefix, frame, sent): ([u8; frame::PREFIX_LENGTH], Vec<u8>, usize),
+        held: Held,
+    ) -> Result<(), Undelivered> {
+        let is_uncounted = held.1.is_uncounted() && frame.len() > NOTICE_BYTES_MAX;
+        let charged = is_uncounted.then(|| self.origin.client.charge(Kept::Buffer(frame.capacity()))).transpose();
+        let charged = charged.inspect_err(|_| self.end()).map_err(|_| Undelivered)?;
+        let sent = self.outgoing.try_send(Outgoing { prefix, frame, sent, _held: held, _charged: charged });
+        *queued += usize::from(sent.is_ok());
+        if let Err(error) = &sent {
+            if matches!(error, mpsc::error::TrySendError::Full(_)) && !self.has_ended() {
+                self.refuse(Refusal::Stall, "the client does not read its responses: the send queue is full");
+            }
+            self.end();
+        }
+        sent.map_err(|_| Undelivered)
+    }
+
     /// Writes what is to be sent, until the connection ends.
     pub(crate) async fn write_frames(self: Arc<Self>, mut queue: mpsc::Receiver<Outgoing>, leaving: CancellationToken) {
         tokio::select! {

@@ -89,6 +89,12 @@ impl Association {
         self.protection.is_some()
     }
 
+    /// The memory of an unfinished call, and the most that an unfinished logon can keep.
+    pub(super) fn buffered_bytes(&self) -> usize {
+        let of_logon = self.logon.as_ref().map_or(0, |_| usize::from(u16::MAX));
+        self.partial.as_ref().map_or(0, |call| call.arguments.capacity()) + of_logon
+    }
+
     /// Takes one PDU. None if the client has broken the protocol, which ends the connection.
     pub(super) async fn receive(&mut self, bytes: Vec<u8>) -> Option<Received> {
         let pdu = Pdu::decode(bytes).filter(|_| !self.refused)?;

@@ -5,22 +5,28 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 use files::Shares;
+use files::budget::{Charged, Kept};
 use identity::Token;
 use identity::ndr::Reader;
 use lease::OpenId;
 use parking_lot::{Mutex, MutexGuard};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::{OwnedSemaphorePermit, watch};
 
 use super::association::{ARGUMENT_BYTES_MAX, Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
 use super::console::{self, Client, Listing};
 use super::lsa::Policies;
 use super::{Answer, Fault, Interface, pdu, srvsvc, workstation};
 use crate::config::Config;
+use crate::connection::Connection;
+use crate::ntstatus::over_budget;
 use crate::wire::NtStatus;
 
 pub(crate) const PIPES_PER_CONNECTION_MAX: usize = 32;
 /// Fragments that may wait for the client when it sends another call.
 const UNREAD_MAX: usize = 16;
+
+/// The memory of a pipe with empty buffers, and with as many policy handles as it may have.
+const PIPE_BYTES: usize = 16 << 10;
 
 type Shared = Arc<tokio::sync::Mutex<Pipe>>;
 
@@ -41,6 +47,9 @@ pub(crate) struct Pipe {
     /// Wakes the reads that wait: at each write, and when the pipe is dropped.
     written: watch::Sender<()>,
     _place: OwnedSemaphorePermit,
+    charged: Charged,
+    /// For the buffers as the last write has left them.
+    buffers: Option<Charged>,
 }
 
 impl Pipes {
@@ -48,20 +57,16 @@ impl Pipes {
         self.0.lock()
     }
 
-    pub(crate) fn open(
-        &self,
-        name: &str,
-        (config, peer, room): (&Arc<Config>, &str, &Arc<Semaphore>),
-        token: Arc<Token>,
-    ) -> Result<OpenId, NtStatus> {
+    pub(crate) fn open(&self, name: &str, connection: &Connection, token: Arc<Token>) -> Result<OpenId, NtStatus> {
         let interfaces = interfaces_of(name).ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)?;
-        let place = Arc::clone(room).try_acquire_owned().map_err(|_| NtStatus::INSUFFICIENT_RESOURCES)?;
+        let place = Arc::clone(&connection.pipes).try_acquire_owned().map_err(|_| NtStatus::INSUFFICIENT_RESOURCES)?;
+        let charged = connection.origin.client.charge(Kept::Buffer(PIPE_BYTES)).map_err(over_budget)?;
         let bytes_max = if token.is_anonymous() { SMALL_ARGUMENT_BYTES_MAX } else { ARGUMENT_BYTES_MAX };
-        let association = Some(Association::new(Arc::clone(config), peer.to_owned(), interfaces, bytes_max));
+        let association = Some(Association::new(Arc::clone(&connection.config), connection.peer.clone(), interfaces, bytes_max));
         let (policies, listing, input, output, written) = Default::default();
         let id = OpenId::new(rand::random::<u64>() >> 1);
-        self.all()
-            .insert(id, Arc::new(Pipe { association, token, policies, listing, input, output, written, _place: place }.into()));
+        let pipe = Pipe { association, token, policies, listing, input, output, written, _place: place, charged, buffers: None };
+        self.all().insert(id, Arc::new(pipe.into()));
         Ok(id)
     }
 
@@ -102,6 +107,20 @@ impl Pipe {
     /// Takes bytes, and carries out each call that they complete.
     pub(crate) async fn write(&mut self, server: (&Config, &Shares), client: Client<'_>, bytes: &[u8]) -> Result<(), NtStatus> {
         self.written.send_replace(());
+        let written = self.take(server, client, bytes).await;
+        let buffered = self.association.as_ref().map_or(0, Association::buffered_bytes)
+            + self.input.capacity()
+            + self.output.iter().map(Vec::capacity).sum::<usize>();
+        self.buffers = None;
+        self.buffers = self.charged.if_room(Kept::Buffer(buffered));
+        if self.buffers.is_none() {
+            (self.association, self.input, self.output) = Default::default();
+            return Err(NtStatus::INSUFFICIENT_RESOURCES);
+        }
+        written
+    }
+
+    async fn take(&mut self, server: (&Config, &Shares), client: Client<'_>, bytes: &[u8]) -> Result<(), NtStatus> {
         let mut association = self
             .association
             .take()

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use files::budget::Descriptors;
+use files::budget::{Client, Descriptors, Kept};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use identity::ndr::Reader;
@@ -22,6 +22,8 @@ use crate::config::Config;
 pub(crate) const MAPPER_PORT: u16 = 135;
 /// Calls of one connection that are under way.
 const CALLS_MAX: usize = 16;
+/// The memory of an unfinished PDU, whose length has 16 bits, and of an unfinished call.
+const BUFFER_BYTES: usize = (64 << 10) + SMALL_ARGUMENT_BYTES_MAX;
 /// The pause after the host has failed to hand over a connection.
 const RETRY: Duration = Duration::from_millis(500);
 
@@ -36,11 +38,13 @@ pub(crate) async fn serve(listener: TcpListener, config: Arc<Config>, witness: A
         while connections.try_join_next().is_some() {}
         if let Ok(place) = places.take(peer.ip(), &config.limits)
             && let Some(descriptor) = Descriptors::for_connection(1, &peer)
+            && let Ok(charged) = Client::at(peer.ip()).charge(Kept::Connection)
+            && let Ok(buffers) = Client::at(peer.ip()).charge(Kept::Buffer(BUFFER_BYTES))
         {
             let (config, witness) = (Arc::clone(&config), Arc::clone(&witness));
             connections.spawn(async move {
                 converse(stream, &config, &witness).await;
-                drop((place, descriptor));
+                drop((place, descriptor, charged, buffers));
             });
         }
     }

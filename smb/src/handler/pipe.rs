@@ -135,8 +135,7 @@ async fn transceive(context: &mut Context, pipes: &Pipes, message: &[u8], out: &
 
 fn create(context: &mut Context, pipes: &Pipes, message: &[u8]) -> Result<CreateResponse, NtStatus> {
     let name = CreateRequest::decode(message).map_err(malformed)?.name;
-    let opened =
-        pipes.open(&name, (&context.life.config, &context.connection.peer, &context.connection.pipes), context.session()?.token());
+    let opened = pipes.open(&name, &context.connection, context.session()?.token());
     context.relate(opened);
     Ok(CreateResponse {
         oplock_level: 0,

@@ -5,6 +5,7 @@ mod bind;
 use std::sync::Arc;
 
 use files::Waiter as _;
+use files::budget::Kept;
 use identity::Token;
 use identity::auth::{Acceptor, Identity, Step};
 use lease::{ClientGuid, SessionId};
@@ -16,7 +17,7 @@ use crate::connection::{Connection, Negotiated, SETUPS_MAX, Setup};
 use crate::crypto::{KeySchedule, Opener, Sealer, SessionKeys, Signer};
 use crate::life::Life;
 use crate::limits::Refusal;
-use crate::ntstatus::status;
+use crate::ntstatus::{over_budget, status};
 use crate::request::Context;
 use crate::session::{ANONYMOUS, Encryption, Keys, Session, Settled};
 use crate::wire::NtStatus;
@@ -46,8 +47,9 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         Ok(step) => step,
         Err(status) => {
             // A session whose client can not say again who it is ends, on all of its connections (MS-SMB2 3.3.5.5.3).
-            // Neither a wrong clock nor a controller that is away casts doubt on the user.
-            if session_of(context, id)?.is_some() && !setup.acceptor.has_met_skew() && status != NO_LOGON_SERVERS {
+            // A wrong clock, a controller that is away and a full budget cast no doubt on the user.
+            let is_temporary = [NO_LOGON_SERVERS, NtStatus::INSUFFICIENT_RESOURCES].contains(&status);
+            if session_of(context, id)?.is_some() && !setup.acceptor.has_met_skew() && !is_temporary {
                 end(&context.life, id).await?;
             }
             return Err(status);
@@ -114,9 +116,11 @@ async fn start(
         return Err(NtStatus::USER_SESSION_DELETED);
     }
     let previous = Some(SessionId::new(request.previous_session_id)).filter(|previous| previous.get() != 0 && *previous != id);
+    let charged = connection.origin.client.charge_session(anonymous).map_err(over_budget)?;
     enter(context, negotiated, id, user, previous).await?;
+    context.life.service.note_owner(negotiated.client, &connection.origin, anonymous);
     let (user, client) = (Arc::from(user), (negotiated.client, settled(negotiated)));
-    let session = Arc::new(Session::new(id, client, &connection, (user, security_context), keys, required && !anonymous));
+    let session = Arc::new(Session::new(id, client, &connection, (user, security_context), keys, required && !anonymous, charged));
     session.note_logon(&setup.acceptor);
     session.usage.note_logon(setup.acceptor.domain_user(), encrypt);
     context.life.add_session(&session);
@@ -149,6 +153,7 @@ fn speaks_another_dialect(life: &Life, negotiated: &Negotiated, user: &str) -> b
 
 /// Takes the client's next token.
 async fn advance(context: &mut Context, setup: &mut Setup, token: &[u8]) -> Result<Step, NtStatus> {
+    setup.charged.push(context.connection.origin.client.charge(Kept::Logon(token.len())).map_err(over_budget)?);
     // A logon may wait for a domain controller. The breaks of the connection's other sessions must not wait with it.
     context.note_parked();
     Box::pin(setup.acceptor.advance(&context.connection.peer, token, &context.connection.config.users)).await
@@ -185,7 +190,11 @@ fn begin_again(context: &Context, id: SessionId) -> Result<(), NtStatus> {
     if setups.len() >= SETUPS_MAX && !setups.contains_key(&id) {
         return Err(NtStatus::INSUFFICIENT_RESOURCES);
     }
-    setups.entry(id).or_insert_with(|| Setup { acceptor: Acceptor::of(connection.config.accounts()), preauth });
+    setups.entry(id).or_insert_with(|| Setup {
+        acceptor: Acceptor::of(connection.config.accounts()),
+        preauth,
+        charged: Vec::new(),
+    });
     Ok(())
 }
 
@@ -194,7 +203,7 @@ fn take(connection: &Connection, id: SessionId) -> Option<Setup> {
 }
 
 /// What a session signs and seals with (MS-SMB2 3.3.5.5.3).
-fn keys(negotiated: &Negotiated, id: SessionId, session_key: &[u8; 16], Setup { acceptor, preauth }: &Setup) -> Keys {
+fn keys(negotiated: &Negotiated, id: SessionId, session_key: &[u8; 16], Setup { acceptor, preauth, .. }: &Setup) -> Keys {
     let schedule = match negotiated.dialect {
         Dialect::SMB_3_1_1 => KeySchedule::Smb311 { preauth, cipher: negotiated.cipher },
         dialect if dialect.is_3x() => KeySchedule::Smb30,

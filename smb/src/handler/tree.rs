@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use files::budget::Kept;
 use files::{Audited, Connecting, Fault, Homes, NotConnected, PIPES, Slot};
 
 use super::{Answer, malformed};
 use crate::dcerpc::Pipes;
 use crate::limits::Refusal;
-use crate::ntstatus::status;
+use crate::ntstatus::{over_budget, status};
 use crate::request::Context;
 use crate::session::{Session, Target};
 use crate::wire::negotiate::Dialect;
@@ -30,6 +31,7 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
         context.connection.end();
         return Err(NtStatus::ACCESS_DENIED);
     }
+    let charged = context.connection.origin.client.charge(Kept::Tree).map_err(over_budget)?;
     let (target, body) = if name.eq_ignore_ascii_case(PIPES) {
         (Target::Pipes(Pipes::default()), response(ShareType::Pipe, ShareCapabilities::empty(), PIPES_ALLOW))
     } else {
@@ -44,7 +46,7 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
         }
         connected?
     };
-    let connected = session.connect_tree(target, context.life.config.limits.trees_per_session_max);
+    let connected = session.connect_tree(target, context.life.config.limits.trees_per_session_max, charged);
     let tree = connected.inspect_err(|_| context.connection.refuse(Refusal::TreesPerSession, "too many tree connects"))?;
     let encrypts = body.flags.contains(ShareFlags::ENCRYPT_DATA);
     tree.encrypts.store(encrypts, Ordering::Relaxed);

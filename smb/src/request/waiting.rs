@@ -26,8 +26,8 @@ impl Context {
         }
         if self.has_interim() {
             self.compound.underway = None;
-            // These two can wait for days, and then have a short response.
-            if self.last && matches!(self.header.command, Command::ChangeNotify | Command::Lock) {
+            // These can wait for long, and then have a short response.
+            if self.last && matches!(self.header.command, Command::ChangeNotify | Command::Lock | Command::Create) {
                 self.compound.memory = Memory::default();
             }
             self.send_interim();

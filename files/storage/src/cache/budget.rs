@@ -10,7 +10,13 @@ const BYTES_MAX: usize = 128 << 20;
 const FOLDERS_MAX: usize = 2048;
 
 static BYTES: AtomicUsize = AtomicUsize::new(0);
+static BYTES_ALLOWED: AtomicUsize = AtomicUsize::new(BYTES_MAX);
 static FOLDERS: AtomicUsize = AtomicUsize::new(0);
+
+/// Keeps the caches within so many bytes, on a node with little memory.
+pub fn limit_caches(bytes: u64) {
+    BYTES_ALLOWED.store(usize::try_from(bytes).map_or(BYTES_MAX, |bytes| bytes.min(BYTES_MAX)), Ordering::Relaxed);
+}
 
 /// An amount that counts as used until this is dropped.
 #[derive(Debug)]
@@ -21,7 +27,7 @@ pub(crate) struct Reservation {
 
 impl Reservation {
     pub(crate) fn for_bytes(bytes: usize) -> Option<Reservation> {
-        Reservation::take(&BYTES, bytes, BYTES_MAX)
+        Reservation::take(&BYTES, bytes, BYTES_ALLOWED.load(Ordering::Relaxed))
     }
 
     pub(crate) fn for_folder() -> Option<Reservation> {

@@ -148,11 +148,19 @@ impl Handle {
         self.volume.check_length(&path).map(|()| Link { folder: here.id, path })
     }
 
-    /// The files that were moved into this bin more than this time ago, each before the folders that are empty without them.
+    /// Sorts the entries of this folder of a bin by their age. It does not look into subfolders.
     #[doc(hidden)]
-    pub fn expired_in_bin(&self, age: Duration) -> Result<Vec<SmbPath>> {
-        let mut expired = Vec::new();
-        note_expired(&self.as_directory()?, &self.path(), age, &mut expired).map(|_| expired)
+    pub fn bin_contents(&self, age: Duration) -> Result<BinContents> {
+        let (folder, mut contents) = (self.as_directory()?, BinContents::default());
+        contents.is_old = is_older(&self.refresh(&self.file)?, age);
+        for name in folder.names()? {
+            match contents.add(&folder, name?, age) {
+                // The bin's user has restored or deleted the entry meanwhile.
+                Ok(()) | Err(Error::NotFound | Error::PathNotFound) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(contents)
     }
 
     /// True if this file was moved into a bin more than this time ago, or if this is a folder.
@@ -181,36 +189,33 @@ fn is_older(facts: &Statx, age: Duration) -> bool {
     time_of(facts.stx_ctime).elapsed().is_ok_and(|elapsed| elapsed > age)
 }
 
-/// Returns true if the folder is empty without the entries that it adds to `expired`.
-fn note_expired(folder: &Directory, path: &SmbPath, age: Duration, expired: &mut Vec<SmbPath>) -> Result<bool> {
-    let mut becomes_empty = true;
-    for name in folder.names()?.collect::<Result<Vec<Name>>>()? {
-        let (path, before) = (path.join(&name), expired.len());
-        let goes = folder.entry_now(&name).and_then(|facts| match identity::file_type(&facts) {
-            FileType::Directory => {
-                let becomes_empty = note_expired(&folder.enter(&name)?.0, &path, age, expired)?;
-                Ok(becomes_empty && (expired.len() > before || is_older(&facts, age)))
-            }
-            FileType::RegularFile if is_older(&facts, age) => {
-                Ok(xattr::Names::at(&path_of(folder).join(name.on_host()))?.has(MARK_XATTR))
-            }
-            FileType::RegularFile
-            | FileType::Symlink
-            | FileType::Fifo
-            | FileType::Socket
-            | FileType::CharacterDevice
-            | FileType::BlockDevice
-            | FileType::Unknown => Ok(false),
-        });
-        match goes {
-            Ok(true) => expired.push(path),
-            Ok(false) => becomes_empty = false,
-            // Its user has restored or deleted it meanwhile.
-            Err(Error::NotFound | Error::PathNotFound) => {}
-            Err(error) => return Err(error),
+/// The entries of one folder of a bin.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct BinContents {
+    /// The files that have been in the bin for too long.
+    pub expired: Vec<Name>,
+    /// The subfolders.
+    pub folders: Vec<Name>,
+    /// The folder has other entries, which stay.
+    pub has_others: bool,
+    /// The folder itself has not changed within the age.
+    pub is_old: bool,
+}
+
+impl BinContents {
+    fn add(&mut self, folder: &Directory, name: Name, age: Duration) -> Result<()> {
+        let facts = folder.entry_now(&name)?;
+        let is_marked = || Ok::<_, Error>(xattr::Names::at(&path_of(folder).join(name.on_host()))?.has(MARK_XATTR));
+        if identity::file_type(&facts) == FileType::Directory {
+            self.folders.push(name);
+        } else if identity::file_type(&facts) == FileType::RegularFile && is_older(&facts, age) && is_marked()? {
+            self.expired.push(name);
+        } else {
+            self.has_others = true;
         }
+        Ok(())
     }
-    Ok(becomes_empty)
 }
 
 #[cfg(test)]

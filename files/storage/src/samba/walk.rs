@@ -28,27 +28,56 @@ impl Volume {
     ///
     /// `visit` gets the error of a folder that cannot be read, and the walk goes on.
     pub fn walk_all(&self, top: &SmbPath, visit: &mut dyn FnMut(&Visited<'_>, Result<()>)) {
-        let below = self.directory(top.names()).and_then(|(folder, names)| self.walk_below(&folder, &names, visit));
+        let below = self.directory(top.names()).and_then(|(folder, names)| self.walk_below(folder, names, visit));
         visit(&Visited { volume: self, place: None, names: top.names().to_vec() }, below);
     }
 
-    fn walk_below(&self, folder: &Directory, above: &[Name], visit: &mut dyn FnMut(&Visited<'_>, Result<()>)) -> Result<()> {
-        for name in folder.names()?.collect::<Result<Vec<Name>>>()? {
-            let (kind, names) = match identity::facts_at(folder, &name) {
-                Err(Error::NotFound) => continue,
-                facts => (identity::file_type(&facts?), [above, std::slice::from_ref(&name)].concat()),
+    /// It does not recurse, because users choose how deep their folders are.
+    fn walk_below(&self, top: Directory, mut names: Vec<Name>, visit: &mut dyn FnMut(&Visited<'_>, Result<()>)) -> Result<()> {
+        let mut entered = vec![Entered::new(top)?];
+        loop {
+            let Some(Entered { folder, left }) = entered.last_mut() else { return Ok(()) };
+            let next = left.next().map(|name| Ok((identity::file_type(&identity::facts_at(&*folder, &name)?), name))).transpose();
+            let (kind, below) = match next {
+                Ok(Some((FileType::Directory, name))) => {
+                    let opened = directory::open_directory(&*folder, name.on_host()).map_err(Error::from);
+                    names.push(name);
+                    match opened.and_then(|fd| Entered::new(Directory::new(fd, false, self)?)) {
+                        Ok(next) => {
+                            entered.push(next);
+                            continue;
+                        }
+                        Err(error) => (FileType::Directory, Err(error)),
+                    }
+                }
+                Ok(Some((FileType::RegularFile, name))) => {
+                    names.push(name);
+                    (FileType::RegularFile, Ok(()))
+                }
+                Ok(Some(_)) | Err(Error::NotFound) => continue,
+                ended => {
+                    entered.pop();
+                    (FileType::Directory, ended.map(drop))
+                }
             };
-            let below = if kind == FileType::Directory {
-                let opened = directory::open_directory(folder, name.on_host()).map_err(Error::from);
-                opened.and_then(|fd| Directory::new(fd, false, self)).and_then(|next| self.walk_below(&next, &names, visit))
-            } else {
-                Ok(())
-            };
-            if matches!(kind, FileType::Directory | FileType::RegularFile) {
-                visit(&Visited { volume: self, place: Some((folder, kind)), names }, below);
-            }
+            let Some(Entered { folder, .. }) = entered.last() else { return below };
+            visit(&Visited { volume: self, place: Some((folder, kind)), names: names.clone() }, below);
+            names.pop();
         }
-        Ok(())
+    }
+}
+
+/// A folder on the way from the top of a walk to its present entry.
+struct Entered {
+    folder: Directory,
+    /// The entries that the walk has not shown yet.
+    left: std::vec::IntoIter<Name>,
+}
+
+impl Entered {
+    fn new(folder: Directory) -> Result<Entered> {
+        let left = folder.names()?.collect::<Result<Vec<Name>>>()?.into_iter();
+        Ok(Entered { folder, left })
     }
 }
 

@@ -1,5 +1,7 @@
 //! Goes from the root of a volume to a folder, name by name.
 
+use std::cell::Cell;
+
 use super::Volume;
 use crate::cache::cached_names::OpenFolder;
 use crate::data::late_errors::LateErrors;
@@ -11,6 +13,8 @@ use crate::names::path::SmbPath;
 
 /// Symbolic links that are followed in one path, as by Linux.
 const SYMLINKS_PER_PATH_MAX: usize = 40;
+/// The security descriptors of the folders on one path together. A request keeps them all in memory.
+const DESCRIPTOR_BYTES_PER_PATH_MAX: usize = 2 << 20;
 
 impl Volume {
     /// The root. Unless it is cached it is opened anew, so that a `flock` on it is the caller's own.
@@ -37,8 +41,13 @@ impl Volume {
 
     /// Opens the directory at the end of these names, and reads the security descriptors on the way.
     pub(crate) fn described_directory(&self, names: &[Name], follow: bool) -> Result<(Directory, Vec<Name>)> {
+        let bytes = Cell::new(0);
         self.walk(names, follow, |here| {
             let descriptor = self.descriptor(&*here, here.id, Kind::Directory, &LateErrors::default())?;
+            bytes.set(bytes.get() + descriptor.len());
+            if bytes.get() > DESCRIPTOR_BYTES_PER_PATH_MAX {
+                return Err(Error::TooLong);
+            }
             here.descriptors.push(descriptor);
             Ok(())
         })

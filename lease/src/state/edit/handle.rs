@@ -48,8 +48,8 @@ impl FileEdit<'_> {
     /// What is counted for who had an open is counted for who has it now.
     fn change_owner(&mut self, open: OpenId, from: ClientGuid, to: ClientGuid) {
         let locks = self.file.locks().map_or(0, |locks: &Locks| locks.len_of(LockOwner::Open(open)));
-        self.index.owners.subtract(from, |owned| &mut owned.opens);
-        self.index.owners.add(to, |owned| &mut owned.opens);
+        self.index.owners.subtract_open(from, self.file.name().len());
+        self.index.owners.add_open(to, self.file.name().len());
         for _ in 0..locks {
             self.index.owners.subtract(from, |owned| &mut owned.locks);
             self.index.owners.add(to, |owned| &mut owned.locks);

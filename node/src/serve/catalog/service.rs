@@ -6,6 +6,7 @@ use lease::{CatalogKey, OpenId, Order};
 use rpc::AuditedCommand;
 use rpc::limits::CATALOG_MESSAGE_BYTES_MAX;
 use rpc::proto::v1 as pb;
+use rpc::proto::v1::budget_service_server::BudgetServiceServer;
 use rpc::proto::v1::catalog_service_server::{CatalogService, CatalogServiceServer};
 use rpc::proto::v1::certificate_service_server::CertificateServiceServer;
 use rpc::proto::v1::change_catalog_request::Change;
@@ -42,6 +43,7 @@ impl CatalogNode {
             .add_service(NetlogonServiceServer::new(service.clone()))
             .add_service(ConsoleServiceServer::new(service.clone()))
             .add_service(RateServiceServer::new(service.clone()))
+            .add_service(BudgetServiceServer::new(service.clone()))
             .add_service(TrafficServiceServer::new(service.clone()))
             .add_service(FileServerServiceServer::new(service))
     }

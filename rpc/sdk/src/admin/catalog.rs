@@ -8,6 +8,7 @@ use super::call::broke;
 use super::{Admin, AdminError, Asked, RETRY_PAUSE};
 use crate::limits::CATALOG_MESSAGE_BYTES_MAX;
 use crate::proto::v1 as pb;
+use crate::proto::v1::budget_service_client::BudgetServiceClient;
 use crate::proto::v1::catalog_service_client::CatalogServiceClient;
 use crate::proto::v1::certificate_service_client::CertificateServiceClient;
 use crate::proto::v1::console_service_client::ConsoleServiceClient;
@@ -117,6 +118,12 @@ impl Admin {
         /// Returns one node's recent use of the shares' rate limits. Only nodes may call it.
         #[doc(hidden)]
         report_rates(ReportRatesRequest) -> ReportRatesResponse;
+    }
+
+    calls! { BudgetServiceClient:
+        /// Returns one node's room for the lease table, and its heaviest clients. Only nodes may call it.
+        #[doc(hidden)]
+        report_table_use(ReportTableUseRequest) -> ReportTableUseResponse;
     }
 
     calls! { DomainServiceClient:

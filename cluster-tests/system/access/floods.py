@@ -1,0 +1,298 @@
+"""One machine floods a cluster with each thing that nodes keep. It has to be refused, while another machine stays served (docs/limits.md).
+
+A flood is a generator. It yields what the test has to keep open, and raises the refusal.
+"""
+
+import contextlib
+import itertools
+import os
+import re
+import resource
+import socket
+import struct
+import time
+import uuid
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+
+from harness import raw_nfs, raw_smb
+from harness.cluster import EXPORTED, UIDS, Cluster, put
+from harness.host import PATIENCE, equal, until
+from harness.raw import Connection, Refused, outcome
+from harness.raw_nfs import NO_OPEN, SLOTS, Nfs, opaque, operation, to, words
+from harness.raw_smb import ANONYMOUS, MAY_LOOK, MAY_READ, Smb, create_request, durable_lease, wide
+from harness.runner import Checks
+
+from access.ways import TRUSTED
+
+MIB = 1 << 20
+LIMIT = 128 * MIB
+# Requests that a flood sends before it reads their answers.
+AT_ONCE = 64
+DEEP = "/".join(["d" * 200] * 19)
+Flood = Callable[[], Iterator[object]]
+
+
+@contextlib.contextmanager
+def memory_cgroup(limit: int) -> Iterator[tuple[str, ...]]:
+    """Yields the words that start a program under this limit of memory."""
+    old = re.search(r"(?m)^\d+:memory:(.*)", Path("/proc/self/cgroup").read_text())
+    top, key = (f"/sys/fs/cgroup/memory{old[1]}", "memory.limit_in_bytes") if old else ("/sys/fs/cgroup", "memory.max")
+    (group := Path(top, f"tenure-{uuid.uuid4().hex}")).mkdir()
+    try:
+        (group / key).write_text(str(limit))
+        yield ("sh", "-c", f'echo 0 >{group}/cgroup.procs && exec "$@"', "sh")
+    finally:
+        until("the cgroup is empty", lambda: not (group / "cgroup.procs").read_text())
+        group.rmdir()
+
+
+def many(client: Smb, command: int, bodies: list[bytes]) -> list[bytes]:
+    return [client.receive(number) for number in [client.send(command, body) for body in bodies]]
+
+
+def opened(client: Smb, path: str, access: int = MAY_READ, durable: bool = False) -> list[bytes]:
+    modes = (access, raw_smb.SHARE_ALL, raw_smb.OPEN, 0)
+    requests = [create_request(path, modes, durable_lease(raw_smb.R | raw_smb.H) if durable else {}) for _ in range(AT_ONCE)]
+    return [answer[128:144] for answer in many(client, raw_smb.CREATE, requests)]
+
+
+def lock_request(file: bytes, first: int, count: int = 128) -> bytes:
+    return struct.pack("<HH4x16s", 48, count, file) + b"".join(struct.pack("<QQI4x", at, 1, 0x11) for at in range(first, first + count))
+
+
+def pend(client: Smb, command: int, body: bytes) -> None:
+    """Sends requests that wait."""
+    for _ in range(AT_ONCE):
+        client.send(command, body)
+    for _ in range(AT_ONCE):
+        if (status := struct.unpack_from("<I", client.message(), 8)[0]) != raw_smb.PENDING:
+            raise Refused(raw_smb.STATUS.get(status) or hex(status))
+
+
+def half_messages(port: int) -> Iterator[object]:
+    while True:
+        client = Connection("127.0.0.1", port)
+        client.socket.sendall(struct.pack(">I", 65536 | raw_nfs.LAST_FRAGMENT * (port == 2049)) + bytes(30_000))
+        yield client
+        # The node closes a connection that it refuses.
+        with contextlib.suppress(BlockingIOError):
+            client.socket.setblocking(False)
+            if not client.socket.recv(1, socket.MSG_PEEK):
+                raise Refused("CLOSED")
+        time.sleep(0.002)
+
+
+def logons(finishes: bool) -> Iterator[object]:
+    while True:
+        yield (client := Smb(None, "data"))
+        for _ in range(255 if finishes else 16):
+            client.session = 0
+            if finishes:
+                client.log_on(None)
+            else:
+                token = ANONYMOUS[0] + bytes(8000)
+                client.call(raw_smb.SESSION_SETUP, struct.pack("<HBBIIHHQ", 25, 0, 1, 0, 0, 88, len(token), 0) + token)
+
+
+def tree_connects() -> Iterator[object]:
+    path = wide("//nas/IPC$")
+    while True:
+        yield (client := Smb(None, "data"))
+        for _ in range(1000 // AT_ONCE):
+            many(client, raw_smb.TREE_CONNECT, [struct.pack("<HHHH", 9, 0, 72, len(path)) + path] * AT_ONCE)
+
+
+def half_calls_in_pipes() -> Iterator[object]:
+    fragment = struct.pack("<BBBBIHHI", 5, 0, 0, 1, 0x10, 65_000, 0, 1) + bytes(60_000)
+    while True:
+        yield (client := Smb("bob", "IPC$"))
+        for _ in range(32):
+            client.write(client.open("srvsvc"), fragment)
+
+
+def opens(path: str, access: int) -> Iterator[object]:
+    while True:
+        yield (client := Smb("bob", "data"))
+        for _ in range(16):
+            opened(client, path, access)
+
+
+def abandoned_durable_opens() -> Iterator[object]:
+    while True:
+        client = Smb("bob", "data")
+        opened(client, f"{DEEP}/f", durable=True)
+        client.reset()
+        yield None
+
+
+def locks(user: str | None) -> Iterator[object]:
+    for number in itertools.count():
+        yield (client := Smb(user, "data"))
+        many(client, raw_smb.LOCK, [lock_request(file, 0) for file in opened(client, f"locked{number % 4}")])
+
+
+def waiting_locks() -> Iterator[object]:
+    for number in itertools.count():
+        yield (client := Smb("bob", "data"))
+        file = client.open(f"own{number}", how=raw_smb.NEW)
+        client.lock(file)
+        for _ in range(7):
+            pend(client, raw_smb.LOCK, struct.pack("<HH4x16sQQI4x", 48, 1, file, 0, 8, 2))
+
+
+def watches() -> Iterator[object]:
+    while True:
+        yield (client := Smb("bob", "data"))
+        for folder in opened(client, DEEP)[:7]:
+            pend(client, raw_smb.NOTIFY, struct.pack("<HHI16sI4x", 32, 1, 65536, folder, 0xFFF))
+
+
+def nfs_reply_caches() -> Iterator[object]:
+    while True:
+        yield (client := Nfs(UIDS["bob"]))
+        read = (*to(client.handle("data/page")), operation(raw_nfs.READ, NO_OPEN, words(0, 0, 3900)))
+        for _ in range(15):
+            for slot in range(SLOTS):
+                client.send(*read, slot=slot)
+            for _ in range(SLOTS):
+                client.receive()
+            client.make_session()
+
+
+def nfs_clients() -> Iterator[object]:
+    yield (client := Nfs(UIDS["bob"]))
+    while True:
+        client.name, client.session = uuid.uuid4().hex, b""
+        client.exchange_id()
+
+
+def nfs_opens() -> Iterator[object]:
+    yield (client := Nfs(UIDS["bob"]))
+    folder = client.handle(f"data/{DEEP}")
+    while True:
+        client.open(folder, "f")
+
+
+def nfs_holes_in_a_lock() -> Iterator[object]:
+    """Each unlock cuts the lock in two."""
+    yield (client := Nfs(UIDS["bob"]))
+    file, state = client.handle("data/page"), client.open("data", "page")
+    held = client.on(file, raw_nfs.LOCK, words(1, 0, 0, 0, 1, 0, 1, 0), state, words(0), client.client, opaque("owner")).take(16)
+    holes = (operation(raw_nfs.LOCKU, words(1, 0, 0), held[4:], words(0, 2 * at + 1, 0, 1)) for at in itertools.count())
+    while True:
+        for slot in range(SLOTS):
+            client.send(*to(file), *itertools.islice(holes, 30), slot=slot)
+        for _ in range(SLOTS):
+            client.receive()
+
+
+# These meet the limit of the node that the client uses.
+OF_NODE: dict[str, Flood] = {
+    "half SMB messages": partial(half_messages, 445),
+    "half NFS messages": partial(half_messages, 2049),
+    "half logons": partial(logons, finishes=False),
+    "sessions": partial(logons, finishes=True),
+    "tree connects": tree_connects,
+    "half calls in pipes": half_calls_in_pipes,
+    "opens for attributes": partial(opens, f"{DEEP}/f", MAY_LOOK),
+    "waiting locks": waiting_locks,
+    "watches": watches,
+    "NFS clients": nfs_clients,
+    "NFS reply caches": nfs_reply_caches,
+}
+# These go through a large node, and have to meet the limit of a small one.
+OF_TABLE: dict[str, Flood] = {
+    "locks": partial(locks, "bob"),
+    "locks of a guest": partial(locks, None),
+    "opens": partial(opens, f"{DEEP}/f", MAY_READ),
+    "abandoned durable opens": abandoned_durable_opens,
+    "NFS opens": nfs_opens,
+    "NFS holes in a lock": nfs_holes_in_a_lock,
+}
+
+
+def is_served(host: str) -> None:
+    alice, name = Smb("alice", "data", host, TRUSTED), uuid.uuid4().hex
+    alice.put(name)
+    with alice.opened(name) as file:
+        alice.lock(file)
+    alice.watch(alice.open(""))
+    nfs = Nfs(UIDS["alice"], host, TRUSTED)
+    equal(nfs.read(f"data/{name}", nfs.open("data", name)), b"new")
+
+
+def survives(flood: Flood, nodes: int) -> None:
+    """The last node has little memory."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with memory_cgroup(LIMIT) as limited, Cluster() as cluster:
+        cluster.form(nodes)
+        cluster.stop(nodes)
+        cluster.start(nodes, *limited)
+        cluster.settle(nodes)
+        share = cluster.open_share("data", "permissions=windows", "anonymous=true", EXPORTED)
+        os.makedirs(share / DEEP)
+        for name in ("page", *(f"locked{number}" for number in range(4))):
+            put(share / name, "x" * 4096)
+        (share / DEEP / "f").touch()
+        until("the first node knows the budget", lambda: cluster.metric(1, "table_budget_bytes") == LIMIT // 4)
+        kept, end = list[object](), time.monotonic() + 5 * PATIENCE
+        try:
+            for thing in flood():
+                kept.append(thing)
+                assert time.monotonic() < end, "the flood is not refused"
+        except (Refused, ConnectionError) as refusal:
+            assert isinstance(refusal, ConnectionError) or str(refusal) in ("INSUFFICIENT_RESOURCES", "DELAY", "CLOSED"), refusal
+        assert cluster.metric(1, "budget_refusals_total") > 0
+        for node in cluster.nodes:
+            is_served(cluster.host(node))
+        used = int(re.findall(r"RssAnon:\s*(\d+)", Path(f"/proc/{cluster.running[nodes].pid}/status").read_text())[0]) << 10
+        print(f"        the small node has {used // MIB} of {LIMIT // MIB} MiB")
+
+
+def refused_alike() -> None:
+    with Cluster(through=("prlimit", f"--data={1024 * MIB}")) as cluster:
+        cluster.form(2)
+        put(cluster.open_share("data", "permissions=windows", "anonymous=true") / "f")
+        first, second = (Smb(None, "data", cluster.host(node)) for node in cluster.nodes)
+        file, other = first.open("f"), second.open("f")
+        offsets = itertools.count(0, 128)
+        while outcome(first.call, raw_smb.LOCK, lock_request(file, next(offsets))) == "OK":
+            pass
+        taken = next(offsets)
+        # The other node lets a few requests pass until it has asked the first.
+        until("the other node refuses", lambda: outcome(second.call, raw_smb.LOCK, lock_request(other, next(offsets))) != "OK")
+        assert next(offsets) < 1.2 * taken
+        while (refusal := outcome(second.open, name := str(next(offsets)), MAY_READ, raw_smb.NEW)) == "OK":
+            pass
+        equal((refusal, (cluster.root / "data" / name).exists()), ("INSUFFICIENT_RESOURCES", False))
+        first.close(file)
+        until("the client may lock again", lambda: outcome(second.call, raw_smb.LOCK, lock_request(other, 1 << 20)) == "OK")
+
+
+def ordinary_sites() -> None:
+    with memory_cgroup(1024 * MIB) as limited, Cluster(through=limited) as cluster:
+        cluster.form()
+        share = cluster.open_share("data", "permissions=windows")
+        for name in range(10):
+            put(share / str(name))
+        database = Smb("alice", "data", source=TRUSTED)
+        file = database.open("0")
+        for first in range(0, 100_000, 128 * AT_ONCE):
+            many(database, raw_smb.LOCK, [lock_request(file, (1 << 20) + first + 128 * number) for number in range(AT_ONCE)])
+        users = [Smb("bob", "data") for _ in range(500)]
+        for user in users:
+            many(user, raw_smb.CREATE, [create_request(str(name), (MAY_READ, raw_smb.SHARE_ALL, raw_smb.OPEN, 0), {}) for name in range(1, 10)])
+            user.watch(user.open(""))
+        equal(cluster.metric(1, "budget_refusals_total"), 0)
+        for client in (database, *users):
+            client.disconnect()
+        until("nothing is left", lambda: cluster.metric(1, "client_state_bytes") == cluster.metric(1, "client_memory_bytes") == 0)
+
+
+def checks() -> Checks:
+    yield from ((f"a flood of {name}", partial(survives, flood, 1)) for name, flood in OF_NODE.items())
+    yield from ((f"a flood of {name}", partial(survives, flood, 2)) for name, flood in OF_TABLE.items())
+    yield "a heavy client is refused by each node until it gives back", refused_alike
+    yield "ordinary sites fit a node of 1 GiB", ordinary_sites

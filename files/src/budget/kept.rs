@@ -1,0 +1,159 @@
+//! The price of everything that a client can make a node keep between its requests (docs/limits.md).
+//!
+//! A structure that a client can multiply has a [`Charged`] as a field, so nobody can build it
+//! without asking the budget. The client gets the amount back when the structure is dropped.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use storage::SmbPath;
+
+use super::{Budget, Charge, Client};
+
+static REFUSALS: AtomicU64 = AtomicU64::new(0);
+
+/// Something that a node keeps for a client.
+#[derive(Debug, Clone, Copy)]
+pub enum Kept {
+    /// A TCP connection of any protocol, with its tasks and its buffer.
+    Connection,
+    /// One step of an unfinished logon, whose token has so many bytes.
+    Logon(usize),
+    /// An SMB session or an NFS client, with its keys and its user's groups.
+    Session,
+    /// One of the node's sessions in the lease table.
+    SessionInTable,
+    /// A session of a client without a logon. It is charged in addition to `SessionInTable`.
+    GuestInTable,
+    /// An SMB tree connect.
+    Tree,
+    /// An open whose path takes so many bytes of memory.
+    Open(usize),
+    /// A watch of a folder, with the same number.
+    Watch(usize),
+    /// A change that a watch has not told yet, whose name has so many bytes.
+    Change(usize),
+    /// So many names of an unfinished listing.
+    ListedNames(usize),
+    /// A request or an NFS lock that waits for other clients.
+    Waiting,
+    /// So many bytes of a named pipe, of a cached NFS reply, or of a response that the client has not read.
+    Buffer(usize),
+    /// An NFS session with so many slots. Each slot can cache a [short reply](Kept::SHORT_REPLY_BYTES).
+    NfsSession(u32),
+    /// A small record of an NFS client, with a name of so many bytes.
+    NfsRecord(usize),
+    /// A change of names that the lease table remembers until the NFS client has the reply.
+    NfsChange,
+}
+
+impl Kept {
+    /// A client at its limit still needs the reply to a CLOSE cached, so its session pays for such replies in advance.
+    pub const SHORT_REPLY_BYTES: usize = 256;
+
+    pub(crate) fn path_bytes(path: &SmbPath) -> usize {
+        path.names().iter().map(|name| 64 + name.as_str().len()).sum()
+    }
+
+    fn price(self) -> (Budget, usize) {
+        match self {
+            Kept::Connection => (Budget::State, 32 << 10),
+            Kept::Logon(token) => (Budget::State, 2048 + 2 * token),
+            Kept::Session | Kept::Waiting => (Budget::State, 8 << 10),
+            Kept::SessionInTable => (Budget::Sessions, 1),
+            Kept::GuestInTable => (Budget::GuestSessions, 1),
+            Kept::Tree => (Budget::State, 1024),
+            Kept::Open(path) | Kept::Watch(path) => (Budget::State, 2048 + path),
+            Kept::Change(name) => (Budget::State, 128 + name),
+            Kept::ListedNames(names) => (Budget::Listings, 256 * names),
+            Kept::Buffer(bytes) => (Budget::State, bytes),
+            Kept::NfsSession(slots) => (Budget::State, 2048 + slots as usize * (128 + Kept::SHORT_REPLY_BYTES)),
+            Kept::NfsRecord(name) => (Budget::State, 256 + name),
+            Kept::NfsChange => (Budget::NfsChanges, 1),
+        }
+    }
+}
+
+/// The price of something that is kept, which counts as its client's until this is dropped.
+#[derive(Debug)]
+#[must_use]
+pub struct Charged(Option<Charge>);
+
+// Public types that have a charge keep these traits. It changes only atomic counters.
+impl std::panic::UnwindSafe for Charged {}
+impl std::panic::RefUnwindSafe for Charged {}
+
+/// The client has its fair part of a budget already.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("the client has used up its part of the node's memory")]
+pub struct OverBudget;
+
+impl From<OverBudget> for crate::Error {
+    fn from(OverBudget: OverBudget) -> crate::Error {
+        storage::Error::Exhausted.into()
+    }
+}
+
+impl Charged {
+    /// For the node's own work, which has no client.
+    pub(crate) fn to_nobody() -> Charged {
+        Charged(None)
+    }
+
+    /// Charges the same client for something that the node can do without. None if the client has no room for it.
+    pub fn if_room(&self, kept: Kept) -> Option<Charged> {
+        match self.0.as_ref().and_then(|charge| charge.client.get()) {
+            Some(client) => client.charge_if_room(kept),
+            None => Some(Charged(None)),
+        }
+    }
+}
+
+impl Client {
+    /// Charges this client. The node logs a refusal, so the caller only has to refuse the request.
+    #[doc(hidden)]
+    pub fn charge(self: &Arc<Self>, kept: Kept) -> Result<Charged, OverBudget> {
+        self.charge_if_room(kept).ok_or_else(|| note_refusal(&self.host, &format_args!("{kept:?}")))
+    }
+
+    /// Charges this client for an SMB session or an NFS client id.
+    #[doc(hidden)]
+    pub fn charge_session(self: &Arc<Self>, is_guest: bool) -> Result<Vec<Charged>, OverBudget> {
+        let kept = [Kept::Session, Kept::SessionInTable].into_iter().chain(is_guest.then_some(Kept::GuestInTable));
+        kept.map(|kept| self.charge(kept)).collect()
+    }
+
+    /// Charges this client for something that the node can do without.
+    #[doc(hidden)]
+    pub fn charge_if_room(self: &Arc<Self>, kept: Kept) -> Option<Charged> {
+        let (budget, amount) = kept.price();
+        budget.try_take(amount as u64, Some(self)).map(|charge| Charged(Some(charge)))
+    }
+
+    /// Charges this client for something that exists already.
+    pub(crate) fn charge_anyway(self: &Arc<Self>, kept: Kept) -> Charged {
+        let (budget, amount) = kept.price();
+        let charge = budget.force(amount as u64);
+        charge.assign(self);
+        Charged(Some(charge))
+    }
+}
+
+/// Logs ever fewer refusals, so that a flood cannot fill the disk.
+pub(super) fn note_refusal(client: &dyn std::fmt::Display, wanted: &dyn std::fmt::Display) -> OverBudget {
+    let count = REFUSALS.fetch_add(1, Ordering::Relaxed) + 1;
+    if count <= 16 || count.is_power_of_two() {
+        tracing::warn!(target: "smb_service::budget", %client, %wanted, count, "a client was refused, because it has its part of a budget; see docs/limits.md");
+    }
+    OverBudget
+}
+
+/// The number of requests and connections that the node has refused at a budget of memory.
+pub fn budget_refusals() -> u64 {
+    REFUSALS.load(Ordering::Relaxed)
+}
+
+/// The bytes that clients keep on this node now, and the most that they may.
+pub fn state_in_use() -> (u64, u64) {
+    (Budget::State.ledger().used.load(Ordering::Relaxed), Budget::State.total())
+}

@@ -1,0 +1,196 @@
+//! The budget of the lease table, and each client's part of it (docs/limits.md).
+//!
+//! The table knows no addresses, and its rules must not depend on a node's memory. So each node
+//! decides before it asks the table. It reads the sizes from its own copy, and asks the other nodes
+//! for their room and their heaviest clients.
+
+mod ledger;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use lease::{ClientGuid, ServerId, State};
+use parking_lot::Mutex;
+use rpc::NearTable;
+use rpc::proto::v1 as pb;
+use tenure_sdk::Admin;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use self::ledger::{Count, Ledger};
+use super::kept::{OverBudget, note_refusal};
+use super::{host, memory_limit};
+use crate::rules::Origin;
+use crate::shares::Shares;
+
+/// A refused client must not keep the node counting all the time.
+const COUNT_AT_MOST_EVERY: Duration = Duration::from_millis(20);
+/// How often the node counts by itself. It also asks the other nodes so often while the table is large.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// How often it asks them otherwise, because an operator can change a node's memory.
+const ASK_EVERY: Duration = Duration::from_secs(5);
+/// The node's copy of the table has a new session within this time.
+const SESSION_ARRIVES_WITHIN: Duration = Duration::from_secs(10);
+
+/// The client that a request's part of the table is charged to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Account {
+    /// The account of a logon sorts before a guest's. `Owners::count` relies on that.
+    is_guest: bool,
+    host: IpAddr,
+}
+
+impl Account {
+    pub(crate) fn of(origin: &Origin, is_guest: bool) -> Account {
+        Account { is_guest, host: host(origin.address) }
+    }
+
+    pub(crate) fn note_refusal(origin: &Origin) {
+        note_refusal(&origin.client.host, &"room in the lease table");
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct TableBudget {
+    ledger: Mutex<Ledger>,
+    owners: Mutex<Owners>,
+    /// When the last count began. The node holds it while it counts.
+    counted: tokio::sync::Mutex<Option<Instant>>,
+}
+
+/// The accounts of the table's clients that have used this node.
+#[derive(Debug, Default)]
+struct Owners {
+    /// Each has the time of its last logon. It stays after the session, because durable opens do.
+    known: BTreeMap<(ClientGuid, Account), Instant>,
+    len_after_count: usize,
+}
+
+/// The room for one request. It counts as used from now until a count that begins after the drop.
+#[derive(Debug)]
+#[must_use]
+pub(crate) struct Admitted {
+    budget: Arc<TableBudget>,
+    account: Account,
+    bytes: u64,
+}
+
+impl Drop for Admitted {
+    fn drop(&mut self) {
+        self.budget.ledger.lock().finish(self.account, self.bytes);
+    }
+}
+
+/// The memory that the table may take on this node.
+pub fn table_room() -> u64 {
+    memory_limit() / 4
+}
+
+impl Owners {
+    /// Sums the table up by account, and forgets the clients that have left it.
+    fn count(&mut self, state: &State, own: ServerId, budget: u64) -> Count {
+        let mut count = Count::of_table(state.bytes());
+        if !count.is_large(budget) && self.known.len() <= 2 * self.len_after_count + 1024 {
+            return count;
+        }
+        let mut with_logon = BTreeSet::new();
+        self.known.retain(|&(client, account), logged_on| {
+            let (bytes, oldest) = (state.bytes_of(client), state.servers_of(client).next());
+            let is_here = state.servers_of(client).any(|server| server == own) || oldest.is_none() && bytes > 0;
+            // Windows has one ClientGuid for its users and its guests. The users' opens must not use up the guests' part.
+            let is_counted_already = account.is_guest && with_logon.contains(&(client, account.host));
+            if is_here && !is_counted_already {
+                count.add(account, bytes, oldest.is_none_or(|server| server == own));
+            }
+            with_logon.extend((!account.is_guest).then_some((client, account.host)));
+            is_here || logged_on.elapsed() < SESSION_ARRIVES_WITHIN
+        });
+        self.len_after_count = self.known.len();
+        count
+    }
+}
+
+impl TableBudget {
+    /// Notes that this account has started a session as this client of the table.
+    pub(crate) fn note_owner(&self, client: ClientGuid, account: Account) {
+        self.owners.lock().known.insert((client, account), Instant::now());
+    }
+
+    /// Lets a request add so many bytes to the table, unless its client has its part already.
+    pub(crate) async fn admit(
+        self: &Arc<Self>,
+        near: &NearTable,
+        own: ServerId,
+        account: Account,
+        bytes: u64,
+    ) -> Result<Admitted, OverBudget> {
+        let room = table_room();
+        let is_admitted = {
+            let mut ledger = self.ledger.lock();
+            !ledger.needs_count(room) && ledger.try_begin(room, account, bytes)
+        };
+        if !is_admitted {
+            // Only a count shows what has been closed or unlocked since the last one.
+            Box::pin(self.count(near, own)).await;
+            if !self.ledger.lock().try_begin(room, account, bytes) {
+                return Err(OverBudget);
+            }
+        }
+        Ok(Admitted { budget: Arc::clone(self), account, bytes })
+    }
+
+    /// Returns after a count that has begun after this call. Callers that wait together share one.
+    async fn count(self: &Arc<Self>, near: &NearTable, own: ServerId) {
+        let asked = Instant::now();
+        let mut counted = self.counted.lock().await;
+        match *counted {
+            Some(last) if last > asked => return,
+            Some(last) => sleep_until(last + COUNT_AT_MOST_EVERY).await,
+            None => {}
+        }
+        let (begun, this, budget) = (Instant::now(), Arc::clone(self), self.ledger.lock().begin_count(table_room()));
+        if let Some((_, count)) = near.read(move |state| this.owners.lock().count(state, own, budget)).await {
+            self.ledger.lock().end_count(count);
+        }
+        *counted = Some(begun);
+    }
+
+    /// Follows what the other nodes add to the table, and their room for it. It runs until it is dropped.
+    pub(crate) async fn follow(self: &Arc<Self>, shares: &Shares, near: &NearTable, others: &Admin) {
+        let (others, mut asked) = (&others.clone().within(LOOK_EVERY), BTreeMap::<String, Instant>::new());
+        loop {
+            if let Some(service) = shares.service() {
+                self.count(near, service.id()).await;
+            }
+            let (members, is_large) = (shares.members().unwrap_or_default(), self.ledger.lock().is_large(table_room()));
+            let is_member = |name: &str| members.iter().any(|member| member.name == name);
+            asked.retain(|name, at| !is_large && at.elapsed() < ASK_EVERY && is_member(name));
+            // An older node would log each call as one that it has refused.
+            let all_answer = near.rule_level() >= lease::TABLE_BUDGET_SINCE;
+            let due: Vec<_> = members.iter().filter(|member| all_answer && !asked.contains_key(&member.name)).collect();
+            let answers = join_all(due.iter().map(|member| others.report_table_use(&member.address, pb::ReportTableUseRequest {})));
+            for (member, answer) in due.iter().zip(answers.await) {
+                asked.extend(answer.is_ok().then(|| (member.name.clone(), Instant::now())));
+                self.ledger.lock().note_report(&member.name, answer.ok());
+            }
+            self.ledger.lock().keep_reports(is_member);
+            sleep(LOOK_EVERY).await;
+        }
+    }
+}
+
+impl Shares {
+    /// The answer to another node's `ReportTableUse`.
+    #[doc(hidden)]
+    pub fn table_use(&self) -> pb::ReportTableUseResponse {
+        self.table_budget.ledger.lock().report(table_room())
+    }
+
+    /// The bytes of the lease table at the last count, and the most that clients may make it take.
+    #[doc(hidden)]
+    pub fn table_in_use(&self) -> (u64, u64) {
+        self.table_budget.ledger.lock().in_use(table_room())
+    }
+}
