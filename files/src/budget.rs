@@ -55,10 +55,10 @@ enum Budget {
     State,
     /// The memory of the names in unfinished listings.
     Listings,
-    /// The table takes only so many sessions of one node.
+    /// The node's sessions in the lease table, which limits them per node.
     Sessions,
     GuestSessions,
-    /// The table remembers only so many changes of names for one node.
+    /// The NFS namespace changes that the lease table remembers. The table limits them per node.
     NfsChanges,
 }
 
@@ -75,9 +75,11 @@ struct Ledger {
 pub struct Client {
     host: IpAddr,
     held: [AtomicU64; BUDGETS],
-    /// Only the first of the client's waiting requests checks a budget. Requests wait only for the first three budgets.
+    /// Only the first of the client's waiting requests checks a budget. Requests wait only for the
+    /// first three budgets.
     turns: [tokio::sync::Mutex<()>; 3],
-    /// A separate queue for requests within a connection's allowance, so that they do not wait behind large ones.
+    /// A separate queue for requests within a connection's allowance, so that they do not wait
+    /// behind large ones.
     small_turns: [tokio::sync::Mutex<()>; 3],
     pub(crate) searches: Searches,
     pub(crate) listings: Listings,
@@ -191,7 +193,7 @@ impl Budget {
         self.try_take_of(self.total(), amount, client)
     }
 
-    /// Takes an amount as if the budget had this size.
+    /// Tries to take `amount` as if the budget's size were `total`.
     fn try_take_of(self, total: u64, amount: u64, client: Option<&Arc<Client>>) -> Option<Charge> {
         let own = client.map_or(0, |client| client.held[self as usize].load(Ordering::Relaxed) + amount);
         let fits = |used| Some(used + amount).filter(|used| is_fair(total, *used, own));
@@ -207,7 +209,7 @@ impl Budget {
         self.retry(|| self.try_take(amount, Some(client))).await
     }
 
-    /// Repeats an attempt to take some of this budget, whenever it may have more room.
+    /// Repeats `attempt` whenever this budget may have more room, until an attempt succeeds.
     async fn retry(self, attempt: impl Fn() -> Option<Charge>) -> Charge {
         let ledger = self.ledger();
         ledger.waiting.fetch_add(1, Ordering::SeqCst);

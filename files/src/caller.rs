@@ -180,7 +180,8 @@ impl Caller<'_> {
         Ok(self.client().map_or(Ok(Charged::to_nobody()), |client| client.charge(kept))?)
     }
 
-    /// Fails unless the client may add so many bytes to the lease table. The result has to live until the table has answered.
+    /// Reserves `bytes` of the lease table, or fails if the client has no room. Keep the result
+    /// until the table has answered.
     pub(crate) async fn room_in_table(&self, bytes: u64) -> Result<Option<Admitted>> {
         self.try_room_in_table(bytes).await.inspect_err(|_| self.waiter.origin().into_iter().for_each(Account::note_refusal))
     }
@@ -192,7 +193,8 @@ impl Caller<'_> {
         Ok(Some(self.service.shares.table_budget.admit(near, self.service.id(), account, bytes).await?))
     }
 
-    /// Fails unless the client has room for an open of this path. It comes first, so that a refused request makes no file.
+    /// Reserves memory for an open of this path, or fails if the client has no room. Call this
+    /// before creating the file, so that a refused request creates nothing.
     pub(crate) async fn room_for_open(&self, path: &SmbPath) -> Result<(Charged, Option<Admitted>)> {
         let in_table = lease::OPEN_BYTES + path.names().iter().map(|name| name.as_str().len() as u64 + 1).sum::<u64>();
         Ok((self.charge(Kept::Open(Kept::path_bytes(path)))?, self.room_in_table(in_table).await?))

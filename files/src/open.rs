@@ -93,7 +93,7 @@ pub struct Open {
     position: AtomicU64,
     deleting: AtomicBool,
     used: AtomicBool,
-    /// Where it is in listing its directory, and the charge for the names that this keeps.
+    /// The position in the directory listing, and the charge for the names that the listing keeps.
     listing: Mutex<Option<(Listing, Option<Charged>)>>,
     /// What it wants to hear of its directory.
     watch: OnceCell<Arc<Watch>>,
@@ -101,7 +101,7 @@ pub struct Open {
     descriptors: Descriptors,
     /// The descriptor that it shares with other opens, in place of its own.
     reader: Option<Arc<Reader>>,
-    /// An open that ends with its request has none.
+    /// The charge for the open's memory. None if the open ends with its request.
     charged: parking_lot::Mutex<Option<Charged>>,
 }
 
@@ -149,7 +149,7 @@ impl Open {
         if reader.is_some() { Open { reader, descriptors: Descriptors::in_use(0), ..self } } else { self }
     }
 
-    /// Counts its descriptors and its memory as this client's. A later call follows a change of its path.
+    /// Charges the open's descriptors and memory to `client`. Call again after the path changes.
     #[doc(hidden)]
     pub fn charge_to(&self, client: &Arc<Client>) {
         self.reader.as_ref().map_or(&self.descriptors, |reader| &reader.descriptors).assign(client);

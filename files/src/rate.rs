@@ -120,7 +120,7 @@ impl Limiter {
     }
 }
 
-/// The nanoseconds of a share's limits that a request uses up.
+/// A request's cost: the nanoseconds that it takes at the share's rate limits.
 fn time_for(config: &ShareSpec, bytes: u64) -> u128 {
     let of =
         |amount: u64, limit: Option<u64>| limit.map_or(0, |limit| u128::from(amount) * 1_000_000_000 / u128::from(limit.max(1)));

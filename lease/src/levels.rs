@@ -83,7 +83,8 @@ pub const DELEGATIONS_SINCE: u32 = 18;
 /// nodes answer `TryStorage`.
 #[doc(hidden)]
 pub const OUTAGES_SINCE: u32 = 19;
-/// From this rule level on a database can keep all of its locks through one open.
+/// From this rule level on the limits on byte-range locks are higher, because a database may hold
+/// all of its locks through one open.
 pub(crate) const MANY_LOCKS_SINCE: u32 = 20;
 /// From this rule level on every node answers `ReportTableUse`.
 #[doc(hidden)]

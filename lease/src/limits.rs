@@ -104,13 +104,13 @@ pub const fn opens_per_file_max(rule_level: u32) -> usize {
     if rule_level >= MANY_OPENS_SINCE { MANY_OPENS_PER_FILE_MAX } else { OPENS_PER_FILE_MAX }
 }
 
-/// The limits of byte-range locks at one level of the rules.
+/// The limits on byte-range locks at one rule level.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LocksMax {
     pub(crate) of_open: usize,
     pub(crate) of_file: usize,
     pub(crate) of_client: usize,
-    /// Locks that the table compares with the ranges of one request. All clients wait meanwhile.
+    /// The most lock comparisons for one request. All clients wait while the table compares.
     pub(crate) compared: usize,
 }
 

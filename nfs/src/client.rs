@@ -39,7 +39,8 @@ impl ClientId {
         ClientId(self.0 & !0xff_ffff)..=ClientId(self.0 | 0xff_ffff)
     }
 
-    /// The id of one of its sessions. The node finds a client's sessions by the first half.
+    /// Builds a session id. The first half is the client id, so the node can find a client's
+    /// sessions.
     pub(crate) fn session_id(self, own: u64) -> session::SessionId {
         (u128::from(self.0) << 64 | u128::from(own)).to_be_bytes()
     }
@@ -101,7 +102,7 @@ pub(crate) struct Client {
     pub(crate) minor_version: AtomicU32,
     pub(crate) traffic: SessionTraffic,
     renewed: Mutex<Instant>,
-    /// The machine that pays for its state.
+    /// The machine that is charged for this client's state.
     pub(crate) machine: Arc<files::budget::Client>,
     _charged: Vec<Charged>,
 }

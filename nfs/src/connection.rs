@@ -150,7 +150,7 @@ async fn answer_all(
                 Ok(call) => Box::pin(compound::run(life, peer, call, (reader, length))).await,
                 Err(reply) => (reply, None),
             };
-            // A long reply has its own memory.
+            // A long reply has its own memory charge, which replaces the request's.
             let memory = of_reply.unwrap_or(memory);
             if send(&write, reply).await.is_err() {
                 stop.cancel();

@@ -85,7 +85,7 @@ struct Slot {
     number: Option<u32>,
     is_busy: bool,
     reply: Option<Bytes>,
-    /// For a reply that is longer than the session has paid for.
+    /// The charge for the bytes of the cached reply beyond what the session has prepaid.
     charged: Option<Charged>,
 }
 
@@ -116,7 +116,8 @@ impl Slots {
         Ok(Turn::New)
     }
 
-    /// Caches the reply, unless it is long and the client has no room. A repeat then gets `RETRY_UNCACHED_REP`, and is not carried out again.
+    /// Caches the reply, unless it is long and the client has no room. Without a cached reply, a
+    /// retry gets `RETRY_UNCACHED_REP` and does not run again.
     pub(crate) fn finish(&self, slot: u32, reply: Option<&[u8]>) {
         let excess = reply.map_or(0, |reply| reply.len().saturating_sub(Kept::SHORT_REPLY_BYTES));
         let charged = (excess > 0).then(|| self.charged.if_room(Kept::Buffer(excess))).flatten();

@@ -176,13 +176,13 @@ fn check_number(known: &mut Option<u32>, sent: u32) -> Result<()> {
     Status::OLD_STATEID.when(ahead < 0).and(Status::BAD_STATEID.when(ahead > 0))
 }
 
-/// A stateid of locks.
+/// The state behind a lock stateid.
 #[derive(Debug)]
 struct LockState {
     number: Option<u32>,
-    /// The hash of the owner of the open through which the client has made it.
+    /// The hash of the open-owner through whose open the client created this stateid.
     open_owner: [u8; 4],
-    /// The name of the locks' owner, for callbacks. Another node's are unknown.
+    /// The lock-owner's name, for callbacks. None for locks taken over from another node.
     name: Option<(Vec<u8>, Charged)>,
     charged: Charged,
 }

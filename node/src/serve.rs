@@ -75,9 +75,10 @@ pub(crate) fn run(serve: Serve, variables: &[String]) -> Result<(), Failure> {
     ended
 }
 
-/// A panic on any thread ends the process: a node of which a part is gone must not go on. There are two exceptions.
-/// On the thread of the checkpoint, sled panics on some damaged files, and the node rebuilds the table from the snapshot and the log.
-/// A panic in a share's background work ends only that work.
+/// Makes a panic on any thread end the process, because a partly failed node must not go on. There
+/// are two exceptions. On the checkpoint thread, sled panics on some damaged files; the node then
+/// rebuilds the table from the snapshot and the log. A panic in a share's background work ends only
+/// that work.
 pub(crate) fn end_on_panic() {
     std::panic::set_hook(Box::new(|panic| {
         let (thread, backtrace) = (std::thread::current(), Backtrace::capture());

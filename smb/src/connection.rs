@@ -102,7 +102,7 @@ pub(crate) struct Negotiated {
 pub(crate) struct Setup {
     pub(crate) acceptor: Acceptor,
     pub(crate) preauth: PreauthHash,
-    /// One for each token so far.
+    /// One charge for each security token that this logon has received.
     pub(crate) charged: Vec<Charged>,
 }
 

@@ -32,7 +32,8 @@ use crate::wire::{Command, Header, HeaderFlags, Target};
 /// The length of a frame has 24 bits (MS-SMB2 2.1).
 const FRAME_BYTES_MAX: usize = 1 << 24;
 
-/// These requests have short responses, and others may wait for them. So they must not wait for much memory.
+/// Commands with short responses. They reserve little memory, because the requests that fill the
+/// budget may be waiting for them.
 const GIVING_UP: [Command; 6] =
     [Command::OplockBreak, Command::Close, Command::Cancel, Command::Echo, Command::TreeDisconnect, Command::Logoff];
 const SHORT_RESPONSE_BYTES: usize = 1024;

@@ -116,7 +116,7 @@ def check_an_nfs_client_gets_its_turn_beside_large_reads() -> None:
 
 
 def check_a_refused_reservation_leaves_its_space_free() -> None:
-    """The file has blocks elsewhere than in the range, which must not count as a part of it."""
+    """The file's blocks outside the range must not count as already reserved."""
     with Cluster() as cluster:
         run("mount", "--bind", mounts.ext4(), put(cluster.root / "data", None))
         cluster.form()

@@ -1,4 +1,5 @@
-"""One machine floods a cluster with each thing that nodes keep. It has to be refused, while another machine stays served (docs/limits.md).
+"""One machine floods a cluster with each kind of state that nodes keep (docs/limits.md).
+The cluster has to refuse that machine and keep serving another.
 
 A flood is a generator. It yields what the test has to keep open, and raises the refusal.
 """
@@ -36,7 +37,7 @@ Flood = Callable[[], Iterator[object]]
 
 @contextlib.contextmanager
 def memory_cgroup(limit: int) -> Iterator[tuple[str, ...]]:
-    """Yields the words that start a program under this limit of memory."""
+    """Yields the command prefix that runs a program under this memory limit."""
     old = re.search(r"(?m)^\d+:memory:(.*)", Path("/proc/self/cgroup").read_text())
     top, key = (f"/sys/fs/cgroup/memory{old[1]}", "memory.limit_in_bytes") if old else ("/sys/fs/cgroup", "memory.max")
     (group := Path(top, f"tenure-{uuid.uuid4().hex}")).mkdir()
@@ -63,7 +64,7 @@ def lock_request(file: bytes, first: int, count: int = 128) -> bytes:
 
 
 def pend(client: Smb, command: int, body: bytes) -> None:
-    """Sends requests that wait."""
+    """Sends a batch of requests, and raises Refused unless each gets STATUS_PENDING."""
     for _ in range(AT_ONCE):
         client.send(command, body)
     for _ in range(AT_ONCE):
@@ -188,7 +189,7 @@ def nfs_holes_in_a_lock() -> Iterator[object]:
             client.receive()
 
 
-# These meet the limit of the node that the client uses.
+# Floods that reach the limit of the node that the client uses.
 OF_NODE: dict[str, Flood] = {
     "half SMB messages": partial(half_messages, 445),
     "half NFS messages": partial(half_messages, 2049),
@@ -202,7 +203,7 @@ OF_NODE: dict[str, Flood] = {
     "NFS clients": nfs_clients,
     "NFS reply caches": nfs_reply_caches,
 }
-# These go through a large node, and have to meet the limit of a small one.
+# Floods that go through a node with much memory, and must stop at a smaller node's table limit.
 OF_TABLE: dict[str, Flood] = {
     "locks": partial(locks, "bob"),
     "locks of a guest": partial(locks, None),
@@ -224,7 +225,7 @@ def is_served(host: str) -> None:
 
 
 def survives(flood: Flood, nodes: int) -> None:
-    """The last node has little memory."""
+    """Runs a flood against a cluster whose last node has little memory."""
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     with memory_cgroup(LIMIT) as limited, Cluster() as cluster:
         cluster.form(nodes)
@@ -261,7 +262,7 @@ def refused_alike() -> None:
         while outcome(first.call, raw_smb.LOCK, lock_request(file, next(offsets))) == "OK":
             pass
         taken = next(offsets)
-        # The other node lets a few requests pass until it has asked the first.
+        # The second node admits a few requests until it has the first node's report.
         until("the other node refuses", lambda: outcome(second.call, raw_smb.LOCK, lock_request(other, next(offsets))) != "OK")
         assert next(offsets) < 1.2 * taken
         while (refusal := outcome(second.open, name := str(next(offsets)), MAY_READ, raw_smb.NEW)) == "OK":

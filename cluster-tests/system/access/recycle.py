@@ -67,7 +67,7 @@ def bins(permissions: str) -> None:
 
 
 def deep_folders() -> None:
-    """A walk that recursed has overflowed its stack at this depth."""
+    """Expiry handles folders so deep that a recursive walk would overflow the stack."""
     with Cluster() as cluster:
         cluster.form()
         top, folders = cluster.open_share("data", "permissions=windows", "recycle=2s"), "d/" * 600

@@ -56,7 +56,7 @@ def trial(storage: str) -> None:
     shares, older = OPTIONS.shares or list(SHARES), str(OPTIONS.old) if OPTIONS.old else None
     flags = ["--seed", str(OPTIONS.seed), "--pace", str(OPTIONS.pace), "--share", ",".join(shares), "--wait-max", f"{OPTIONS.wait_max}s"]
     flags += [f"--workloads={name}" for name in OPTIONS.workloads or ()]
-    # A mount of GlusterFS passes each write on before the node answers it.
+    # GlusterFS needs no flush, because its mount writes through before the node replies.
     flags += ["--flush"] * storage.startswith("ceph")
     with KernelLab(older) if storage == KERNEL else Lab(STORAGES[storage], older) as lab:
         lab.serve(shares)

@@ -1,7 +1,7 @@
-//! The price of everything that a client can make a node keep between its requests (docs/limits.md).
+//! The cost of each kind of state that a node keeps between a client's requests (docs/limits.md).
 //!
-//! A structure that a client can multiply has a [`Charged`] as a field, so nobody can build it
-//! without asking the budget. The client gets the amount back when the structure is dropped.
+//! Each structure that a client can create in bulk has a [`Charged`] field, so no code can build
+//! one without charging a budget. Dropping the structure releases the charge.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,38 +17,40 @@ static REFUSALS: AtomicU64 = AtomicU64::new(0);
 pub enum Kept {
     /// A TCP connection of any protocol, with its tasks and its buffer.
     Connection,
-    /// One step of an unfinished logon, whose token has so many bytes.
+    /// One step of an unfinished logon, with the token's length in bytes.
     Logon(usize),
     /// An SMB session or an NFS client, with its keys and its user's groups.
     Session,
     /// One of the node's sessions in the lease table.
     SessionInTable,
-    /// A session of a client without a logon. It is charged in addition to `SessionInTable`.
+    /// A guest's session, which is charged in addition to `SessionInTable`.
     GuestInTable,
     /// An SMB tree connect.
     Tree,
-    /// An open whose path takes so many bytes of memory.
+    /// An open, with the memory of its path in bytes.
     Open(usize),
-    /// A watch of a folder, with the same number.
+    /// A watch on a folder, with the memory of its path in bytes.
     Watch(usize),
-    /// A change that a watch has not told yet, whose name has so many bytes.
+    /// A change that a watch has not reported yet, with the name's length in bytes.
     Change(usize),
-    /// So many names of an unfinished listing.
+    /// The number of names that an unfinished listing keeps.
     ListedNames(usize),
     /// A request or an NFS lock that waits for other clients.
     Waiting,
-    /// So many bytes of a named pipe, of a cached NFS reply, or of a response that the client has not read.
+    /// The bytes of a named pipe, a cached NFS reply, or a response that the client has not read.
     Buffer(usize),
-    /// An NFS session with so many slots. Each slot can cache a [short reply](Kept::SHORT_REPLY_BYTES).
+    /// An NFS session, with its number of slots. Each slot can cache a
+    /// [short reply](Kept::SHORT_REPLY_BYTES).
     NfsSession(u32),
-    /// A small record of an NFS client, with a name of so many bytes.
+    /// A small record of an NFS client, with the length of the record's name in bytes.
     NfsRecord(usize),
-    /// A change of names that the lease table remembers until the NFS client has the reply.
+    /// A namespace change that the lease table remembers until the NFS client has the reply.
     NfsChange,
 }
 
 impl Kept {
-    /// A client at its limit still needs the reply to a CLOSE cached, so its session pays for such replies in advance.
+    /// The reply size that an NFS session prepays for each slot. A client at its limit still needs
+    /// the reply to a CLOSE cached.
     pub const SHORT_REPLY_BYTES: usize = 256;
 
     pub(crate) fn path_bytes(path: &SmbPath) -> usize {
@@ -74,12 +76,12 @@ impl Kept {
     }
 }
 
-/// The price of something that is kept, which counts as its client's until this is dropped.
+/// A charge to a client for state that the node keeps. Dropping the value releases the charge.
 #[derive(Debug)]
 #[must_use]
 pub struct Charged(Option<Charge>);
 
-// Public types that have a charge keep these traits. It changes only atomic counters.
+// Public types that hold a charge must stay unwind-safe. A charge changes only atomic counters.
 impl std::panic::UnwindSafe for Charged {}
 impl std::panic::RefUnwindSafe for Charged {}
 
@@ -95,12 +97,12 @@ impl From<OverBudget> for crate::Error {
 }
 
 impl Charged {
-    /// For the node's own work, which has no client.
+    /// An empty charge for the node's own work, which has no client.
     pub(crate) fn to_nobody() -> Charged {
         Charged(None)
     }
 
-    /// Charges the same client for something that the node can do without. None if the client has no room for it.
+    /// Charges the same client for optional state. None if the client has no room.
     pub fn if_room(&self, kept: Kept) -> Option<Charged> {
         match self.0.as_ref().and_then(|charge| charge.client.get()) {
             Some(client) => client.charge_if_room(kept),
@@ -123,14 +125,14 @@ impl Client {
         kept.map(|kept| self.charge(kept)).collect()
     }
 
-    /// Charges this client for something that the node can do without.
+    /// Charges this client for optional state. A refusal is not logged.
     #[doc(hidden)]
     pub fn charge_if_room(self: &Arc<Self>, kept: Kept) -> Option<Charged> {
         let (budget, amount) = kept.price();
         budget.try_take(amount as u64, Some(self)).map(|charge| Charged(Some(charge)))
     }
 
-    /// Charges this client for something that exists already.
+    /// Charges this client even beyond the budget, for state that exists already.
     pub(crate) fn charge_anyway(self: &Arc<Self>, kept: Kept) -> Charged {
         let (budget, amount) = kept.price();
         let charge = budget.force(amount as u64);
@@ -139,7 +141,7 @@ impl Client {
     }
 }
 
-/// Logs ever fewer refusals, so that a flood cannot fill the disk.
+/// Counts a refusal. Logging backs off exponentially, so that a flood cannot fill the disk.
 pub(super) fn note_refusal(client: &dyn std::fmt::Display, wanted: &dyn std::fmt::Display) -> OverBudget {
     let count = REFUSALS.fetch_add(1, Ordering::Relaxed) + 1;
     if count <= 16 || count.is_power_of_two() {
@@ -153,7 +155,7 @@ pub fn budget_refusals() -> u64 {
     REFUSALS.load(Ordering::Relaxed)
 }
 
-/// The bytes that clients keep on this node now, and the most that they may.
+/// The bytes of client state on this node, and the budget for that state.
 pub fn state_in_use() -> (u64, u64) {
     (Budget::State.ledger().used.load(Ordering::Relaxed), Budget::State.total())
 }

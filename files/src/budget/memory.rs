@@ -14,7 +14,8 @@ use super::{Budget, Charge, Client};
 /// The bytes of requests, and of responses, for which a connection may overdraw the budget by a
 /// quarter. So a small request, such as the answer to a break, need not wait behind large ones.
 const ALLOWANCE: usize = 68 << 10;
-/// A message of up to so many bytes may overdraw it by half. The requests that fill the budget may be waiting for such an answer.
+/// A message up to this size may overdraw the budget by half. The requests that fill the budget may
+/// be waiting for a tiny message, such as a break acknowledgment.
 const TINY_BYTES: usize = 2048;
 /// How soon the node reads its limit again. An operator can change a cgroup's while the node runs.
 const LIMIT_LASTS: Duration = Duration::from_secs(2);
@@ -81,7 +82,7 @@ impl MemoryAccount {
 }
 
 impl Memory {
-    /// True if it counts nothing.
+    /// True if this value holds no charge against a budget.
     #[doc(hidden)]
     pub fn is_uncounted(&self) -> bool {
         self.of_budget.is_none()
@@ -93,7 +94,8 @@ pub fn cache_bytes() -> u64 {
     memory_limit() / 32
 }
 
-/// The rest is for the table, what clients keep, the caches, and the copies that signing, sealing and the kernel's buffers make.
+/// The part of the memory limit for clients' messages. The rest is for the lease table, client
+/// state, the caches, and the copies that signing, sealing and the kernel's buffers make.
 pub(super) fn for_clients(limit: u64) -> u64 {
     limit / 4
 }

@@ -1,8 +1,8 @@
 //! The budget of the lease table, and each client's part of it (docs/limits.md).
 //!
-//! The table knows no addresses, and its rules must not depend on a node's memory. So each node
-//! decides before it asks the table. It reads the sizes from its own copy, and asks the other nodes
-//! for their room and their heaviest clients.
+//! The table knows no client addresses, and its rules must not depend on a node's memory. So each
+//! node checks the budget before it sends a request to the table. The node reads the sizes from its
+//! own replica. The other nodes report their memory limits and their largest clients.
 
 mod ledger;
 
@@ -25,19 +25,21 @@ use super::{host, memory_limit};
 use crate::rules::Origin;
 use crate::shares::Shares;
 
-/// A refused client must not keep the node counting all the time.
+/// The minimum interval between counts, so that a refused client cannot keep the node counting.
 const COUNT_AT_MOST_EVERY: Duration = Duration::from_millis(20);
-/// How often the node counts by itself. It also asks the other nodes so often while the table is large.
+/// The interval between background counts of the table. While the table is large, the node also
+/// polls the other nodes at this interval.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// How often it asks them otherwise, because an operator can change a node's memory.
+/// How often the node polls the other nodes while the table is small. An operator can change a
+/// node's memory limit at any time.
 const ASK_EVERY: Duration = Duration::from_secs(5);
-/// The node's copy of the table has a new session within this time.
+/// A new session reaches this node's replica of the table within this time.
 const SESSION_ARRIVES_WITHIN: Duration = Duration::from_secs(10);
 
 /// The client that a request's part of the table is charged to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Account {
-    /// The account of a logon sorts before a guest's. `Owners::count` relies on that.
+    /// A user's account sorts before a guest's. `Owners::count` relies on that order.
     is_guest: bool,
     host: IpAddr,
 }
@@ -56,19 +58,20 @@ impl Account {
 pub(crate) struct TableBudget {
     ledger: Mutex<Ledger>,
     owners: Mutex<Owners>,
-    /// When the last count began. The node holds it while it counts.
+    /// When the last count began. The node holds this lock while counting.
     counted: tokio::sync::Mutex<Option<Instant>>,
 }
 
 /// The accounts of the table's clients that have used this node.
 #[derive(Debug, Default)]
 struct Owners {
-    /// Each has the time of its last logon. It stays after the session, because durable opens do.
+    /// The time of each owner's last logon. An entry outlives the session, as durable opens do.
     known: BTreeMap<(ClientGuid, Account), Instant>,
     len_after_count: usize,
 }
 
-/// The room for one request. It counts as used from now until a count that begins after the drop.
+/// Table memory reserved for one request. The bytes stay reserved after this value is dropped,
+/// until the node has counted the table again.
 #[derive(Debug)]
 #[must_use]
 pub(crate) struct Admitted {
@@ -89,7 +92,7 @@ pub fn table_room() -> u64 {
 }
 
 impl Owners {
-    /// Sums the table up by account, and forgets the clients that have left it.
+    /// Sums the table's memory by account, and forgets the clients that have left the table.
     fn count(&mut self, state: &State, own: ServerId, budget: u64) -> Count {
         let mut count = Count::of_table(state.bytes());
         if !count.is_large(budget) && self.known.len() <= 2 * self.len_after_count + 1024 {
@@ -99,7 +102,8 @@ impl Owners {
         self.known.retain(|&(client, account), logged_on| {
             let (bytes, oldest) = (state.bytes_of(client), state.servers_of(client).next());
             let is_here = state.servers_of(client).any(|server| server == own) || oldest.is_none() && bytes > 0;
-            // Windows has one ClientGuid for its users and its guests. The users' opens must not use up the guests' part.
+            // Windows has one ClientGuid for its users and its guests. The users' opens must not
+            // use up the guests' part.
             let is_counted_already = account.is_guest && with_logon.contains(&(client, account.host));
             if is_here && !is_counted_already {
                 count.add(account, bytes, oldest.is_none_or(|server| server == own));
@@ -113,12 +117,12 @@ impl Owners {
 }
 
 impl TableBudget {
-    /// Notes that this account has started a session as this client of the table.
+    /// Records that `account` has started a session as `client`.
     pub(crate) fn note_owner(&self, client: ClientGuid, account: Account) {
         self.owners.lock().known.insert((client, account), Instant::now());
     }
 
-    /// Lets a request add so many bytes to the table, unless its client has its part already.
+    /// Reserves `bytes` of the table for a request. Fails if the account would exceed its part.
     pub(crate) async fn admit(
         self: &Arc<Self>,
         near: &NearTable,
@@ -141,7 +145,7 @@ impl TableBudget {
         Ok(Admitted { budget: Arc::clone(self), account, bytes })
     }
 
-    /// Returns after a count that has begun after this call. Callers that wait together share one.
+    /// Waits for a count of the table that begins after this call. Concurrent callers share one.
     async fn count(self: &Arc<Self>, near: &NearTable, own: ServerId) {
         let asked = Instant::now();
         let mut counted = self.counted.lock().await;
@@ -157,7 +161,7 @@ impl TableBudget {
         *counted = Some(begun);
     }
 
-    /// Follows what the other nodes add to the table, and their room for it. It runs until it is dropped.
+    /// Tracks the table's size and polls the other nodes' reports, until the future is dropped.
     pub(crate) async fn follow(self: &Arc<Self>, shares: &Shares, near: &NearTable, others: &Admin) {
         let (others, mut asked) = (&others.clone().within(LOOK_EVERY), BTreeMap::<String, Instant>::new());
         loop {
@@ -167,7 +171,7 @@ impl TableBudget {
             let (members, is_large) = (shares.members().unwrap_or_default(), self.ledger.lock().is_large(table_room()));
             let is_member = |name: &str| members.iter().any(|member| member.name == name);
             asked.retain(|name, at| !is_large && at.elapsed() < ASK_EVERY && is_member(name));
-            // An older node would log each call as one that it has refused.
+            // An older node would refuse and log each `ReportTableUse` call.
             let all_answer = near.rule_level() >= lease::TABLE_BUDGET_SINCE;
             let due: Vec<_> = members.iter().filter(|member| all_answer && !asked.contains_key(&member.name)).collect();
             let answers = join_all(due.iter().map(|member| others.report_table_use(&member.address, pb::ReportTableUseRequest {})));
@@ -188,7 +192,7 @@ impl Shares {
         self.table_budget.ledger.lock().report(table_room())
     }
 
-    /// The bytes of the lease table at the last count, and the most that clients may make it take.
+    /// The bytes of the lease table at the last count, and the table's budget.
     #[doc(hidden)]
     pub fn table_in_use(&self) -> (u64, u64) {
         self.table_budget.ledger.lock().in_use(table_room())

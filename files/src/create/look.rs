@@ -66,8 +66,8 @@ pub(super) fn unrecorded(caller: &Caller<'_>, share: &Arc<Share>, wanted: &Wante
 /// Gives such an open to its client. The service records it if it lasts.
 pub(super) fn created(caller: &Caller<'_>, open: Open, target: &Target, stat: Stat) -> Created {
     let open = Arc::new(open);
-    // An open for a rename or a deletion ends with its frame. If the service recorded it during a slow
-    // rename, the table could still have it after its close, and refuse the client's next open.
+    // An open for a rename or a deletion ends with its frame. If recorded during a slow rename, the
+    // open could stay in the table after its close and block the client's next open.
     if !open.access.contains(AccessMask::DELETE) {
         caller.service.add_look(caller.session, &open);
     }

@@ -24,7 +24,7 @@ impl Open {
         if self.is_version() {
             return Ok(());
         }
-        // The table refuses more ranges than that, so they need no room.
+        // The table refuses a request with too many ranges, so the excess needs no room.
         let _room = caller.room_in_table(locks.len().min(RANGES_PER_REQUEST_MAX) as u64 * LOCK_BYTES).await?;
         self.has_locked.store(true, Ordering::Relaxed);
         let stat = self.stat(caller).await?;

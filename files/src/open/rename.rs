@@ -30,7 +30,7 @@ impl Open {
             return Err(InvalidParameter.into());
         }
         let path = self.new_path(caller, path).await?;
-        // The open keeps its new path, on this node and in the table.
+        // A longer path takes more memory, on this node and in the table.
         let grows = Kept::path_bytes(&path) > Kept::path_bytes(&self.handle.path());
         let _room = if grows { Some(Box::pin(caller.room_for_open(&path)).await?) } else { None };
         self.relocate(caller, &path, (replace, false)).await.inspect(|()| caller.hold(self))

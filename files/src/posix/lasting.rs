@@ -83,7 +83,7 @@ impl Inode {
     /// Locks a range. With `wait`, it waits behind the locks and the earlier waiters of both protocols, until the caller cancels.
     #[doc(hidden)]
     pub async fn ask_for_lock(&self, caller: &mut Caller<'_>, (owner, lock): (NfsOwner, RangeLock), wait: bool) -> Result<()> {
-        // A lock in the midst of another cuts that in two.
+        // A lock inside an existing lock splits that lock, so the table may gain two records.
         let _room = caller.room_in_table(2 * LOCK_BYTES).await?;
         let stat = self.run(caller, Cost::Short, |inode, _| Ok(inode.handle()?.stat()?)).await?;
         let (name, allocation) = (self.handle()?.table_path(), stat.allocated.max(stat.size));
@@ -98,7 +98,8 @@ impl Inode {
 }
 
 impl Caller<'_> {
-    /// Unlocks a range for a client. A client without room in the table may still unlock, but not cut a lock in two.
+    /// Unlocks a range for a client. A client without room in the table may still unlock, but not
+    /// cut a lock in two.
     #[doc(hidden)]
     pub async fn unlock_range(&mut self, file: FileKey, owner: NfsOwner, range: ByteRange) -> Result<()> {
         let (mut room, asked) = (self.try_room_in_table(LOCK_BYTES).await, file.clone());

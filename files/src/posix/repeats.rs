@@ -48,7 +48,8 @@ impl Inode {
         Ok(Some(caller.service.table.standing_intent(sequence)))
     }
 
-    /// Announces nothing if the name is taken. A repeat of the request would otherwise remove an entry that is another client's lock.
+    /// Announces an intent to create `name`, unless the name exists. A retry of the request would
+    /// otherwise remove an entry that another client uses as a lock.
     pub(super) async fn intend_making_if_free(&self, caller: &mut Caller<'_>, name: &Name) -> Result<Option<StandingIntent>> {
         let is_taken = caller.waiter.nfs_request().is_some() && self.look_for(caller, name).await?.is_some();
         if is_taken { Ok(None) } else { self.intend_making(caller, name).await }
@@ -82,7 +83,7 @@ impl Inode {
         Ok(false)
     }
 
-    /// The verifier with which an exclusive creation has made this file. None for any other entry.
+    /// The verifier of the exclusive create that made this file. None for any other entry.
     #[doc(hidden)]
     pub async fn verifier(&self, caller: &mut Caller<'_>) -> Result<Option<[u8; 16]>> {
         if self.file_type() != FileType::File {

@@ -1,7 +1,7 @@
-//! Orders the sessions that wait for a rate limit by weighted fair queueing, so that each gets the same part of it.
+//! Weighted fair queueing for a rate limit, so that each waiting session gets an equal part.
 //!
-//! In the order of arrival, a read of 4 KiB would wait behind one read of 8 MiB for each other
-//! session. An NFS request gives up before that, and would begin at the end again.
+//! In arrival order, a 4 KiB read could wait behind an 8 MiB read of every other session. An NFS
+//! request would time out first, and its retry would join the back of the queue.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// A session whose request has given up keeps its place for so long. Linux repeats a request within 15 s.
+/// How long a session keeps its place after its request gives up. Linux retries within 15 s.
 const PLACE_KEPT_FOR: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default)]
@@ -20,9 +20,9 @@ pub(super) struct Turns(Mutex<Queue>);
 
 #[derive(Debug, Default)]
 struct Queue {
-    /// Virtual time: the cost that a session has had served if it has always been waiting.
+    /// Virtual time: the total cost served to a session that always has a request waiting.
     clock: u128,
-    /// The requests by their virtual end, and then by their arrival.
+    /// The waiting requests, ordered by virtual finish time and then by arrival.
     waiting: BTreeMap<(u128, u64), Arc<Notify>>,
     arrivals: u64,
     places: BTreeMap<SessionId, Place>,
@@ -32,7 +32,7 @@ struct Queue {
 #[derive(Debug, Clone, Copy)]
 struct Place {
     start: u128,
-    /// Until then the place may lie behind the clock.
+    /// Until this instant, `start` stays valid even if the virtual clock has passed it.
     kept_until: Option<Instant>,
 }
 
@@ -42,7 +42,7 @@ impl Place {
     }
 }
 
-/// A request in the queue. It leaves when this is dropped.
+/// A request in the queue. Dropping the value removes the request.
 #[derive(Debug)]
 pub(super) struct Turn<'a> {
     turns: &'a Turns,
@@ -70,7 +70,7 @@ impl Turn<'_> {
         self.turns.0.lock().waiting.first_key_value().is_some_and(|(first, _)| *first == self.key)
     }
 
-    /// A cheaper request can still overtake it afterwards.
+    /// Waits until this request is first in the queue. A cheaper request can still overtake it.
     pub(super) async fn until_first(&self) {
         while !self.is_first() {
             self.is_next.notified().await;
@@ -102,8 +102,8 @@ impl Drop for Turn<'_> {
 mod tests {
     use super::*;
 
-    /// Eight sessions always wait with requests of this cost. Returns the number that pass before a
-    /// further session's request, which gives up and comes back after each of them.
+    /// Counts the requests that pass before one of cost `own`, which gives up and rejoins after
+    /// each. Eight other sessions always wait with requests of cost `others`.
     fn passed_before(own: u128, others: u128) -> usize {
         let turns = Turns::default();
         let mut waiting: Vec<Turn<'_>> = (1..=8).map(|session| turns.join(SessionId::new(session), others)).collect();

@@ -33,7 +33,8 @@ impl Share {
         outcome
     }
 
-    /// Users choose how deep their folders are. So this neither recurses, nor keeps a descriptor or a path for each level.
+    /// Removes a bin's expired entries. Users can nest folders deeply, so the walk does not recurse
+    /// and keeps no descriptor or path per level.
     async fn empty_bin(self: &Arc<Self>, caller: &mut Caller<'_>, bin: SmbPath, age: Duration) -> Result<()> {
         let Some(contents) = self.read_bin(caller, &bin, &bin, age).await? else { return Ok(()) };
         let (mut path, mut entered, mut outcome) = (bin.clone(), vec![contents], Ok(()));
@@ -56,11 +57,12 @@ impl Share {
                 let goes = entered.pop().is_some_and(|done| done.is_old && !done.has_others);
                 let above = path.parent().unwrap_or_default();
                 let done = std::mem::replace(&mut path, above);
-                // The bin itself stays. `NotEmpty` tells the folder above that it keeps an entry.
+                // The bin itself stays. `NotEmpty` marks the parent as still having an entry.
                 if goes && !entered.is_empty() { self.remove_expired(caller, done, age).await } else { Err(NotEmpty.into()) }
             };
             if let Some(folder) = entered.last_mut() {
-                // A new folder that is empty may be about to get a file. One that the node has just emptied goes at once.
+                // A new, empty folder stays, because a file may be about to arrive. A folder that
+                // the node has just emptied is removed at once.
                 folder.is_old |= removed.is_ok();
                 folder.has_others |= removed.is_err();
             }
@@ -69,7 +71,7 @@ impl Share {
         outcome
     }
 
-    /// The entries of a bin or of a folder in it. None if the path is no folder, or `bin` is no bin.
+    /// The entries of a bin or its subfolder. None unless `path` is a folder and `bin` is a bin.
     async fn read_bin(&self, caller: &mut Caller<'_>, bin: &SmbPath, path: &SmbPath, age: Duration) -> Result<Option<BinContents>> {
         let (volume, depth, path) = (self.volume.clone(), bin.names().len(), path.clone());
         let is_in_bin = move |volume: &Volume, folder: &Handle| {

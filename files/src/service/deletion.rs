@@ -62,7 +62,8 @@ impl Service {
                 // No client waits for the result, and the log has a failure.
                 let delete = self.delete(&share, deletion.file.clone(), &deletion.name);
                 if share.registration.contain("a deletion", delete).await.is_none() {
-                    // The file stays. Otherwise the table would pass the order to the next node.
+                    // Report the deletion as done, although the file stays. Otherwise the table
+                    // would pass the deletion to the next node, which would panic too.
                     self.report_deleted(deletion.file).await;
                 }
                 return;

@@ -146,7 +146,7 @@ impl Service {
                 let resolve = async move {
                     let work = service.resolve(Arc::clone(&share), doubts);
                     if share.registration.contain("the check of a lost node's changes of names", work).await.is_none() {
-                        // The task stays, so that no other begins and meets the same fault.
+                        // Keep this task alive, so that no new task starts and panics too.
                         drop(share);
                         std::future::pending::<()>().await;
                     }

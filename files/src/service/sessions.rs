@@ -11,7 +11,8 @@ use crate::error::Result;
 use crate::rules::Origin;
 
 impl Service {
-    /// Notes whose account pays for what a client of the table holds. The caller has just started a session for that client.
+    /// Records which account pays for `client`'s state in the lease table. Call this after starting
+    /// a session for the client.
     #[doc(hidden)]
     pub fn note_owner(&self, client: ClientGuid, origin: &Origin, is_guest: bool) {
         if self.near.is_some() {

@@ -45,7 +45,8 @@ impl Share {
 }
 
 impl Registration {
-    /// Runs background work of the share. A panic ends only that work, and leaves a warning until the node restarts.
+    /// Runs background work of the share. A panic ends only that work, and leaves a warning until
+    /// the node restarts.
     pub(crate) async fn contain<T>(&self, what: &'static str, work: impl Future<Output = T>) -> Option<T> {
         let done = storage::contain_panics(work).await;
         if done.is_none() {

@@ -35,8 +35,8 @@ impl State {
         })
     }
 
-    /// True if this node has applied each entry since the request's newest intent. Only then does
-    /// [`has_heard_of`](State::has_heard_of) know the files that other clients have made meanwhile.
+    /// True if this node has applied every log entry since the request's newest intent. Only then
+    /// does [`has_heard_of`](State::has_heard_of) know the files that other clients created since.
     #[doc(hidden)]
     pub fn has_followed(&self, request: NfsRequest) -> bool {
         let newest = self.intents_of_request(request).last().map(|(number, _)| number);

@@ -74,7 +74,7 @@ pub struct IntentCounts {
 pub(crate) struct Reported {
     order: VecDeque<u64>,
     files: BTreeSet<u64>,
-    /// The first intent that this node has seen granted. Reports from before it may be missing.
+    /// The first intent that this node has seen granted. Earlier reports may be missing.
     pub(crate) since_intent: Option<u64>,
 }
 

@@ -158,7 +158,7 @@ impl Locks {
         self.near(range).filter_map(|number| self.records.get(&number)).filter(move |lock| lock.lock.range.overlaps(range))
     }
 
-    /// True if a request for these ranges would be compared with more than so many locks.
+    /// True if checking the `asked` ranges for conflicts would take more than `most` comparisons.
     pub(crate) fn has_more_near(&self, asked: &[RangeLock], most: usize) -> bool {
         self.len() * asked.len() > most && asked.iter().flat_map(|lock| self.near(lock.range)).nth(most).is_some()
     }

@@ -16,7 +16,7 @@ pub(crate) struct Owned {
     pub(crate) locks: usize,
     /// Requests that wait.
     pub(crate) parked: usize,
-    /// The sum of the path lengths of its opens.
+    /// The sum of the path lengths of the client's opens.
     pub(crate) name_bytes: usize,
 }
 
@@ -24,7 +24,7 @@ pub(crate) struct Owned {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Owners {
     by_client: BTreeMap<ClientGuid, Owned>,
-    /// The sum over all clients.
+    /// The sum of the path lengths of all clients' opens.
     name_bytes: usize,
 }
 

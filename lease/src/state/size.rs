@@ -15,7 +15,7 @@ pub const OPEN_BYTES: u64 = 1024;
 pub const LOCK_BYTES: u64 = 320;
 const LEASE_BYTES: u64 = 256;
 const SESSION_BYTES: u64 = 512;
-/// A parked request can have a path of the greatest length.
+/// The memory of a parked request, which may hold a path of the maximum length.
 const PARKED_BYTES: u64 = 5 << 10;
 
 impl Owned {

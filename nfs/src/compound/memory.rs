@@ -1,4 +1,4 @@
-//! Waits for the memory of a long reply, before the operation that makes it.
+//! Reserves memory for a long reply before the operation that produces the reply runs.
 
 use super::Compound;
 use crate::attributes::ACL;
@@ -6,10 +6,10 @@ use crate::connection::REQUEST_BYTES;
 use crate::decode::{OnFile, OnXattr, Operation, Place};
 use crate::status::{Result, Status};
 
-/// The longest ACL with the names of its users, and more than the longest extended attribute.
+/// The size of the longest ACL with its user names. Every extended attribute is shorter.
 const ATTRIBUTE_BYTES_MAX: usize = 256 << 10;
 
-/// The most that an operation adds to the reply. None if that is little.
+/// The most bytes that an operation adds to the reply. None if its result is always short.
 fn longest_result(operation: &Operation) -> Option<usize> {
     #[expect(clippy::wildcard_enum_match_arm, reason = "the other results have at most the length of a path or of their request")]
     match operation {

@@ -59,7 +59,7 @@ impl Compound {
             match self.try_open(caller, &asked).await {
                 Ok(true) => return Ok(()),
                 Ok(false) => Status::STALE.when(asked.name.is_none())?,
-                // The node that the client has left has removed the file of its cancelled creation meanwhile.
+                // The client's previous node has cancelled the create and removed the file.
                 Err(Status::NOENT) if self.repeated.is_some() && tries == 0 => {}
                 Err(status) => return Err(status),
             }
@@ -152,7 +152,8 @@ impl Compound {
             if let Some(found) = found.as_ref().filter(|_| verifier.is_some()) { found.verifier(caller).await? } else { None };
         let mut is_own = stored.is_some() && stored == verifier;
         if self.repeated.is_some() {
-            // The name was free at the first try, so a file with a verifier of this client is of that try.
+            // The name was free at the first try, so that try created any file with this client's
+            // verifier.
             let marked = found.clone().filter(|_| stored.is_some_and(|stored| stored[..8] == own(0)[..8]));
             let made =
                 if marked.is_some() { marked } else { self.made_before(caller, folder, name, (FileType::File, &[])).await? };
@@ -163,7 +164,7 @@ impl Compound {
                 found = folder.look_for(caller, name).await?;
             }
         }
-        // The table must not hear of an intent to make a file that is there. A repeat would take that file for its own.
+        // Announce no intent to create an existing file: a retry would claim to have created it.
         Status::EXIST.when(found.is_some() && !is_own)?;
         let name_of_open = client.states.lock().next_name(client.id, &asked.owner, None);
         let mut request = self.request(&client, name_of_open, wanted);

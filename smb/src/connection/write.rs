@@ -14,7 +14,8 @@ use crate::wire::frame;
 
 /// Frames that are written at once.
 const FRAMES_AT_ONCE: usize = 64;
-/// A client at its limit still has to get its breaks and its opens, so a frame of up to so many bytes is not charged.
+/// Frames up to this size are not charged, because a client at its limit must still receive breaks
+/// and CREATE responses.
 const NOTICE_BYTES_MAX: usize = 512;
 
 /// A frame that waits for the socket, and the room that it takes until it is sent.
@@ -22,10 +23,10 @@ const NOTICE_BYTES_MAX: usize = 512;
 pub(crate) struct Outgoing {
     prefix: [u8; frame::PREFIX_LENGTH],
     frame: Vec<u8>,
-    /// How much of both was sent already.
+    /// The bytes of `prefix` and `frame` that were sent already.
     sent: usize,
     _held: Held,
-    /// For a frame that has no memory in `_held`.
+    /// The charge for a frame whose memory `_held` does not cover.
     _charged: Option<Charged>,
 }
 
@@ -40,7 +41,7 @@ impl Outgoing {
 }
 
 impl Connection {
-    /// Sends a message: at once, as far as the socket takes it and nothing waits for that, and the rest behind what waits.
+    /// Sends a message. If the queue is empty, writes what the socket accepts now. Queues the rest.
     pub(crate) fn send_frame(&self, message: Vec<u8>, held: Held) -> Result<(), Undelivered> {
         let prefix = frame::prefix(message.len()).map_err(|_| Undelivered)?;
         let mut queued = self.queued();
@@ -62,12 +63,13 @@ impl Connection {
         self.queued.lock()
     }
 
-    /// Notes that so many frames were handed over.
+    /// Records that the socket has accepted `frames` queued frames.
     fn note_sent(&self, frames: usize) {
         *self.queued() -= frames;
     }
 
-    /// Puts a frame, of which so many bytes were sent already, behind what waits for the socket. A client that has not read so many ends here.
+    /// Queues a frame whose first `sent` bytes were sent already. Ends the connection if the client
+    /// has left too much unread.
     pub(super) fn queue_behind(
         &self,
         queued: &mut usize,

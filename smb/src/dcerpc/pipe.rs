@@ -48,7 +48,7 @@ pub(crate) struct Pipe {
     written: watch::Sender<()>,
     _place: OwnedSemaphorePermit,
     charged: Charged,
-    /// For the buffers as the last write has left them.
+    /// The charge for the pipe's buffers, at their size after the last write.
     buffers: Option<Charged>,
 }
 

@@ -22,7 +22,7 @@ use crate::config::Config;
 pub(crate) const MAPPER_PORT: u16 = 135;
 /// Calls of one connection that are under way.
 const CALLS_MAX: usize = 16;
-/// The memory of an unfinished PDU, whose length has 16 bits, and of an unfinished call.
+/// The memory of an unfinished PDU (its length field has 16 bits) and of an unfinished call.
 const BUFFER_BYTES: usize = (64 << 10) + SMALL_ARGUMENT_BYTES_MAX;
 /// The pause after the host has failed to hand over a connection.
 const RETRY: Duration = Duration::from_millis(500);

@@ -47,7 +47,8 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         Ok(step) => step,
         Err(status) => {
             // A session whose client can not say again who it is ends, on all of its connections (MS-SMB2 3.3.5.5.3).
-            // A wrong clock, a controller that is away and a full budget cast no doubt on the user.
+            // Clock skew, an unreachable domain controller or a full budget casts no doubt on the
+            // user's identity, so the session stays.
             let is_temporary = [NO_LOGON_SERVERS, NtStatus::INSUFFICIENT_RESOURCES].contains(&status);
             if session_of(context, id)?.is_some() && !setup.acceptor.has_met_skew() && !is_temporary {
                 end(&context.life, id).await?;

@@ -26,7 +26,7 @@ impl Context {
         }
         if self.has_interim() {
             self.compound.underway = None;
-            // These can wait for long, and then have a short response.
+            // Release the memory: the commands below can wait long and have short responses.
             if self.last && matches!(self.header.command, Command::ChangeNotify | Command::Lock | Command::Create) {
                 self.compound.memory = Memory::default();
             }

@@ -1,8 +1,8 @@
 //! The sums by which a node decides whether a client may add to the lease table.
 //!
-//! A client's use is its part at the last count, its part through the other nodes, and what this
-//! node has admitted since. So the sums can be too high between two counts. They are too low only by
-//! what other nodes have admitted since their last report.
+//! A client's use is the sum of its bytes at the last count, the bytes that other nodes report, and
+//! the bytes that this node has admitted since the count. So the sums can be too high between two
+//! counts. They are too low only by what other nodes have admitted since their last report.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -12,9 +12,9 @@ use rpc::proto::v1 as pb;
 use super::Account;
 use crate::budget::is_fair;
 
-/// Clients without a logon share one in so many bytes of the budget.
+/// All guests together may use the budget divided by this number.
 const GUESTS_ONE_IN: u64 = 8;
-/// The clients that a node reports. A client that is not among them has too little to be refused.
+/// The most clients in a node's report. The omitted clients use too little to be refused.
 const REPORTED_MAX: usize = 256;
 
 /// Bytes of the table by account.
@@ -51,12 +51,12 @@ impl Sums {
     }
 }
 
-/// The result of one look at the table.
+/// One measurement of the table's memory.
 #[derive(Debug, Default)]
 pub(super) struct Count {
     table: u64,
-    /// The clients for which this node answers. A client with connections to several nodes counts
-    /// at the node of its oldest one, so that the nodes' reports add up.
+    /// The clients that this node reports. Only the node with a client's oldest connection reports
+    /// that client, so that no client is counted twice.
     reported: Sums,
     /// All clients that use this node.
     connected: Sums,
@@ -93,14 +93,14 @@ pub(super) struct Ledger {
     reports: BTreeMap<String, Report>,
     /// The requests that the table has not answered yet.
     pending: Sums,
-    /// The requests that it has answered since the last count began.
+    /// The requests that the table has answered since the last count began.
     recent: Sums,
     /// The requests that the running count will see.
     in_count: Sums,
 }
 
 impl Ledger {
-    /// The room of the smallest node, where `room` is this node's.
+    /// The lowest table memory limit of any node. `room` is this node's limit.
     fn budget(&self, room: u64) -> u64 {
         self.reports.values().map(|report| report.room).fold(room, u64::min)
     }
@@ -113,7 +113,8 @@ impl Ledger {
         self.count.is_large(self.budget(room))
     }
 
-    /// True if the other nodes may have added much since the last count, because this one has.
+    /// True if this node has admitted enough to need a new count. The other nodes may have admitted
+    /// as much meanwhile.
     pub(super) fn needs_count(&self, room: u64) -> bool {
         self.recent.all > self.budget(room) / 32
     }
@@ -163,7 +164,8 @@ impl Ledger {
         pb::ReportTableUseResponse { room_bytes: room, guest_bytes: self.count.reported.guests, clients }
     }
 
-    /// A silent node keeps its room, because it has to load the table when it is back. Its clients move to other nodes.
+    /// Records a node's report. A node that did not answer keeps its memory limit, because it must
+    /// load the table when it returns. Its sums are cleared, because its clients fail over.
     pub(super) fn note_report(&mut self, node: &str, answer: Option<pb::ReportTableUseResponse>) {
         let Some(pb::ReportTableUseResponse { room_bytes, guest_bytes, clients }) = answer else {
             self.reports.entry(node.to_owned()).and_modify(|report| report.sums = Sums::default());

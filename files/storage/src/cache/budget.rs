@@ -13,7 +13,7 @@ static BYTES: AtomicUsize = AtomicUsize::new(0);
 static BYTES_ALLOWED: AtomicUsize = AtomicUsize::new(BYTES_MAX);
 static FOLDERS: AtomicUsize = AtomicUsize::new(0);
 
-/// Keeps the caches within so many bytes, on a node with little memory.
+/// Limits the caches to `bytes`, for a node with little memory. `BYTES_MAX` still applies.
 pub fn limit_caches(bytes: u64) {
     BYTES_ALLOWED.store(usize::try_from(bytes).map_or(BYTES_MAX, |bytes| bytes.min(BYTES_MAX)), Ordering::Relaxed);
 }

@@ -1,7 +1,7 @@
 //! Reserves space for a file.
 //!
-//! A file system that cannot give all of a range keeps what it has found, and nobody else can write
-//! then. Freeing those blocks could drop a write of another node. So the node refuses beforehand.
+//! An `fallocate` that runs out of space keeps the blocks that it got, and leaves the file system
+//! full. Freeing the blocks could drop another node's write. So the node checks for space first.
 
 use std::fs::File;
 use std::ops::Range;
@@ -16,16 +16,16 @@ use crate::metadata::identity;
 use crate::metadata::stat::STAT_BLOCK_BYTES;
 use crate::volume::Space;
 
-/// A smaller reservation does not look at its owner's quotas, because that can start a program.
+/// Reservations below this size skip the quota check, because reading quotas can start a program.
 const QUOTAS_FROM_BYTES: u64 = 1 << 20;
-/// The file system needs at most one byte in so many for its own record of the blocks.
+/// The file system needs at most one byte of block metadata for this number of data bytes.
 const BYTES_PER_RECORD_BYTE: u64 = 256;
 
 fn allocated(facts: &Statx) -> u64 {
     facts.stx_blocks.saturating_mul(STAT_BLOCK_BYTES)
 }
 
-/// The bytes of a range that have no data. A block that is only reserved counts among them.
+/// The bytes of a range that lie in holes. A reserved but unwritten block counts as a hole.
 fn holes_in(file: &File, range: Range<u64>) -> Result<u64> {
     let (mut at, mut holes) = (range.start, 0);
     while at < range.end {
@@ -40,10 +40,10 @@ fn holes_in(file: &File, range: Range<u64>) -> Result<u64> {
 }
 
 impl Handle {
-    /// Sets what the host keeps for the stream (MS-FSA 2.1.5.15.1): more than there is keeps room, less cuts the stream off. Room is no data:
-    /// when that was written stays as it was.
+    /// Sets the stream's allocation size (MS-FSA 2.1.5.15.1). A size below the stream's length
+    /// truncates the stream. A larger size reserves space and keeps the last write time.
     ///
-    /// Room is best effort: where the file system can not keep any, writes get it when they come.
+    /// Reserving is best effort: without `fallocate`, each write allocates its own space.
     pub fn allocate(&self, bytes: u64) -> Result<()> {
         let data = self.data()?;
         let facts = self.refresh(data)?;
@@ -52,7 +52,7 @@ impl Handle {
         }
         self.before_change()?;
         let before = identity::facts(&self.file)?;
-        // What is kept behind the end stays: cutting it off would take along what somebody writes there at this moment.
+        // Blocks past the end of the file stay, because freeing them could drop a concurrent write.
         if bytes > allocated(&facts) {
             self.check_space(0..bytes, &facts)?;
             match fallocate(data, FallocateFlags::KEEP_SIZE, 0, bytes) {
@@ -61,15 +61,17 @@ impl Handle {
             }
             let mount = self.volume.mount();
             if mount.attribute_blocks() > 0 && allocated(&self.refresh(data)?) < bytes {
-                // This file has no block for attributes, so one of its data is taken for that. The client has the room that it asked for either way.
+                // This file has no attribute block, so a data block is counted as one. Reserve
+                // extra to compensate. A failure is harmless: the client has its space already.
                 fallocate(data, FallocateFlags::KEEP_SIZE, bytes, mount.attribute_blocks() * STAT_BLOCK_BYTES).ok();
             }
         }
-        // The client has changed something of the file, even where the host had nothing to do.
+        // The request counts as a change to the file, even if no block was allocated.
         set_written(&self.file, &before)
     }
 
-    /// Reserves the space of a range, and extends the file to its end. Fails with [`Error::Unsupported`] if the host cannot promise that space.
+    /// Reserves space for a range, and extends the file to the end of the range. Fails with
+    /// [`Error::Unsupported`] if the file system cannot reserve space.
     #[doc(hidden)]
     pub fn reserve(&self, offset: u64, length: u64) -> Result<()> {
         self.check_space(offset..offset.saturating_add(length), &self.refresh(self.data()?)?)?;
@@ -82,7 +84,7 @@ impl Handle {
     /// Fails unless the file system and the quotas have room for the blocks that a range lacks.
     fn check_space(&self, range: Range<u64>, facts: &Statx) -> Result<()> {
         let data = self.data()?;
-        // A file without holes has its blocks from its start on.
+        // In a file without holes, the allocated blocks cover one range from offset 0.
         let missing = if allocated(facts) >= facts.stx_size {
             range.end.saturating_sub(range.start.max(allocated(facts)))
         } else {

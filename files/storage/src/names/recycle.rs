@@ -148,7 +148,7 @@ impl Handle {
         self.volume.check_length(&path).map(|()| Link { folder: here.id, path })
     }
 
-    /// Sorts the entries of this folder of a bin by their age. It does not look into subfolders.
+    /// Classifies the entries of this recycle bin folder by `age`, without entering subfolders.
     #[doc(hidden)]
     pub fn bin_contents(&self, age: Duration) -> Result<BinContents> {
         let (folder, mut contents) = (self.as_directory()?, BinContents::default());
@@ -199,7 +199,7 @@ pub struct BinContents {
     pub folders: Vec<Name>,
     /// The folder has other entries, which stay.
     pub has_others: bool,
-    /// The folder itself has not changed within the age.
+    /// The folder itself has not changed within the retention period.
     pub is_old: bool,
 }
 

@@ -32,7 +32,7 @@ impl Volume {
         visit(&Visited { volume: self, place: None, names: top.names().to_vec() }, below);
     }
 
-    /// It does not recurse, because users choose how deep their folders are.
+    /// Visits the entries below `top` without recursion, because users can nest folders deeply.
     fn walk_below(&self, top: Directory, mut names: Vec<Name>, visit: &mut dyn FnMut(&Visited<'_>, Result<()>)) -> Result<()> {
         let mut entered = vec![Entered::new(top)?];
         loop {
@@ -70,7 +70,7 @@ impl Volume {
 /// A folder on the way from the top of a walk to its present entry.
 struct Entered {
     folder: Directory,
-    /// The entries that the walk has not shown yet.
+    /// The entries that the walk has not visited yet.
     left: std::vec::IntoIter<Name>,
 }
 

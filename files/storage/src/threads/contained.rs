@@ -1,7 +1,7 @@
 //! Lets a share's background work panic without ending the node.
 //!
-//! Any other panic ends the process. Background work reads what users have stored, so the next node
-//! would meet the same panic, and then the next.
+//! Any other panic ends the process. Background work reads what users have stored, so one bad file
+//! could otherwise crash each node in turn.
 
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -26,7 +26,7 @@ pub(super) fn catch<T>(is_contained: bool, work: impl FnOnce() -> T) -> thread::
     outcome
 }
 
-/// Returns none if the work panics, or a job that it awaits on a share's threads.
+/// Runs `work`. Returns `None` on a panic in `work` or in a job it awaits on a share's threads.
 pub async fn contain_panics<T>(work: impl Future<Output = T>) -> Option<T> {
     let mut work = pin!(work);
     std::future::poll_fn(|task| catch(true, || work.as_mut().poll(task)).map_or(Poll::Ready(None), |polled| polled.map(Some))).await

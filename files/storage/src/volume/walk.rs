@@ -13,7 +13,8 @@ use crate::names::path::SmbPath;
 
 /// Symbolic links that are followed in one path, as by Linux.
 const SYMLINKS_PER_PATH_MAX: usize = 40;
-/// The security descriptors of the folders on one path together. A request keeps them all in memory.
+/// The maximum total size of the security descriptors of the folders on one path. A request keeps
+/// them all in memory.
 const DESCRIPTOR_BYTES_PER_PATH_MAX: usize = 2 << 20;
 
 impl Volume {

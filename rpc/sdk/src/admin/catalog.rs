@@ -121,7 +121,8 @@ impl Admin {
     }
 
     calls! { BudgetServiceClient:
-        /// Returns one node's room for the lease table, and its heaviest clients. Only nodes may call it.
+        /// Returns one node's memory limit for the lease table, and its clients that use the most
+        /// memory. Only nodes may make this call.
         #[doc(hidden)]
         report_table_use(ReportTableUseRequest) -> ReportTableUseResponse;
     }

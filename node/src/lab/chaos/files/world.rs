@@ -31,7 +31,7 @@ pub(super) struct Cluster {
     pub(super) old_rule_level: Option<u32>,
     /// The operator has named the storage, whose mounts may show a rename late.
     pub(super) has_late_mounts: bool,
-    /// A fault can take the cache of a mount, so only a flushed write is sure to stay.
+    /// A fault can discard a mount's cache, so only flushed writes are sure to survive.
     pub(super) loses_caches: bool,
 }
 

@@ -130,7 +130,7 @@ impl Circumstances {
                     && !event.client.starts_with("nfs")
                     && self.meets(Effect::Outage, *opened, *opened + UNRECORDED_MAX)
             }
-            // A reader can see a write in the cache of a mount that is lost before it has stored that write.
+            // A reader can see a cached write that is then lost with the mount's cache.
             (Rule::StaleRead | Rule::LostWrite, What::Read { .. }) => earlier.get(1).is_some_and(|newer| {
                 matches!(newer.what, What::Wrote { outcome: Outcome::Unknown, .. })
                     && self.is_attached

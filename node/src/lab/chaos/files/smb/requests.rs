@@ -61,11 +61,13 @@ impl Smb {
         };
         let message = self.on_file(("WRITE", Command::Write), &[], &body).await?;
         self.decoded(WriteResponse::decode(&message).ok().filter(|response| response.count as usize == data.len()))?;
-        // A durable handle flushes only before its close, because it has to learn of a loss by itself.
+        // A durable handle flushes only before its close, because the server must report lost
+        // writes to that handle anyway.
         if self.is_durable() { Ok(()) } else { self.secure_writes().await }
     }
 
-    /// Flushes the open file if a fault could take its answered writes otherwise. After a failure they may be there or not.
+    /// Flushes the open file if a fault could lose acknowledged writes. After a failed flush, the
+    /// outcome of the writes is unknown.
     pub(in super::super) async fn secure_writes(&mut self) -> Answer {
         if !self.actor.world.run.cluster.loses_caches || self.actor.world.is_available() {
             return Ok(());
