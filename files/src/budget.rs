@@ -35,7 +35,7 @@ pub(crate) use self::queues::Queues;
 pub(crate) use self::readers::{Reader, Readers};
 #[doc(hidden)]
 pub use self::table::table_room;
-pub(crate) use self::table::{Account, Admitted, TableBudget};
+pub(crate) use self::table::{Account, TableBudget, TableReservation};
 use crate::posix::Searches;
 
 /// A waiting request checks the budget this often even if nothing is freed, because its limit may have risen.
@@ -51,6 +51,10 @@ enum Budget {
     Descriptors,
     Requests,
     Responses,
+    /// Messages within a connection's allowance have budgets of their own, so that small and large
+    /// messages cannot keep each other waiting.
+    SmallRequests,
+    SmallResponses,
     /// The memory of what clients keep between their requests.
     State,
     /// The memory of the names in unfinished listings.
@@ -76,11 +80,8 @@ pub struct Client {
     host: IpAddr,
     held: [AtomicU64; BUDGETS],
     /// Only the first of the client's waiting requests checks a budget. Requests wait only for the
-    /// first three budgets.
-    turns: [tokio::sync::Mutex<()>; 3],
-    /// A separate queue for requests within a connection's allowance, so that they do not wait
-    /// behind large ones.
-    small_turns: [tokio::sync::Mutex<()>; 3],
+    /// first five budgets.
+    turns: [tokio::sync::Mutex<()>; 5],
     pub(crate) searches: Searches,
     pub(crate) listings: Listings,
 }
@@ -98,8 +99,8 @@ impl Client {
     pub fn at(address: IpAddr) -> Arc<Client> {
         let (host, mut clients) = (host(address), CLIENTS.lock());
         clients.get(&host).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let (held, turns, small_turns, searches, listings) = Default::default();
-            let client = Arc::new(Client { host, held, turns, small_turns, searches, listings });
+            let (held, turns, searches, listings) = Default::default();
+            let client = Arc::new(Client { host, held, turns, searches, listings });
             clients.insert(host, Arc::downgrade(&client));
             client
         })
@@ -175,7 +176,7 @@ impl Budget {
             Budget::Descriptors => descriptors::for_clients(descriptors::limit()),
             Budget::Requests | Budget::Responses => memory::for_clients(memory_limit()) / 2,
             Budget::State => memory_limit() / 4,
-            Budget::Listings => cache_bytes(),
+            Budget::SmallRequests | Budget::SmallResponses | Budget::Listings => cache_bytes(),
             // The rest is for the node's own sessions.
             Budget::Sessions => (SESSIONS_PER_SERVER_MAX - 1024) as u64,
             Budget::GuestSessions => (SESSIONS_PER_SERVER_MAX / 4) as u64,
@@ -195,7 +196,9 @@ impl Budget {
 
     /// Tries to take `amount` as if the budget's size were `total`.
     fn try_take_of(self, total: u64, amount: u64, client: Option<&Arc<Client>>) -> Option<Charge> {
-        let own = client.map_or(0, |client| client.held[self as usize].load(Ordering::Relaxed) + amount);
+        let held = client.map_or(0, |client| client.held[self as usize].load(Ordering::Relaxed));
+        // On a small node one large message can exceed a fair part, so a client's first always may.
+        let own = if held == 0 { 0 } else { held + amount };
         let fits = |used| Some(used + amount).filter(|used| is_fair(total, *used, own));
         self.ledger().used.fetch_update(Ordering::SeqCst, Ordering::SeqCst, fits).ok()?;
         let charge = Charge { budget: self, amount, client: OnceLock::new() };

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::audit::Audited;
-use crate::budget::{self, Account, Admitted, Charged, Client, Descriptors, Kept, ListingTurn};
+use crate::budget::{self, Account, Charged, Client, Descriptors, Kept, ListingTurn, TableReservation};
 use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::rules::{Origin, Protocol};
@@ -180,24 +180,31 @@ impl Caller<'_> {
         Ok(self.client().map_or(Ok(Charged::to_nobody()), |client| client.charge(kept))?)
     }
 
-    /// Reserves `bytes` of the lease table, or fails if the client has no room. Keep the result
-    /// until the table has answered.
-    pub(crate) async fn room_in_table(&self, bytes: u64) -> Result<Option<Admitted>> {
-        self.try_room_in_table(bytes).await.inspect_err(|_| self.waiter.origin().into_iter().for_each(Account::note_refusal))
-    }
-
-    /// Does what [`room_in_table`](Caller::room_in_table) does, but does not log a refusal.
-    pub(crate) async fn try_room_in_table(&self, bytes: u64) -> Result<Option<Admitted>> {
+    /// Reserves `bytes` of the lease table. Keep the result until the table has answered.
+    ///
+    /// A client without room is refused only if `adds` finds that its request would add to the
+    /// table. So it can still unlock, reclaim and replay.
+    pub(crate) async fn reserve_in_table(
+        &self,
+        bytes: u64,
+        adds: impl FnOnce(&lease::State) -> bool + Send + 'static,
+    ) -> Result<Option<TableReservation>> {
         let Some((origin, near)) = self.waiter.origin().zip(self.service.near.as_ref()) else { return Ok(None) };
         let account = Account::of(origin, origin.protocol == Protocol::Smb && self.token.is_anonymous());
-        Ok(Some(self.service.shares.table_budget.admit(near, self.service.id(), account, bytes).await?))
+        match self.service.shares.table_budget.admit(near, self.service.id(), account, bytes).await {
+            Err(refusal) if Box::pin(self.service.read_table(adds)).await? => {
+                Account::note_refusal(origin);
+                Err(refusal.into())
+            }
+            admitted => Ok(admitted.ok()),
+        }
     }
 
     /// Reserves memory for an open of this path, or fails if the client has no room. Call this
     /// before creating the file, so that a refused request creates nothing.
-    pub(crate) async fn room_for_open(&self, path: &SmbPath) -> Result<(Charged, Option<Admitted>)> {
+    pub(crate) async fn reserve_for_open(&self, path: &SmbPath) -> Result<(Charged, Option<TableReservation>)> {
         let in_table = lease::OPEN_BYTES + path.names().iter().map(|name| name.as_str().len() as u64 + 1).sum::<u64>();
-        Ok((self.charge(Kept::Open(Kept::path_bytes(path)))?, self.room_in_table(in_table).await?))
+        Ok((self.charge(Kept::Open(Kept::path_bytes(path)))?, self.reserve_in_table(in_table, |_| true).await?))
     }
 
     /// Counts data that the client has read from a share.

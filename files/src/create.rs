@@ -64,7 +64,10 @@ impl Share {
     pub async fn open(self: &Arc<Self>, caller: &mut Caller<'_>, mut wanted: Wanted) -> Result<Created> {
         let audited = self.config().audit.then(|| (wanted.path.clone(), wanted.options.contains(CreateOptions::DELETE_ON_CLOSE)));
         caller.enter(self)?;
-        let _room = caller.room_for_open(&wanted.path).await?;
+        let _room = match caller.reserve_for_open(&wanted.path).await {
+            Ok(room) => room,
+            Err(refusal) => return Box::pin(self.only_replay(caller, wanted)).await?.ok_or(refusal),
+        };
         self.follow_size(caller).await;
         wanted.path = self.spelled(caller, wanted.path).await?;
         self.follow_exports(&caller.service);
@@ -93,6 +96,14 @@ impl Share {
             }
         }
         opened
+    }
+
+    /// Answers a replay whose open the table has already. A client without room gets that answer
+    /// too, because it could never close the open otherwise.
+    async fn only_replay(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Option<Created>> {
+        let wanted = wanted.checked(&self.config(), &caller.token)?;
+        let Some(opened) = ask::ask_replay(caller, self, &wanted).await? else { return Ok(None) };
+        again::replayed(caller, self, &wanted, opened).await.inspect(|created| caller.hold(&created.open)).map(Some)
     }
 
     async fn open_file(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Created> {

@@ -153,8 +153,7 @@ impl Open {
     #[doc(hidden)]
     pub fn charge_to(&self, client: &Arc<Client>) {
         self.reader.as_ref().map_or(&self.descriptors, |reader| &reader.descriptors).assign(client);
-        let acls: usize = self.handle.above().iter().map(Vec::len).sum();
-        *self.charged.lock() = Some(client.charge_anyway(Kept::Open(Kept::path_bytes(&self.handle.path()) + acls)));
+        *self.charged.lock() = Some(client.charge_anyway(Kept::of_handle(&self.handle)));
     }
 
     /// File or folder. A named stream is a file.

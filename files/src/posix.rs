@@ -20,6 +20,8 @@ use std::sync::Arc;
 
 use identity::Token;
 use lease::{FileId, FileKey, OpenId};
+#[doc(hidden)]
+pub use storage::Window;
 use storage::{Handle, Object};
 
 pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
@@ -27,6 +29,7 @@ pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
 pub use self::delegations::{NfsListener, NfsNotice};
 pub use self::lasting::{Holdings, OpenRequest};
 pub(crate) use self::search::Searches;
+use crate::budget::Kept;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::names::Entry;
@@ -153,6 +156,12 @@ impl Inode {
         }
     }
 
+    /// The price of keeping this inode, with its path and the ACLs above it.
+    #[doc(hidden)]
+    pub fn as_kept(&self) -> Kept {
+        self.handle().map_or(Kept::Open(0), |handle| Kept::of_handle(handle))
+    }
+
     /// Its path in the share.
     pub fn path_in_share(&self) -> SmbPath {
         self.path().seen_from(&self.share.view.top).unwrap_or_default()
@@ -262,6 +271,19 @@ impl Inode {
         self.require(caller, AccessMask::READ_DATA).await?;
         let turn = caller.listing_turn(&self.share).await?;
         turn.run(self.run(caller, Cost::Long, |folder, _| Ok(folder.handle()?.entry_names()?))).await
+    }
+
+    /// The smallest of the entries that `select` makes of this folder's names, as many as the node
+    /// has memory for.
+    #[doc(hidden)]
+    pub async fn window<T: Ord + Send + 'static>(
+        &self,
+        caller: &mut Caller<'_>,
+        select: impl Fn(&Name) -> Option<T> + Send + 'static,
+    ) -> Result<Window<T>> {
+        self.require(caller, AccessMask::READ_DATA).await?;
+        let turn = caller.listing_turn(&self.share).await?;
+        turn.run(self.run(caller, Cost::Long, move |folder, _| Ok(folder.handle()?.window(select)?))).await
     }
 
     /// The attributes of these entries. Each is none if it has gone or is hidden. With `by_id` the client can find them by their ids afterwards.

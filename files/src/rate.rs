@@ -10,7 +10,7 @@ use lease::{Rejection, SessionId};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use self::turns::Turns;
+use self::turns::FairQueue;
 use crate::budget::Queues;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
@@ -39,7 +39,7 @@ pub struct Rates {
 pub(crate) struct Limiter {
     bucket: Mutex<Bucket>,
     /// The first waiting request of each session queues here.
-    turns: Turns,
+    turns: FairQueue,
     sessions: Queues<SessionId>,
 }
 
@@ -102,7 +102,7 @@ impl Limiter {
     /// Waits for the session's turn, and until the limits let a request pass.
     async fn pass(&self, share: &Share, session: SessionId, bytes: u64) {
         let _first_of_session = self.sessions.enter(session, 1).await;
-        let mut turn = self.turns.join(session, time_for(&share.config(), bytes));
+        let mut turn = self.turns.join(session, cost_nanos(&share.config(), bytes));
         loop {
             turn.until_first().await;
             let wait = {
@@ -121,7 +121,7 @@ impl Limiter {
 }
 
 /// A request's cost: the nanoseconds that it takes at the share's rate limits.
-fn time_for(config: &ShareSpec, bytes: u64) -> u128 {
+fn cost_nanos(config: &ShareSpec, bytes: u64) -> u128 {
     let of =
         |amount: u64, limit: Option<u64>| limit.map_or(0, |limit| u128::from(amount) * 1_000_000_000 / u128::from(limit.max(1)));
     of(1, config.max_iops).max(of(bytes, config.max_bandwidth))

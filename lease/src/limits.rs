@@ -106,7 +106,7 @@ pub const fn opens_per_file_max(rule_level: u32) -> usize {
 
 /// The limits on byte-range locks at one rule level.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct LocksMax {
+pub(crate) struct LockLimits {
     pub(crate) of_open: usize,
     pub(crate) of_file: usize,
     pub(crate) of_client: usize,
@@ -114,12 +114,12 @@ pub(crate) struct LocksMax {
     pub(crate) compared: usize,
 }
 
-impl LocksMax {
-    pub(crate) const fn at(rule_level: u32) -> LocksMax {
+impl LockLimits {
+    pub(crate) const fn at(rule_level: u32) -> LockLimits {
         if rule_level >= MANY_LOCKS_SINCE {
-            LocksMax { of_open: 131_072, of_file: 262_144, of_client: 1_048_576, compared: 262_144 }
+            LockLimits { of_open: 131_072, of_file: 262_144, of_client: 1_048_576, compared: 262_144 }
         } else {
-            LocksMax {
+            LockLimits {
                 of_open: LOCKS_PER_OPEN_MAX,
                 of_file: LOCKS_PER_FILE_MAX,
                 of_client: LOCKS_PER_CLIENT_MAX,

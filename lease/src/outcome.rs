@@ -293,7 +293,8 @@ pub enum Limit {
     LocksPerFile,
     /// [`LOCKS_PER_OPEN_MAX`](crate::limits::LOCKS_PER_OPEN_MAX), and more from rule level 20
     LocksPerOpen,
-    /// [`RANGES_PER_REQUEST_MAX`](crate::limits::RANGES_PER_REQUEST_MAX)
+    /// [`RANGES_PER_REQUEST_MAX`](crate::limits::RANGES_PER_REQUEST_MAX). From rule level 20, also
+    /// a request whose ranges lie near too many locks.
     RangesPerRequest,
     /// [`NAME_BYTES_MAX`](crate::limits::NAME_BYTES_MAX), or [`path_bytes_max`](crate::limits::path_bytes_max)
     NameBytes,

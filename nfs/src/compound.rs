@@ -3,6 +3,7 @@
 mod audit;
 mod data;
 mod delegations;
+mod listed_names;
 mod listing;
 mod locks;
 mod memory;
@@ -26,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::data::FILE_SYNC;
 use self::delegations::Wish;
-pub(crate) use self::listing::Listings;
+pub(crate) use self::listed_names::Listings;
 use self::places::Current;
 use crate::client::Client;
 use crate::connection::Peer;

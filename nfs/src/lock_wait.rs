@@ -127,7 +127,10 @@ impl Life {
         if waits.len() >= WAITS_MAX || waits.get(&key).is_some_and(|wait| !wait.cancel.is_cancelled()) {
             return;
         }
-        let Some(charged) = client.machine.charge_if_room(Kept::Waiting) else { return };
+        let charged = [Kept::Waiting, refused.inode.as_kept()].map(|kept| client.machine.charge_if_room(kept));
+        if charged.iter().any(Option::is_none) {
+            return;
+        }
         let (stand_in, cancel) = (client.owner(rand::random::<u64>() | STAND_IN), client.has_left.child_token());
         let (open, ended, asked) = (refused.open.clone(), CancellationToken::new(), Instant::now());
         waits.insert(key.clone(), Wait { stand_in, open, is_granted: false, asked, cancel: cancel.clone(), ended: ended.clone() });

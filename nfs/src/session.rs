@@ -120,7 +120,7 @@ impl Slots {
     /// retry gets `RETRY_UNCACHED_REP` and does not run again.
     pub(crate) fn finish(&self, slot: u32, reply: Option<&[u8]>) {
         let excess = reply.map_or(0, |reply| reply.len().saturating_sub(Kept::SHORT_REPLY_BYTES));
-        let charged = (excess > 0).then(|| self.charged.if_room(Kept::Buffer(excess))).flatten();
+        let charged = (excess > 0).then(|| self.charged.charge_if_room(Kept::Buffer(excess))).flatten();
         let reply = reply.filter(|_| excess == 0 || charged.is_some()).map(Bytes::copy_from_slice);
         if let Some(slot) = self.slots.lock().get_mut(slot as usize) {
             (slot.is_busy, slot.reply, slot.charged) = (false, reply, charged);

@@ -374,7 +374,7 @@ impl States {
     pub(crate) fn lock_owner(&mut self, id: StateId, file: &FileKey, sent: Option<&[u8]>) -> Option<Vec<u8>> {
         let state = self.locks.get_mut(&(file.clone(), id.other))?;
         if let Some(name) = sent {
-            state.name = state.charged.if_room(Kept::Buffer(name.len())).map(|charged| (name.to_vec(), charged));
+            state.name = state.charged.charge_if_room(Kept::Buffer(name.len())).map(|charged| (name.to_vec(), charged));
         }
         state.name.as_ref().map(|(name, _)| name.clone())
     }

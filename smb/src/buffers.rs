@@ -48,16 +48,31 @@ impl Buffers {
         }
     }
 
-    /// Makes a buffer that can be shared. It is given back when its last clone goes, and its memory counts until then.
-    pub(crate) fn share(self: &Arc<Self>, buffer: Vec<u8>, memory: Memory) -> Bytes {
-        Bytes::from_owner(Lent { buffer, home: Arc::clone(self), _memory: memory })
+    /// Makes a buffer that can be shared. It is given back when its last clone goes.
+    pub(crate) fn share(self: &Arc<Self>, buffer: Vec<u8>) -> Bytes {
+        Bytes::from_owner(Lent { buffer, home: Arc::clone(self) })
+    }
+}
+
+/// Returns the same bytes. Their memory counts until their last clone is dropped.
+pub(crate) fn counted(bytes: Bytes, memory: Memory) -> Bytes {
+    Bytes::from_owner(Counted { bytes, _memory: memory })
+}
+
+struct Counted {
+    bytes: Bytes,
+    _memory: Memory,
+}
+
+impl AsRef<[u8]> for Counted {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
     }
 }
 
 struct Lent {
     buffer: Vec<u8>,
     home: Arc<Buffers>,
-    _memory: Memory,
 }
 
 impl AsRef<[u8]> for Lent {
@@ -76,7 +91,7 @@ impl Drop for Lent {
 mod tests {
     use std::sync::Arc;
 
-    use super::{Buffers, KEPT_MAX, LARGE, Memory};
+    use super::{Buffers, KEPT_MAX, LARGE};
 
     #[test]
     fn large_buffers_are_used_again_and_only_so_many_are_kept() {
@@ -84,7 +99,7 @@ mod tests {
         let mut buffer = buffers.take(2 * LARGE);
         buffer.extend_from_slice(b"what a client wrote");
         let place = buffer.as_ptr();
-        let shared = buffers.share(buffer, Memory::default());
+        let shared = buffers.share(buffer);
         let part = shared.slice(5..);
         drop(shared);
         assert!(buffers.kept().is_empty(), "a part of it is in use");

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
+use files::budget::Memory;
 use files::{Purpose, Share, waits};
 use futures::future::BoxFuture;
 use tenure_sdk::TRACE_TARGET;
@@ -18,8 +19,7 @@ use tracing::Instrument as _;
 use self::socket::Ending;
 pub(crate) use self::socket::serve;
 use crate::connection::{Connection, Held, Reserved};
-use crate::handler;
-use crate::inbound::{Arrival, Requests};
+use crate::inbound::{Arrival, BYTES_PER_CREDIT, Requests};
 use crate::life::Life;
 use crate::limits::Refusal;
 use crate::request::{Compound, Context, check_signature, sealing_session, session_of};
@@ -28,36 +28,57 @@ use crate::wire::header::HEADER_LENGTH;
 use crate::wire::info::{FileClass, InfoType};
 use crate::wire::set_info::SetInfoRequest;
 use crate::wire::{Command, Header, HeaderFlags, Target};
+use crate::{buffers, handler};
 
 /// The length of a frame has 24 bits (MS-SMB2 2.1).
 const FRAME_BYTES_MAX: usize = 1 << 24;
 
 /// Commands with short responses. They reserve little memory, because the requests that fill the
 /// budget may be waiting for them.
-const GIVING_UP: [Command; 6] =
+const SHORT_RESPONSE_COMMANDS: [Command; 6] =
     [Command::OplockBreak, Command::Close, Command::Cancel, Command::Echo, Command::TreeDisconnect, Command::Logoff];
 const SHORT_RESPONSE_BYTES: usize = 1024;
 
 /// Requests that have begun: the header of each, where in the frame it lies, and what ends it early.
 type Begun = Vec<(Header, Range<usize>, CancellationToken)>;
 
+/// A frame as the client has sent it, with the node's memory and the connection's room for it.
+struct Frame {
+    bytes: Bytes,
+    memory: Memory,
+    held: Reserved,
+}
+
+/// The memory to reserve for the response to a request of this length.
+fn longest_response(header: &Header, request_bytes: usize) -> usize {
+    let paid = usize::from(header.credit_charge.max(1)) * BYTES_PER_CREDIT;
+    let data = if SHORT_RESPONSE_COMMANDS.contains(&header.command) {
+        0
+    } else if header.command == Command::Write {
+        paid.saturating_sub(request_bytes)
+    } else {
+        // A client can pad its request, and still gets all that its credits pay for.
+        paid
+    };
+    data + SHORT_RESPONSE_BYTES
+}
+
 /// Takes a frame. Returns the work that answers it, unless that is done.
 async fn receive(
     life: &Arc<Life>,
     connection: &Arc<Connection>,
-    frame: Bytes,
-    mut held: Reserved,
+    Frame { bytes, memory: of_request, mut held }: Frame,
 ) -> Result<Option<BoxFuture<'static, ()>>, Ending> {
-    let arrived = match connection.inbound.take(frame, connection.phase(), |id| sealing_session(life, connection, id))? {
+    let arrived = match connection.inbound.take(bytes, connection.phase(), |id| sealing_session(life, connection, id))? {
         Arrival::Smb1(frame) => return receive_smb1(life, connection, &frame).map(|()| None),
         Arrival::Requests(arrived) => arrived,
     };
     connection.room.take_more(&mut held, arrived.paid()).await;
-    // A credit pays for the request or for its response, whichever is longer.
-    let paid = arrived.paid().saturating_sub(arrived.frame.len()).min(FRAME_BYTES_MAX);
-    let gives_up = matches!(arrived.elements[..], [(Header { command, .. }, _)] if GIVING_UP.contains(&command));
-    let memory = connection.memory.for_response(if gives_up { SHORT_RESPONSE_BYTES } else { paid }).await;
     let Requests { frame, sealed, elements } = arrived;
+    // Decryption has copied the frame, so the charge joins the frame only now.
+    let frame = buffers::counted(frame, of_request);
+    let longest: usize = elements.iter().map(|(header, range)| longest_response(header, range.len())).sum();
+    let memory = connection.memory.for_response(longest.min(FRAME_BYTES_MAX)).await;
     let mut requests = Begun::new();
     for (header, range) in elements {
         if header.command == Command::Cancel {

@@ -150,6 +150,36 @@ def watches() -> Iterator[object]:
             pend(client, raw_smb.NOTIFY, struct.pack("<HHI16sI4x", 32, 1, 65536, folder, 0xFFF))
 
 
+def renames_of_a_crowded_file() -> Iterator[object]:
+    """One rename gives a long path to all opens of a file."""
+    yield (client := Smb("bob", "data"))
+    file = client.open("page", raw_smb.MAY_DELETE)
+    for _ in range(7000 // AT_ONCE):
+        opened(client, "page")
+    client.name(file, f"{DEEP}/page")
+    yield from opens(f"{DEEP}/page", MAY_READ)
+
+
+def whole_pdus_in_pipes() -> Iterator[object]:
+    """The node consumes these cancellations at once, and must not keep their buffer."""
+    cancellations = (struct.pack("<BBBBIHHI", 5, 0, 18, 3, 0x10, 4096, 0, 1) + bytes(4080)) * 60
+    while True:
+        yield (client := Smb("bob", "IPC$"))
+        for _ in range(32):
+            client.write(client.open("srvsvc"), cancellations)
+
+
+def unread_padded_reads() -> Iterator[object]:
+    """Each request is as long as its response. The node stops reading when the client has to wait."""
+    clients = [Smb(None, "data") for _ in range(12)]
+    yield clients
+    for client, file in [(client, client.open("large")) for client in clients]:
+        client.socket.settimeout(0.5)
+        with contextlib.suppress(TimeoutError):
+            for _ in range(16):
+                client.send(raw_smb.READ, struct.pack("<HBxIQ16s", 49, 80, 2 * MIB, 0, file).ljust(2 * MIB - 64, b"\0"), 32)
+
+
 def nfs_reply_caches() -> Iterator[object]:
     while True:
         yield (client := Nfs(UIDS["bob"]))
@@ -190,13 +220,15 @@ def nfs_holes_in_a_lock() -> Iterator[object]:
 
 
 # Floods that reach the limit of the node that the client uses.
-OF_NODE: dict[str, Flood] = {
+NODE_FLOODS: dict[str, Flood] = {
     "half SMB messages": partial(half_messages, 445),
     "half NFS messages": partial(half_messages, 2049),
     "half logons": partial(logons, finishes=False),
     "sessions": partial(logons, finishes=True),
     "tree connects": tree_connects,
     "half calls in pipes": half_calls_in_pipes,
+    "whole PDUs in pipes": whole_pdus_in_pipes,
+    "unread padded reads": unread_padded_reads,
     "opens for attributes": partial(opens, f"{DEEP}/f", MAY_LOOK),
     "waiting locks": waiting_locks,
     "watches": watches,
@@ -204,10 +236,10 @@ OF_NODE: dict[str, Flood] = {
     "NFS reply caches": nfs_reply_caches,
 }
 # Floods that go through a node with much memory, and must stop at a smaller node's table limit.
-OF_TABLE: dict[str, Flood] = {
+TABLE_FLOODS: dict[str, Flood] = {
     "locks": partial(locks, "bob"),
     "locks of a guest": partial(locks, None),
-    "opens": partial(opens, f"{DEEP}/f", MAY_READ),
+    "opens, with a rename": renames_of_a_crowded_file,
     "abandoned durable opens": abandoned_durable_opens,
     "NFS opens": nfs_opens,
     "NFS holes in a lock": nfs_holes_in_a_lock,
@@ -217,6 +249,8 @@ OF_TABLE: dict[str, Flood] = {
 def is_served(host: str) -> None:
     alice, name = Smb("alice", "data", host, TRUSTED), uuid.uuid4().hex
     alice.put(name)
+    with alice.opened("large", raw_smb.MAY_WRITE) as file:
+        alice.write(file, alice.read(file, 8 * MIB))
     with alice.opened(name) as file:
         alice.lock(file)
     alice.watch(alice.open(""))
@@ -237,6 +271,7 @@ def survives(flood: Flood, nodes: int) -> None:
         for name in ("page", *(f"locked{number}" for number in range(4))):
             put(share / name, "x" * 4096)
         (share / DEEP / "f").touch()
+        put(share / "large", "x" * 8 * MIB)
         until("the first node knows the budget", lambda: cluster.metric(1, "table_budget_bytes") == LIMIT // 4)
         kept, end = list[object](), time.monotonic() + 5 * PATIENCE
         try:
@@ -245,11 +280,37 @@ def survives(flood: Flood, nodes: int) -> None:
                 assert time.monotonic() < end, "the flood is not refused"
         except (Refused, ConnectionError) as refusal:
             assert isinstance(refusal, ConnectionError) or str(refusal) in ("INSUFFICIENT_RESOURCES", "DELAY", "CLOSED"), refusal
-        assert cluster.metric(1, "budget_refusals_total") > 0
+        assert cluster.metric(1, "budget_refusals_total") + cluster.metric(1, "memory_waits_total") > 0
         for node in cluster.nodes:
             is_served(cluster.host(node))
         used = int(re.findall(r"RssAnon:\s*(\d+)", Path(f"/proc/{cluster.running[nodes].pid}/status").read_text())[0]) << 10
         print(f"        the small node has {used // MIB} of {LIMIT // MIB} MiB")
+
+
+def huge_folder() -> None:
+    """The names take several times the memory that a listing gets on this node."""
+    with memory_cgroup(LIMIT) as limited, Cluster(through=limited) as cluster:
+        cluster.form()
+        share = cluster.open_share("data", "permissions=windows", EXPORTED)
+        names, file = [f"{number:0250}" for number in range(20_000)], put(share / "f")
+        put(share / "huge", None)
+        for name in names:
+            os.link(file, share / "huge" / name)
+        clients = [Nfs(UIDS["bob"]) for _ in range(24)]
+        for client in clients:
+            client.send(*to("data/huge"), operation(raw_nfs.READDIR, bytes(16), words(4096, 4096, 0)))
+        equal({outcome(client.receive) for client in clients} - {"OK", "DELAY"}, set())
+        assert sorted(clients[0].listing("data/huge")) == names
+
+
+def idle_browsers() -> None:
+    with Cluster() as cluster:
+        cluster.form()
+        idle = [Connection("127.0.0.1", cluster.web_port, TRUSTED) for _ in range(300)]
+        cluster.metric(1, "client_state_bytes")
+        # The first connection has not timed out, so the answer has not waited for its place.
+        idle[0].socket.sendall(b"GET /livez HTTP/1.0\r\nHost: localhost\r\n\r\n")
+        assert b" 200 " in idle[0].socket.recv(100)
 
 
 def refused_alike() -> None:
@@ -258,6 +319,8 @@ def refused_alike() -> None:
         put(cluster.open_share("data", "permissions=windows", "anonymous=true") / "f")
         first, second = (Smb(None, "data", cluster.host(node)) for node in cluster.nodes)
         file, other = first.open("f"), second.open("f")
+        creation = create_request("new", (MAY_READ, raw_smb.SHARE_ALL, raw_smb.NEW, 0), durable_lease(raw_smb.R | raw_smb.H))
+        created = second.call(raw_smb.CREATE, creation)[128:144]
         offsets = itertools.count(0, 128)
         while outcome(first.call, raw_smb.LOCK, lock_request(file, next(offsets))) == "OK":
             pass
@@ -268,6 +331,7 @@ def refused_alike() -> None:
         while (refusal := outcome(second.open, name := str(next(offsets)), MAY_READ, raw_smb.NEW)) == "OK":
             pass
         equal((refusal, (cluster.root / "data" / name).exists()), ("INSUFFICIENT_RESOURCES", False))
+        equal(second.call(raw_smb.CREATE, creation, raw_smb.REPLAY)[128:144], created)
         first.close(file)
         until("the client may lock again", lambda: outcome(second.call, raw_smb.LOCK, lock_request(other, 1 << 20)) == "OK")
 
@@ -293,7 +357,9 @@ def ordinary_sites() -> None:
 
 
 def checks() -> Checks:
-    yield from ((f"a flood of {name}", partial(survives, flood, 1)) for name, flood in OF_NODE.items())
-    yield from ((f"a flood of {name}", partial(survives, flood, 2)) for name, flood in OF_TABLE.items())
+    yield from ((f"a flood of {name}", partial(survives, flood, 1)) for name, flood in NODE_FLOODS.items())
+    yield from ((f"a flood of {name}", partial(survives, flood, 2)) for name, flood in TABLE_FLOODS.items())
     yield "a heavy client is refused by each node until it gives back", refused_alike
+    yield "a small node lists a huge folder for many clients", huge_folder
+    yield "idle connections leave room on the web port", idle_browsers
     yield "ordinary sites fit a node of 1 GiB", ordinary_sites

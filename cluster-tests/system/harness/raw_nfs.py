@@ -170,15 +170,17 @@ class Nfs(Connection):
         self.on(file, LOCK, words(2, 0, 0, 0, 0, 8, 1, 0), state, words(0), self.client, opaque(uuid.uuid4().hex))
 
     def listing(self, folder: Place) -> list[str]:
-        """The names in the first reply."""
-        names, reply = [], self.on(folder, READDIR, bytes(16), words(4096, 4096, 0))
-        reply.take(8)
-        while reply.word():
+        names, cookie, has_ended = [], bytes(8), 0
+        while not has_ended:
+            reply = self.on(folder, READDIR, cookie, bytes(8), words(65536, 65536, 0))
             reply.take(8)
-            names.append(reply.opaque().decode())
-            # The bitmap and the values of the attributes.
-            reply.take(4 * reply.word())
-            reply.opaque()
+            while reply.word():
+                cookie = reply.take(8)
+                names.append(reply.opaque().decode())
+                # The bitmap and the values of the attributes.
+                reply.take(4 * reply.word())
+                reply.opaque()
+            has_ended = reply.word()
         return names
 
     def make_folder(self, folder: Place, name: str) -> None:

@@ -185,7 +185,8 @@ class Smb(Connection):
         return self.receive()[80:]
 
     def write(self, file: bytes, data: bytes = b"new", flags: int = 0, offset: int = 0) -> None:
-        self.call(WRITE, struct.pack("<HHIQ", 49, 112, len(data), offset) + file + bytes(16) + data, flags)
+        request = struct.pack("<HHIQ", 49, 112, len(data), offset) + file + bytes(16) + data
+        self.receive(self.send(WRITE, request, max(1, -(-len(data) // CREDIT_BYTES)), flags))
 
     def flush(self, file: bytes) -> None:
         self.call(FLUSH, struct.pack("<H6x", 24) + file)

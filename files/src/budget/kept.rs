@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use storage::SmbPath;
+use storage::{Handle, Name, SmbPath};
 
 use super::{Budget, Charge, Client};
 
@@ -54,7 +54,15 @@ impl Kept {
     pub const SHORT_REPLY_BYTES: usize = 256;
 
     pub(crate) fn path_bytes(path: &SmbPath) -> usize {
-        path.names().iter().map(|name| 64 + name.as_str().len()).sum()
+        Kept::names_bytes(path.names())
+    }
+
+    pub(crate) fn names_bytes(names: &[Name]) -> usize {
+        names.iter().map(|name| 64 + name.as_str().len()).sum()
+    }
+
+    pub(crate) fn of_handle(handle: &Handle) -> Kept {
+        Kept::Open(Kept::path_bytes(&handle.path()) + handle.above().iter().map(Vec::len).sum::<usize>())
     }
 
     fn price(self) -> (Budget, usize) {
@@ -103,7 +111,7 @@ impl Charged {
     }
 
     /// Charges the same client for optional state. None if the client has no room.
-    pub fn if_room(&self, kept: Kept) -> Option<Charged> {
+    pub fn charge_if_room(&self, kept: Kept) -> Option<Charged> {
         match self.0.as_ref().and_then(|charge| charge.client.get()) {
             Some(client) => client.charge_if_room(kept),
             None => Some(Charged(None)),

@@ -11,10 +11,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{Budget, Charge, Client};
 
-/// The bytes of requests, and of responses, for which a connection may overdraw the budget by a
-/// quarter. So a small request, such as the answer to a break, need not wait behind large ones.
+/// The bytes of requests, and of responses, that a connection may take from the budgets for small
+/// messages. So a small request, such as the answer to a break, need not wait behind large ones.
 const ALLOWANCE: usize = 68 << 10;
-/// A message up to this size may overdraw the budget by half. The requests that fill the budget may
+/// A message up to this size may overdraw its budget by half. The requests that fill the budget may
 /// be waiting for a tiny message, such as a break acknowledgment.
 const TINY_BYTES: usize = 2048;
 /// How soon the node reads its limit again. An operator can change a cgroup's while the node runs.
@@ -46,31 +46,36 @@ impl MemoryAccount {
 
     /// Waits until the server may read a request of so many bytes.
     pub async fn for_request(&self, bytes: usize) -> Memory {
-        self.take(Budget::Requests, &self.for_requests, bytes).await
+        self.take(Budget::Requests, Budget::SmallRequests, &self.for_requests, bytes).await
     }
 
     /// Waits until the server may make a response of so many bytes. A request calls it once.
     pub async fn for_response(&self, bytes: usize) -> Memory {
-        self.take(Budget::Responses, &self.for_responses, bytes).await
+        self.take(Budget::Responses, Budget::SmallResponses, &self.for_responses, bytes).await
     }
 
-    async fn take(&self, budget: Budget, allowance: &Arc<Semaphore>, bytes: usize) -> Memory {
+    async fn take(&self, budget: Budget, for_small: Budget, allowance: &Arc<Semaphore>, bytes: usize) -> Memory {
         let (client, total) = (&self.client, budget.total());
         // The largest message has to fit even under a tiny limit.
         let (small, amount) = (u32::try_from(bytes).ok().filter(|_| bytes <= ALLOWANCE), (bytes as u64).min(total / 4));
-        let overdraw =
-            |total: u64| budget.try_take_of(total + total / if bytes <= TINY_BYTES { 2 } else { 4 }, amount, Some(client));
-        let permit = small.and_then(|bytes| Arc::clone(allowance).try_acquire_many_owned(bytes).ok());
-        if let Some(charge) = if permit.is_some() { overdraw(total) } else { budget.try_take_of(total, amount, Some(client)) } {
-            return Memory { _of_allowance: permit, of_budget: Some(charge) };
+        let take_small = || {
+            let total = for_small.total();
+            for_small.try_take_of(if bytes <= TINY_BYTES { total + total / 2 } else { total }, amount, Some(client))
+        };
+        if let Some(permit) = small.and_then(|bytes| Arc::clone(allowance).try_acquire_many_owned(bytes).ok())
+            && let Some(charge) = take_small()
+        {
+            return Memory { _of_allowance: Some(permit), of_budget: Some(charge) };
         }
-        drop(permit);
+        if let Some(charge) = budget.try_take_of(total, amount, Some(client)) {
+            return Memory { _of_allowance: None, of_budget: Some(charge) };
+        }
         WAITS.fetch_add(1, Ordering::Relaxed);
         let waiting = async {
             let within_allowance = async {
                 let permit = Arc::clone(allowance).acquire_many_owned(small?).await.ok()?;
-                let _turn = if bytes > TINY_BYTES { Some(client.small_turns[budget as usize].lock().await) } else { None };
-                Some(Memory { _of_allowance: Some(permit), of_budget: Some(budget.retry(|| overdraw(budget.total())).await) })
+                let _turn = if bytes > TINY_BYTES { Some(client.turns[for_small as usize].lock().await) } else { None };
+                Some(Memory { _of_allowance: Some(permit), of_budget: Some(for_small.retry(take_small).await) })
             };
             tokio::select! {
                 charge = budget.take(amount, client) => Memory { _of_allowance: None, of_budget: Some(charge) },
@@ -82,10 +87,10 @@ impl MemoryAccount {
 }
 
 impl Memory {
-    /// True if this value holds no charge against a budget.
+    /// The bytes that are counted.
     #[doc(hidden)]
-    pub fn is_uncounted(&self) -> bool {
-        self.of_budget.is_none()
+    pub fn bytes(&self) -> usize {
+        self.of_budget.as_ref().map_or(0, |charge| usize::try_from(charge.amount).unwrap_or(usize::MAX))
     }
 }
 

@@ -74,13 +74,13 @@ struct Owners {
 /// until the node has counted the table again.
 #[derive(Debug)]
 #[must_use]
-pub(crate) struct Admitted {
+pub(crate) struct TableReservation {
     budget: Arc<TableBudget>,
     account: Account,
     bytes: u64,
 }
 
-impl Drop for Admitted {
+impl Drop for TableReservation {
     fn drop(&mut self) {
         self.budget.ledger.lock().finish(self.account, self.bytes);
     }
@@ -129,7 +129,7 @@ impl TableBudget {
         own: ServerId,
         account: Account,
         bytes: u64,
-    ) -> Result<Admitted, OverBudget> {
+    ) -> Result<TableReservation, OverBudget> {
         let room = table_room();
         let is_admitted = {
             let mut ledger = self.ledger.lock();
@@ -142,7 +142,7 @@ impl TableBudget {
                 return Err(OverBudget);
             }
         }
-        Ok(Admitted { budget: Arc::clone(self), account, bytes })
+        Ok(TableReservation { budget: Arc::clone(self), account, bytes })
     }
 
     /// Waits for a count of the table that begins after this call. Concurrent callers share one.

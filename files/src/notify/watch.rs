@@ -24,6 +24,8 @@ const CHANGE_BYTES: usize = 12;
 pub struct Watch {
     _listed: Listed,
     charged: Charged,
+    /// The memory of the folder's path that `charged` covers.
+    paid_path_bytes: usize,
     tree: bool,
     filter: CompletionFilter,
     budget: usize,
@@ -42,6 +44,8 @@ impl std::panic::UnwindSafe for Watch {}
 struct State {
     /// Where the directory is.
     names: Vec<Name>,
+    /// The charge for a path that a rename has made longer.
+    growth: Option<Charged>,
     changes: Vec<(Change, Charged)>,
     /// Bytes of the changes, as they are sent.
     bytes: usize,
@@ -70,9 +74,21 @@ impl Watch {
         budget: usize,
         charged: Charged,
     ) -> Watch {
-        let state = State { names: path.names().to_vec(), changes: Vec::new(), bytes: 0, overflowed: false, ended: false };
+        let state =
+            State { names: path.names().to_vec(), growth: None, changes: Vec::new(), bytes: 0, overflowed: false, ended: false };
         let (hears_others, state) = (AtomicBool::new(false), Mutex::new(state));
-        Watch { _listed: listed, charged, tree, filter, budget, hears_others, state, told: Notify::new(), turn: Turn::new(()) }
+        Watch {
+            _listed: listed,
+            charged,
+            paid_path_bytes: Kept::path_bytes(path),
+            tree,
+            filter,
+            budget,
+            hears_others,
+            state,
+            told: Notify::new(),
+            turn: Turn::new(()),
+        }
     }
 
     /// From now on it hears what other nodes tell too.
@@ -157,8 +173,17 @@ impl Watch {
     pub(super) fn moved(&self, old: &SmbPath, new: &SmbPath) -> Vec<Name> {
         let mut state = self.state.lock();
         if begins_with(&state.names, old.names()) {
-            let below = state.names.split_off(old.names().len());
-            state.names = [new.names(), &below].concat();
+            let names = [new.names(), &state.names[old.names().len()..]].concat();
+            let growth = Kept::names_bytes(&names).saturating_sub(self.paid_path_bytes);
+            state.growth = None;
+            state.growth = (growth > 0).then(|| self.charged.charge_if_room(Kept::Buffer(growth))).flatten();
+            if growth == 0 || state.growth.is_some() {
+                state.names = names;
+            } else {
+                // One rename would otherwise multiply the memory of all watches of a folder.
+                state.ended = true;
+                self.told.notify_one();
+            }
         }
         state.names.clone()
     }
@@ -196,7 +221,7 @@ impl State {
         }
         self.bytes += CHANGE_BYTES + 2 * change.name.encode_utf16().count();
         let fits = self.changes.len() < CHANGES_MAX && self.bytes <= watch.budget.min(CHANGES_BYTES_MAX);
-        match fits.then(|| watch.charged.if_room(Kept::Change(change.name.len()))).flatten() {
+        match fits.then(|| watch.charged.charge_if_room(Kept::Change(change.name.len()))).flatten() {
             Some(charged) => self.changes.push((change, charged)),
             None => (self.changes, self.overflowed) = (Vec::new(), true),
         }

@@ -49,12 +49,13 @@ pub(crate) fn clear_vetoed(share: &Share, token: &Token, folder: &Handle, really
         let goes = entry.stat.kind == Kind::File && share.vetoes(&name) && (config.delete_vetoed || name.starts_with("._"));
         match &*entry.name {
             "." | ".." => {}
-            name if goes => paths.push(SmbPath::parse(name)?.below(folder.path().names())),
+            name if goes => paths.push(SmbPath::parse(name)?),
             _ => return Ok(false),
         }
     }
     let actor = share.actor(token)?;
     for path in &paths {
+        let path = &path.clone().below(folder.path().names());
         share
             .volume
             .remove_entry(path, false, really, |above, owner| actor.as_ref().is_none_or(|actor| actor.may_unlink(above, owner)))?;

@@ -24,8 +24,10 @@ impl Open {
         if self.is_version() {
             return Ok(());
         }
+        let (file, id) = (self.key.clone(), self.id);
+        let is_new = move |state: &lease::State| !sequence.is_some_and(|sequence| state.is_lock_replay(&file, id, sequence));
         // The table refuses a request with too many ranges, so the excess needs no room.
-        let _room = caller.room_in_table(locks.len().min(RANGES_PER_REQUEST_MAX) as u64 * LOCK_BYTES).await?;
+        let _room = caller.reserve_in_table(locks.len().min(RANGES_PER_REQUEST_MAX) as u64 * LOCK_BYTES, is_new).await?;
         self.has_locked.store(true, Ordering::Relaxed);
         let stat = self.stat(caller).await?;
         // A host that has not given the data its place yet, or needs none for it, says less than there is.

@@ -32,7 +32,7 @@ impl Open {
         let path = self.new_path(caller, path).await?;
         // A longer path takes more memory, on this node and in the table.
         let grows = Kept::path_bytes(&path) > Kept::path_bytes(&self.handle.path());
-        let _room = if grows { Some(Box::pin(caller.room_for_open(&path)).await?) } else { None };
+        let _room = if grows { Some(Box::pin(caller.reserve_for_open(&path)).await?) } else { None };
         self.relocate(caller, &path, (replace, false)).await.inspect(|()| caller.hold(self))
     }
 

@@ -97,7 +97,7 @@ impl Inode {
     pub async fn open_delegated(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
         caller.enter(&self.share)?;
         let ((name, lease_time), handle) = (request.posix.lasting.ok_or(FileError::InvalidParameter)?, self.handle()?);
-        let _room = caller.room_for_open(&handle.path()).await?;
+        let _room = caller.reserve_for_open(&handle.path()).await?;
         let open = lease::Open {
             session: caller.session,
             file: self.key(),

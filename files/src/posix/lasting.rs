@@ -84,7 +84,9 @@ impl Inode {
     #[doc(hidden)]
     pub async fn ask_for_lock(&self, caller: &mut Caller<'_>, (owner, lock): (NfsOwner, RangeLock), wait: bool) -> Result<()> {
         // A lock inside an existing lock splits that lock, so the table may gain two records.
-        let _room = caller.room_in_table(2 * LOCK_BYTES).await?;
+        let file = self.key();
+        let adds = move |state: &lease::State| wait || state.adds_nfs_locks(&file, owner, lock.range, Some(lock.exclusive));
+        let _room = caller.reserve_in_table(2 * LOCK_BYTES, adds).await?;
         let stat = self.run(caller, Cost::Short, |inode, _| Ok(inode.handle()?.stat()?)).await?;
         let (name, allocation) = (self.handle()?.table_path(), stat.allocated.max(stat.size));
         let lock = NfsLock { file: self.key(), name, owner, lock, wait, reclaim: false, allocation };
@@ -102,11 +104,8 @@ impl Caller<'_> {
     /// cut a lock in two.
     #[doc(hidden)]
     pub async fn unlock_range(&mut self, file: FileKey, owner: NfsOwner, range: ByteRange) -> Result<()> {
-        let (mut room, asked) = (self.try_room_in_table(LOCK_BYTES).await, file.clone());
-        if room.is_err() && self.service.read_table(move |state| state.unlock_splits(&asked, owner, range)).await? {
-            room = Ok(self.room_in_table(LOCK_BYTES).await?);
-        }
-        let _room = room.ok();
+        let asked = file.clone();
+        let _room = self.reserve_in_table(LOCK_BYTES, move |state| state.adds_nfs_locks(&asked, owner, range, None)).await?;
         self.service.unlock_range(file, owner, range).await
     }
 }
@@ -130,7 +129,7 @@ impl Service {
         self.near.as_ref().is_some_and(|near| (LASTING_SINCE..lease::QUOTAS_SINCE).contains(&near.rule_level()))
     }
 
-    pub(super) async fn read_table<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Result<T> {
+    pub(crate) async fn read_table<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Result<T> {
         self.near.as_ref().ok_or(Error::Unavailable)?.read_newest(read).await.ok_or(Error::Unavailable)
     }
 

@@ -43,7 +43,7 @@ impl Inode {
     /// Fails unless a user may take this entry's name, and a folder has only files that go with it. No lease should break for a request that fails anyway. It blocks.
     fn check_giving_way(&self, token: &Token) -> Result<()> {
         self.check_removable(token)?;
-        let is_full = self.file_type() == FileType::Folder && !self.handle()?.entry_names()?.is_empty();
+        let is_full = self.file_type() == FileType::Folder && self.handle()?.has_entries()?;
         if is_full && !clear_vetoed(&self.share, token, self.handle()?, false)? { Err(FileError::NotEmpty.into()) } else { Ok(()) }
     }
 

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 const PLACE_KEPT_FOR: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default)]
-pub(super) struct Turns(Mutex<Queue>);
+pub(super) struct FairQueue(Mutex<Queue>);
 
 #[derive(Debug, Default)]
 struct Queue {
@@ -45,7 +45,7 @@ impl Place {
 /// A request in the queue. Dropping the value removes the request.
 #[derive(Debug)]
 pub(super) struct Turn<'a> {
-    turns: &'a Turns,
+    turns: &'a FairQueue,
     session: SessionId,
     key: (u128, u64),
     cost: u128,
@@ -53,7 +53,7 @@ pub(super) struct Turn<'a> {
     is_next: Arc<Notify>,
 }
 
-impl Turns {
+impl FairQueue {
     /// A session may have only one request in the queue.
     pub(super) fn join(&self, session: SessionId, cost: u128) -> Turn<'_> {
         let mut queue = self.0.lock();
@@ -105,7 +105,7 @@ mod tests {
     /// Counts the requests that pass before one of cost `own`, which gives up and rejoins after
     /// each. Eight other sessions always wait with requests of cost `others`.
     fn passed_before(own: u128, others: u128) -> usize {
-        let turns = Turns::default();
+        let turns = FairQueue::default();
         let mut waiting: Vec<Turn<'_>> = (1..=8).map(|session| turns.join(SessionId::new(session), others)).collect();
         (0..1000)
             .take_while(|_| {

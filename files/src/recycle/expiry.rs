@@ -36,14 +36,14 @@ impl Share {
     /// Removes a bin's expired entries. Users can nest folders deeply, so the walk does not recurse
     /// and keeps no descriptor or path per level.
     async fn empty_bin(self: &Arc<Self>, caller: &mut Caller<'_>, bin: SmbPath, age: Duration) -> Result<()> {
-        let Some(contents) = self.read_bin(caller, &bin, &bin, age).await? else { return Ok(()) };
+        let Some(contents) = self.read_bin(caller, &bin, &bin, age, None).await? else { return Ok(()) };
         let (mut path, mut entered, mut outcome) = (bin.clone(), vec![contents], Ok(()));
         while let Some(folder) = entered.last_mut() {
             let removed = if let Some(name) = folder.expired.pop() {
                 self.remove_expired(caller, path.join(&name), age).await
             } else if let Some(name) = folder.folders.pop() {
                 let below = path.join(&name);
-                match self.read_bin(caller, &bin, &below, age).await {
+                match self.read_bin(caller, &bin, &below, age, None).await {
                     Ok(contents) => {
                         if let Some(contents) = contents {
                             entered.push(contents);
@@ -51,6 +51,16 @@ impl Share {
                         }
                         continue;
                     }
+                    Err(error) => Err(error),
+                }
+            } else if let Some(after) = folder.rest_after.take() {
+                match self.read_bin(caller, &bin, &path, age, Some(after)).await {
+                    Ok(Some(mut rest)) => {
+                        (rest.is_old, rest.has_others) = (folder.is_old, folder.has_others || rest.has_others);
+                        *folder = rest;
+                        continue;
+                    }
+                    Ok(None) => Err(NotFound.into()),
                     Err(error) => Err(error),
                 }
             } else {
@@ -72,7 +82,14 @@ impl Share {
     }
 
     /// The entries of a bin or its subfolder. None unless `path` is a folder and `bin` is a bin.
-    async fn read_bin(&self, caller: &mut Caller<'_>, bin: &SmbPath, path: &SmbPath, age: Duration) -> Result<Option<BinContents>> {
+    async fn read_bin(
+        &self,
+        caller: &mut Caller<'_>,
+        bin: &SmbPath,
+        path: &SmbPath,
+        age: Duration,
+        after: Option<Name>,
+    ) -> Result<Option<BinContents>> {
         let (volume, depth, path) = (self.volume.clone(), bin.names().len(), path.clone());
         let is_in_bin = move |volume: &Volume, folder: &Handle| {
             let descriptors = folder.with_above()?;
@@ -81,7 +98,7 @@ impl Share {
         };
         let read = move || match volume.open_exact(&path)? {
             Object::File(folder) if folder.kind() == Kind::Directory && is_in_bin(&volume, &folder)? => {
-                folder.bin_contents(age).map(Some)
+                folder.bin_contents(age, after.as_ref()).map(Some)
             }
             Object::File(_) | Object::Special(_) => Ok(None),
         };
@@ -123,9 +140,9 @@ fn possible_bins(volume: &Volume, top: &[String]) -> storage::Result<Vec<SmbPath
     let below = |folders: Vec<SmbPath>, is_meant: &dyn Fn(&Name) -> bool| {
         let mut found = Vec::new();
         for folder in folders {
-            match volume.open_existing(&folder).and_then(|folder| folder.entry_names()) {
+            match volume.open_existing(&folder).and_then(|folder| folder.window(|name| is_meant(name).then(|| name.clone()))) {
                 Err(NotFound | PathNotFound | storage::Error::NotDirectory | storage::Error::AccessDenied) => {}
-                names => found.extend(names?.iter().filter(|name| is_meant(name)).map(|name| folder.join(name))),
+                names => found.extend(names?.entries.iter().map(|name| folder.join(name))),
             }
         }
         storage::Result::Ok(found)

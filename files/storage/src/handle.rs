@@ -22,6 +22,7 @@ use crate::names::directory::OpenEntry;
 use crate::names::folder_lock::Guarded;
 use crate::names::name::Name;
 use crate::names::open::kind_of;
+use crate::names::packed::PackedLocation;
 use crate::names::path::SmbPath;
 use crate::threads::inline::SyscallMutex;
 use crate::volume::Volume;
@@ -41,7 +42,7 @@ pub struct Handle {
     pub(super) id: FileId,
     pub(super) stream: Option<OpenStream>,
     /// The names from the root to the file, as they were when it was last looked for.
-    pub(super) location: Mutex<Location>,
+    pub(super) location: Mutex<PackedLocation>,
     /// Keeps the threads of this handle apart in [`alone`](Handle::alone). They share one descriptor, and so one lock of the host.
     pub(super) one_thread: SyscallMutex<()>,
     pub(super) large_write: SyscallMutex<()>,
@@ -105,7 +106,8 @@ impl Handle {
     }
 
     pub(super) fn with_id(volume: Volume, opened: OpenEntry, (id, kind): (FileId, Kind), place: Location) -> Handle {
-        let (file, place, keeps_written) = (Arc::new(HostFile::new(opened.fd, &volume)), Mutex::new(place), AtomicBool::new(false));
+        let (file, place, keeps_written) =
+            (Arc::new(HostFile::new(opened.fd, &volume)), Mutex::new(PackedLocation::new(place)), AtomicBool::new(false));
         let writable = opened.writable || kind == Kind::Directory;
         let (above, new_name) = (Vec::new(), AtomicBool::new(false));
         Handle {
@@ -180,11 +182,11 @@ impl Handle {
     }
 
     pub(super) fn location(&self) -> Location {
-        self.location.lock().clone()
+        self.location.lock().unpack()
     }
 
     pub(super) fn moved_to(&self, place: Location) {
-        *self.location.lock() = place;
+        *self.location.lock() = PackedLocation::new(place);
     }
 
     /// The file that has the data.
@@ -220,7 +222,7 @@ impl Handle {
 
     fn stat_past(&self, cache: Cache) -> Result<Stat> {
         let base = self.volume.stat_of(&self.file, (self.id, self.kind), cache, &self.late_errors)?;
-        let base = self.volume.stat_by_name(base, self.location.lock().names.last());
+        let base = self.volume.stat_by_name(base, self.location.lock().last_name());
         match &self.stream {
             Some(stream) => Ok(Stat::of_stream(base, &self.refresh(&stream.file)?)),
             None => Ok(base),

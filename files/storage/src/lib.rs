@@ -84,6 +84,8 @@ pub use names::recycle::{BIN_GROUP, BinContents, numbered};
 #[doc(hidden)]
 pub use names::rename::Relocation;
 pub use names::short_name::short_name;
+#[doc(hidden)]
+pub use names::window::Window;
 pub use snapshots::{Resolve, Snapshot, SnapshotFolder, is_on_ceph};
 #[doc(hidden)]
 pub use threads::contained::{contain_panics, is_panic_contained};

@@ -2,7 +2,7 @@
 
 use crate::id::{ClientGuid, FileKey, ServerId};
 use crate::limits::{
-    INTENTS_PER_SERVER_MAX, LEASES_PER_CLIENT_MAX, LocksMax, NAME_BYTES_MAX, OPENS_PER_CLIENT_MAX, PARKED_OPENS_PER_FILE_MAX,
+    INTENTS_PER_SERVER_MAX, LEASES_PER_CLIENT_MAX, LockLimits, NAME_BYTES_MAX, OPENS_PER_CLIENT_MAX, PARKED_OPENS_PER_FILE_MAX,
     PARKED_PER_CLIENT_MAX, path_bytes_max,
 };
 use crate::outcome::{Limit, Rejection};
@@ -30,7 +30,7 @@ impl State {
     }
 
     pub(super) fn room_for_lock(&self, client: ClientGuid) -> Result<(), Rejection> {
-        below(self.index().owners.of(client).locks, LocksMax::at(self.rule_level()).of_client, Limit::LocksPerClient)
+        below(self.index().owners.of(client).locks, LockLimits::at(self.rule_level()).of_client, Limit::LocksPerClient)
     }
 
     /// Refuses one more intent of a server. Those of its earlier incarnations count while they are in doubt.

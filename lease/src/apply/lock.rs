@@ -4,7 +4,7 @@ use super::Step;
 use super::demand::{Demands, Taken, Taker};
 use super::free::Wanted;
 use crate::id::{FileKey, OpenId, RequestId};
-use crate::limits::{LocksMax, RANGES_PER_REQUEST_MAX};
+use crate::limits::{LockLimits, RANGES_PER_REQUEST_MAX};
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::range::{Lock, LockOwner, LockSequence, RangeLock, Unlock};
 use crate::state::{Answer, File, LockRecord, Locks, Own, Session, Waiting};
@@ -97,8 +97,8 @@ impl Step<'_> {
 
     /// Locks all of it, or nothing: what one range meets, those before it included, takes these back (MS-SMB2 3.3.5.14.2).
     fn add_locks(&mut self, file: &FileKey, asked: &Lock) -> Result<(), Rejection> {
-        let (owner, most) = (LockOwner::Open(asked.open), LocksMax::at(self.state.rule_level()).compared);
-        if self.state.file(file).and_then(File::locks).is_some_and(|locks| locks.has_more_near(&asked.locks, most)) {
+        let (owner, most) = (LockOwner::Open(asked.open), LockLimits::at(self.state.rule_level()).compared);
+        if self.state.file(file).and_then(File::locks).is_some_and(|locks| locks.exceeds_comparisons(&asked.locks, most)) {
             return Err(Rejection::LimitReached(Limit::RangesPerRequest));
         }
         let mut added = Vec::with_capacity(asked.locks.len());
@@ -117,7 +117,7 @@ impl Step<'_> {
         if !lock.range.is_valid() {
             return Err(Rejection::InvalidLockRange);
         }
-        let (locks, most) = (self.state.file(file).and_then(File::locks), LocksMax::at(self.state.rule_level()));
+        let (locks, most) = (self.state.file(file).and_then(File::locks), LockLimits::at(self.state.rule_level()));
         if locks.is_some_and(|locks| locks.refuse(owner, lock)) {
             return Err(Rejection::LockNotGranted);
         }

@@ -7,7 +7,7 @@ use super::demand::{Demands, Taken, Taker};
 use super::free::Wanted;
 use crate::command::{NfsLock, NfsUnlock};
 use crate::id::{FileKey, NfsClient, RequestId};
-use crate::limits::{LocksMax, PARKED_OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX};
+use crate::limits::{LockLimits, PARKED_OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX};
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::range::{ByteRange, LockOwner};
 use crate::state::{Answer, File, Hold, Keyed, LockRecord, Locks, Needs, Own, Replaced, State, Waiting};
@@ -140,7 +140,7 @@ impl Step<'_> {
         let Replaced { gone, new } = locks.replaced(owner, range, exclusive);
         let more = new.len().saturating_sub(gone.len());
         let of_client = self.state.index().nfs_locks.get(&client).map_or(0, std::collections::BTreeSet::len);
-        let most = LocksMax::at(self.state.rule_level());
+        let most = LockLimits::at(self.state.rule_level());
         let limit = if locks.len() + more > most.of_file {
             Some(Limit::LocksPerFile)
         } else {

@@ -32,6 +32,7 @@ impl FileEdit<'_> {
         self.digest.add(&RecordOf::Open(self.file.key(), &open));
         self.index.add_open(self.file.key(), &open);
         self.index.owners.add_open(open.client, self.file.name().len());
+        self.index.owners.replace_name_bytes(self.file.open_name_bytes(), self.file.name().len());
         self.file.add_open(open);
     }
 
@@ -42,6 +43,7 @@ impl FileEdit<'_> {
         self.digest.subtract(&RecordOf::Open(self.file.key(), &open));
         self.index.remove_open(self.file.key(), &open);
         self.index.owners.subtract_open(open.client, self.file.name().len());
+        self.index.owners.replace_name_bytes(self.file.name().len(), self.file.open_name_bytes());
         Some(open)
     }
 
@@ -182,7 +184,9 @@ impl FileEdit<'_> {
             self.index.owners.add_open(open.client, name.len());
             self.index.owners.subtract_open(open.client, self.file.name().len());
         }
+        let before = self.file.open_name_bytes();
         self.edit_head(|file| file.rename(Arc::clone(name)));
+        self.index.owners.replace_name_bytes(before, self.file.open_name_bytes());
     }
 
     /// Whether nothing is left of the file; then its own record goes too.

@@ -159,7 +159,7 @@ impl Locks {
     }
 
     /// True if checking the `asked` ranges for conflicts would take more than `most` comparisons.
-    pub(crate) fn has_more_near(&self, asked: &[RangeLock], most: usize) -> bool {
+    pub(crate) fn exceeds_comparisons(&self, asked: &[RangeLock], most: usize) -> bool {
         self.len() * asked.len() > most && asked.iter().flat_map(|lock| self.near(lock.range)).nth(most).is_some()
     }
 

@@ -24,7 +24,7 @@ pub(crate) struct Owned {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Owners {
     by_client: BTreeMap<ClientGuid, Owned>,
-    /// The sum of the path lengths of all clients' opens.
+    /// The sum of the path lengths of all open files. The opens of a file share one path.
     name_bytes: usize,
 }
 
@@ -56,20 +56,24 @@ impl Owners {
         let owned = self.by_client.entry(client).or_default();
         owned.opens += 1;
         owned.name_bytes += name_bytes;
-        self.name_bytes += name_bytes;
     }
 
     /// Undoes [`add_open`](Owners::add_open).
     pub(super) fn subtract_open(&mut self, client: ClientGuid, name_bytes: usize) {
-        self.name_bytes -= name_bytes;
         self.subtract(client, |owned| {
             owned.name_bytes -= name_bytes;
             &mut owned.opens
         });
     }
 
+    /// Follows a change of [`File::open_name_bytes`].
+    pub(super) fn replace_name_bytes(&mut self, before: usize, after: usize) {
+        self.name_bytes = self.name_bytes + after - before;
+    }
+
     /// Counts what is on a file.
     pub(crate) fn count(&mut self, file: &File) {
+        self.name_bytes += file.open_name_bytes();
         for open in file.opens() {
             self.add_open(open.client, file.name().len());
         }

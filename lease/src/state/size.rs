@@ -4,10 +4,10 @@
 
 use std::collections::BTreeSet;
 
-use super::{Client, Owned, State};
+use super::{Client, File, Owned, State};
 use crate::command::NfsOwner;
-use crate::id::{ClientGuid, FileKey, NfsClient, ServerId};
-use crate::range::{ByteRange, LockOwner};
+use crate::id::{ClientGuid, FileKey, NfsClient, OpenId, ServerId};
+use crate::range::{ByteRange, LockOwner, LockSequence};
 
 /// The memory of an open with its file's record and its indexes, without its path.
 pub const OPEN_BYTES: u64 = 1024;
@@ -23,6 +23,13 @@ impl Owned {
         let Owned { opens, leases, locks, parked, name_bytes } = self;
         let sized = [(opens, OPEN_BYTES), (leases, LEASE_BYTES), (locks, LOCK_BYTES), (parked, PARKED_BYTES)];
         sized.iter().map(|(count, bytes)| *count as u64 * bytes).sum::<u64>() + name_bytes as u64
+    }
+}
+
+impl File {
+    /// The length of the file's path, or 0 if the file has no open.
+    pub(super) fn open_name_bytes(&self) -> usize {
+        if self.opens().is_empty() { 0 } else { self.name().len() }
     }
 }
 
@@ -48,10 +55,17 @@ impl State {
         self.client(client).into_iter().flat_map(Client::connections).map(|connection| connection.route.server)
     }
 
-    /// True if this unlock would leave its owner with more locks than before.
+    /// True if an NFS lock would leave its owner with more locks than before. `exclusive` is none
+    /// for an unlock.
     #[doc(hidden)]
-    pub fn unlock_splits(&self, file: &FileKey, owner: NfsOwner, range: ByteRange) -> bool {
-        let replaced = self.file(file).and_then(|file| Some(file.locks()?.replaced(LockOwner::Nfs(owner), range, None)));
-        replaced.is_some_and(|replaced| replaced.new.len() > replaced.gone.len())
+    pub fn adds_nfs_locks(&self, file: &FileKey, owner: NfsOwner, range: ByteRange, exclusive: Option<bool>) -> bool {
+        let replaced = self.file(file).and_then(File::locks).map(|locks| locks.replaced(LockOwner::Nfs(owner), range, exclusive));
+        replaced.map_or(exclusive.is_some(), |replaced| replaced.new.len() > replaced.gone.len())
+    }
+
+    /// True if the table has already carried out the SMB lock request with this sequence.
+    #[doc(hidden)]
+    pub fn is_lock_replay(&self, file: &FileKey, open: OpenId, sequence: LockSequence) -> bool {
+        self.file(file).and_then(File::locks).is_some_and(|locks| locks.is_replay(open, sequence))
     }
 }

@@ -1,66 +1,29 @@
 //! READDIR (RFC 8881, 18.23). A cookie is the hash of a name, and entries come in the order of their cookies. So any node can continue a listing.
 
-use std::collections::VecDeque;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use files::posix::Inode;
 use files::{AccessMask, Caller, Name};
-use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Compound;
+use super::listed_names::{Names, Page};
 use super::places::stale;
 use crate::attributes::{FILE_HANDLE, INODES, READ_ERROR, SPACE, Source, WRITE_ONLY};
 use crate::handle::FileHandle;
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
 
-/// How long the names of a folder serve for the further pages of a listing.
-const KEPT_FOR: Duration = Duration::from_secs(60);
-const FOLDERS_KEPT_MAX: usize = 256;
-const NAMES_KEPT_MAX: usize = 2 << 20;
-/// The memory of a name of usual length.
-const NAME_BYTES: u64 = 128;
 /// The entries that the server looks at in one step.
 const BATCH: usize = 64;
 /// The end of the list, and the flag that says whether the folder has ended.
 const TAIL_BYTES: usize = 8;
 
-type Names = Arc<[(u64, Name)]>;
-
-/// The sorted names of the folders that clients are in the midst of listing. Without them, each page would read the whole folder.
-#[derive(Debug, Default)]
-pub(crate) struct Listings(Mutex<VecDeque<(FileHandle, Instant, Names)>>);
-
-impl Listings {
-    /// Names from before a client has come to this node may lack files that were there when it began its listing at another.
-    fn get(&self, folder: FileHandle, after: Instant) -> Option<Names> {
-        let kept = self.0.lock();
-        kept.iter()
-            .find(|(of, since, _)| *of == folder && *since > after && since.elapsed() < KEPT_FOR)
-            .map(|(.., names)| Arc::clone(names))
-    }
-
-    fn put(&self, folder: FileHandle, names: &Names) {
-        let most =
-            usize::try_from(files::budget::cache_bytes() / NAME_BYTES).map_or(NAMES_KEPT_MAX, |names| names.min(NAMES_KEPT_MAX));
-        let mut kept = self.0.lock();
-        kept.retain(|(of, since, _)| *of != folder && since.elapsed() < KEPT_FOR);
-        while !kept.is_empty()
-            && (kept.len() >= FOLDERS_KEPT_MAX || kept.iter().map(|(.., names)| names.len()).sum::<usize>() > most)
-        {
-            kept.pop_front();
-        }
-        kept.push_back((folder, Instant::now(), Arc::clone(names)));
-    }
-}
-
-/// Cookies are positive as offsets of Linux, and 0, 1 and 2 are reserved.
-fn sorted(names: impl IntoIterator<Item = Name>) -> Names {
-    let mut names: Vec<(u64, Name)> = names.into_iter().map(|name| ((xxh3_64(name.host_bytes()) >> 1).max(3), name)).collect();
-    names.sort_unstable();
-    names.into()
+/// A name with its cookie, if that lies behind `after`. Cookies are positive as offsets of Linux,
+/// and 0, 1 and 2 are reserved.
+fn entry_behind(after: u64, name: &Name) -> Option<(u64, Name)> {
+    let cookie = (xxh3_64(name.host_bytes()) >> 1).max(3);
+    (cookie > after).then(|| (cookie, name.clone()))
 }
 
 impl Compound {
@@ -69,19 +32,8 @@ impl Compound {
         Status::BAD_COOKIE.when(cookie == 1 || cookie == 2)?;
         Status::INVAL.when(wanted & WRITE_ONLY != 0)?;
         let folder = if handle == FileHandle::Root { None } else { Some(self.folder(caller).await.map_err(not_folder)?) };
-        let names = match (&folder, self.life.listings.get(handle, self.client()?.since).filter(|_| cookie != 0)) {
-            (Some(_), Some(names)) => names,
-            (Some(folder), None) => {
-                let names = sorted(folder.names(caller).await.map_err(stale)?);
-                self.life.listings.put(handle, &names);
-                names
-            }
-            (None, _) => {
-                let shares = self.life.service.shares.iter().filter(|slot| slot.is_working()).map(|slot| slot.config());
-                let shown = shares.filter(|share| share.browseable && share.exports_to(self.peer.client.ip()));
-                sorted(shown.filter_map(|share| Name::exact(share.name.as_bytes()).ok()))
-            }
-        };
+        let mut page = Page { folder: handle, after: cookie, bytes_max: bytes_max.min(self.room()) };
+        let mut names = self.names_of(caller, folder.as_ref(), page).await?;
         // A handle or an attribute would give a user more than the names of a folder that this user may not traverse.
         let only_names = match &folder {
             Some(folder) => !folder.rights(caller).await.map_err(stale)?.contains(AccessMask::EXECUTE),
@@ -89,28 +41,53 @@ impl Compound {
         };
         Status::ACCESS.when(only_names && wanted != 0 && wanted & READ_ERROR == 0)?;
         let wanted = if only_names { wanted & READ_ERROR } else { wanted };
-        let end = (self.out.len() + bytes_max.min(self.room())).saturating_sub(TAIL_BYTES);
+        let end = (self.out.len() + page.bytes_max).saturating_sub(TAIL_BYTES);
         let first = self.out.u64(0).len();
         Status::TOOSMALL.when(first > end)?;
-        for batch in names[names.partition_point(|(of, _)| *of <= cookie)..].chunks(BATCH) {
-            for ((cookie, name), source) in batch.iter().zip(self.sources(caller, folder.as_ref(), batch, wanted).await?) {
-                let (Some(source), before) = (source, self.out.len()) else { continue };
-                self.out.flag(true).u64(*cookie).bytes(name.host_bytes());
-                if only_names && wanted != 0 {
-                    self.out.bitmap(READ_ERROR).bytes(&Status::ACCESS.0.to_be_bytes());
-                } else {
-                    source.encode(wanted, &mut self.out);
-                }
-                if self.out.len() > end {
-                    Status::TOOSMALL.when(before == first)?;
-                    self.out.truncate(before);
-                    self.out.flag(false).flag(false);
-                    return Ok(());
+        loop {
+            for batch in names.entries.chunks(BATCH) {
+                for ((cookie, name), source) in batch.iter().zip(self.sources(caller, folder.as_ref(), batch, wanted).await?) {
+                    let (Some(source), before) = (source, self.out.len()) else { continue };
+                    self.out.flag(true).u64(*cookie).bytes(name.host_bytes());
+                    if only_names && wanted != 0 {
+                        self.out.bitmap(READ_ERROR).bytes(&Status::ACCESS.0.to_be_bytes());
+                    } else {
+                        source.encode(wanted, &mut self.out);
+                    }
+                    if self.out.len() > end {
+                        Status::TOOSMALL.when(before == first)?;
+                        self.out.truncate(before);
+                        self.out.flag(false).flag(false);
+                        return Ok(());
+                    }
                 }
             }
+            let Some((last, _)) = names.entries.last().filter(|_| !names.is_last) else { break };
+            page.after = *last;
+            names = self.names_of(caller, folder.as_ref(), page).await?;
         }
         self.out.flag(false).flag(true);
         Ok(())
+    }
+
+    /// The next names of a folder, or else of the shares.
+    async fn names_of(&self, caller: &mut Caller<'_>, folder: Option<&Inode>, page: Page) -> Result<Names> {
+        let Some(folder) = folder else {
+            let shares = self.life.service.shares.iter().filter(|slot| slot.is_working()).map(|slot| slot.config());
+            let shown = shares.filter(|share| share.browseable && share.exports_to(self.peer.client.ip()));
+            let mut entries: Vec<_> =
+                shown.filter_map(|share| entry_behind(page.after, &Name::exact(share.name.as_bytes()).ok()?)).collect();
+            entries.sort_unstable();
+            return Ok(Names { entries, is_last: true });
+        };
+        if page.after != 0
+            && let Some(names) = self.life.listings.get(page, self.client()?.since)
+        {
+            return Ok(names);
+        }
+        let read_at = Instant::now();
+        let window = folder.window(caller, move |name| entry_behind(page.after, name)).await.map_err(stale)?;
+        Ok(self.life.listings.put(page, window, read_at))
     }
 
     /// The attributes of some entries of a folder, or else of shares. Each is none if it has gone or is hidden.

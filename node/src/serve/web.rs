@@ -8,7 +8,8 @@ mod readiness;
 mod seldom;
 mod share_metrics;
 
-use std::sync::Arc;
+use std::net::IpAddr;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use axum::Router;
@@ -45,6 +46,8 @@ const EVERY: Duration = Duration::from_secs(1);
 const SURVEY_WITHIN: Duration = Duration::from_secs(2);
 /// How many may ask at a time; who comes then waits.
 const CONNECTIONS_MAX: usize = 256;
+/// The memory for one request's path and headers.
+const HEADER_BYTES_MAX: usize = 64 << 10;
 /// How long a connection may last, which is for one request.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 /// How long to wait after a connection could not be accepted.
@@ -127,7 +130,7 @@ fn is_own_host(host: &str) -> bool {
     let Ok(authority) = host.parse::<axum::http::uri::Authority>() else { return false };
     let name = authority.host().trim_matches(['[', ']']).trim_end_matches('.').to_ascii_lowercase();
     let is_of_machine = name.as_bytes().eq_ignore_ascii_case(rustix::system::uname().nodename().to_bytes());
-    is_of_machine || name == "localhost" || name.parse::<std::net::IpAddr>().is_ok()
+    is_of_machine || name == "localhost" || name.parse::<IpAddr>().is_ok()
 }
 
 /// A browser always sends `Host`, and some probes do not.
@@ -155,20 +158,28 @@ pub(super) async fn serve(listener: TcpListener, web: Web, is_public: bool) {
     let routes = if is_public { routes } else { routes.layer(axum::middleware::from_fn(refuse_foreign_host)) };
     // Browsers must not use up the descriptors that the node keeps for the cluster.
     let affordable = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit / 32).ok());
-    let places = Arc::new(Semaphore::new(affordable.unwrap_or(CONNECTIONS_MAX).clamp(1, CONNECTIONS_MAX)));
+    let most = affordable.unwrap_or(CONNECTIONS_MAX).clamp(1, CONNECTIONS_MAX);
+    let (places, mut connected) = (Arc::new(Semaphore::new(most)), Vec::<Weak<IpAddr>>::new());
     while let Ok(place) = Arc::clone(&places).acquire_owned().await {
-        let Ok((stream, _)) = listener.accept().await else {
+        let Ok((stream, peer)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
+        // One client with all places would fail the probes, and a supervisor would end the node.
+        let host = Arc::new(smb::host(peer.ip()));
+        connected.retain(|other| other.strong_count() > 0);
+        if connected.iter().filter_map(Weak::upgrade).filter(|other| *other == host).count() >= most.div_ceil(2) {
+            continue;
+        }
+        connected.push(Arc::downgrade(&host));
         let routes = TowerToHyperService::new(routes.clone());
         tokio::spawn(async move {
             let mut server = auto::Builder::new(TokioExecutor::new()).http1_only();
-            server.http1().keep_alive(false);
+            server.http1().keep_alive(false).max_buf_size(HEADER_BYTES_MAX);
             let serving = server.serve_connection(TokioIo::new(stream), routes);
             // Whoever goes away early, or takes too long, has had his chance.
             tokio::time::timeout(ANSWERED_WITHIN, serving).await.ok();
-            drop(place);
+            drop((place, host));
         });
     }
 }

@@ -16,7 +16,9 @@ use crate::wire::frame;
 const FRAMES_AT_ONCE: usize = 64;
 /// Frames up to this size are not charged, because a client at its limit must still receive breaks
 /// and CREATE responses.
-const NOTICE_BYTES_MAX: usize = 512;
+const UNCHARGED_FRAME_BYTES_MAX: usize = 512;
+/// A client with more unread frames pays for the small ones too.
+const UNCHARGED_FRAMES_MAX: usize = 32;
 
 /// A frame that waits for the socket, and the room that it takes until it is sent.
 #[derive(Debug)]
@@ -76,8 +78,10 @@ impl Connection {
         (prefix, frame, sent): ([u8; frame::PREFIX_LENGTH], Vec<u8>, usize),
         held: Held,
     ) -> Result<(), Undelivered> {
-        let is_uncounted = held.1.is_uncounted() && frame.len() > NOTICE_BYTES_MAX;
-        let charged = is_uncounted.then(|| self.origin.client.charge(Kept::Buffer(frame.capacity()))).transpose();
+        let uncounted = frame.len().saturating_sub(held.1.bytes());
+        let is_free = uncounted == 0 || uncounted <= UNCHARGED_FRAME_BYTES_MAX && *queued < UNCHARGED_FRAMES_MAX;
+        let bytes = frame.capacity().saturating_sub(held.1.bytes()) + size_of::<Outgoing>();
+        let charged = (!is_free).then(|| self.origin.client.charge(Kept::Buffer(bytes))).transpose();
         let charged = charged.inspect_err(|_| self.end()).map_err(|_| Undelivered)?;
         let sent = self.outgoing.try_send(Outgoing { prefix, frame, sent, _held: held, _charged: charged });
         *queued += usize::from(sent.is_ok());

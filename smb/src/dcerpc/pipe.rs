@@ -107,12 +107,14 @@ impl Pipe {
     /// Takes bytes, and carries out each call that they complete.
     pub(crate) async fn write(&mut self, server: (&Config, &Shares), client: Client<'_>, bytes: &[u8]) -> Result<(), NtStatus> {
         self.written.send_replace(());
-        let written = self.take(server, client, bytes).await;
+        let written = self.process_input(server, client, bytes).await;
+        // The rest of the input would keep the whole buffer alive, which its capacity does not show.
+        self.input = BytesMut::from(&self.input[..]);
         let buffered = self.association.as_ref().map_or(0, Association::buffered_bytes)
             + self.input.capacity()
             + self.output.iter().map(Vec::capacity).sum::<usize>();
         self.buffers = None;
-        self.buffers = self.charged.if_room(Kept::Buffer(buffered));
+        self.buffers = self.charged.charge_if_room(Kept::Buffer(buffered));
         if self.buffers.is_none() {
             (self.association, self.input, self.output) = Default::default();
             return Err(NtStatus::INSUFFICIENT_RESOURCES);
@@ -120,7 +122,7 @@ impl Pipe {
         written
     }
 
-    async fn take(&mut self, server: (&Config, &Shares), client: Client<'_>, bytes: &[u8]) -> Result<(), NtStatus> {
+    async fn process_input(&mut self, server: (&Config, &Shares), client: Client<'_>, bytes: &[u8]) -> Result<(), NtStatus> {
         let mut association = self
             .association
             .take()

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use bytes::{BufMut as _, Bytes};
+use bytes::BufMut as _;
 use files::{STUCK_AFTER, worker_is_stuck};
 use futures::FutureExt as _;
 use parking_lot::Mutex;
@@ -15,8 +15,8 @@ use tokio::net::tcp::OwnedReadHalf;
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::receive;
-use crate::connection::{Connection, Reserved};
+use super::{Frame, receive};
+use crate::connection::Connection;
 use crate::inbound::{MESSAGE_OVERHEAD, Violation};
 use crate::life::Life;
 use crate::limits::Refusal;
@@ -156,8 +156,8 @@ async fn read_frames(
                 }
             }
         };
-        let Some((frame, held)) = next.transpose()? else { break };
-        let Some(mut chain) = receive(&life, &connection, frame, held).await? else { continue };
+        let Some(frame) = next.transpose()? else { break };
+        let Some(mut chain) = receive(&life, &connection, frame).await? else { continue };
         // Requests begin here in the order in which they came, up to where they first wait. So a request that is followed by the CLOSE of its open has
         // found the open, and most requests to a local disk need no other task.
         *idle.lock() = Some((Instant::now(), read));
@@ -180,7 +180,7 @@ async fn finish(connection: &Connection) {
 }
 
 /// Reads a frame, as soon as there is room for it.
-async fn next_frame(life: &Life, connection: &Connection, read: &mut Incoming) -> Result<(Bytes, Reserved), Ending> {
+async fn next_frame(life: &Life, connection: &Connection, read: &mut Incoming) -> Result<Frame, Ending> {
     let config = &life.config;
     let mut prefix = [0; PREFIX_LENGTH];
     first_byte(life, connection, read, &mut prefix).await?;
@@ -200,7 +200,7 @@ async fn next_frame(life: &Life, connection: &Connection, read: &mut Incoming) -
     let buffers = &life.buffers;
     let mut frame = buffers.take(length);
     timeout_at(until, read_message(read, &mut frame, length)).await.map_err(|_| Ending::Half)??;
-    Ok((buffers.share(frame, memory), held))
+    Ok(Frame { bytes: buffers.share(frame), memory, held })
 }
 
 /// Reads so many bytes into an empty buffer.

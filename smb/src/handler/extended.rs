@@ -7,9 +7,14 @@ use crate::wire::info::ea::{FullEa, NEED_EA, decode_attributes, encode_attribute
 
 /// Bytes of a name.
 const NAME_BYTES_MAX: usize = 254;
+/// A longer list is refused unread, because decoding takes several times its size.
+const LIST_BYTES_MAX: usize = 128 << 10;
 
 /// Reads what a client sets.
 pub(super) fn parse(data: &[u8]) -> Result<Vec<FullEa>, NtStatus> {
+    if data.len() > LIST_BYTES_MAX {
+        return Err(NtStatus::EA_TOO_LARGE);
+    }
     let attributes = decode_attributes(data).map_err(|_| NtStatus::EA_LIST_INCONSISTENT)?;
     for FullEa { flags, name, .. } in &attributes {
         let legal = |byte: &u8| byte.is_ascii() && !byte.is_ascii_control() && !b"\"*+,/:;<=>?[\\]|".contains(byte);

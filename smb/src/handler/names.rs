@@ -48,6 +48,11 @@ pub(super) fn path_to_open(text: &str) -> Result<(SmbPath, bool), NtStatus> {
 /// # Errors
 /// STATUS_OBJECT_PATH_SYNTAX_BAD for a path that leads above the share, and what [`SmbPath::parse`] does not take.
 pub(super) fn path(text: &str) -> Result<SmbPath, NtStatus> {
+    // A rename can carry megabytes, and their names would take many times that. No path has more
+    // than 32,767 UTF-16 units, of up to three bytes each.
+    if text.len() > 3 * 32_767 {
+        return Err(NtStatus::OBJECT_NAME_INVALID);
+    }
     let last = text.trim_end_matches(SEPARATORS).rfind(SEPARATORS).unwrap_or_default();
     let colon = text.match_indices(':').map(|(at, _)| at).find(|at| *at >= last);
     let (file, stream) = text.split_at(colon.unwrap_or(text.len()));

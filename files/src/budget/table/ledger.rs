@@ -13,7 +13,7 @@ use super::Account;
 use crate::budget::is_fair;
 
 /// All guests together may use the budget divided by this number.
-const GUESTS_ONE_IN: u64 = 8;
+const GUEST_BUDGET_DIVISOR: u64 = 8;
 /// The most clients in a node's report. The omitted clients use too little to be refused.
 const REPORTED_MAX: usize = 256;
 
@@ -76,7 +76,7 @@ impl Count {
 
     /// False while the table is so small that no client can be over its part.
     pub(super) fn is_large(&self, budget: u64) -> bool {
-        self.table > budget / GUESTS_ONE_IN / 2
+        self.table > budget / GUEST_BUDGET_DIVISOR / 2
     }
 }
 
@@ -128,7 +128,8 @@ impl Ledger {
             part(connected).max(part(reported) + elsewhere) + admitted(part)
         };
         let fits = is_fair(budget, table + admitted(&|sums| sums.all), used(&|sums| sums.of_host(account.host)))
-            && (!account.is_guest || is_fair(budget / GUESTS_ONE_IN, used(&|sums| sums.guests), used(&|sums| sums.of(account))));
+            && (!account.is_guest
+                || is_fair(budget / GUEST_BUDGET_DIVISOR, used(&|sums| sums.guests), used(&|sums| sums.of(account))));
         if fits {
             self.pending.add(account, bytes);
         }

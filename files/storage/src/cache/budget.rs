@@ -10,12 +10,18 @@ const BYTES_MAX: usize = 128 << 20;
 const FOLDERS_MAX: usize = 2048;
 
 static BYTES: AtomicUsize = AtomicUsize::new(0);
+static WINDOW_BYTES: AtomicUsize = AtomicUsize::new(0);
 static BYTES_ALLOWED: AtomicUsize = AtomicUsize::new(BYTES_MAX);
 static FOLDERS: AtomicUsize = AtomicUsize::new(0);
 
-/// Limits the caches to `bytes`, for a node with little memory. `BYTES_MAX` still applies.
+/// Sets the memory that the caches may take. The listings under way may take as much again.
 pub fn limit_caches(bytes: u64) {
-    BYTES_ALLOWED.store(usize::try_from(bytes).map_or(BYTES_MAX, |bytes| bytes.min(BYTES_MAX)), Ordering::Relaxed);
+    BYTES_ALLOWED.store(usize::try_from(bytes).unwrap_or(usize::MAX), Ordering::Relaxed);
+}
+
+/// The memory that the caches may take.
+pub(crate) fn cache_bytes() -> usize {
+    BYTES_ALLOWED.load(Ordering::Relaxed).min(BYTES_MAX)
 }
 
 /// An amount that counts as used until this is dropped.
@@ -27,7 +33,12 @@ pub(crate) struct Reservation {
 
 impl Reservation {
     pub(crate) fn for_bytes(bytes: usize) -> Option<Reservation> {
-        Reservation::take(&BYTES, bytes, BYTES_ALLOWED.load(Ordering::Relaxed))
+        Reservation::take(&BYTES, bytes, cache_bytes())
+    }
+
+    /// Reserves more for a listing that has `held` bytes. A listing leaves as much as it holds.
+    pub(crate) fn for_window(bytes: usize, held: usize) -> Option<Reservation> {
+        Reservation::take(&WINDOW_BYTES, bytes, BYTES_ALLOWED.load(Ordering::Relaxed).saturating_sub(held))
     }
 
     pub(crate) fn for_folder() -> Option<Reservation> {

@@ -20,6 +20,7 @@ use lease::case::upper;
 use rustix::fs::{AtFlags, StatxFlags, XattrFlags, fgetxattr, fremovexattr, fsetxattr, statx};
 use rustix::io::Errno;
 
+use super::budget::cache_bytes;
 use crate::error::Result;
 use crate::names::directory::Directory;
 use crate::names::folder_lock::Exclusive;
@@ -30,8 +31,8 @@ use crate::threads::inline::SyscallMutex;
 const MARK_XATTR: &str = "user.tenure.names";
 /// Entries from which on a folder's names are remembered. Reading fewer takes no longer than the host takes to make a file.
 pub(crate) const ENTRIES_MIN: usize = 512;
-/// Names that are remembered of all folders of a volume, at 8 to 16 bytes each.
-const NAMES_MAX: usize = 4_000_000;
+/// A volume remembers one name for this many bytes of the node's caches. A name takes 8 to 16.
+const CACHE_BYTES_PER_NAME: usize = 32;
 /// How long names are relied on at least, and how many times as long as it took to read them.
 const RELIED_ON: (Duration, u32) = (Duration::from_secs(10), 100);
 
@@ -72,6 +73,8 @@ pub(crate) struct Reading {
     folder: Arc<SyscallMutex<Folder>>,
     began: Instant,
     names: Vec<u64>,
+    /// The folder has more names than the node can remember.
+    is_too_large: bool,
 }
 
 /// A change to the names of a folder, under the lock that keeps other servers from changing them.
@@ -108,7 +111,7 @@ impl NameCache {
         let folder = Arc::new(SyscallMutex::new(Folder::new(change_time(directory))));
         // Names that this server adds meanwhile are noted there.
         self.folders.lock().insert(directory.id, Arc::clone(&folder));
-        Some(Reading { folder, began: Instant::now(), names: Vec::new() })
+        Some(Reading { folder, began: Instant::now(), names: Vec::new(), is_too_large: false })
     }
 
     /// A folder was read to its end, and had this many entries.
@@ -120,9 +123,10 @@ impl NameCache {
             return;
         }
         match reading {
+            Some(reading) if reading.is_too_large => {}
             Some(reading) => {
                 reading.end();
-                self.forget_beyond(NAMES_MAX);
+                self.forget_beyond(names_max());
             }
             None => {
                 self.folders.lock().entry(directory.id).or_insert_with(|| Arc::new(SyscallMutex::new(Folder::new(None))));
@@ -186,7 +190,8 @@ impl Folder {
 impl Reading {
     /// Notes a name as the host has it. What is not UTF-8 is no name that a client could say.
     pub(crate) fn note(&mut self, name: &[u8]) {
-        if let Ok(name) = std::str::from_utf8(name) {
+        self.is_too_large |= self.names.len() >= names_max();
+        if let (Ok(name), false) = (std::str::from_utf8(name), self.is_too_large) {
             self.names.push(hash(name));
         }
     }
@@ -237,6 +242,10 @@ impl Drop for Changing<'_> {
             folder.changed = change_time(self.directory);
         }
     }
+}
+
+fn names_max() -> usize {
+    cache_bytes() / CACHE_BYTES_PER_NAME
 }
 
 /// The mark of the server that remembers a folder's names, if one does.

@@ -17,9 +17,9 @@ use crate::metadata::stat::STAT_BLOCK_BYTES;
 use crate::volume::Space;
 
 /// Reservations below this size skip the quota check, because reading quotas can start a program.
-const QUOTAS_FROM_BYTES: u64 = 1 << 20;
+const QUOTA_CHECK_BYTES_MIN: u64 = 1 << 20;
 /// The file system needs at most one byte of block metadata for this number of data bytes.
-const BYTES_PER_RECORD_BYTE: u64 = 256;
+const DATA_BYTES_PER_METADATA_BYTE: u64 = 256;
 
 fn allocated(facts: &Statx) -> u64 {
     facts.stx_blocks.saturating_mul(STAT_BLOCK_BYTES)
@@ -90,9 +90,9 @@ impl Handle {
         } else {
             holes_in(data, range.clone())?
         };
-        let (space, needed) = (Space::of(data)?, missing.saturating_add(missing / BYTES_PER_RECORD_BYTE));
+        let (space, needed) = (Space::of(data)?, missing.saturating_add(missing / DATA_BYTES_PER_METADATA_BYTE));
         // A node that cannot read the quotas has a warning about that already.
-        let quotas = (needed >= QUOTAS_FROM_BYTES).then(|| self.owner_quotas(facts.stx_uid, facts.stx_gid).unwrap_or_default());
+        let quotas = (needed >= QUOTA_CHECK_BYTES_MIN).then(|| self.owner_quotas(facts.stx_uid, facts.stx_gid).unwrap_or_default());
         let free = space.available_units.saturating_mul(space.unit_bytes);
         if needed > free {
             return Err(Error::DiskFull);

@@ -16,6 +16,7 @@ use rustix::io::Errno;
 use super::file_places::{FilePlaces, KEPT_FOR, Place, name_hash, now};
 use super::identity;
 use super::stat::{Kind, time_of};
+use crate::cache::budget::{Reservation, cache_bytes};
 use crate::error::{Error, Result};
 use crate::handle::{Handle, Location};
 use crate::names::directory::open_directory;
@@ -28,6 +29,8 @@ use crate::volume::Volume;
 pub(super) const PLACES: &str = "places";
 /// Records in memory, for each of two generations. Each takes about 100 bytes.
 const REMEMBERED_MAX: usize = 100_000;
+/// A node with little memory keeps fewer records: one for this many bytes of its caches.
+const CACHE_BYTES_PER_RECORD: usize = 1024;
 /// More folders than a path can have. Records that were written at different times can form a loop.
 const DEPTH_MAX: usize = 2048;
 /// A node writes the record of a file that is in use again after this time, so that the record does not expire.
@@ -52,7 +55,7 @@ pub(crate) struct HandleIndex {
     /// The newer and the older generation. Each record has the time of its writing.
     remembered: Mutex<[HashMap<FileId, (IndexEntry, Duration)>; 2]>,
     /// The names of the folder that the node has last read for a compact record, by their hashes. After a failover clients ask for many of them.
-    last_folder: Mutex<(FileId, HashMap<u64, Name>)>,
+    last_folder: Mutex<(FileId, HashMap<u64, Name>, Option<Reservation>)>,
     pub(super) files: FilePlaces,
 }
 
@@ -74,7 +77,7 @@ impl HandleIndex {
 
     fn put(&self, id: FileId, indexed: IndexEntry, written: Duration) {
         let [newer, older] = &mut *self.remembered.lock();
-        if newer.len() >= REMEMBERED_MAX {
+        if newer.len() >= REMEMBERED_MAX.min(cache_bytes() / CACHE_BYTES_PER_RECORD) {
             *older = std::mem::take(newer);
         }
         newer.insert(id, (indexed, written));
@@ -177,9 +180,15 @@ impl Volume {
             let known = Some(self.handle_index().last_folder.lock()).filter(|last| last.0 == place.folder);
             let mut name = known.and_then(|last| last.1.get(&place.name).cloned());
             if name.is_none() {
-                let names: HashMap<u64, Name> = folder.entry_names()?.into_iter().map(|name| (name_hash(&name), name)).collect();
-                name = names.get(&place.name).cloned();
-                *self.handle_index().last_folder.lock() = (place.folder, names);
+                // The wanted hash sorts first, so the window has that name even in a huge folder.
+                let window = folder.window(|name| Some((name_hash(name).wrapping_sub(place.name), name.clone())))?;
+                name = window.entries.first().filter(|(distance, _)| *distance == 0).map(|(_, name)| name.clone());
+                let mut last = self.handle_index().last_folder.lock();
+                *last = Default::default();
+                if let Some(reserved) = Reservation::for_bytes(window.bytes) {
+                    let names = window.entries.into_iter().map(|(distance, name)| (distance.wrapping_add(place.name), name));
+                    *last = (place.folder, names.collect(), Some(reserved));
+                }
             }
             if let Some(name) = name
                 && let Some(found) = if_there(folder.entry(&name))?.filter(|found| found.id() == id)

@@ -1,12 +1,14 @@
 //! Searches a volume for a file that a program on the host has moved.
 
 use std::collections::VecDeque;
+use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use lease::FileId;
 use rustix::fs::FileType;
 
 use super::handle_index::if_there;
+use crate::cache::budget::cache_bytes;
 use crate::error::{Error, Result};
 use crate::names::name::Name;
 use crate::names::object::Object;
@@ -15,6 +17,8 @@ use crate::volume::Volume;
 
 /// How long the node searches for a file whose record is wrong.
 const SEARCH_FOR: Duration = Duration::from_secs(5);
+/// A search keeps one waiting folder for this many bytes of the node's caches, and skips others.
+const CACHE_BYTES_PER_FOLDER: usize = 512;
 
 impl Volume {
     /// Looks at the entries with this inode number: first below the folder `near`, and then below each folder above it.
@@ -38,8 +42,10 @@ impl Volume {
         searched: Option<&SmbPath>,
         until: Instant,
     ) -> Result<Option<(SmbPath, Object)>> {
-        let mut folders = VecDeque::from([top.clone()]);
-        while let Some(path) = folders.pop_front().filter(|_| Instant::now() < until) {
+        let mut folders = VecDeque::from([(Rc::new(top.clone()), None)]);
+        while let Some((above, name)) = folders.pop_front().filter(|_| Instant::now() < until) {
+            // Waiting folders share their parent's path, because a path can have 2,000 names.
+            let path = name.map_or_else(|| Rc::clone(&above), |name| Rc::new(above.join(&name)));
             let folder = match self.walk(path.names(), false, |_| Ok(())) {
                 Err(Error::PathNotFound | Error::AccessDenied) => continue,
                 walked => walked?.0,
@@ -52,8 +58,9 @@ impl Volume {
                 {
                     return Ok(Some((path.join(&name), found)));
                 }
-                if matches!(entry.file_type(), FileType::Directory | FileType::Unknown) && searched != Some(&path.join(&name)) {
-                    folders.push_back(path.join(&name));
+                let may_be_folder = matches!(entry.file_type(), FileType::Directory | FileType::Unknown);
+                if may_be_folder && folders.len() < cache_bytes() / CACHE_BYTES_PER_FOLDER && searched != Some(&path.join(&name)) {
+                    folders.push_back((Rc::clone(&path), Some(name)));
                 }
             }
         }

@@ -152,7 +152,11 @@ impl Handle {
     /// The bytes of Time Machine's disk images in this folder, if each of their bands were full. That spares a stat for each band.
     pub fn bundle_bytes(&self) -> Result<u64> {
         let mut bytes = 0_u64;
-        for name in self.entry_names()?.iter().filter(|name| BUNDLES.iter().any(|ending| name.as_str().ends_with(ending))) {
+        for name in self.as_directory()?.names()? {
+            let name = name?;
+            if !BUNDLES.iter().any(|ending| name.as_str().ends_with(ending)) {
+                continue;
+            }
             match open_directory(&self.file, name.on_host()).map_err(Error::from).and_then(bytes_of_bundle) {
                 // The Mac is still making it, or it is no disk image.
                 Err(Error::NotFound | Error::NotDirectory | Error::AccessDenied) => {}

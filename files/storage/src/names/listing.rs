@@ -1,6 +1,6 @@
 //! Listing a directory.
 
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BTreeMap;
 
 use lease::FileId;
 
@@ -8,6 +8,7 @@ use super::listing_attributes::{self, Listed};
 use super::name::Name;
 use super::pattern::Pattern;
 use super::short_name;
+use super::window::WindowBuilder;
 use crate::cluster::Term;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
@@ -215,20 +216,16 @@ impl Listing {
             }
             return Ok(());
         }
-        let mut smallest = BinaryHeap::new();
-        self.complete = true;
+        let mut window = WindowBuilder::new(LISTING_NAMES_MAX);
         let item = opened.list(|name, inode| {
             let Some(key) = self.pattern.matches(name.as_str()).then(|| key(&name)) else { return };
             if self.after.as_ref().is_none_or(|after| key > *after) {
-                smallest.push((key, inode));
-            }
-            if smallest.len() > LISTING_NAMES_MAX {
-                smallest.pop();
-                self.complete = false;
+                window.add(&name, (key, inode));
             }
         })?;
-        self.term = item.map(|item| item.term);
-        self.batch.extend(smallest.into_sorted_vec().into_iter().map(|((_, name), inode)| Listed { name, inode: Some(inode) }));
+        let window = window.finish();
+        (self.complete, self.term) = (window.is_last, item.map(|item| item.term));
+        self.batch.extend(window.entries.into_iter().map(|((_, name), inode)| Listed { name, inode: Some(inode) }));
         Ok(())
     }
 }

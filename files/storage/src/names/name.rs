@@ -84,11 +84,15 @@ impl Name {
 
     /// The name of an entry that the host has. It is a short name if no client could say the real one. None for `.` and `..`.
     pub(crate) fn of_host(bytes: &CStr, parse: fn(&str) -> Result<Name>) -> Option<Name> {
-        if matches!(bytes.to_bytes(), b"" | b"." | b"..") {
+        Name::of_host_bytes(bytes.to_bytes(), parse)
+    }
+
+    /// Like [`of_host`](Name::of_host), for bytes that have neither a zero nor a slash.
+    pub(super) fn of_host_bytes(bytes: &[u8], parse: fn(&str) -> Result<Name>) -> Option<Name> {
+        if matches!(bytes, b"" | b"." | b"..") {
             return None;
         }
-        let said = bytes.to_str().ok().and_then(|text| parse(text).ok());
-        let bytes = bytes.to_bytes();
+        let said = std::str::from_utf8(bytes).ok().and_then(|text| parse(text).ok());
         said.or_else(|| Some(Name { text: short_name::of_illegal(bytes).into(), host: Some(OsStr::from_bytes(bytes).into()) }))
     }
 

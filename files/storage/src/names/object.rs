@@ -294,7 +294,7 @@ impl Handle {
     #[doc(hidden)]
     pub fn stat_as_on_host(&self) -> Result<(Stat, (u32, u32, u32))> {
         let (stat, facts) = self.volume.stat_and_facts(&self.file, (self.id, self.kind), self.mount_cache(), &self.late_errors)?;
-        let stat = self.volume.stat_by_name(stat, self.location.lock().names.last());
+        let stat = self.volume.stat_by_name(stat, self.location.lock().last_name());
         // An SMB client can set the change time, and must not hide a write from the caches of NFS clients by that.
         let on_host = crate::metadata::stat::time_of(facts.stx_ctime);
         let changed = if stat.changed <= std::time::SystemTime::now() { on_host.max(stat.changed) } else { on_host };

@@ -10,10 +10,13 @@ use rustix::fs::{FileType, Statx};
 use super::create::NewFile;
 use super::directory::Directory;
 use super::entries::path_of;
+use super::listing::LISTING_NAMES_MAX;
 use super::name::{NAME_BYTES_MAX, Name};
 use super::named::{ChangedFolders, Link, Named, Permit};
 use super::path::SmbPath;
 use super::rename::Relocation;
+use super::window::{Window, WindowBuilder};
+use crate::cache::budget::Reservation;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::attributes::Attributes;
@@ -149,12 +152,22 @@ impl Handle {
     }
 
     /// Classifies the entries of this recycle bin folder by `age`, without entering subfolders.
+    /// A huge folder takes several calls, each with the `rest_after` of the one before.
     #[doc(hidden)]
-    pub fn bin_contents(&self, age: Duration) -> Result<BinContents> {
-        let (folder, mut contents) = (self.as_directory()?, BinContents::default());
-        contents.is_old = is_older(&self.refresh(&self.file)?, age);
+    pub fn bin_contents(&self, age: Duration, after: Option<&Name>) -> Result<BinContents> {
+        let (folder, mut window) = (self.as_directory()?, WindowBuilder::new(LISTING_NAMES_MAX));
+        let is_old = is_older(&self.refresh(&self.file)?, age);
         for name in folder.names()? {
-            match contents.add(&folder, name?, age) {
+            let name = name?;
+            if after.is_none_or(|after| name > *after) {
+                window.add(&name, name.clone());
+            }
+        }
+        let Window { entries, is_last, reserved, .. } = window.finish();
+        let rest_after = entries.last().filter(|_| !is_last).cloned();
+        let mut contents = BinContents { is_old, rest_after, _reserved: reserved, ..BinContents::default() };
+        for name in entries {
+            match contents.add(&folder, name, age) {
                 // The bin's user has restored or deleted the entry meanwhile.
                 Ok(()) | Err(Error::NotFound | Error::PathNotFound) => {}
                 Err(error) => return Err(error),
@@ -201,6 +214,9 @@ pub struct BinContents {
     pub has_others: bool,
     /// The folder itself has not changed within the retention period.
     pub is_old: bool,
+    /// The last name that was classified, if the folder has further names.
+    pub rest_after: Option<Name>,
+    _reserved: Vec<Reservation>,
 }
 
 impl BinContents {

@@ -89,7 +89,7 @@ pub(crate) struct Chaos {
     /// For --files with --attach: the rule level of the older build that the nodes run at first
     #[arg(long, value_name = "LEVEL", requires_all = ["files", "attach"])]
     pub(crate) old_rule_level: Option<u32>,
-    /// For --files with --attach: SMB clients flush their writes, because a fault can take a mount's cache
+    /// For --files with --attach: SMB clients flush their writes, because a fault can discard a mount's cache
     #[arg(long, requires_all = ["files", "attach"])]
     pub(crate) flush: bool,
 }

@@ -63,12 +63,12 @@ impl Smb {
         self.decoded(WriteResponse::decode(&message).ok().filter(|response| response.count as usize == data.len()))?;
         // A durable handle flushes only before its close, because the server must report lost
         // writes to that handle anyway.
-        if self.is_durable() { Ok(()) } else { self.secure_writes().await }
+        if self.is_durable() { Ok(()) } else { self.flush_if_cache_at_risk().await }
     }
 
     /// Flushes the open file if a fault could lose acknowledged writes. After a failed flush, the
     /// outcome of the writes is unknown.
-    pub(in super::super) async fn secure_writes(&mut self) -> Answer {
+    pub(in super::super) async fn flush_if_cache_at_risk(&mut self) -> Answer {
         if !self.actor.world.run.cluster.loses_caches || self.actor.world.is_available() {
             return Ok(());
         }

@@ -73,7 +73,7 @@ async fn keep_one(client: &mut Client, prefix: &str) -> Answer {
     client.actor().note(begun, &path, What::Named { there: true, outcome: Outcome::Done, tentative: false });
     test_lock(client, prefix).await?;
     if let Some(smb) = client.as_smb() {
-        smb.secure_writes().await?;
+        smb.flush_if_cache_at_risk().await?;
     }
     client.close().await;
     let begun = client.actor().now();
