@@ -120,7 +120,17 @@ def opens(path: str, access: int) -> Iterator[object]:
             opened(client, path, access)
 
 
+def head_start() -> Smb:
+    """Fills most of the machine's part of the table with locks, so that a slow flood ends soon."""
+    client = Smb("bob", "data")
+    file = client.open("locked0")
+    for first in range(0, 56 << 10, 128 * AT_ONCE):
+        many(client, raw_smb.LOCK, [lock_request(file, first + 128 * number) for number in range(AT_ONCE)])
+    return client
+
+
 def abandoned_durable_opens() -> Iterator[object]:
+    yield head_start()
     while True:
         client = Smb("bob", "data")
         opened(client, f"{DEEP}/f", durable=True)
@@ -200,6 +210,7 @@ def nfs_clients() -> Iterator[object]:
 
 
 def nfs_opens() -> Iterator[object]:
+    yield head_start()
     yield (client := Nfs(UIDS["bob"]))
     folder = client.handle(f"data/{DEEP}")
     while True:

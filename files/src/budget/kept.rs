@@ -110,12 +110,18 @@ impl Charged {
         Charged(None)
     }
 
+    /// Charges the same client for further state, and logs a refusal.
+    pub fn charge(&self, kept: Kept) -> Result<Charged, OverBudget> {
+        self.client().map_or(Ok(Charged(None)), |client| client.charge(kept))
+    }
+
     /// Charges the same client for optional state. None if the client has no room.
     pub fn charge_if_room(&self, kept: Kept) -> Option<Charged> {
-        match self.0.as_ref().and_then(|charge| charge.client.get()) {
-            Some(client) => client.charge_if_room(kept),
-            None => Some(Charged(None)),
-        }
+        self.client().map_or(Some(Charged(None)), |client| client.charge_if_room(kept))
+    }
+
+    fn client(&self) -> Option<&Arc<Client>> {
+        self.0.as_ref()?.client.get()
     }
 }
 

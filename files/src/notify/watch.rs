@@ -176,7 +176,7 @@ impl Watch {
             let names = [new.names(), &state.names[old.names().len()..]].concat();
             let growth = Kept::names_bytes(&names).saturating_sub(self.paid_path_bytes);
             state.growth = None;
-            state.growth = (growth > 0).then(|| self.charged.charge_if_room(Kept::Buffer(growth))).flatten();
+            state.growth = (growth > 0).then(|| self.charged.charge(Kept::Buffer(growth)).ok()).flatten();
             if growth == 0 || state.growth.is_some() {
                 state.names = names;
             } else {

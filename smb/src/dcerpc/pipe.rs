@@ -114,7 +114,7 @@ impl Pipe {
             + self.input.capacity()
             + self.output.iter().map(Vec::capacity).sum::<usize>();
         self.buffers = None;
-        self.buffers = self.charged.charge_if_room(Kept::Buffer(buffered));
+        self.buffers = self.charged.charge(Kept::Buffer(buffered)).ok();
         if self.buffers.is_none() {
             (self.association, self.input, self.output) = Default::default();
             return Err(NtStatus::INSUFFICIENT_RESOURCES);
