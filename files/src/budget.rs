@@ -40,9 +40,13 @@ use crate::posix::Searches;
 
 /// A waiting request checks the budget this often even if nothing is freed, because its limit may have risen.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// A client needs this much of a memory budget to log on, so it gets that even if the guests have
+/// used up their part.
+const LOGON_BYTES: u64 = 128 << 10;
 
-static LEDGERS: [Ledger; BUDGETS] =
-    [const { Ledger { used: AtomicU64::new(0), waiting: AtomicUsize::new(0), freed: Notify::const_new() } }; BUDGETS];
+static LEDGERS: [Ledger; BUDGETS] = [const {
+    Ledger { used: AtomicU64::new(0), used_by_guests: AtomicU64::new(0), waiting: AtomicUsize::new(0), freed: Notify::const_new() }
+}; BUDGETS];
 static CLIENTS: Mutex<BTreeMap<IpAddr, Weak<Client>>> = Mutex::new(BTreeMap::new());
 
 /// Requests and responses each have half of the memory. A request keeps its part while it waits for its response's, so one pool could deadlock.
@@ -70,6 +74,8 @@ const BUDGETS: usize = Budget::NfsChanges as usize + 1;
 
 struct Ledger {
     used: AtomicU64,
+    /// The part of `used` that clients without a logon have beyond [`LOGON_BYTES`] each.
+    used_by_guests: AtomicU64,
     waiting: AtomicUsize,
     freed: Notify,
 }
@@ -105,6 +111,16 @@ impl Client {
             client
         })
     }
+
+    fn held(&self, budget: Budget) -> u64 {
+        self.held[budget as usize].load(Ordering::Relaxed)
+    }
+
+    /// True if this amount has to fit into the half of a budget that clients without a logon share.
+    fn pays_as_guest(&self, budget: Budget, amount: u64) -> bool {
+        let has_logon = self.held(Budget::Sessions) > self.held(Budget::GuestSessions);
+        budget.is_memory() && !has_logon && self.held(budget) + amount > LOGON_BYTES
+    }
 }
 
 impl Drop for Client {
@@ -125,6 +141,14 @@ fn is_fair(total: u64, used: u64, own: u64) -> bool {
     used <= total && (own <= (total / 128).max(16) || own <= left.saturating_mul(3))
 }
 
+/// True if a client that has `held` may take `amount` more, while all clients together have `used`.
+///
+/// On a small node one large message can exceed a fair part. So a client's first amount only has to
+/// leave a quarter of its size to clients with smaller messages.
+fn may_take(total: u64, used: u64, held: u64, amount: u64) -> bool {
+    is_fair(total, used + amount, held + amount) || held == 0 && used + amount + amount / 4 <= total
+}
+
 /// True once the node uses an eighth of the descriptors that its clients may have.
 fn are_descriptors_scarce() -> bool {
     Budget::Descriptors.ledger().used.load(Ordering::Relaxed) > Budget::Descriptors.total() / 8
@@ -135,21 +159,35 @@ fn are_descriptors_scarce() -> bool {
 struct Charge {
     budget: Budget,
     amount: u64,
-    client: OnceLock<Arc<Client>>,
+    /// The client, and true if the amount counts among the guests'.
+    client: OnceLock<(Arc<Client>, bool)>,
 }
 
 impl Charge {
     fn assign(&self, client: &Arc<Client>) {
-        if self.client.set(Arc::clone(client)).is_ok() {
+        let is_of_guest = client.pays_as_guest(self.budget, self.amount);
+        if self.client.set((Arc::clone(client), is_of_guest)).is_ok() {
             client.held[self.budget as usize].fetch_add(self.amount, Ordering::Relaxed);
+            if is_of_guest {
+                self.budget.ledger().used_by_guests.fetch_add(self.amount, Ordering::Relaxed);
+            }
         }
+    }
+
+    fn client(&self) -> Option<&Arc<Client>> {
+        self.client.get().map(|(client, _)| client)
     }
 }
 
 impl Drop for Charge {
     fn drop(&mut self) {
         let ledger = self.budget.ledger();
-        self.client.get().inspect(|client| _ = client.held[self.budget as usize].fetch_sub(self.amount, Ordering::Relaxed));
+        if let Some((client, is_of_guest)) = self.client.get() {
+            client.held[self.budget as usize].fetch_sub(self.amount, Ordering::Relaxed);
+            if *is_of_guest {
+                ledger.used_by_guests.fetch_sub(self.amount, Ordering::Relaxed);
+            }
+        }
         ledger.used.fetch_sub(self.amount, Ordering::SeqCst);
         if ledger.waiting.load(Ordering::SeqCst) > 0 {
             ledger.freed.notify_waiters();
@@ -169,6 +207,10 @@ impl Drop for Waiting {
 impl Budget {
     fn ledger(self) -> &'static Ledger {
         &LEDGERS[self as usize]
+    }
+
+    fn is_memory(self) -> bool {
+        !matches!(self, Budget::Descriptors | Budget::Sessions | Budget::GuestSessions | Budget::NfsChanges)
     }
 
     fn total(self) -> u64 {
@@ -196,10 +238,13 @@ impl Budget {
 
     /// Tries to take `amount` as if the budget's size were `total`.
     fn try_take_of(self, total: u64, amount: u64, client: Option<&Arc<Client>>) -> Option<Charge> {
-        let held = client.map_or(0, |client| client.held[self as usize].load(Ordering::Relaxed));
-        // On a small node one large message can exceed a fair part, so a client's first always may.
-        let own = if held == 0 { 0 } else { held + amount };
-        let fits = |used| Some(used + amount).filter(|used| is_fair(total, *used, own));
+        let held = client.map_or(0, |client| client.held(self));
+        if client.is_some_and(|client| client.pays_as_guest(self, amount))
+            && !may_take(total / 2, self.ledger().used_by_guests.load(Ordering::Relaxed), held, amount)
+        {
+            return None;
+        }
+        let fits = |used| may_take(total, used, held, amount).then_some(used + amount);
         self.ledger().used.fetch_update(Ordering::SeqCst, Ordering::SeqCst, fits).ok()?;
         let charge = Charge { budget: self, amount, client: OnceLock::new() };
         client.inspect(|client| charge.assign(client));
@@ -229,7 +274,7 @@ impl Budget {
 
 #[cfg(test)]
 mod tests {
-    use super::is_fair;
+    use super::{is_fair, may_take};
 
     const TOTAL: u64 = 10_000;
 
@@ -248,6 +293,13 @@ mod tests {
         assert_eq!(grab(&mut [0]), 6562);
         assert!(is_fair(TOTAL, grab(&mut [0; 16]) + 50, 50));
         assert_eq!(grab(&mut [0; 200]), TOTAL);
+    }
+
+    #[test]
+    fn a_first_large_message_fits_beside_a_greedy_client_and_leaves_room_for_smaller_ones() {
+        let (greedy, large) = (grab(&mut [0]), TOTAL / 4);
+        assert!(may_take(TOTAL, greedy, 0, large) && !may_take(TOTAL, greedy + 1, 1, large));
+        assert!(!may_take(TOTAL, 3 * large, 0, large) && may_take(TOTAL, greedy + large, 0, large / 8));
     }
 
     #[test]

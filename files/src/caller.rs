@@ -133,6 +133,12 @@ pub trait Waiter: Debug + Send + Sync {
     /// The share's file system has not answered for [`Share::SLOW_AFTER`].
     fn note_slow_storage(&mut self) {}
 
+    /// The memory that is reserved for the response, if none of it is in use yet.
+    #[doc(hidden)]
+    fn unused_response_memory(&mut self) -> Option<&mut budget::Memory> {
+        None
+    }
+
     /// The storage has refused data for this cause. The request may fail with `DiskFull` because of it.
     #[doc(hidden)]
     fn note_no_room(&mut self, _cause: NoRoom) {}

@@ -328,6 +328,8 @@ fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool) -> storage::Result
         handle.set_extra(Extra::Maker, &[])?;
     }
     if overwrite {
+        // A refused request must leave the old contents.
+        wanted.allocation.map_or(Ok(()), |bytes| handle.check_allocation(bytes))?;
         handle.set_len(0)?;
     }
     // What was kept with the data that went goes with it (MS-FSA 2.1.5.1.2), unless that was one stream of several.

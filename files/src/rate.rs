@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use self::turns::FairQueue;
-use crate::budget::Queues;
+use crate::budget::{Memory, Queues};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::open::Open;
@@ -135,7 +135,19 @@ fn is_limited(share: &Share) -> bool {
 impl Open {
     /// Waits until the share's limits let a read or a write of so many bytes pass.
     pub(crate) async fn await_rate(&self, caller: &mut Caller<'_>, bytes: u64, is_write: bool) -> Result<()> {
-        if is_limited(&self.share) { Box::pin(self.await_turn(caller, bytes, is_write)).await } else { Ok(()) }
+        if !is_limited(&self.share) {
+            return Ok(());
+        }
+        Box::pin(async {
+            // Otherwise the reads that wait here would keep the memory from those of other shares.
+            let released = caller.waiter.unused_response_memory().and_then(Memory::release);
+            self.await_turn(caller, bytes, is_write).await?;
+            if let (Some(released), Some(memory)) = (released, caller.waiter.unused_response_memory()) {
+                *memory = released.take_again().await;
+            }
+            Ok(())
+        })
+        .await
     }
 
     async fn await_turn(&self, caller: &mut Caller<'_>, bytes: u64, is_write: bool) -> Result<()> {

@@ -12,7 +12,7 @@ from harness.cluster import EXPORTED, UIDS, Cluster, put
 from harness.host import equal, run, until
 from harness.raw import Connection, outcome
 from harness.raw_nfs import NO_OPEN, SLOTS, Nfs, operation, to, words
-from harness.raw_smb import MAY_LOOK, MAY_READ, Smb
+from harness.raw_smb import MAY_LOOK, MAY_READ, MAY_WRITE, OVERWRITE, Smb
 
 from access.ways import TRUSTED
 
@@ -128,6 +128,7 @@ def check_a_refused_reservation_leaves_its_space_free() -> None:
         os.sync()
         before, free = file.stat(), shutil.disk_usage(top).free
         equal(outcome(nfs.on, "data/f", raw_nfs.ALLOCATE, NO_OPEN, words(0, len(data), 0, free + 6 * MIB)), "NOSPC")
+        equal(outcome(Smb("bob", "data").open, "f", MAY_WRITE, OVERWRITE, {b"AlSi": (free + size).to_bytes(8, "little")}), "DISK_FULL")
         equal((file.read_bytes(), file.stat().st_mtime_ns), (data.ljust(size, b"\0"), before.st_mtime_ns))
         assert file.stat().st_blocks <= before.st_blocks + 16, (file.stat(), before)
         nfs.on("data/f", raw_nfs.ALLOCATE, NO_OPEN, words(0, size, 0, MIB))

@@ -72,9 +72,9 @@ def pend(client: Smb, command: int, body: bytes) -> None:
             raise Refused(raw_smb.STATUS.get(status) or hex(status))
 
 
-def half_messages(port: int) -> Iterator[object]:
+def half_messages(port: int, source: str = "") -> Iterator[object]:
     while True:
-        client = Connection("127.0.0.1", port)
+        client = Connection("127.0.0.1", port, source)
         client.socket.sendall(struct.pack(">I", 65536 | raw_nfs.LAST_FRAGMENT * (port == 2049)) + bytes(30_000))
         yield client
         # The node closes a connection that it refuses.
@@ -83,6 +83,12 @@ def half_messages(port: int) -> Iterator[object]:
             if not client.socket.recv(1, socket.MSG_PEEK):
                 raise Refused("CLOSED")
         time.sleep(0.002)
+
+
+def half_messages_of_many_machines() -> Iterator[object]:
+    for machine in range(1, 31):
+        with contextlib.suppress(Refused, ConnectionError):
+            yield from half_messages(445, f"127.0.1.{machine}")
 
 
 def logons(finishes: bool) -> Iterator[object]:
@@ -234,6 +240,7 @@ def nfs_holes_in_a_lock() -> Iterator[object]:
 NODE_FLOODS: dict[str, Flood] = {
     "half SMB messages": partial(half_messages, 445),
     "half NFS messages": partial(half_messages, 2049),
+    "half messages of many machines": half_messages_of_many_machines,
     "half logons": partial(logons, finishes=False),
     "sessions": partial(logons, finishes=True),
     "tree connects": tree_connects,
@@ -314,6 +321,17 @@ def huge_folder() -> None:
         assert sorted(clients[0].listing("data/huge")) == names
 
 
+def delayed_reads() -> None:
+    with memory_cgroup(LIMIT) as limited, Cluster(through=limited) as cluster:
+        cluster.form()
+        for name, key in (("data", EXPORTED), ("slow", "max_bandwidth=64KiB")):
+            put(cluster.open_share(name, "permissions=windows", key) / "large", "x" * 8 * MIB)
+        readers = [Smb("bob", "slow", source=f"127.0.1.{machine}") for machine in range(1, 9)]
+        for reader in readers:
+            reader.ask_to_read(reader.open("large"), 8 * MIB)
+        is_served(cluster.host(1))
+
+
 def idle_browsers() -> None:
     with Cluster() as cluster:
         cluster.form()
@@ -372,5 +390,6 @@ def checks() -> Checks:
     yield from ((f"a flood of {name}", partial(survives, flood, 2)) for name, flood in TABLE_FLOODS.items())
     yield "a heavy client is refused by each node until it gives back", refused_alike
     yield "a small node lists a huge folder for many clients", huge_folder
+    yield "reads that wait for a rate limit leave their memory to other shares", delayed_reads
     yield "idle connections leave room on the web port", idle_browsers
     yield "ordinary sites fit a node of 1 GiB", ordinary_sites

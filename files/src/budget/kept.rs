@@ -121,7 +121,7 @@ impl Charged {
     }
 
     fn client(&self) -> Option<&Arc<Client>> {
-        self.0.as_ref()?.client.get()
+        self.0.as_ref()?.client()
     }
 }
 
@@ -135,7 +135,8 @@ impl Client {
     /// Charges this client for an SMB session or an NFS client id.
     #[doc(hidden)]
     pub fn charge_session(self: &Arc<Self>, is_guest: bool) -> Result<Vec<Charged>, OverBudget> {
-        let kept = [Kept::Session, Kept::SessionInTable].into_iter().chain(is_guest.then_some(Kept::GuestInTable));
+        // In this order a guest never seems to have a logon, and a user has one for the last charge.
+        let kept = is_guest.then_some(Kept::GuestInTable).into_iter().chain([Kept::SessionInTable, Kept::Session]);
         kept.map(|kept| self.charge(kept)).collect()
     }
 

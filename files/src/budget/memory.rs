@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{Budget, Charge, Client};
+use super::{Budget, Charge, Charged, Client, Kept};
 
 /// The bytes of requests, and of responses, that a connection may take from the budgets for small
 /// messages. So a small request, such as the answer to a break, need not wait behind large ones.
@@ -86,7 +86,30 @@ impl MemoryAccount {
     }
 }
 
+/// The memory of a response that its request has given back for the time of a wait.
+pub(crate) struct Released {
+    budget: Budget,
+    amount: u64,
+    client: Arc<Client>,
+    _waiting: Charged,
+}
+
+impl Released {
+    /// Waits until the client may have the memory again.
+    pub(crate) async fn take_again(self) -> Memory {
+        Memory { _of_allowance: None, of_budget: Some(self.budget.take(self.amount, &self.client).await) }
+    }
+}
+
 impl Memory {
+    /// Gives the memory of a large response back, if the client can pay for a waiting request.
+    pub(crate) fn release(&mut self) -> Option<Released> {
+        let charge = self.of_budget.as_ref().filter(|charge| charge.amount > ALLOWANCE as u64)?;
+        let client = Arc::clone(charge.client()?);
+        let waiting = client.charge_if_room(Kept::Waiting)?;
+        self.of_budget.take().map(|charge| Released { budget: charge.budget, amount: charge.amount, client, _waiting: waiting })
+    }
+
     /// The bytes that are counted.
     #[doc(hidden)]
     pub fn bytes(&self) -> usize {

@@ -43,6 +43,10 @@ impl Compound {
         Compound { related: Related::default(), sealed, underway: Some(underway), memory, replies: Vec::new() }
     }
 
+    pub(super) fn has_replies(&self) -> bool {
+        !self.replies.is_empty()
+    }
+
     /// True if the answers so far are more than one frame can carry.
     pub(crate) fn is_too_long(&self) -> bool {
         frame::prefix(self.replies.iter().map(|reply| reply.message.len()).sum()).is_err()

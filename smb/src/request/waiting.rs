@@ -119,6 +119,10 @@ impl Waiter for Context {
         self.pend().map_err(|_| TooManyWaiting)
     }
 
+    fn unused_response_memory(&mut self) -> Option<&mut Memory> {
+        (self.last && !self.compound.has_replies()).then_some(&mut self.compound.memory)
+    }
+
     /// STATUS_PENDING gives the client its credits back, and keeps Windows from dropping the connection after a minute.
     fn note_slow_storage(&mut self) {
         if self.leave_room() && self.has_interim() {

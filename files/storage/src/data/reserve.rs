@@ -81,16 +81,29 @@ impl Handle {
         })
     }
 
+    /// Fails unless the stream could have this allocation size after it is emptied.
+    #[doc(hidden)]
+    pub fn check_allocation(&self, bytes: u64) -> Result<()> {
+        let facts = self.refresh(self.data()?)?;
+        // The check after the emptying wants room for the metadata of all blocks.
+        let missing = bytes.saturating_add(bytes / DATA_BYTES_PER_METADATA_BYTE).saturating_sub(allocated(&facts));
+        self.check_free(missing, &facts).and_then(|()| self.make_room(bytes))
+    }
+
     /// Fails unless the file system and the quotas have room for the blocks that a range lacks.
     fn check_space(&self, range: Range<u64>, facts: &Statx) -> Result<()> {
-        let data = self.data()?;
         // In a file without holes, the allocated blocks cover one range from offset 0.
         let missing = if allocated(facts) >= facts.stx_size {
             range.end.saturating_sub(range.start.max(allocated(facts)))
         } else {
-            holes_in(data, range.clone())?
+            holes_in(self.data()?, range.clone())?
         };
-        let (space, needed) = (Space::of(data)?, missing.saturating_add(missing / DATA_BYTES_PER_METADATA_BYTE));
+        self.check_free(missing.saturating_add(missing / DATA_BYTES_PER_METADATA_BYTE), facts)?;
+        self.make_room(range.end)
+    }
+
+    fn check_free(&self, needed: u64, facts: &Statx) -> Result<()> {
+        let space = Space::of(self.data()?)?;
         // A node that cannot read the quotas has a warning about that already.
         let quotas = (needed >= QUOTA_CHECK_BYTES_MIN).then(|| self.owner_quotas(facts.stx_uid, facts.stx_gid).unwrap_or_default());
         let free = space.available_units.saturating_mul(space.unit_bytes);
@@ -100,6 +113,6 @@ impl Handle {
         if quotas.iter().flatten().any(|quota| needed > quota.free_bytes) {
             return Err(Errno::DQUOT.into());
         }
-        self.make_room(range.end)
+        Ok(())
     }
 }
