@@ -158,9 +158,13 @@ impl Service {
         Ok(self.table.call(&Command::OfferAddresses(offer)).await?.0)
     }
 
+    pub(crate) fn refuse_changes(&self) {
+        self.stops.store(true, Ordering::SeqCst);
+    }
+
     /// Refuses further changes at once. The future ends the incarnation after the changes under way, since others may cache files from then on.
     pub fn stop(&self) -> impl Future<Output = ()> {
-        self.stops.store(true, Ordering::SeqCst);
+        self.refuse_changes();
         self.changes.close();
         async {
             self.changes.wait().await;

@@ -296,6 +296,7 @@ impl Compound {
         };
         if export.as_ref().is_some_and(|export| is_of_fence(&export.share)) {
             done = Err(Status::DELAY);
+            request.inspect(|request| client.repeats.lock().note_interrupted(*request, &client.machine));
         }
         done = done.map_err(|status| status.with_cause(waiter.no_room));
         let status = done.err().unwrap_or(Status::OK);

@@ -56,7 +56,8 @@ pub(crate) fn request_of(
 pub(crate) struct Repeats {
     /// The node has taken the client over at this time.
     pub(crate) since: Option<Instant>,
-    /// The requests that have come soon after that. Each is true once it has a result other than DELAY.
+    /// The requests that have come soon after that, or that a fence has interrupted.
+    /// Each is true once it has a result other than DELAY.
     early: BTreeMap<u64, (bool, Charged)>,
     unconfirmed: Vec<Unconfirmed>,
 }
@@ -78,6 +79,15 @@ impl Repeats {
             self.early.insert(request.hash, (false, machine.charge(Kept::NfsRecord(0))?));
         }
         Ok(self.early.get(&request.hash).is_some_and(|(is_answered, _)| !is_answered))
+    }
+
+    /// Notes that a fence has failed the request, which may have made its change. The client
+    /// repeats the request, and may do that at this node.
+    pub(crate) fn note_interrupted(&mut self, request: NfsRequest, machine: &Arc<Client>) {
+        // The table's record of an earlier request of this kind must not count for this one.
+        if self.unconfirmed.iter().all(|other| other.request != request) {
+            self.early.extend(machine.charge_if_room(Kept::NfsRecord(0)).map(|charged| (request.hash, (false, charged))));
+        }
     }
 
     pub(crate) fn note_answered(&mut self, request: NfsRequest, sent_as: Sequence, status: Status, charged: Charged) {
@@ -123,5 +133,7 @@ mod tests {
         assert!(!repeats.may_be_repeated(remove("a"), machine).unwrap());
         assert_eq!(repeats.confirmed_by(sent_as(0)), [remove("a")]);
         assert_eq!(repeats.confirmed_by(sent_as(0)), []);
+        repeats.note_interrupted(remove("b"), machine);
+        assert!(repeats.may_be_repeated(remove("b"), machine).unwrap());
     }
 }

@@ -277,7 +277,10 @@ async fn live(
             ended = heeding => if let Err(error) = ended {
                 tracing::error!(%error, "the task that handles breaks and other notices failed; dropping all SMB connections");
             },
-            // This never matches, so it only runs beside the other two.
+            () = life.service.until_fenced_with_hung_call() => {
+                tracing::warn!("dropping all connections: the node is fenced while calls to its storage hang");
+            }
+            // This never matches, so it only runs beside the others.
             Some(()) = async { own.as_mut()?.keep_attached(&life.service).await } => {}
             () = stop.cancelled() => {}
         }

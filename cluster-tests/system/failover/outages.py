@@ -13,7 +13,7 @@ from harness import mounts
 from harness.host import equal, has, logged, run, start, until
 from harness.machines import NODES, ip
 from harness.raw import outcome
-from harness.raw_smb import Returning
+from harness.raw_smb import MAY_DELETE, NEW, RENAME, SET, Returning, Smb, new_name, setting
 from harness.runner import Checks
 from history.durable import FAILED, DurableFile
 from history.lab import HOSTS, POOL, STORAGES, Lab
@@ -66,7 +66,13 @@ def an_osd_is_away(lab: Lab) -> None:
 
 
 def the_metadata_server_is_away(lab: Lab) -> None:
-    costs_only_its_time(lab, "ceph-mds")
+    """A program on one machine leaves data unread, from a port that Ceph could have."""
+    with socket.create_server(("", 7000)) as listener:
+        idler = start(lab.own / "idler.log", *lab.machines[1], "bash", "-c", f"exec sleep 600 </dev/tcp/{mounts.ADDRESS}/7000")
+        with listener.accept()[0] as connection:
+            connection.sendall(b"unread")
+            costs_only_its_time(lab, "ceph-mds")
+        idler.kill()
 
 
 def goes_on_in_time(copy: DurableFile, available: DurableFile, begun: float) -> None:
@@ -93,6 +99,27 @@ def the_leader_loses_its_storage_network(lab: Lab) -> None:
         goes_on_in_time(*files, time.monotonic())
     logged(partial(lab.log, 2), "this node cannot reach Ceph")
     lab.await_fences("Ceph evicts client.")
+
+
+def a_rename_hangs_on_a_fenced_machine(lab: Lab) -> None:
+    """The hung call has its folder's lock and an intent, which must not block the other nodes."""
+    renamer = Smb("alice", "plain", HOSTS[1])
+    renamer.make_folder("renamed")
+    file = renamer.open("renamed/old", MAY_DELETE, NEW)
+    # After this, the mount has cached all that the node looks up before a rename.
+    for name in ("new", "old"):
+        renamer.name(file, f"renamed/{name}")
+    with lab.without_storage_network(2):
+        begun = time.monotonic()
+        renamer.send(SET, setting(file, RENAME, new_name("renamed/new", replace=False)))
+        equal(outcome(renamer.receive), "CLOSED")
+        for name in ("other", "old"):
+            Returning("plain", HOSTS[0]).surely(partial(Smb.put, path=f"renamed/{name}"))
+        waited = time.monotonic() - begun
+        print(f"        the other client has waited for {waited:.1f} s", flush=True)
+        assert waited < WAIT_MAX
+    lab.await_fences("Ceph evicts client.")
+    equal(sorted(os.listdir(lab.points[0] / "plain/renamed")), ["old", "other"])
 
 
 def a_machine_is_back_at_once(lab: Lab) -> None:
@@ -229,7 +256,7 @@ def checks() -> Checks:
         for node, address in zip(NODES, POOL, strict=True):
             lab.move(address, node)
         of_storage = (an_osd_is_away, the_metadata_server_is_away, the_pool_is_full, ceph_evicts_a_mount_by_itself)
-        of_one = (the_leader_loses_its_storage_network, a_machine_is_back_at_once, a_machine_goes_off_after_its_node_has_died)
+        of_one = (the_leader_loses_its_storage_network, a_rename_hangs_on_a_fenced_machine, a_machine_is_back_at_once, a_machine_goes_off_after_its_node_has_died)
         of_several = (two_machines_are_away_for_a_minute, all_machines_lose_their_power)
         for check in (*of_storage, *of_one, *of_several, a_machine_is_lost_with_two_metadata_servers):
             yield check.__name__, partial(check, lab)

@@ -58,8 +58,9 @@ impl Inode {
     pub async fn create(&self, caller: &mut Caller<'_>, name: &Name, guarded: bool, request: OpenRequest) -> Result<Created> {
         self.check_writable(&caller.token)?;
         let disposition = if guarded { CreateDisposition::Create } else { CreateDisposition::OpenIf };
-        let _intent = self.intend_making(caller, name).await?;
-        let created = self.share.open(caller, request.wanted(self.path_in_share().join(name), disposition)).await?;
+        let intent = self.intend_making(caller, name).await?;
+        let created = self.share.open(caller, request.wanted(self.path_in_share().join(name), disposition)).await;
+        let created = self.settle_making(caller, intent, created)?;
         let made = Inode { entry: Entry::File(Arc::clone(&created.open.handle)), writer: None, delegation: None, ..self.clone() };
         match made.record(caller).await {
             Ok(_) => Ok(created),

@@ -20,8 +20,9 @@ impl Inode {
         self.check_writable(&caller.token)?;
         let mut wanted = Wanted::new(self.path_in_share().join(&name), AccessMask::READ_ATTRIBUTES, CreateDisposition::Create);
         (wanted.options, wanted.posix) = (CreateOptions::DIRECTORY_FILE, Some(PosixOpen { mode, ..PosixOpen::default() }));
-        let _intent = self.intend_making_if_free(caller, &name).await?;
-        self.share.open(caller, wanted).await?.open.release(caller).await?;
+        let intent = self.intend_making_if_free(caller, &name).await?;
+        let created = self.share.open(caller, wanted).await;
+        self.settle_making(caller, intent, created)?.open.release(caller).await?;
         self.run(caller, Cost::Short, move |folder, _| Ok(Inode::of(&folder.share, folder.handle()?.entry(&name)?)?.recorded()?))
             .await
     }
@@ -42,7 +43,7 @@ impl Inode {
             return Err(Error::NotPrivileged);
         }
         let (path, maker) = (self.path().join(&name), Maker::new(&caller.service, &self.share));
-        let _intent = self.intend_making_if_free(caller, &name).await?;
+        let intent = self.intend_making_if_free(caller, &name).await?;
         let (made, folders) = loop {
             let (folder, token, of_request) = (self.clone(), Arc::clone(&caller.token), Arc::clone(&maker));
             let (name, path, target) = (name.clone(), path.clone(), target.clone());
@@ -53,7 +54,8 @@ impl Inode {
             };
             match self.change_folders(caller, &[self.id()], create).await {
                 Err(Error::File(FileError::Unavailable)) if maker.wait().await? => {}
-                made => break made?,
+                Err(error) => return self.settle_making(caller, intent, Err(error)),
+                Ok(made) => break made,
             }
         };
         caller.note_made(made.id())?;

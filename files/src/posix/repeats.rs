@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lease::{AskedChange, FileId, Folder, Intent, NameChange, NfsCommand, NfsRequest};
+use lease::{AskedChange, FileId, Folder, Intent, NameChange, NfsCommand, NfsRequest, Settlement};
 use storage::Extra;
 use tenure_sdk::StandingIntent;
 
@@ -53,6 +53,20 @@ impl Inode {
     pub(super) async fn intend_making_if_free(&self, caller: &mut Caller<'_>, name: &Name) -> Result<Option<StandingIntent>> {
         let is_taken = caller.waiter.nfs_request().is_some() && self.look_for(caller, name).await?.is_some();
         if is_taken { Ok(None) } else { self.intend_making(caller, name).await }
+    }
+
+    /// Ends the intent of a creation in this folder. A network file system may have made the entry
+    /// before it failed. The intent then stays in doubt, so that a repeat can claim the entry.
+    pub(super) fn settle_making<T>(&self, caller: &Caller<'_>, intent: Option<StandingIntent>, made: Result<T>) -> Result<T> {
+        let may_be_made = match &made {
+            Err(Error::File(FileError::Io(_))) => true,
+            Err(Error::File(FileError::NotFound | FileError::PathNotFound)) => caller.service.may_miss_files_of(&self.share),
+            Ok(_) | Err(_) => false,
+        };
+        if let Some(intent) = intent.filter(|_| may_be_made) {
+            intent.settle(Settlement::Unknown);
+        }
+        made
     }
 
     /// True if an earlier try of the client's request has made this entry, which has to be of this type and have this target.

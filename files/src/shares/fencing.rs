@@ -28,6 +28,8 @@ const BRICK_USED_WITHIN: Duration = Duration::from_secs(15);
 /// the opens of all its sessions.
 const READ_WITHIN: Duration = Duration::from_millis(50);
 const LOOK_EVERY: Duration = Duration::from_millis(2);
+/// A call that is older than this at a fence may not return until the storage is back.
+const HUNG_AFTER: Duration = Duration::from_secs(1);
 
 /// The part of a node that enters the orders of a fence in the log.
 pub trait FenceOrders: Debug + Send + Sync {
@@ -282,6 +284,28 @@ impl Shares {
 }
 
 impl Service {
+    /// Returns when a fence begins while a call of this incarnation hangs. The service then refuses
+    /// all changes, and the caller has to register a new incarnation.
+    ///
+    /// The thread of a hung call keeps its folder's lock and its intent, which would block the
+    /// other nodes even after the fence. A new incarnation moves both into the quarantine, which
+    /// the fence ends.
+    #[doc(hidden)]
+    pub async fn until_fenced_with_hung_call(&self) {
+        let Fencing { calls, suspension, .. } = &self.shares.fencing;
+        let mut suspension = suspension.subscribe();
+        // The fence that has ended the previous incarnation must not end this one too.
+        while suspension.wait_for(|now| !now.by_fence).await.is_ok() && suspension.wait_for(|now| now.by_fence).await.is_ok() {
+            let fenced_at = Instant::now();
+            while self.shares.is_suspended() {
+                if calls.work_before(fenced_at).iter().any(|(_, begun)| *begun > self.begun && begun.elapsed() >= HUNG_AFTER) {
+                    return self.refuse_changes();
+                }
+                tokio::time::sleep(RETURN_WITHIN).await;
+            }
+        }
+    }
+
     /// True if a fence, or the node's own reset of its connections, may have failed a call to this share. Another node can then do the request.
     #[doc(hidden)]
     pub fn is_cut_off_from(&self, share: &Share) -> bool {

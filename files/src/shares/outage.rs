@@ -120,6 +120,12 @@ impl Shares {
         self.is_ceph_daemon_away.store(is_away, Ordering::Relaxed);
     }
 
+    /// True while a daemon of Ceph answers no node.
+    #[doc(hidden)]
+    pub fn is_ceph_daemon_away(&self) -> bool {
+        self.is_ceph_daemon_away.load(Ordering::Relaxed)
+    }
+
     fn outage_of(&self, volume: VolumeId) -> Outage {
         self.with_id(volume.get()).map(|slot| *slot.outage.lock()).unwrap_or_default()
     }
@@ -178,8 +184,7 @@ impl Shares {
         // A busy mount of CephFS is slow to write, but still answers the supervisor. The node is
         // not blamed for that, because an eviction would discard the mount's unstored writes.
         let is_stuck = slot.supervisor_thread.oldest_job().is_some_and(|begun| begun.elapsed() >= TRY_AFTER);
-        let is_excused =
-            matches!(slot.storage(), Some(Storage::Ceph(_))) && (!is_stuck || self.is_ceph_daemon_away.load(Ordering::Relaxed));
+        let is_excused = matches!(slot.storage(), Some(Storage::Ceph(_))) && (!is_stuck || self.is_ceph_daemon_away());
         match own {
             Some(_) => Round::Answers,
             None if elsewhere.contains(&true) && !is_excused => Round::HangsAlone,

@@ -16,8 +16,6 @@ use super::mounts::CephSession;
 use crate::config::FenceCommands;
 use crate::serve::program;
 
-/// The ports of Ceph's OSDs and metadata servers, by default.
-pub(super) const CEPH_PORTS: std::ops::RangeInclusive<u16> = 6800..=7568;
 /// The option with which a metadata server puts an evicted mount on the blocklist.
 const BLOCKLISTS: &str = "mds_session_blocklist_on_evict";
 /// Programs that run at a time. A node may have a mount for each of hundreds of shares.

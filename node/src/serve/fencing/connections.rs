@@ -47,7 +47,7 @@ pub(super) fn stuck() -> io::Result<BTreeMap<Connection, u64>> {
 
 /// The bytes that have arrived and that their process has not read, for each connection that has any. It blocks.
 pub(super) fn unread() -> io::Result<BTreeMap<Connection, u64>> {
-    Ok(all()?.into_iter().filter(|row| row.unread > 0).map(|row| (row.connection, row.unread)).collect())
+    Ok(all()?.into_iter().filter(|row| row.is_established && row.unread > 0).map(|row| (row.connection, row.unread)).collect())
 }
 
 /// The peers of the established connections. It blocks.

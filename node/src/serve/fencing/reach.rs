@@ -20,7 +20,6 @@ use tokio::net::TcpStream;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::ceph::CEPH_PORTS;
 use super::{FenceNode, connections};
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -38,6 +37,8 @@ pub(super) const CUT_MAX: Duration = Duration::from_secs(7);
 /// The node forgets a peer after this long without a connection, unless it is cut off from the
 /// peer.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(30);
+/// The ports of Ceph's OSDs and metadata servers, by default.
+const CEPH_PORTS: std::ops::RangeInclusive<u16> = 6800..=7568;
 const MONITOR_PORTS: [u16; 2] = [3300, 6789];
 const DAEMONS_MAX: usize = 256;
 /// Both versions of Ceph's protocol begin with these bytes.
@@ -64,8 +65,8 @@ impl Peers {
     async fn refresh(&mut self, members: &[String]) {
         let (now, connected) =
             (Instant::now(), spawn_blocking(connections::peers).await.ok().and_then(Result::ok).unwrap_or_default());
-        let is_node = |peer: &SocketAddr| members.iter().any(|member| member.ends_with(&format!(":{}", peer.port())));
-        let connected: BTreeSet<_> = connected.into_iter().filter(|peer| has_port_of_ceph(*peer) && !is_node(peer)).collect();
+        let connected: BTreeSet<_> =
+            connected.into_iter().filter(|peer| has_port_of_ceph(*peer) && !has_port_of_node(*peer, members)).collect();
         let greeting = greet(connected.iter().filter(|peer| !self.known.contains_key(peer)).copied().collect()).await;
         for peer in connected {
             let (seen, is_daemon) = self.known.entry(peer).or_insert((now, greeting.contains(&peer)));
@@ -82,6 +83,15 @@ impl Peers {
         let asked: BTreeSet<SocketAddr> = daemons.take(if asks_all { DAEMONS_MAX } else { 1 }).collect();
         &asked - &greet(asked.clone()).await
     }
+}
+
+/// True if a peer may be an OSD or a metadata server. The nodes' default port lies in their range.
+pub(super) fn may_be_ceph_server(peer: SocketAddr, members: &[String]) -> bool {
+    CEPH_PORTS.contains(&peer.port()) && !has_port_of_node(peer, members)
+}
+
+fn has_port_of_node(peer: SocketAddr, members: &[String]) -> bool {
+    members.iter().any(|member| member.ends_with(&format!(":{}", peer.port())))
 }
 
 fn has_port_of_ceph(peer: SocketAddr) -> bool {
@@ -144,7 +154,7 @@ impl FenceNode {
         }
     }
 
-    async fn other_members(&self) -> Vec<String> {
+    pub(super) async fn other_members(&self) -> Vec<String> {
         let members = self.coordinator.status().await.map(|status| status.members).unwrap_or_default().into_iter();
         members.filter(|member| member.node != self.coordinator.node()).map(|member| member.member.address).collect()
     }
@@ -181,6 +191,12 @@ impl FenceNode {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_is_no_server_of_ceph() {
+        let is_server = |port| may_be_ceph_server(([10, 0, 0, 2], port).into(), &["nas2:7101".to_owned()]);
+        assert_eq!([6800, 7101, 445].map(is_server), [true, false, false]);
+    }
 
     #[test]
     fn only_an_unbroken_cut_from_one_daemon_counts() {

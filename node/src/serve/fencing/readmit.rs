@@ -12,8 +12,8 @@ use smb::Shares;
 use smb::files::{CephMount, Storage, Threads};
 use tokio::time::{sleep, timeout};
 
-use super::ceph::CEPH_PORTS;
 use super::mounts::{CephSession, Mounts};
+use super::reach::may_be_ceph_server;
 use super::{FenceNode, connections};
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -28,8 +28,8 @@ impl FenceNode {
             sleep(LOOK_EVERY).await;
             let mut ready = BTreeSet::new();
             for (mount, session) in self.mounts_to_revive(server, &shares).await {
-                let looked = mount.clone();
-                let is_ready = threads.run(move || looked.is_evicted() == Ok(true) && has_nothing_to_send());
+                let (looked, members) = (mount.clone(), self.other_members().await);
+                let is_ready = threads.run(move || looked.is_evicted() == Ok(true) && has_nothing_to_send(&members));
                 if timeout(LOOK_EVERY, is_ready).await != Ok(true) {
                     continue;
                 }
@@ -74,6 +74,6 @@ impl FenceNode {
 }
 
 /// False while a write from before the eviction may still wait in a send queue.
-fn has_nothing_to_send() -> bool {
-    connections::unacknowledged().is_ok_and(|all| !all.keys().any(|connection| CEPH_PORTS.contains(&connection.peer.port())))
+fn has_nothing_to_send(members: &[String]) -> bool {
+    connections::unacknowledged().is_ok_and(|all| !all.keys().any(|connection| may_be_ceph_server(connection.peer, members)))
 }

@@ -3,7 +3,8 @@
 //! The stalled mount keeps its capabilities, so the share can hang on every node, and no node looks worse than the others. Only the machine at fault has
 //! messages from Ceph that nobody reads. A mount that merely waits goes on reading them, and an outage of Ceph sends none.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,8 +15,8 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
 use super::FenceNode;
-use super::ceph::CEPH_PORTS;
 use super::connections::{self, Connection};
+use super::reach::{greet, may_be_ceph_server};
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// How long a connection stays unread before its reader counts as stalled. The share has hung for 10 s before that.
@@ -26,12 +27,11 @@ const UNREAD_MAX: Duration = Duration::from_secs(2);
 struct Unread(BTreeMap<Connection, (u64, Instant)>);
 
 impl Unread {
-    /// Notes the present state. True if a connection has not been read for too long.
-    fn has_stalled(&mut self, unread: BTreeMap<Connection, u64>, now: Instant) -> bool {
+    /// Notes the present state. Returns the peers whose connections have been unread for too long.
+    fn stalled_peers(&mut self, unread: BTreeMap<Connection, u64>, now: Instant) -> BTreeSet<SocketAddr> {
         let since = |connection, bytes| self.0.get(&connection).filter(|(had, _)| *had <= bytes).map_or(now, |(_, since)| *since);
-        let of_ceph = unread.into_iter().filter(|(connection, _)| CEPH_PORTS.contains(&connection.peer.port()));
-        self.0 = of_ceph.map(|(connection, bytes)| (connection, (bytes, since(connection, bytes)))).collect();
-        self.0.values().any(|(_, since)| now - *since >= UNREAD_MAX)
+        self.0 = unread.into_iter().map(|(connection, bytes)| (connection, (bytes, since(connection, bytes)))).collect();
+        self.0.iter().filter(|(_, (_, since))| now - *since >= UNREAD_MAX).map(|(connection, _)| connection.peer).collect()
     }
 }
 
@@ -41,12 +41,16 @@ impl FenceNode {
         let mut unread = Unread::default();
         loop {
             sleep(LOOK_EVERY).await;
-            if !self.has_hung_fuse_mount(server, &shares).await {
+            // A stalled daemon of Ceph on this machine leaves its connections unread too.
+            if shares.is_ceph_daemon_away() || !self.has_hung_fuse_mount(server, &shares).await {
                 unread = Unread::default();
                 continue;
             }
             let now = spawn_blocking(connections::unread).await.ok().and_then(Result::ok).unwrap_or_default();
-            if unread.has_stalled(now, Instant::now()) {
+            let (mut peers, members) = (unread.stalled_peers(now, Instant::now()), self.other_members().await);
+            peers.retain(|peer| may_be_ceph_server(*peer, &members));
+            // Any program can use a port of that range, so the peer has to send Ceph's banner.
+            if !greet(peers).await.is_empty() {
                 match self.order(server, FenceOrder::Begin).await {
                     Ok(()) => {
                         self.tell(
@@ -78,14 +82,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_connection_to_ceph_that_nobody_reads_is_a_stall() {
-        for (port, queues, stalls) in [(6800, [10, 10, 30], true), (6800, [30, 10, 30], false), (445, [10, 10, 10], false)] {
-            let connection = Connection { local: ([10, 0, 0, 1], 40000).into(), peer: ([10, 0, 0, 9], port).into() };
+    fn only_a_connection_that_nobody_reads_is_a_stall() {
+        for (queues, stalls) in [([10, 10, 30], true), ([30, 10, 30], false)] {
+            let connection = Connection { local: ([10, 0, 0, 1], 40000).into(), peer: ([10, 0, 0, 9], 6800).into() };
             let (mut unread, begun) = (Unread::default(), Instant::now());
             let looks = (0..)
                 .zip(queues)
-                .map(|(look, bytes)| unread.has_stalled([(connection, bytes)].into(), begun + UNREAD_MAX / 2 * look));
-            assert_eq!(looks.collect::<Vec<_>>(), [false, false, stalls], "{port}: {queues:?}");
+                .map(|(look, bytes)| !unread.stalled_peers([(connection, bytes)].into(), begun + UNREAD_MAX / 2 * look).is_empty());
+            assert_eq!(looks.collect::<Vec<_>>(), [false, false, stalls], "{queues:?}");
         }
     }
 }
