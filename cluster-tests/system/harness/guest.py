@@ -2,6 +2,7 @@
 
 import contextlib
 import errno
+import functools
 import itertools
 import os
 import signal
@@ -12,7 +13,7 @@ from multiprocessing.connection import Client
 from pathlib import Path
 
 from harness import guest_calls
-from harness.host import PATIENCE, Result, equal, folder, start, until
+from harness.host import PATIENCE, Result, equal, folder, run, start, until
 from harness.machines import ip
 from harness.options import OPTIONS
 
@@ -42,6 +43,13 @@ cd {Path(__file__).resolve().parents[1]}
 """
 
 
+@functools.cache
+def xstate_library() -> Path:
+    library = folder("xstate") / "xstate.so"
+    run("cc", "-O2", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", "-Wl,-z,now", "-o", library, Path(__file__).with_name("xstate.c"))
+    return library
+
+
 def boot(number: int, script: str, taps: list[str], *options: str) -> tuple[subprocess.Popen[bytes], Path]:
     """Starts a guest like `guest`, on taps that exist. Returns its kernel's process too."""
     own = folder("guest")
@@ -49,7 +57,7 @@ def boot(number: int, script: str, taps: list[str], *options: str) -> tuple[subp
     (own / "init").chmod(0o755)
     links = [f"vec{index}:transport=tap,ifname={tap},depth=128,gro=1" for index, tap in enumerate(taps)]
     usual = f"root=/dev/root rootfstype=hostfs ro mem=1G uml_dir={own} con=null con0=null,fd:1 init={own}/init"
-    kernel = start(own / "console", "setsid", OPTIONS.kernel / "usr/bin/linux.uml", *usual.split(), *links, *options)
+    kernel = start(own / "console", "setsid", "env", f"LD_PRELOAD={xstate_library()}", OPTIONS.kernel / "usr/bin/linux.uml", *usual.split(), *links, *options)
     try:
         until("the guest has started", (own / "output").exists)
     except AssertionError:
