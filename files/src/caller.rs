@@ -119,6 +119,12 @@ pub trait Waiter: Debug + Send + Sync {
         false
     }
 
+    /// True if the client may have repeated this request through another node.
+    #[doc(hidden)]
+    fn has_moved(&self) -> bool {
+        false
+    }
+
     /// The client's session has an open that the client will not learn of. Only the end of the session closes it.
     fn disconnect(&self) {}
 
@@ -272,6 +278,12 @@ impl Caller<'_> {
             budget::note_refusal(&self.waiter.client().unwrap_or("unknown"));
             storage::Error::Exhausted.into()
         })
+    }
+
+    /// Fails if the client has moved to another node. A request can wake from a hung lookup long
+    /// after its repeat has succeeded, and would then undo the client's newer work.
+    pub(crate) fn check_not_moved(&self) -> Result<()> {
+        if self.waiter.has_moved() { Err(Error::Rejected(Rejection::Cancelled)) } else { Ok(()) }
     }
 
     /// Waits until the session may read one more folder of this share. Fails if the client has gone by then.

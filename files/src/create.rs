@@ -117,6 +117,9 @@ impl Share {
             let (Some(target), _descriptors) = find::find(caller, self, &wanted, &maker).await? else { continue };
             if target.made {
                 caller.note_made(target.handle.id())?;
+            } else {
+                // Nobody would close the open.
+                caller.check_not_moved()?;
             }
             // The node of the first request may be removing the file that it has made.
             let repeats_creation = wanted.replay && target.made;

@@ -71,6 +71,10 @@ impl Waiter for Patience {
         self.cancel.clone()
     }
 
+    fn has_moved(&self) -> bool {
+        self.peer.hurry.is_cancelled() || self.client.has_left.is_cancelled()
+    }
+
     fn nfs_request(&self) -> Option<NfsRequest> {
         self.request
     }

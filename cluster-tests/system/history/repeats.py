@@ -8,7 +8,7 @@ from harness import raw_nfs
 from harness.host import equal
 from harness.machines import NODES
 from harness.raw import outcome
-from harness.raw_nfs import HardMount, Reader
+from harness.raw_nfs import HardMount, Reader, opaque, operation, to, words
 from harness.raw_smb import MAY_WRITE, Returning, Smb
 from harness.runner import Checks
 
@@ -88,5 +88,33 @@ def check() -> None:
         repeat_changes_of_names(client)
 
 
+def late_first_tries() -> None:
+    with Lab(STORAGES["gluster"]) as lab:
+        lab.serve([SHARE])
+        lab.move(POOL[0], 2)
+        client = HardMount(1000, POOL[0])
+        top, names = client.handle(SHARE), ["emptied", "removed", "renamed"]
+        for name in names:
+            client.put(top, name, b"text")
+        requests = [
+            [*to(f"{SHARE}/emptied"), operation(raw_nfs.SETATTR, raw_nfs.NO_OPEN, words(1, 1 << 4), opaque(bytes(8)))],
+            [*to(top), operation(raw_nfs.REMOVE, opaque("removed"))],
+            [*to(top), operation(raw_nfs.SAVEFH), operation(raw_nfs.RENAME, opaque("renamed"), opaque("other"))],
+            [*to(top), operation(raw_nfs.CREATE, words(2), opaque("made"), raw_nfs.with_mode(0o755))],
+        ]
+        with lab.paused_mount(2):
+            for slot, request in enumerate(requests, 1):
+                client.send(*request, slot=slot)
+            # The node reads requests in order, so this answer shows that it has begun the others.
+            client.call(operation(raw_nfs.PUTROOTFH))
+            lab.move(POOL[0], 1)
+            client.reset()
+            equal(sorted(client.listing(top)), names)
+        # A node that stops in order finishes its requests.
+        lab.stop(2)
+        equal({name: client.read(f"{SHARE}/{name}") for name in client.listing(top)}, dict.fromkeys(names, b"text"))
+
+
 def checks() -> Checks:
     yield "an NFS client repeats its requests on the next node, and leaves nothing open", check
+    yield "requests that wake after their client has moved change nothing", late_first_tries
