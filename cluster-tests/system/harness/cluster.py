@@ -377,14 +377,25 @@ class Cluster(contextlib.ExitStack):
         self.settle()
 
     @contextlib.contextmanager
+    def dropping(self, node: int, hooks: list[str], peers: list[str], ports: tuple[str, ...] = ()) -> Iterator[None]:
+        """A machine drops the packets from these peers (`input`) or to them (`output`).
+
+        With `ports`, it drops only the packets to these TCP ports.
+        """
+        side = {"input": "saddr", "output": "daddr"}
+        chosen = f"{{ {', '.join(peers)} }}" + f" tcp dport {{ {', '.join(ports)} }}" * bool(ports)
+        chains = "".join(f"chain {hook} {{ type filter hook {hook} priority 0; ip {side[hook]} {chosen} drop; }}; " for hook in hooks)
+        run(*self.machines[node - 1], "nft", f"table ip cut {{ {chains}}}")
+        try:
+            yield
+        finally:
+            run(*self.machines[node - 1], "nft", "delete table ip cut")
+
+    @contextlib.contextmanager
     def partition(self, node: int, hooks: list[str]) -> Iterator[None]:
         """Drops the packets from the other nodes (`input`) or to them (`output`). Clients and the storage still reach the node."""
-        peers = ", ".join(host for host in self.hosts if host != self.host(node))
-        side = {"input": "saddr", "output": "daddr"}
-        chains = "".join(f"chain {hook} {{ type filter hook {hook} priority 0; ip {side[hook]} {{ {peers} }} drop; }}; " for hook in hooks)
-        run(*self.machines[node - 1], "nft", f"table ip cut {{ {chains}}}")
-        yield
-        run(*self.machines[node - 1], "nft", "delete table ip cut")
+        with self.dropping(node, hooks, [host for host in self.hosts if host != self.host(node)]):
+            yield
         self.settle()
 
     def mount_daemon(self, node: int) -> int:

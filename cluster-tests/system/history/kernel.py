@@ -22,7 +22,7 @@ REMOTE = (sys.executable, "-I", "-S", "-B", remote.__file__)
 # Ceph's program needs over ten seconds in a guest. So the host runs it, behind the storage's address.
 FENCE = f"[fence]\nceph = {json.dumps([*REMOTE, mounts.ADDRESS, 'ceph'])}\n"
 SCRIPT = """
-modprobe -qa -d /run crc32c ceph nf_tables
+modprobe -qa -d /run crc32c ceph iptable_filter xt_multiport
 ip link set vec0 down && ip link set vec0 name eth0 up
 ip route add {storage} via 10.0.0.100
 ip link set vec1 up && ip addr add {control}/24 dev vec1
@@ -73,6 +73,22 @@ class KernelLab(Lab):
         self.boot()
         ip("neigh flush dev lan", *(f"-n m{other} neigh flush dev eth0" for other in NODES if other != GUEST))
         self.start(node)
+
+    @contextlib.contextmanager
+    def dropping(self, node: int, hooks: list[str], peers: list[str], ports: tuple[str, ...] = ()) -> Iterator[None]:
+        """The guest's kernel has no nftables for IPv4."""
+        if node != GUEST:
+            with super().dropping(node, hooks, peers, ports):
+                yield
+            return
+        iptables, side = (*self.machines[GUEST - 1], "iptables-legacy"), {"input": "-s", "output": "-d"}
+        to_ports = ["-p", "tcp", "-m", "multiport", "--dports", ",".join(ports)] * bool(ports)
+        for hook in hooks:
+            run(*iptables, "-A", hook.upper(), side[hook], ",".join(peers), *to_ports, "-j", "DROP")
+        try:
+            yield
+        finally:
+            run(*iptables, "-F")
 
     @contextlib.contextmanager
     def paused_guest(self) -> Iterator[None]:

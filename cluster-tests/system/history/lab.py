@@ -88,11 +88,8 @@ class Lab(Cluster):
 
     @contextlib.contextmanager
     def without_storage_network(self, node: int) -> Iterator[None]:
-        run(*self.machines[node - 1], "nft", f"table ip storage {{ chain output {{ type filter hook output priority 0; ip daddr {mounts.ADDRESS} drop; }}; }}")
-        try:
+        with self.dropping(node, ["output"], [mounts.ADDRESS]):
             yield
-        finally:
-            run(*self.machines[node - 1], "nft", "delete table ip storage")
         self.settle()
 
     @contextlib.contextmanager
@@ -106,14 +103,11 @@ class Lab(Cluster):
                 yield
             return
         addresses = json.loads(run("ceph", "osd", "dump", "--format", "json"))["osds"][0]["public_addrs"]["addrvec"]
-        ports = ", ".join(one["addr"].rpartition(":")[2] for one in addresses)
-        for node in NODES:
-            run(*self.machines[node - 1], "nft", f"table ip osd {{ chain output {{ type filter hook output priority 0; tcp dport {{ {ports} }} drop; }}; }}")
-        try:
-            yield
-        finally:
+        ports = tuple(one["addr"].rpartition(":")[2] for one in addresses)
+        with contextlib.ExitStack() as cuts:
             for node in NODES:
-                run(*self.machines[node - 1], "nft", "delete table ip osd")
+                cuts.enter_context(self.dropping(node, ["output"], [mounts.ADDRESS], ports))
+            yield
 
     def await_fences(self, how: str) -> None:
         """Waits until `doctor` says this of each node's fence."""
