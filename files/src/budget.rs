@@ -41,8 +41,8 @@ use crate::posix::Searches;
 /// A waiting request checks the budget this often even if nothing is freed, because its limit may have risen.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// A client needs this much of a memory budget to log on, so it gets that even if the guests have
-/// used up their part.
-const LOGON_BYTES: u64 = 128 << 10;
+/// used up their part. It covers four connections, and leaves room for the tokens of a logon.
+const LOGON_BYTES: u64 = 156 << 10;
 
 static LEDGERS: [Ledger; BUDGETS] = [const {
     Ledger { used: AtomicU64::new(0), used_by_guests: AtomicU64::new(0), waiting: AtomicUsize::new(0), freed: Notify::const_new() }
@@ -143,8 +143,8 @@ fn is_fair(total: u64, used: u64, own: u64) -> bool {
 
 /// True if a client that has `held` may take `amount` more, while all clients together have `used`.
 ///
-/// On a small node one large message can exceed a fair part. So a client's first amount only has to
-/// leave a quarter of its size to clients with smaller messages.
+/// On a small node one large message can exceed a fair part. So a client that holds nothing may
+/// exceed its part, if a quarter of `amount` stays free for clients with smaller messages.
 fn may_take(total: u64, used: u64, held: u64, amount: u64) -> bool {
     is_fair(total, used + amount, held + amount) || held == 0 && used + amount + amount / 4 <= total
 }

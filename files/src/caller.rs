@@ -52,6 +52,22 @@ pub enum Purpose {
     Rename,
 }
 
+/// Tells a request that its client moves to another node.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct Departure {
+    /// Cancelled before the node gives up the address that the request has come to.
+    pub of_address: CancellationToken,
+    /// Cancelled once the node has let the client go.
+    pub of_client: CancellationToken,
+}
+
+impl Departure {
+    pub(crate) fn has_begun(&self) -> bool {
+        self.of_address.is_cancelled() || self.of_client.is_cancelled()
+    }
+}
+
 /// The front end's side of a request. The service reports its progress here, since protocols differ in what they tell a waiting client.
 pub trait Waiter: Debug + Send + Sync {
     /// The client's connection. None for the node's own work, which no share keeps out.
@@ -119,11 +135,15 @@ pub trait Waiter: Debug + Send + Sync {
         false
     }
 
-    /// True if the client may have repeated this request through another node.
+    /// The signs that the client may repeat this request through another node.
     #[doc(hidden)]
-    fn has_moved(&self) -> bool {
-        false
+    fn departure(&self) -> Option<&Departure> {
+        None
     }
+
+    /// The request has made its file or folder.
+    #[doc(hidden)]
+    fn note_made(&mut self) {}
 
     /// The client's session has an open that the client will not learn of. Only the end of the session closes it.
     fn disconnect(&self) {}
@@ -282,8 +302,8 @@ impl Caller<'_> {
 
     /// Fails if the client has moved to another node. A request can wake from a hung lookup long
     /// after its repeat has succeeded, and would then undo the client's newer work.
-    pub(crate) fn check_not_moved(&self) -> Result<()> {
-        if self.waiter.has_moved() { Err(Error::Rejected(Rejection::Cancelled)) } else { Ok(()) }
+    pub(crate) fn check_client_stays(&self) -> Result<()> {
+        if self.waiter.departure().is_some_and(Departure::has_begun) { Err(Error::Rejected(Rejection::Cancelled)) } else { Ok(()) }
     }
 
     /// Waits until the session may read one more folder of this share. Fails if the client has gone by then.

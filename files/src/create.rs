@@ -111,15 +111,15 @@ impl Share {
         if let Some(opened) = ask::ask_replay(caller, self, &wanted).await? {
             return again::replayed(caller, self, &wanted, opened).await;
         }
-        let (mut patience, maker) = (Patience::default(), Maker::new(&caller.service, self));
+        let (mut patience, maker) = (Patience::default(), Maker::new(&caller.service, self, caller.waiter.departure()));
         for _ in 0..TRIES_MAX {
             let mark = caller.service.names_mark();
             let (Some(target), _descriptors) = find::find(caller, self, &wanted, &maker).await? else { continue };
             if target.made {
                 caller.note_made(target.handle.id())?;
             } else {
-                // Nobody would close the open.
-                caller.check_not_moved()?;
+                // A client that has moved never learns of this open, so it would never close it.
+                caller.check_client_stays()?;
             }
             // The node of the first request may be removing the file that it has made.
             let repeats_creation = wanted.replay && target.made;

@@ -38,9 +38,9 @@ mod unstored;
 
 pub use self::terms::*;
 pub use audit::{AUDIT_TARGET, Audited};
-#[doc(hidden)]
-pub use caller::Purpose;
 pub use caller::{Caller, SilentWaiter, TooManyWaiting, Waiter};
+#[doc(hidden)]
+pub use caller::{Departure, Purpose};
 pub use config::{PIPES, ShareConfig};
 pub use create::{Created, PosixOpen, Reconnecting, Wanted};
 pub use error::{Error, Result};

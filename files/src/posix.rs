@@ -273,8 +273,8 @@ impl Inode {
         turn.run(self.run(caller, Cost::Long, |folder, _| Ok(folder.handle()?.entry_names()?))).await
     }
 
-    /// The smallest of the entries that `select` makes of this folder's names, as many as the node
-    /// has memory for.
+    /// The entries that `select` makes of this folder's names: the first in sort order, as many as
+    /// fit in memory.
     #[doc(hidden)]
     pub async fn window<T: Ord + Send + 'static>(
         &self,

@@ -20,7 +20,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use files::budget::{Kept, Memory};
-use files::{Audited, Caller, NoRoom, Origin, SessionTraffic, Waiter, waits};
+use files::{Audited, Caller, Departure, NoRoom, Origin, SessionTraffic, Waiter, waits};
 use identity::Token;
 use lease::{CreateGuid, Delegation, FileKey, NfsRequest, OpenId};
 use tokio_util::sync::CancellationToken;
@@ -50,6 +50,7 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 struct Patience {
     peer: Arc<Peer>,
     cancel: CancellationToken,
+    departure: Departure,
     audited: Vec<Audited>,
     no_room: Option<NoRoom>,
     client: Arc<Client>,
@@ -71,8 +72,13 @@ impl Waiter for Patience {
         self.cancel.clone()
     }
 
-    fn has_moved(&self) -> bool {
-        self.peer.hurry.is_cancelled() || self.client.has_left.is_cancelled()
+    fn departure(&self) -> Option<&Departure> {
+        Some(&self.departure)
+    }
+
+    /// The operation finishes during a drain, because a repeat would not set the new attributes.
+    fn note_made(&mut self) {
+        self.departure.of_address = CancellationToken::new();
     }
 
     fn nfs_request(&self) -> Option<NfsRequest> {
@@ -272,7 +278,9 @@ impl Compound {
         let charged = request.map(|_| client.machine.charge(Kept::NfsChange)).transpose()?;
         self.wish = export.as_ref().and_then(|export| self.begin_wish(&operation, &export.share));
         let (peer, cancel, wish) = (Arc::clone(&self.peer), self.cancel.clone(), self.wish);
-        let mut waiter = Patience { peer, cancel, audited: Vec::new(), no_room: None, client: Arc::clone(&client), request, wish };
+        let departure = Departure { of_address: peer.hurry.clone(), of_client: client.has_left.clone() };
+        let mut waiter =
+            Patience { peer, cancel, departure, audited: Vec::new(), no_room: None, client: Arc::clone(&client), request, wish };
         let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
         let mut done = match operation {
             Operation::Sequence(_) => Err(Status::SEQUENCE_POS),

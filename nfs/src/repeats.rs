@@ -84,7 +84,7 @@ impl Repeats {
     /// Notes that a fence has failed the request, which may have made its change. The client
     /// repeats the request, and may do that at this node.
     pub(crate) fn note_interrupted(&mut self, request: NfsRequest, machine: &Arc<Client>) {
-        // The table's record of an earlier request of this kind must not count for this one.
+        // If the table still remembers an equal earlier request, the repeat would claim its success.
         if self.unconfirmed.iter().all(|other| other.request != request) {
             self.early.extend(machine.charge_if_room(Kept::NfsRecord(0)).map(|charged| (request.hash, (false, charged))));
         }

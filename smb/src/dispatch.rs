@@ -75,7 +75,7 @@ async fn receive(
     };
     connection.room.take_more(&mut held, arrived.paid()).await;
     let Requests { frame, sealed, elements } = arrived;
-    // Decryption has copied the frame, so the charge joins the frame only now.
+    // The charge is attached after the decryption, which replaces the buffer.
     let frame = buffers::counted(frame, of_request);
     let longest: usize = elements.iter().map(|(header, range)| longest_response(header, range.len())).sum();
     let memory = connection.memory.for_response(longest.min(FRAME_BYTES_MAX)).await;

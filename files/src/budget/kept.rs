@@ -135,7 +135,8 @@ impl Client {
     /// Charges this client for an SMB session or an NFS client id.
     #[doc(hidden)]
     pub fn charge_session(self: &Arc<Self>, is_guest: bool) -> Result<Vec<Charged>, OverBudget> {
-        // In this order a guest never seems to have a logon, and a user has one for the last charge.
+        // A client counts as logged on if it has more sessions than guest sessions. So the guest
+        // session is charged first, and the memory last.
         let kept = is_guest.then_some(Kept::GuestInTable).into_iter().chain([Kept::SessionInTable, Kept::Session]);
         kept.map(|kept| self.charge(kept)).collect()
     }

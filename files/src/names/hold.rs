@@ -71,8 +71,8 @@ impl Share {
     ) -> Result<()> {
         let intent = if let By::Open(open) = by { intent.through(caller.session, open) } else { intent };
         let intent = intent.asked_by(caller.waiter.nfs_request());
-        // A needless intent would hide the outcome of the repeat from the table's record.
-        caller.check_not_moved()?;
+        // The table reports a request's newest intent, so a late one would hide the repeat's result.
+        caller.check_client_stays()?;
         let path = Arc::clone(&intent.path);
         let syncs = matches!(by, By::Nfs) || self.config().continuously_available;
         // A replaced file loses its blocks in the rename, since nobody has it open.
@@ -90,9 +90,9 @@ impl Share {
             caller.answer_to(pending).await?;
             let intent = service.table.standing_intent(request.sequence);
             // The table knows the intent now, so a client that moves after this check waits for it.
-            caller.check_not_moved()?;
+            caller.check_client_stays()?;
             // Without an open, the table cannot refuse the change of an SMB session that has ended.
-            if matches!(by, By::Unopened) && caller.waiter.has_gone() {
+            if matches!(by, By::Unopened | By::Smb) && caller.waiter.has_gone() {
                 return Err(Error::Rejected(Rejection::Cancelled));
             }
             if matches!(by, By::Unopened) && !service.holds_unopened(request).await {

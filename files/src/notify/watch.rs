@@ -180,7 +180,7 @@ impl Watch {
             if growth == 0 || state.growth.is_some() {
                 state.names = names;
             } else {
-                // One rename would otherwise multiply the memory of all watches of a folder.
+                // The client has no room for the longer path, so the watch ends.
                 state.ended = true;
                 self.told.notify_one();
             }

@@ -145,7 +145,7 @@ impl Open {
         let cost = if needed_sync == NeededSync::None { cost } else { Cost::Long };
         let (mut holds, range) = (ANSWER_HOLDS, if let Operation::Write { range } = operation { *range } else { None });
         loop {
-            caller.check_not_moved()?;
+            caller.check_client_stays()?;
             let (service, share) = (Arc::clone(&caller.service), Arc::clone(&self.share));
             let begin = || service.shares.fencing.calls.begin(&self.key, caller.session, asked);
             let call = match share.volume.mount().is_remote().then(begin) {

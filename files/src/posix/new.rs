@@ -42,7 +42,7 @@ impl Inode {
         if is_device && self.share.acts_as_owner(&caller.token, 0)? != Some(true) {
             return Err(Error::NotPrivileged);
         }
-        let (path, maker) = (self.path().join(&name), Maker::new(&caller.service, &self.share));
+        let (path, maker) = (self.path().join(&name), Maker::new(&caller.service, &self.share, caller.waiter.departure()));
         let intent = self.intend_making_if_free(caller, &name).await?;
         let (made, folders) = loop {
             let (folder, token, of_request) = (self.clone(), Arc::clone(&caller.token), Arc::clone(&maker));
@@ -78,6 +78,7 @@ impl Inode {
         folders: &[FileId],
         change: impl FnOnce() -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
+        caller.check_client_stays()?;
         let (service, _underway) = (Arc::clone(&caller.service), caller.service.changes.token());
         let changed = caller.run(&self.share, Cost::Long, move || service.allows().then(change).transpose()).await;
         if changed.as_ref().is_ok_and(Option::is_some) || matches!(changed, Err(FileError::Io(_))) {

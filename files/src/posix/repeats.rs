@@ -30,7 +30,8 @@ impl Service {
 
 impl Caller<'_> {
     /// Tells the table which entry the client's request has made. It arrives before any other report of that entry.
-    pub(crate) fn note_made(&self, file: FileId) -> Result<()> {
+    pub(crate) fn note_made(&mut self, file: FileId) -> Result<()> {
+        self.waiter.note_made();
         let Some(request) = self.waiter.nfs_request() else { return Ok(()) };
         Ok(self.service.table.defer_nfs_command(&NfsCommand::Made { request, file }).map(drop)?)
     }
@@ -39,22 +40,21 @@ impl Caller<'_> {
 impl Inode {
     /// Tells the table that the client's request is about to make this entry of the folder. The result has to live until the entry is reported.
     pub(super) async fn intend_making(&self, caller: &mut Caller<'_>, name: &Name) -> Result<Option<StandingIntent>> {
-        caller.check_not_moved()?;
+        caller.check_client_stays()?;
         let Some(request) = caller.waiter.nfs_request() else { return Ok(None) };
         let (folder, path) = (Folder::from(self.key()), self.path().join(name).to_string().into());
         let intent = Intent::new(folder.key(), path, folder.id, NameChange::Make).of_folder(true).asked_by(Some(request));
         let pending = caller.service.table.begin_intent(Arc::new(intent))?;
         let sequence = pending.request().sequence;
         caller.answer_to(pending).await?;
-        let intent = caller.service.table.standing_intent(sequence);
-        caller.check_not_moved().map(|()| Some(intent))
+        Ok(Some(caller.service.table.standing_intent(sequence)))
     }
 
     /// Announces an intent to create `name`, unless the name exists. A retry of the request would
     /// otherwise remove an entry that another client uses as a lock.
     pub(super) async fn intend_making_if_free(&self, caller: &mut Caller<'_>, name: &Name) -> Result<Option<StandingIntent>> {
         let is_taken = caller.waiter.nfs_request().is_some() && self.look_for(caller, name).await?.is_some();
-        if is_taken { caller.check_not_moved().map(|()| None) } else { self.intend_making(caller, name).await }
+        if is_taken { Ok(None) } else { self.intend_making(caller, name).await }
     }
 
     /// Ends the intent of a creation in this folder. A network file system may have made the entry

@@ -140,9 +140,9 @@ fn possible_bins(volume: &Volume, top: &[String]) -> storage::Result<Vec<SmbPath
     let below = |folders: Vec<SmbPath>, is_meant: &dyn Fn(&Name) -> bool| {
         let mut found = Vec::new();
         for folder in folders {
-            match volume.open_existing(&folder).and_then(|folder| folder.window(|name| is_meant(name).then(|| name.clone()))) {
+            match volume.open_existing(&folder).and_then(|folder| folder.names_where(is_meant)) {
                 Err(NotFound | PathNotFound | storage::Error::NotDirectory | storage::Error::AccessDenied) => {}
-                names => found.extend(names?.entries.iter().map(|name| folder.join(name))),
+                names => found.extend(names?.iter().map(|name| folder.join(name))),
             }
         }
         storage::Result::Ok(found)

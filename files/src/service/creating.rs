@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::Service;
+use crate::caller::Departure;
 use crate::error::{Error, Result};
 use crate::share::Share;
 
@@ -40,6 +41,7 @@ pub(crate) struct Maker {
     /// None on a share with early answers, which grants no leases on folders.
     volume: Option<VolumeId>,
     folder: Mutex<Option<Use>>,
+    departure: Option<Departure>,
 }
 
 #[derive(Debug)]
@@ -58,9 +60,9 @@ impl Drop for Use {
 }
 
 impl Maker {
-    pub(crate) fn new(service: &Arc<Service>, share: &Share) -> Arc<Maker> {
+    pub(crate) fn new(service: &Arc<Service>, share: &Share, departure: Option<&Departure>) -> Arc<Maker> {
         let volume = (!share.config().early_answers).then(|| share.volume.id());
-        Arc::new(Maker { service: Arc::clone(service), volume, folder: Mutex::default() })
+        Arc::new(Maker { service: Arc::clone(service), volume, folder: Mutex::default(), departure: departure.cloned() })
     }
 
     /// True if the request may make the file with this path in this folder. If not, it has to [`wait`](Maker::wait). It does not block.
@@ -73,7 +75,7 @@ impl Maker {
             Use { folder, intent, is_awaited: false, _underway: self.service.changes.token() }
         });
         known.is_awaited = known.intent.as_ref().is_some_and(|intent| *intent.answer.borrow() != Some(Ok(())));
-        !known.is_awaited && self.service.allows()
+        !known.is_awaited && self.service.allows() && !self.departure.as_ref().is_some_and(Departure::has_begun)
     }
 
     /// Waits for the table after [`announce`](Maker::announce) has said no. False if the request has not failed for that reason.

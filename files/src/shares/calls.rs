@@ -145,9 +145,13 @@ impl Calls {
         self.0.lock().evictable = volumes;
     }
 
+    pub(super) fn is_evictable(&self, volume: VolumeId) -> bool {
+        self.0.lock().evictable.contains(&volume)
+    }
+
     /// Reports a change that has returned late. On an evictable mount it has landed in time, because an eviction would have failed it.
     pub(crate) fn report_late(&self, share: &ShareConfig, path: &str, range: Option<ByteRange>, took: Duration) {
-        if self.0.lock().evictable.contains(&share.volume) {
+        if self.is_evictable(share.volume) {
             return;
         }
         let share = share.name.as_str();

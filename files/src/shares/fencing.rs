@@ -28,7 +28,7 @@ const BRICK_USED_WITHIN: Duration = Duration::from_secs(15);
 /// the opens of all its sessions.
 const READ_WITHIN: Duration = Duration::from_millis(50);
 const LOOK_EVERY: Duration = Duration::from_millis(2);
-/// A call that is older than this at a fence may not return until the storage is back.
+/// During a fence, a call of this age counts as hung.
 const HUNG_AFTER: Duration = Duration::from_secs(1);
 
 /// The part of a node that enters the orders of a fence in the log.
@@ -298,7 +298,10 @@ impl Service {
         while suspension.wait_for(|now| !now.by_fence).await.is_ok() && suspension.wait_for(|now| now.by_fence).await.is_ok() {
             let fenced_at = Instant::now();
             while self.shares.is_suspended() {
-                if calls.work_before(fenced_at).iter().any(|(_, begun)| *begun > self.begun && begun.elapsed() >= HUNG_AFTER) {
+                let work = calls.work_before(fenced_at);
+                let hangs = work.iter().any(|(_, begun)| *begun > self.begun && begun.elapsed() >= HUNG_AFTER);
+                // A call that no eviction ends has to keep its lock, because it can still land.
+                if hangs && work.iter().all(|(volume, _)| calls.is_evictable(*volume)) {
                     return self.refuse_changes();
                 }
                 tokio::time::sleep(RETURN_WITHIN).await;

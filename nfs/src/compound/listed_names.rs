@@ -76,7 +76,7 @@ impl Listings {
     pub(super) fn put(&self, page: Page, window: Window<(u64, Name)>, read_at: Instant) -> Names {
         let (names, bytes) = (Names { entries: window.entries, is_last: window.is_last }, window.bytes as u64);
         let (of_page, mut kept) = (names.of_page(page), self.0.lock());
-        // A new listing has to show the files that were made since the folder's older windows.
+        // A window that is older than the folder's newest listing may lack new files, so it goes.
         if kept.iter().any(|window| window.folder == page.folder && window.after == 0 && window.read_at > read_at) {
             return of_page;
         }

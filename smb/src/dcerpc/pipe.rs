@@ -108,7 +108,7 @@ impl Pipe {
     pub(crate) async fn write(&mut self, server: (&Config, &Shares), client: Client<'_>, bytes: &[u8]) -> Result<(), NtStatus> {
         self.written.send_replace(());
         let written = self.process_input(server, client, bytes).await;
-        // The rest of the input would keep the whole buffer alive, which its capacity does not show.
+        // The unread rest pins the whole allocation, but `capacity` counts only its own part.
         self.input = BytesMut::from(&self.input[..]);
         let buffered = self.association.as_ref().map_or(0, Association::buffered_bytes)
             + self.input.capacity()

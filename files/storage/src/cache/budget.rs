@@ -36,7 +36,8 @@ impl Reservation {
         Reservation::take(&BYTES, bytes, cache_bytes())
     }
 
-    /// Reserves more for a listing that has `held` bytes. A listing leaves as much as it holds.
+    /// Reserves more for a listing that has `held` bytes. As many have to stay free, so one
+    /// listing gets at most half of the budget.
     pub(crate) fn for_window(bytes: usize, held: usize) -> Option<Reservation> {
         Reservation::take(&WINDOW_BYTES, bytes, BYTES_ALLOWED.load(Ordering::Relaxed).saturating_sub(held))
     }

@@ -85,7 +85,7 @@ impl Handle {
     #[doc(hidden)]
     pub fn check_allocation(&self, bytes: u64) -> Result<()> {
         let facts = self.refresh(self.data()?)?;
-        // The check after the emptying wants room for the metadata of all blocks.
+        // This includes the metadata of all blocks, as `allocate` will after the truncation.
         let missing = bytes.saturating_add(bytes / DATA_BYTES_PER_METADATA_BYTE).saturating_sub(allocated(&facts));
         self.check_free(missing, &facts).and_then(|()| self.make_room(bytes))
     }

@@ -17,7 +17,7 @@ use crate::volume::Volume;
 
 /// How long the node searches for a file whose record is wrong.
 const SEARCH_FOR: Duration = Duration::from_secs(5);
-/// A search keeps one waiting folder for this many bytes of the node's caches, and skips others.
+/// A search queues at most `cache_bytes()` divided by this many folders, and skips the rest.
 const CACHE_BYTES_PER_FOLDER: usize = 512;
 
 impl Volume {

@@ -163,9 +163,10 @@ impl Handle {
                 window.add(&name, name.clone());
             }
         }
-        let Window { entries, is_last, reserved, .. } = window.finish();
+        let Window { entries, is_last, mut reserved, .. } = window.finish();
         let rest_after = entries.last().filter(|_| !is_last).cloned();
-        let mut contents = BinContents { is_old, rest_after, _reserved: reserved, ..BinContents::default() };
+        let mut contents = BinContents { is_old, rest_after, ..BinContents::default() };
+        let count = entries.len().max(1);
         for name in entries {
             match contents.add(&folder, name, age) {
                 // The bin's user has restored or deleted the entry meanwhile.
@@ -173,7 +174,9 @@ impl Handle {
                 Err(error) => return Err(error),
             }
         }
-        Ok(contents)
+        // The walk keeps these contents while it is in subfolders, so the rest goes to listings.
+        reserved.truncate(reserved.len() * (contents.expired.len() + contents.folders.len()) / count);
+        Ok(BinContents { _reserved: reserved, ..contents })
     }
 
     /// True if this file was moved into a bin more than this time ago, or if this is a folder.

@@ -1,7 +1,7 @@
 //! Reads a folder of any size in sorted parts, within bounded memory.
 //!
 //! The host lists a folder in no useful order. So each part costs one reading of the whole folder,
-//! which keeps the smallest entries that fit.
+//! which keeps as many of the first entries in sort order as fit.
 
 use std::collections::BinaryHeap;
 
@@ -17,7 +17,7 @@ const STEP_BYTES: usize = 256 << 10;
 /// The memory of an entry besides its name and a sort key of the same length.
 const ENTRY_BYTES: usize = 112;
 
-/// The smallest of the entries that a caller has selected from a folder.
+/// The first of a folder's selected entries in sort order, as many as fit in memory.
 #[derive(Debug)]
 pub struct Window<T> {
     /// The entries in ascending order.
@@ -76,13 +76,19 @@ impl<T: Ord> WindowBuilder<T> {
 }
 
 impl Handle {
-    /// Reads this folder, and returns the smallest of the entries that `select` makes of its names.
+    /// Reads this folder, and returns the first of the entries that `select` makes of its names.
     #[doc(hidden)]
     pub fn window<T: Ord>(&self, mut select: impl FnMut(&Name) -> Option<T>) -> Result<Window<T>> {
         self.want_names();
         let mut window = WindowBuilder::new(usize::MAX);
         self.as_directory()?.list(|name, _| select(&name).into_iter().for_each(|entry| window.add(&name, entry)))?;
         Ok(window.finish())
+    }
+
+    /// All names in this folder that `is_meant` accepts. The others take no memory.
+    #[doc(hidden)]
+    pub fn names_where(&self, is_meant: impl Fn(&Name) -> bool) -> Result<Vec<Name>> {
+        self.as_directory()?.names()?.filter(|name| name.as_ref().map_or(true, &is_meant)).collect()
     }
 
     /// True if this folder has an entry that a client may see.
