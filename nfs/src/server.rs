@@ -159,7 +159,7 @@ async fn accept(listener: TcpListener, port: Arc<Port>) {
         };
         // Without a life the connection is dropped, and the client tries again.
         let Some(life) = port.lives.borrow().clone() else { continue };
-        let Some(descriptors) = Descriptors::for_connection(pool.descriptors_of(&stream), &peer) else { continue };
+        let Some(descriptors) = Descriptors::for_connection(pool.note_accepted(&stream), &peer) else { continue };
         let Ok(charged) = Client::at(peer.ip()).charge(Kept::Connection) else { continue };
         let (host, mut counted) = (host(peer.ip()), counts.lock());
         if counted.values().sum::<usize>() >= CONNECTIONS_MAX || counted.get(&host) >= Some(&CONNECTIONS_PER_ADDRESS_MAX) {

@@ -55,7 +55,7 @@ impl Acceptor {
                     continue;
                 }
             };
-            let Some(descriptors) = Descriptors::for_connection(self.pool.descriptors_of(&stream), &peer) else { continue };
+            let Some(descriptors) = Descriptors::for_connection(self.pool.note_accepted(&stream), &peer) else { continue };
             let Ok(charged) = Client::at(peer.ip()).charge(Kept::Connection) else { continue };
             // Without a life the connection is dropped, and the client tries another node.
             if let Some(life) = self.life.borrow().clone() {

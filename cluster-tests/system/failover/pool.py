@@ -70,10 +70,15 @@ def check_an_address_expires_before_it_moves_and_silent_clients_are_reset() -> N
             # Longer than the pause between two reports of connections.
             time.sleep(2)
             with cluster.fault(fault, 2):
+                # Only the kernel of the hung node knows these connections.
+                unaccepted = [socket.create_connection((V4, 445), timeout=20) for _ in range(20 * (fault == "hang"))]
+                for connection in unaccepted:
+                    connection.sendall(b"\0")
                 until("another node has an address", lambda: set(holders(V4) + holders(V6)) - {2})
                 assert 2 not in holders(V4) + holders(V6)
                 assert all(map(is_reset, silent))
                 assert "expires" not in ip("-n m2 -6 route") and "fd00::/64" in ip("-n m2 -6 route")
+            assert all(map(is_reset, unaccepted))
 
 
 def check_a_node_that_has_lost_the_cluster_resets_its_clients() -> None:

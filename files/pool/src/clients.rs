@@ -1,7 +1,7 @@
 //! Connections to pool addresses, and how they end when their address moves.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 
@@ -41,11 +41,21 @@ pub fn reset(socket: impl AsFd) {
 }
 
 impl Pool {
-    /// The descriptors that a connection takes. The pool keeps a second one of each connection to its addresses.
+    /// Lets a new connection be closed even after its address has left the machine. Returns the
+    /// descriptors that the connection takes: the pool keeps a second one for its addresses.
     #[doc(hidden)]
-    pub fn descriptors_of(&self, stream: &TcpStream) -> u64 {
-        let is_elsewhere = |local: SocketAddr| self.addresses().iter().all(|address| address.ip != local.ip().to_canonical());
-        if stream.local_addr().is_ok_and(is_elsewhere) { 1 } else { OF_CONNECTION }
+    pub fn note_accepted(&self, stream: &TcpStream) -> u64 {
+        if stream.local_addr().is_ok_and(|local| !self.has_address(local.ip().to_canonical())) {
+            return 1;
+        }
+        if let Err(error) = setsockopt(stream, sockopt::IpTransparent, &true) {
+            tracing::debug!(%error, "a client may not learn that the node has closed its connection");
+        }
+        OF_CONNECTION
+    }
+
+    fn has_address(&self, ip: IpAddr) -> bool {
+        self.addresses().iter().any(|address| address.ip == ip)
     }
 
     /// Serves a connection until its address moves. One to another address is served until `closing`.
@@ -62,6 +72,13 @@ impl Pool {
         let (local, peer) = (canonical(stream.local_addr()?), canonical(stream.peer_addr()?));
         let handover = self.holdings.borrow().held.get(&local.ip()).map(|(_, handover)| handover.clone());
         let Some(Handover { leaving, serving, moved }) = handover else {
+            let has_held = self.holdings.borrow().given_up.contains(&local.ip());
+            if has_held && self.has_address(local.ip()) {
+                // The kernel has accepted the connection just before the address left. No other
+                // node knows the connection, so its client would wait until its own timeout.
+                reset(&stream);
+                return Ok(());
+            }
             let shut_down = serve(stream, closing).await;
             shut_down();
             return Ok(());

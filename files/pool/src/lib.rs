@@ -15,7 +15,7 @@ mod network;
 mod owned;
 mod reports;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -108,6 +108,8 @@ pub struct Holdings {
     /// Connections to pool addresses, each under a number that is used once.
     pub clients: BTreeMap<u64, Arc<Client>>,
     held: BTreeMap<IpAddr, (PoolAddress, Handover)>,
+    /// The addresses that have left the machine at least once.
+    given_up: BTreeSet<IpAddr>,
     client_last: u64,
 }
 

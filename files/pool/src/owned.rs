@@ -61,7 +61,10 @@ impl OwnedAddress {
             () = &mut accept => {}
         }
         self.remove().await;
-        self.pool.holdings.send_modify(|holdings| drop(holdings.held.remove(&ip)));
+        self.pool.holdings.send_modify(|holdings| {
+            holdings.held.remove(&ip);
+            holdings.given_up.insert(ip);
+        });
         ended
     }
 
