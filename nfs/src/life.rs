@@ -131,7 +131,9 @@ impl Life {
     pub(crate) async fn end(&self, client: &Arc<Client>) {
         self.forget(client);
         let unconfirmed = client.repeats.lock().take_unconfirmed();
-        unconfirmed.into_iter().for_each(|request| self.service.forget_change(request));
+        for request in unconfirmed {
+            self.service.forget_change(request);
+        }
         self.revoke(client, |_| true).await;
         self.detach(client).await;
     }

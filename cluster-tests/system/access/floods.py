@@ -22,7 +22,15 @@ from harness.cluster import EXPORTED, UIDS, Cluster, put
 from harness.host import PATIENCE, equal, until
 from harness.raw import Connection, Refused, outcome
 from harness.raw_nfs import NO_OPEN, SLOTS, Nfs, opaque, operation, to, words
-from harness.raw_smb import ANONYMOUS, MAY_LOOK, MAY_READ, Smb, create_request, durable_lease, wide
+from harness.raw_smb import (
+    ANONYMOUS,
+    MAY_LOOK,
+    MAY_READ,
+    Smb,
+    create_request,
+    durable_lease,
+    wide,
+)
 from harness.runner import Checks
 
 from access.ways import TRUSTED

@@ -13,7 +13,16 @@ from harness import mounts
 from harness.host import equal, has, logged, run, start, until
 from harness.machines import NODES, ip
 from harness.raw import outcome
-from harness.raw_smb import MAY_DELETE, NEW, RENAME, SET, Returning, Smb, new_name, setting
+from harness.raw_smb import (
+    MAY_DELETE,
+    NEW,
+    RENAME,
+    SET,
+    Returning,
+    Smb,
+    new_name,
+    setting,
+)
 from harness.runner import Checks
 from history.durable import FAILED, DurableFile
 from history.lab import HOSTS, POOL, STORAGES, Lab

@@ -221,9 +221,10 @@ impl State {
         }
         self.bytes += CHANGE_BYTES + 2 * change.name.encode_utf16().count();
         let fits = self.changes.len() < CHANGES_MAX && self.bytes <= watch.budget.min(CHANGES_BYTES_MAX);
-        match fits.then(|| watch.charged.charge_if_room(Kept::Change(change.name.len()))).flatten() {
-            Some(charged) => self.changes.push((change, charged)),
-            None => (self.changes, self.overflowed) = (Vec::new(), true),
+        if fits && let Some(charged) = watch.charged.charge_if_room(Kept::Change(change.name.len())) {
+            self.changes.push((change, charged));
+        } else {
+            (self.changes, self.overflowed) = (Vec::new(), true);
         }
     }
 }

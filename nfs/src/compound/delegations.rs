@@ -150,13 +150,12 @@ impl Compound {
         }
         let delegations = &mut client.states.lock().delegations;
         let part = &mut delegations.check(id, Some(&file))?.part;
-        let open = match part.open.clone().filter(|open| open.share.is_current()) {
-            Some(open) => open,
-            None => {
-                let resumed = inode.resume(part.id, Part::rights(part.access | READ))?;
-                resumed.charge_to(&client.machine);
-                Arc::clone(part.open.insert(resumed))
-            }
+        let open = if let Some(open) = part.open.clone().filter(|open| open.share.is_current()) {
+            open
+        } else {
+            let resumed = inode.resume(part.id, Part::rights(part.access | READ))?;
+            resumed.charge_to(&client.machine);
+            Arc::clone(part.open.insert(resumed))
         };
         delegations.in_use.insert(id.other, Instant::now());
         Ok(open)

@@ -4,21 +4,19 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use files::Shares;
 use files::budget::{Charged, Kept};
+use files::{Origin, Shares};
 use identity::Token;
 use identity::ndr::Reader;
 use lease::OpenId;
 use parking_lot::{Mutex, MutexGuard};
-use tokio::sync::{OwnedSemaphorePermit, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 use super::association::{ARGUMENT_BYTES_MAX, Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
 use super::console::{self, Client, Listing};
 use super::lsa::Policies;
 use super::{Answer, Fault, Interface, pdu, srvsvc, workstation};
 use crate::config::Config;
-use crate::connection::Connection;
-use crate::ntstatus::over_budget;
 use crate::wire::NtStatus;
 
 pub(crate) const PIPES_PER_CONNECTION_MAX: usize = 32;
@@ -57,12 +55,18 @@ impl Pipes {
         self.0.lock()
     }
 
-    pub(crate) fn open(&self, name: &str, connection: &Connection, token: Arc<Token>) -> Result<OpenId, NtStatus> {
+    pub(crate) fn open(
+        &self,
+        name: &str,
+        (config, peer, room): (&Arc<Config>, &str, &Arc<Semaphore>),
+        token: Arc<Token>,
+        origin: &Origin,
+    ) -> Result<OpenId, NtStatus> {
         let interfaces = interfaces_of(name).ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)?;
-        let place = Arc::clone(&connection.pipes).try_acquire_owned().map_err(|_| NtStatus::INSUFFICIENT_RESOURCES)?;
-        let charged = connection.origin.client.charge(Kept::Buffer(PIPE_BYTES)).map_err(over_budget)?;
+        let place = Arc::clone(room).try_acquire_owned().map_err(|_| NtStatus::INSUFFICIENT_RESOURCES)?;
+        let charged = origin.client.charge(Kept::Buffer(PIPE_BYTES)).map_err(|_| NtStatus::INSUFFICIENT_RESOURCES)?;
         let bytes_max = if token.is_anonymous() { SMALL_ARGUMENT_BYTES_MAX } else { ARGUMENT_BYTES_MAX };
-        let association = Some(Association::new(Arc::clone(&connection.config), connection.peer.clone(), interfaces, bytes_max));
+        let association = Some(Association::new(Arc::clone(config), peer.to_owned(), interfaces, bytes_max));
         let (policies, listing, input, output, written) = Default::default();
         let id = OpenId::new(rand::random::<u64>() >> 1);
         let pipe = Pipe { association, token, policies, listing, input, output, written, _place: place, charged, buffers: None };

@@ -135,7 +135,8 @@ async fn transceive(context: &mut Context, pipes: &Pipes, message: &[u8], out: &
 
 fn create(context: &mut Context, pipes: &Pipes, message: &[u8]) -> Result<CreateResponse, NtStatus> {
     let name = CreateRequest::decode(message).map_err(malformed)?.name;
-    let opened = pipes.open(&name, &context.connection, context.session()?.token());
+    let (connection, token) = (&context.connection, context.session()?.token());
+    let opened = pipes.open(&name, (&connection.config, &connection.peer, &connection.pipes), token, &connection.origin);
     context.relate(opened);
     Ok(CreateResponse {
         oplock_level: 0,

@@ -197,7 +197,7 @@ mod tests {
 
     /// Lets a client take all that it may, and returns that amount.
     fn grab(ledger: &mut Ledger, room: u64, account: Account) -> u64 {
-        (0..).find(|_| !ledger.try_begin(room, account, 1)).unwrap_or_default()
+        (0..=room).find(|_| !ledger.try_begin(room, account, 1)).unwrap_or_default()
     }
 
     #[test]

@@ -80,17 +80,7 @@ fn node(registry: &mut Registry, web: &Web) {
     );
     let refusals = smb::descriptor_refusals();
     counter(registry, "descriptor_refusals", "Opens and connections of clients refused at the limit of open files", refusals);
-    let (used, budget) = smb::memory_in_use();
-    gauge(registry, "client_memory_bytes", "Memory of the requests and responses of clients", used);
-    gauge(registry, "client_memory_budget_bytes", "The most memory that they may have", budget);
-    counter(registry, "memory_waits", "Requests of clients that have waited for memory", smb::memory_waits());
-    let (used, budget) = smb::state_in_use();
-    gauge(registry, "client_state_bytes", "Memory of what clients keep on this node between their requests", used);
-    gauge(registry, "client_state_budget_bytes", "The most memory that this state may have", budget);
-    let (used, budget) = web.catalog.front().map_or((0, smb::table_room()), |front| front.shares.table_in_use());
-    gauge(registry, "table_bytes", "Estimated memory of the lease table, on a node that serves clients", used);
-    gauge(registry, "table_budget_bytes", "The most memory that clients may make the table take", budget);
-    counter(registry, "budget_refusals", "Requests and connections of clients refused at a budget", smb::budget_refusals());
+    budgets(registry, web);
     counter(registry, "smb_servers_expired", "SMB servers that stopped responding and timed out", chronicle.expired());
     let attached = options.activity.attached().len() as u64;
     gauge(registry, "smb_servers_attached", "SMB servers attached to this node", attached);
@@ -141,6 +131,21 @@ fn node(registry: &mut Registry, web: &Web) {
         gauge(registry, "data_free_bytes", "Free space on the disk of the data folder", free);
         gauge(registry, "data_size_bytes", "Size of the disk of the data folder", size);
     }
+}
+
+/// The budgets of memory, and their use.
+fn budgets(registry: &mut Registry, web: &Web) {
+    let (used, budget) = smb::memory_in_use();
+    gauge(registry, "client_memory_bytes", "Memory of the requests and responses of clients", used);
+    gauge(registry, "client_memory_budget_bytes", "The most memory that they may have", budget);
+    counter(registry, "memory_waits", "Requests of clients that have waited for memory", smb::memory_waits());
+    let (used, budget) = smb::state_in_use();
+    gauge(registry, "client_state_bytes", "Memory of what clients keep on this node between their requests", used);
+    gauge(registry, "client_state_budget_bytes", "The most memory that this state may have", budget);
+    let (used, budget) = web.catalog.front().map_or((0, smb::table_room()), |front| front.shares.table_in_use());
+    gauge(registry, "table_bytes", "Estimated memory of the lease table, on a node that serves clients", used);
+    gauge(registry, "table_budget_bytes", "The most memory that clients may make the table take", budget);
+    counter(registry, "budget_refusals", "Requests and connections of clients refused at a budget", smb::budget_refusals());
 }
 
 /// The address pool, if the node has one.
