@@ -203,6 +203,8 @@ async fn a_client_that_repeats_is_granted_once_while_nodes_die() -> Result<()> {
     assert_eq!(violations(&book.recorder.take(), BREAK_TIMEOUT), []);
     let opens: Vec<u64> = done.iter().flat_map(|(_, done)| &done.opened).map(|was| Ok(was.granted()?.0)).collect::<Result<_>>()?;
     ensure!(opens.iter().collect::<BTreeSet<_>>().len() == opens.len(), "two requests were answered with one open");
+    // The node that was killed last may still be starting.
+    cluster.agreement().await?;
     ask_again(&callers, &done).await?;
     // Were a request carried out twice, the table would hold an open that nobody knows of.
     let left: u64 = done.iter().map(|(_, done)| done.left_open).sum();

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
 
 use super::super::actor::{Actor, Answer, again, outcome};
 use super::super::check::Rule;
@@ -60,12 +61,19 @@ impl Contest {
         let opened = fill_cache(holder, &path, writes).await;
         holder.close().await.ok();
         self.granted += u64::from(holder.has_delegation());
+        let rival_is_done = CancellationToken::new();
         let caching = async {
             let held = if let Ok(cached) = opened { use_cache(holder, &path, cached, writes).await } else { Ok(()) };
             holder.return_delegation().await.ok();
+            // An OPEN whose reply was lost may have got a delegation. The holder has to answer its
+            // recall, and it reads callbacks only during its own requests.
+            while rival_is_done.run_until_cancelled(sleep(USE_EVERY)).await.is_some() {
+                holder.renew(&path).await.ok();
+            }
             held
         };
         let disturb = async {
+            let _done = rival_is_done.drop_guard_ref();
             opened.clone()?;
             sleep(rivals_delay(rival.actor())).await;
             if writes {
