@@ -207,7 +207,7 @@ impl Client {
             return Err(error.into());
         }
         self.has_completed_reclaim.store(self.verifier.is_none(), Ordering::Relaxed);
-        self.repeats.lock().since = Some(Instant::now());
+        self.repeats.lock().note_taken_over(Instant::now());
         self.in_table.get_or_init(|| (session, connection));
         Ok(true)
     }

@@ -319,7 +319,8 @@ impl Compound {
         }
         export.inspect(|export| self.audit(&export.share, (&asked, waiter.audited), status));
         if status == Status::BADSESSION {
-            // The table has ended the client's session. Only SEQUENCE may say that, so the client has to repeat the request first.
+            // The client needs a new session. Only SEQUENCE may say that, so the client has to
+            // repeat the request first.
             self.life.detach(&client).await;
             return Err(Status::DELAY);
         }

@@ -21,6 +21,8 @@ use crate::xdr::Writer;
 
 /// A client repeats its requests as soon as it has its new session.
 const REPEATED_WITHIN: Duration = Duration::from_secs(5);
+/// Linux pauses for up to 15 s before it repeats a request that has got DELAY.
+const RETRIED_WITHIN: Duration = Duration::from_secs(20);
 /// A client that still sends requests so long after a reply has got that reply.
 const ARRIVED_AFTER: Duration = Duration::from_secs(1);
 const EARLY_MAX: usize = 4096;
@@ -54,9 +56,9 @@ pub(crate) fn request_of(
 /// The changes of one client at this node.
 #[derive(Debug, Default)]
 pub(crate) struct Repeats {
-    /// The node has taken the client over at this time.
-    pub(crate) since: Option<Instant>,
-    /// The requests that have come soon after that, or that a fence has interrupted.
+    /// Until this time, a request may be the repeat of one that the client's former node has got.
+    expected_until: Option<Instant>,
+    /// The requests that have come before that time, or that a fence has interrupted.
     /// Each is true once it has a result other than DELAY.
     early: BTreeMap<u64, (bool, Charged)>,
     unconfirmed: Vec<Unconfirmed>,
@@ -72,9 +74,19 @@ struct Unconfirmed {
 }
 
 impl Repeats {
+    pub(crate) fn note_taken_over(&mut self, now: Instant) {
+        self.expected_until = Some(now + REPEATED_WITHIN);
+    }
+
+    /// Notes that a request has got DELAY because its share is not served. The node has not seen
+    /// the request's change, so it goes on expecting repeats.
+    pub(crate) fn note_unserved(&mut self, now: Instant) {
+        self.expected_until = self.expected_until.filter(|until| now < *until).map(|_| now + RETRIED_WITHIN);
+    }
+
     /// True if another node may have carried this request out.
     pub(crate) fn may_be_repeated(&mut self, request: NfsRequest, machine: &Arc<Client>) -> Result<bool> {
-        let is_early = self.since.is_some_and(|since| since.elapsed() < REPEATED_WITHIN);
+        let is_early = self.expected_until.is_some_and(|until| Instant::now() < until);
         if is_early && self.early.len() < EARLY_MAX && !self.early.contains_key(&request.hash) {
             self.early.insert(request.hash, (false, machine.charge(Kept::NfsRecord(0))?));
         }
@@ -117,6 +129,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn repeats_are_expected_until_the_share_is_served_but_not_again_at_a_later_outage() {
+        let (begun, mut repeats) = (Instant::now(), Repeats::default());
+        let at = |seconds| begun + Duration::from_secs(seconds);
+        repeats.note_taken_over(at(0));
+        repeats.note_unserved(at(1));
+        repeats.note_unserved(at(16));
+        assert_eq!(repeats.expected_until, Some(at(36)));
+        repeats.note_unserved(at(60));
+        assert_eq!(repeats.expected_until, None);
+    }
+
+    #[test]
     fn only_the_first_answer_after_a_take_over_can_be_that_of_a_repeat() {
         let remove = |name: &'static str| {
             request_of(ClientId(7), &Operation::File(OnFile::Remove(name.into())), (None, FileHandle::Root)).unwrap()
@@ -124,10 +148,11 @@ mod tests {
         let sent_as = |slot| Sequence { session: [0; 16], number: 1, slot, cache: true };
         let machine = &Client::at([127, 0, 0, 1].into());
         let charge = || machine.charge(Kept::NfsChange).unwrap();
-        let mut repeats = Repeats { since: Some(Instant::now()), ..Repeats::default() };
+        let mut repeats = Repeats::default();
+        repeats.note_taken_over(Instant::now());
         assert!(repeats.may_be_repeated(remove("a"), machine).unwrap());
         repeats.note_answered(remove("a"), sent_as(0), Status::DELAY, charge());
-        repeats.since = None;
+        repeats.expected_until = None;
         assert!(repeats.may_be_repeated(remove("a"), machine).unwrap() && !repeats.may_be_repeated(remove("b"), machine).unwrap());
         repeats.note_answered(remove("a"), sent_as(0), Status::OK, charge());
         assert!(!repeats.may_be_repeated(remove("a"), machine).unwrap());

@@ -200,6 +200,6 @@ impl Compound {
             return Ok(());
         }
         let (share, closed) = (part.open.as_ref().map(|open| Arc::clone(&open.share)), life::close(caller, part).await);
-        Ok(share.map_or(closed, |share| self.note_sync(&share, closed))?)
+        share.map_or(closed, |share| self.note_sync(&share, closed)).map_err(Status::of_failed_close)
     }
 }

@@ -357,5 +357,5 @@ async fn close_all(caller: &mut Caller<'_>, parts: Vec<Part>) -> Result<()> {
     for part in parts {
         closed = closed.and(life::close(caller, part).await);
     }
-    Ok(closed?)
+    closed.map_err(Status::of_failed_close)
 }

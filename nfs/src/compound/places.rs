@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use files::posix::{FileType, Inode, InodeAttributes, SpecialKind};
@@ -100,8 +101,11 @@ impl Compound {
     pub(super) fn exported(&self, id: u64) -> Result<Arc<Share>> {
         let slot = self.life.service.shares.with_id(id).ok_or(Status::STALE)?;
         Status::ACCESS.when(!self.is_exported(&slot.config()))?;
-        // The client waits for storage that is away, as it would for the server.
-        let served = slot.served_now().ok_or(Status::DELAY)?;
+        let Some(served) = slot.served_now() else {
+            // The client waits for storage that is away, as it would for the server.
+            self.client()?.repeats.lock().note_unserved(Instant::now());
+            return Err(Status::DELAY);
+        };
         let accounts = Accounts { names: &self.life.config.names, users: &self.life.config.users, domain: None };
         self.client()?.shares.lock().insert(id);
         served.for_posix(accounts).ok_or(Status::ACCESS)

@@ -46,10 +46,15 @@ pub(crate) struct Stage {
     endpoint: String,
     /// The shares of the next server.
     pub(crate) shares: Vec<ShareSpec>,
-    servers: Vec<NfsServer>,
+    servers: Vec<Server>,
     /// The server that new clients use.
     pub(crate) address: SocketAddr,
     folder: TempDir,
+}
+
+struct Server {
+    _nfs: NfsServer,
+    service: watch::Sender<Option<Arc<Service>>>,
 }
 
 fn share(folder: &TempDir, name: &str, id: u64) -> ShareSpec {
@@ -119,7 +124,13 @@ impl Stage {
         address
     }
 
-    async fn start_server(&self, lease_time: Duration) -> (NfsServer, SocketAddr) {
+    /// Ends the first server's incarnation. Its connections stay, as they do for a moment on a node.
+    pub(crate) fn end_first_incarnation(&self) {
+        let service = self.servers[0].service.borrow().clone().expect("the server has a file service");
+        self.runtime.block_on(service.stop());
+    }
+
+    async fn start_server(&self, lease_time: Duration) -> (Server, SocketAddr) {
         let (id, shares) = (ServerId::new(self.servers.len() as u64 + 1), Arc::new(Shares::new(&[])));
         shares.replace(self.shares.clone());
         shares.serve_alone().expect("the folders can be served");
@@ -128,10 +139,7 @@ impl Stage {
         let (service, mut notices) = started.expect("the file service registers");
         let (present, service) = watch::channel(Some(service));
         // The file service passes recalls on while somebody receives its notices.
-        tokio::spawn(async move {
-            while notices.recv().await.is_some() {}
-            present.send_replace(None);
-        });
+        tokio::spawn(async move { while notices.recv().await.is_some() {} });
         let pool = Arc::new(Pool::new(Vec::new(), id, watch::channel(Ready::Yes).1));
         loop {
             let listen = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).expect("a free port");
@@ -140,7 +148,7 @@ impl Stage {
             match NfsServer::start(config, service.clone(), Arc::clone(&pool)).await {
                 // Another test has taken the port meanwhile.
                 Err(error) if error.kind() == ErrorKind::AddrInUse => {}
-                started => return (started.expect("the server starts"), listen),
+                started => return (Server { _nfs: started.expect("the server starts"), service: present }, listen),
             }
         }
     }

@@ -4,8 +4,8 @@ use crate::client::{CALLED_BACK, Client, Connection, TERMS};
 use crate::delegations::{await_recall, delegated, give_back};
 use crate::listing::{Listing, fill};
 use crate::locks::in_the_way;
-use crate::numbers::{BOTH, READ, Status, UNSTABLE, WRITE};
-use crate::ops::{close, commit, exclusive, open, put, shared, write};
+use crate::numbers::{BOTH, Op, READ, Status, UNSTABLE, WRITE};
+use crate::ops::{close, commit, exclusive, op, open, put, shared, write};
 use crate::stage::{LEASE_TIME, Stage};
 
 #[test]
@@ -51,4 +51,32 @@ fn a_client_keeps_its_open_its_lock_and_its_listing_at_the_next_node() {
     other.on(file, shared(0, 1).test("locker")).ok();
     client.on(file, close(opened.state)).ok();
     assert_eq!(other.content(file), b"data");
+}
+
+#[test]
+fn a_close_that_has_missed_the_table_is_repeated_at_the_next_node() {
+    let mut stage = Stage::new();
+    stage.put("delegated", "");
+    let (mut opener, mut holder) = (stage.client("a"), stage.client_with("b", CALLED_BACK));
+    let opened = opener.open(&open("unshared", BOTH).guarded().denying(BOTH));
+    let held = delegated(&mut holder, "delegated", READ);
+    let next = stage.add_server(LEASE_TIME);
+    let mut rival = Client::register(next, "c", 1, TERMS).mount();
+    let request = rival.in_sequence(&[put(&rival.top), open("delegated", WRITE).pack()]);
+    rival.connection.send(&request);
+    await_recall(&mut holder, &held);
+    stage.end_first_incarnation();
+
+    let endings = [(opener, opened.file, close(opened.state)), (holder, held.file, op(Op::DelegReturn).state(held.state))];
+    for (mut client, file, ending) in endings {
+        assert_eq!(client.on(&file, ending.clone()).status, Status::Delay);
+        // After BAD_STATEID the client would take its open for closed.
+        assert_eq!(client.on(&file, ending.clone()).status, Status::BadSession);
+        client.connection = Connection::to(next);
+        (client.session, client.seqid) = (client.connection.run(&[TERMS.create_session(client.id, 2)]).ok().fixed(), 0);
+        client.on(&file, ending).ok();
+    }
+    rival.connection.receive();
+    rival.open(&open("delegated", WRITE));
+    rival.open(&open("unshared", READ));
 }
