@@ -118,3 +118,17 @@ fn each_front_end_tells_the_file_service_where_its_client_is() {
         waiters.into_iter().filter(|source| !source.text.contains("fn origin(")).map(|source| source.path).collect();
     none("front ends without `Waiter::origin`", &found);
 }
+
+#[test]
+fn the_storage_makes_its_system_calls_in_one_module() {
+    let calls = ["rustix::fs", "nix::unistd", "FileExt", ".sync_all()", ".sync_data()", ".read_to_end(", "io::copy"];
+    let mut found = Vec::new();
+    for source in sources().iter().filter(|source| source.is_rust() && !source.is_test()) {
+        if source.path.strip_prefix("files/storage/src/").is_some_and(|path| path != "sys.rs") {
+            let lines = code(source).take_while(|line| *line != "mod tests {");
+            let calling = lines.filter(|line| calls.iter().any(|call| line.contains(call)));
+            found.extend(calling.map(|line| format!("{}: {}", source.path, line.trim())));
+        }
+    }
+    none("system calls that `sys` does not count", &found);
+}

@@ -16,7 +16,6 @@ use std::time::{Duration, Instant};
 use lease::limits::PROMISE;
 use lease::{FileId, FileKey, Folder, Subject};
 use parking_lot::{Mutex, MutexGuard};
-use rustix::fs::Statx;
 
 use self::budget::Reservation;
 use self::cached_names::CachedNames;
@@ -31,6 +30,7 @@ use crate::metadata::record::Record;
 use crate::metadata::stat::{Kind, Stat};
 use crate::mount::{Cache, Caches};
 use crate::mutation::Mutation;
+use crate::sys::Statx;
 use crate::volume::Volume;
 
 /// How long a change by a program on the host can stay unseen.

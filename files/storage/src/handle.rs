@@ -7,7 +7,6 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use lease::{FileId, FileKey};
 use parking_lot::{Mutex, RwLock};
-use rustix::fs::{Timespec, Timestamps, UTIME_OMIT, futimens};
 
 use crate::data::host_file::HostFile;
 use crate::data::late_errors::LateErrors;
@@ -24,6 +23,7 @@ use crate::names::name::Name;
 use crate::names::open::kind_of;
 use crate::names::packed::PackedLocation;
 use crate::names::path::SmbPath;
+use crate::sys::{Timespec, Timestamps, UTIME_OMIT, futimens};
 use crate::threads::inline::SyscallMutex;
 use crate::volume::Volume;
 

@@ -5,14 +5,11 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::Write as _;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::FileExt as _;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
-use rustix::fs::{AtFlags, Mode, OFlags, openat, unlinkat};
 use rustix::io::Errno;
 
 use crate::error::{Error, Result};
@@ -21,6 +18,7 @@ use crate::metadata::stat::{Kind, Stat};
 use crate::mount::{self, Cache, Mount};
 use crate::names::name::Name;
 use crate::names::{directory, hidden_folder};
+use crate::sys::{self, AtFlags, Mode, OFlags, openat, unlinkat};
 use crate::volume::Volume;
 
 /// Bytes after which a process goes on in a new file.
@@ -97,9 +95,9 @@ impl Journal {
             bytes.extend_from_slice(record);
         }
         let mut state = self.state.lock();
-        let mut file = self.file(&mut state)?;
+        let file = self.file(&mut state)?;
         // Readers see records whole: one write each time, and a record that is not all there yet is read again.
-        file.write_all(&bytes)?;
+        sys::write_all(file, &bytes)?;
         self.mount.publish(file).map(drop)
     }
 
@@ -209,7 +207,7 @@ fn read_records(file: &File, offset: &mut u64, records: &mut Vec<Vec<u8>>) -> Re
     let size = identity::facts(file)?.stx_size;
     let length = usize::try_from(size.saturating_sub(*offset)).unwrap_or(READ_BYTES_MAX).min(READ_BYTES_MAX);
     let mut bytes = vec![0; length];
-    let count = file.read_at(&mut bytes, *offset)?;
+    let count = sys::read_at(file, &mut bytes, *offset)?;
     let mut rest = bytes.get(..count).unwrap_or_default();
     let mut any = false;
     while let Some((prefix, behind)) = rest.split_first_chunk::<PREFIX>() {

@@ -33,6 +33,7 @@ pub mod mutation;
 mod names;
 pub mod samba;
 mod snapshots;
+mod sys;
 #[cfg(test)]
 mod tests;
 mod threads;
@@ -87,6 +88,8 @@ pub use names::short_name::short_name;
 #[doc(hidden)]
 pub use names::window::Window;
 pub use snapshots::{Resolve, Snapshot, SnapshotFolder, is_on_ceph};
+#[doc(hidden)]
+pub use sys::storage_calls;
 #[doc(hidden)]
 pub use threads::contained::{contain_panics, is_panic_contained};
 pub use threads::inline::{InlineCall, STUCK_AFTER, worker_is_stuck};

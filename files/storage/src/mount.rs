@@ -21,9 +21,6 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::RwLock;
-use rustix::fs::{
-    Access, Advice, AtFlags, FallocateFlags, FileType, FsWord, RawDir, Statx, accessat, fadvise, fallocate, fstatfs, fsync,
-};
 use rustix::io::Errno;
 
 use self::mount_table::{FileSystem, mounts_of};
@@ -34,6 +31,9 @@ use crate::metadata::stat::STAT_BLOCK_BYTES;
 use crate::metadata::{identity, xattr};
 use crate::mutation::Mutation;
 use crate::names::directory;
+use crate::sys::{
+    self, Access, Advice, AtFlags, FallocateFlags, FileType, FsWord, Statx, accessat, fadvise, fallocate, fstatfs, fsync,
+};
 
 const EXT4: FsWord = 0xef53;
 const XFS: FsWord = 0x5846_5342;
@@ -286,18 +286,18 @@ impl Mount {
 
 fn read_first_entries(folder: impl AsFd) -> Result<()> {
     let mut buffer = Vec::with_capacity(FIRST_ENTRIES_BYTES);
-    RawDir::new(directory::open_directory(folder, ".")?, buffer.spare_capacity_mut()).next().transpose()?;
+    sys::list_into(directory::open_directory(folder, ".")?, buffer.spare_capacity_mut()).next().transpose()?;
     Ok(())
 }
 
 /// Closes a file that was written. Network file systems report failed writes here, and `drop` would discard that error.
 pub(super) fn close(file: impl IntoRawFd) -> Result<()> {
-    nix::unistd::close(file).map_err(|errno| Errno::from_raw_os_error(errno as i32).into())
+    Ok(sys::close(file)?)
 }
 
 /// True if a folder is on a read-only mount, in a read-only subvolume of btrfs, or in a snapshot of CephFS.
 pub(super) fn is_read_only(folder: impl AsFd) -> Result<bool> {
-    if rustix::fs::fstatvfs(&folder)?.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY) {
+    if sys::fstatvfs(&folder)?.f_flag.contains(sys::StatVfsMountFlags::RDONLY) {
         return Ok(true);
     }
     match fstatfs(&folder)?.f_type {

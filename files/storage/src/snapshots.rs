@@ -14,7 +14,6 @@ use std::time::{Duration, Instant};
 
 use chrono::Utc;
 use parking_lot::{Mutex, RwLock};
-use rustix::fs::{Dir, FileType, Mode, OFlags, lgetxattr, openat};
 use rustix::io::Errno;
 
 use crate::error::{Error, Result};
@@ -24,6 +23,7 @@ use crate::names::directory::{Directory, open_directory};
 use crate::names::entries::path_of;
 use crate::names::name::Name;
 use crate::names::path::SmbPath;
+use crate::sys::{self, FileType, Mode, OFlags, lgetxattr, openat};
 use crate::volume::{Volume, open_root};
 
 pub use self::folder::SnapshotFolder;
@@ -226,7 +226,7 @@ fn list(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<Vec<Snapshot
 /// Also returns the number of snapshots that the node's user may not read.
 fn list_and_count(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<(Vec<Snapshot>, usize)> {
     let (mut all, mut unreadable) = (Vec::new(), 0);
-    for entry in Dir::read_from(folder)?.take(SNAPSHOTS_MAX) {
+    for entry in sys::list(folder)?.take(SNAPSHOTS_MAX) {
         let entry = entry?;
         let name = OsStr::from_bytes(entry.file_name().to_bytes());
         if name == "." || name == ".." || !matches!(entry.file_type(), FileType::Directory | FileType::Unknown) {

@@ -9,7 +9,6 @@ use std::sync::{Arc, OnceLock};
 
 use lease::{FileId, VolumeId};
 use parking_lot::Mutex;
-use rustix::fs::{CWD, Mode, OFlags, Statx, fstatvfs, openat};
 
 use crate::cache::Items;
 use crate::cache::name_cache::NameCache;
@@ -26,6 +25,7 @@ use crate::names::hidden_folder;
 use crate::names::path::PATH_BYTES_MAX;
 use crate::names::unlisted::Unlisted;
 use crate::snapshots::Snapshots;
+use crate::sys::{self, CWD, Mode, OFlags, Statx, fstatvfs, openat};
 use crate::threads::in_process_lock::InProcessLocks;
 use crate::threads::latency::Latency;
 use crate::threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
@@ -199,12 +199,9 @@ impl Volume {
         if self.0.read_only && !mount::is_read_only(&self.0.root)? {
             return Ok(false);
         }
-        let there = rustix::fs::stat(if self.0.bare {
-            path.to_owned()
-        } else {
-            path.join(hidden_folder::HIDDEN).join(hidden_folder::STREAMS)
-        })?;
-        let own = rustix::fs::fstat(&self.0.streams)?;
+        let there =
+            sys::stat(if self.0.bare { path.to_owned() } else { path.join(hidden_folder::HIDDEN).join(hidden_folder::STREAMS) })?;
+        let own = sys::fstat(&self.0.streams)?;
         Ok((there.st_dev, there.st_ino) == (own.st_dev, own.st_ino))
     }
 

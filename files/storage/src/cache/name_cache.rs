@@ -17,7 +17,6 @@ use std::time::{Duration, Instant};
 
 use lease::FileId;
 use lease::case::upper;
-use rustix::fs::{AtFlags, StatxFlags, XattrFlags, fgetxattr, fremovexattr, fsetxattr, statx};
 use rustix::io::Errno;
 
 use super::budget::cache_bytes;
@@ -25,6 +24,7 @@ use crate::error::Result;
 use crate::names::directory::Directory;
 use crate::names::folder_lock::Exclusive;
 use crate::names::name::Name;
+use crate::sys::{AtFlags, StatxFlags, XattrFlags, fgetxattr, fremovexattr, fsetxattr, statx};
 use crate::threads::inline::SyscallMutex;
 
 /// Where the server that remembers a folder's names says so.

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use lease::FileId;
 use parking_lot::Mutex;
-use rustix::fs::Statx;
 
 use super::Version;
+use crate::sys::Statx;
 
 const SETTLED_AFTER: Duration = Duration::from_secs(1);
 /// A smaller file is read again in about the time of the check.

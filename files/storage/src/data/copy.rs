@@ -1,14 +1,13 @@
 //! Copying from one open file to another, or within one.
 
 use std::fs::File;
-use std::os::unix::fs::FileExt as _;
 
-use rustix::fs::copy_file_range;
 use rustix::io::Errno;
 
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::identity;
+use crate::sys::{self, copy_file_range};
 
 impl Handle {
     /// Copies so many bytes of another file, or of this one, which may then lie on disk once for both. As they were when it began: pieces that
@@ -48,8 +47,8 @@ fn copy(input: &File, output: &File, (from, to): (u64, u64), length: usize) -> R
 
 fn copy_by_hand(input: &File, output: &File, (from, to): (u64, u64), length: usize) -> Result<bool> {
     let mut data = vec![0; length];
-    match input.read_exact_at(&mut data, from) {
-        Ok(()) => Ok(output.write_all_at(&data, to).map(|()| true)?),
+    match sys::read_exact_at(input, &mut data, from) {
+        Ok(()) => Ok(sys::write_all_at(output, &data, to).map(|()| true)?),
         Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => Ok(false),
         Err(error) => Err(error.into()),
     }

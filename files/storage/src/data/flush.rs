@@ -4,7 +4,6 @@ use std::fs::File;
 use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 
-use rustix::fs::fsync;
 use rustix::io::Errno;
 
 use super::late_errors::SyncMark;
@@ -13,12 +12,13 @@ use crate::handle::Handle;
 use crate::metadata::stat::Kind;
 use crate::mount;
 use crate::mutation::Mutation;
+use crate::sys::{self, fsync};
 
 impl Handle {
     /// Returns once the data is on the disk, as far as the host can tell.
     pub fn flush(&self) -> Result<()> {
         let file = self.stream.as_ref().map_or(&*self.file, |stream| &stream.file);
-        let sync = || self.check_write_back(file, file.sync_data());
+        let sync = || self.check_write_back(file, sys::sync_data(file));
         self.late_errors.sync_data(sync).inspect_err(|_| self.volume.forget_data(self.id))
     }
 
@@ -32,7 +32,7 @@ impl Handle {
     }
 
     fn sync_all(&self, file: &File) -> Result<()> {
-        self.late_errors.sync(|| self.check_write_back(file, file.sync_all())).inspect_err(|_| self.volume.forget_data(self.id))
+        self.late_errors.sync(|| self.check_write_back(file, sys::sync_all(file))).inspect_err(|_| self.volume.forget_data(self.id))
     }
 
     /// Adds the errors that a sync leaves out. `ceph-fuse` reports the failure of an earlier

@@ -5,9 +5,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use rustix::buffer::spare_capacity;
-use rustix::fs::{Advice, Statx, fadvise};
-use rustix::io::{Errno, pread};
+use rustix::io::Errno;
 
 use crate::cache::Item;
 use crate::cache::read_ahead::Window;
@@ -17,6 +15,7 @@ use crate::metadata::stat::Kind;
 use crate::mount::{self, Cache};
 use crate::mutation::Mutation;
 use crate::names::folder_lock::REMOTE_WAIT_MAX;
+use crate::sys::{self, Advice, Statx, fadvise};
 use crate::threads::in_process_lock::InProcessGuard;
 
 /// The node asks for a file's promise from this read or write of a handle on. A small file is closed before, and would not repay the request.
@@ -73,7 +72,7 @@ impl Handle {
         append_from(file, buffer, bytes, offset).inspect_err(|_| {
             // The client gets the first error. These reads only wait for the other pieces.
             for piece in pieces {
-                pread(file, &mut [0], piece).ok();
+                sys::read_at(file, &mut [0], piece).ok();
             }
         })
     }
@@ -162,7 +161,7 @@ fn append_from(file: &File, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> 
     let begins = buffer.len();
     while buffer.len() < begins + bytes {
         let at = offset.checked_add((buffer.len() - begins) as u64).ok_or(Error::InvalidParameter)?;
-        match pread(file, spare_capacity(buffer), at) {
+        match sys::read_more(file, buffer, at) {
             Ok(0) => break,
             Ok(_) | Err(Errno::INTR) => {}
             Err(errno) => return Err(errno.into()),

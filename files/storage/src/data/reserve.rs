@@ -6,7 +6,6 @@
 use std::fs::File;
 use std::ops::Range;
 
-use rustix::fs::{FallocateFlags, SeekFrom, Statx, fallocate, seek};
 use rustix::io::Errno;
 
 use super::write::set_written;
@@ -14,6 +13,7 @@ use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::identity;
 use crate::metadata::stat::STAT_BLOCK_BYTES;
+use crate::sys::{FallocateFlags, SeekFrom, Statx, fallocate, seek};
 use crate::volume::Space;
 
 /// Reservations below this size skip the quota check, because reading quotas can start a program.

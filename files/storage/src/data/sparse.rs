@@ -2,12 +2,12 @@
 
 use std::fs::File;
 
-use rustix::fs::{FallocateFlags, SeekFrom, fallocate, seek};
 use rustix::io::Errno;
 
 use crate::error::Result;
 use crate::handle::Handle;
 use crate::metadata::attributes::Attributes;
+use crate::sys::{self, FallocateFlags, SeekFrom, fallocate, seek};
 
 /// Zeroes that are written at once, in bytes.
 const ZEROES: usize = 1 << 20;
@@ -101,12 +101,11 @@ impl Handle {
 }
 
 fn write_zeroes(file: &File, from: u64, to: u64) -> Result<()> {
-    use std::os::unix::fs::FileExt as _;
     let zeroes = vec![0; ZEROES];
     let mut at = from;
     while at < to {
         let length = usize::try_from(to - at).unwrap_or(usize::MAX).min(ZEROES);
-        file.write_all_at(zeroes.get(..length).unwrap_or(&zeroes), at)?;
+        sys::write_all_at(file, zeroes.get(..length).unwrap_or(&zeroes), at)?;
         at = at.saturating_add(length as u64);
     }
     Ok(())

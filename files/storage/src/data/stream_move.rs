@@ -4,7 +4,6 @@
 //! until it is complete.
 
 use lease::{FileId, FileKey};
-use rustix::fs::{AtFlags, Mode, OFlags, openat, renameat, unlinkat};
 
 use crate::error::{Error, Result};
 use crate::handle::Handle;
@@ -12,6 +11,7 @@ use crate::names::directory::{self, OpenEntry};
 use crate::names::folder_lock::Guarded;
 use crate::names::hidden_folder;
 use crate::names::name::Name;
+use crate::sys::{AtFlags, Mode, OFlags, openat, renameat, unlinkat};
 use crate::volume::Volume;
 
 /// A file has one draft at most. The next rename, or the deletion of the file, removes a draft that a dead node has left.

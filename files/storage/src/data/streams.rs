@@ -5,7 +5,6 @@ use std::os::fd::OwnedFd;
 
 use lease::{FileId, FileKey};
 use parking_lot::Mutex;
-use rustix::fs::{AtFlags, FileType, Mode, OFlags, Statx, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
 use super::flush;
@@ -20,6 +19,7 @@ use crate::names::folder_lock::Guarded;
 use crate::names::name::Name;
 use crate::names::path::SmbPath;
 use crate::names::{entries, hidden_folder};
+use crate::sys::{self, AtFlags, FileType, Mode, OFlags, Statx, openat, renameat, unlinkat};
 use crate::volume::Volume;
 
 /// Named streams that a file has at most: what a client may list at once stays within one answer.
@@ -233,14 +233,14 @@ impl Volume {
             let name = name?;
             let (stream, _) = self.look_at_stream(&from, &name)?;
             mount::drop_pages(&stream)?;
-            let mut new = File::create_new(entries::path_of(&to).join(name.on_host()))?;
-            std::io::copy(&mut File::from(stream), &mut new)?;
-            Ok(new.sync_all()?)
+            let mut new = sys::create_new(entries::path_of(&to).join(name.on_host()))?;
+            sys::copy(&mut File::from(stream), &mut new)?;
+            Ok(sys::sync_all(&new)?)
         });
         // All streams appear at once. Of several nodes that copy them, the first one's stay.
         let place = |()| Ok(renameat(self.streams(), &temporary, self.streams(), copy.to_string())?);
         let Err(error) = copied.and_then(|()| flush::sync_folder(&to)).and_then(place) else { return Ok(()) };
-        std::fs::remove_dir_all(entries::path_of(self.streams()).join(temporary))?;
+        sys::remove_dir_all(entries::path_of(self.streams()).join(temporary))?;
         if matches!(error, Error::NotEmpty | Error::Exists) { Ok(()) } else { Err(error) }
     }
 

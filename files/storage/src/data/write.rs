@@ -1,15 +1,14 @@
 //! Changing the data of an open file.
 
 use std::fs::File;
-use std::os::unix::fs::FileExt;
 use std::sync::atomic::Ordering;
 
-use rustix::fs::{Statx, Timespec, Timestamps, UTIME_NOW, futimens};
 use rustix::io::Errno;
 
 use crate::error::{Error, Result};
 use crate::handle::{Handle, timespec};
 use crate::mutation::Mutation;
+use crate::sys::{self, Statx, Timespec, Timestamps, UTIME_NOW, futimens};
 
 /// A longer write holds the lock of its file for a noticeable time.
 const SPINS_FROM_BYTES: usize = 64 << 10;
@@ -24,7 +23,7 @@ impl Handle {
         self.change_data(|file| {
             // The kernel lets one thread write a file at a time, and the others would spin on its lock.
             let _turn = (bytes.len() > SPINS_FROM_BYTES).then(|| self.large_write.lock());
-            Ok(file.write_all_at(bytes, offset)?)
+            Ok(sys::write_all_at(file, bytes, offset)?)
         })
     }
 
@@ -47,7 +46,7 @@ impl Handle {
         if bytes > facts.stx_size {
             self.make_room(bytes)?;
         }
-        self.change_data(|file| Ok(file.set_len(bytes)?))?;
+        self.change_data(|file| Ok(sys::set_len(file, bytes)?))?;
         let shortened = self.stream.as_ref().filter(|_| bytes < facts.stx_size);
         shortened.map_or(Ok(()), |stream| self.volume.lower_charges(&stream.file, bytes))
     }

@@ -3,13 +3,13 @@
 use std::os::fd::AsFd;
 
 use lease::FileId;
-use rustix::fs::{AtFlags, XattrFlags, fgetxattr, fremovexattr, fsetxattr, unlinkat};
 use rustix::io::Errno;
 
 use super::record::Records;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::names::hidden_folder;
+use crate::sys::{AtFlags, XattrFlags, fgetxattr, fremovexattr, fsetxattr, unlinkat};
 use crate::volume::Volume;
 
 /// Bytes of one kind that are kept in an extended attribute. Some file systems keep all of it in one block of 4 KiB.

@@ -11,13 +11,11 @@
 use std::fs::File;
 use std::io::{BufReader, BufWriter, ErrorKind, Read, Write};
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::FileExt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use lease::FileId;
 use parking_lot::Mutex;
-use rustix::fs::{AtFlags, Mode, OFlags, openat, renameat, unlinkat};
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -28,6 +26,7 @@ use crate::mount;
 use crate::names::directory::open_directory;
 use crate::names::hidden_folder;
 use crate::names::name::Name;
+use crate::sys::{self, AtFlags, Mode, OFlags, openat, renameat, unlinkat};
 use crate::threads::inline::SyscallMutex;
 use crate::volume::Volume;
 
@@ -123,7 +122,7 @@ fn open(folder: &OwnedFd, name: &str, flags: OFlags) -> Result<File> {
 }
 
 fn names_in(folder: &OwnedFd) -> Result<Vec<String>> {
-    rustix::fs::Dir::read_from(folder)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+    sys::list(folder)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
 }
 
 fn remove(folder: &OwnedFd, name: &str) -> Result<()> {
@@ -135,10 +134,10 @@ fn remove(folder: &OwnedFd, name: &str) -> Result<()> {
 }
 
 fn search_run(run: &File, id: FileId) -> Result<Option<Place>> {
-    let (mut low, mut high, mut bytes) = (0, run.metadata()?.len() / RECORD_BYTES, [0; 56]);
+    let (mut low, mut high, mut bytes) = (0, super::identity::facts(run)?.stx_size / RECORD_BYTES, [0; 56]);
     while low < high {
         let middle = u64::midpoint(low, high);
-        run.read_exact_at(&mut bytes, middle * RECORD_BYTES)?;
+        sys::read_exact_at(run, &mut bytes, middle * RECORD_BYTES)?;
         match Place::read(&bytes[..])? {
             Some(place) if place.id == id => return Ok(Some(place)),
             Some(place) if place.id < id => low = middle + 1,
@@ -212,7 +211,7 @@ impl Volume {
             file = create();
         }
         let (file, bytes) = (File::from(file?), places.iter().flat_map(Place::encode).collect::<Vec<u8>>());
-        file.write_all_at(&bytes, journal.bytes)?;
+        sys::write_all_at(&file, &bytes, journal.bytes)?;
         mount::close(file)?;
         journal.bytes += bytes.len() as u64;
         Ok(())
@@ -270,7 +269,7 @@ impl Volume {
                 }
                 Some("run") => {
                     let run = open(&folder, &name, OFlags::RDONLY)?;
-                    runs.push((run.metadata()?.len(), name, run));
+                    runs.push((super::identity::facts(&run)?.stx_size, name, run));
                 }
                 // Its node has died in a merge.
                 Some("part") if age_of(&name) > KEPT_FOR / 30 => remove(&folder, &name)?,
@@ -296,7 +295,7 @@ impl Volume {
         let (part, has_all_runs) = (new_name("part"), inputs.len() > count);
         let file = open(&folder, &part, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
         let written =
-            merge(inputs, &mut BufWriter::with_capacity(1 << 16, &file), has_all_runs).and_then(|()| Ok(file.sync_all()?));
+            merge(inputs, &mut BufWriter::with_capacity(1 << 16, &file), has_all_runs).and_then(|()| Ok(sys::sync_all(&file)?));
         if let Err(error) =
             written.and_then(|()| mount::close(file)).and_then(|()| Ok(renameat(&folder, &part, &folder, new_name("run"))?))
         {

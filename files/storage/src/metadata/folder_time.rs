@@ -6,13 +6,12 @@
 use std::os::fd::AsFd;
 use std::time::SystemTime;
 
-use rustix::fs::{Statx, fgetxattr};
-
 use super::record::{Record, filetime, time};
 use super::stat::{Kind, Stat, time_of};
 use crate::error::Result;
 use crate::mount::{Cache, Mount};
 use crate::names::entries::store_hint;
+use crate::sys::{Statx, fgetxattr};
 
 /// Two FILETIMEs, little-endian: the time of the last write, and when the node stored it.
 const WRITTEN_XATTR: &str = "user.tenure.written";

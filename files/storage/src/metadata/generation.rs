@@ -9,12 +9,12 @@
 use std::os::fd::OwnedFd;
 
 use parking_lot::RwLock;
-use rustix::fs::{Mode, OFlags, XattrFlags, fgetxattr, fsetxattr, openat, readlinkat, symlinkat};
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::identity;
 use crate::error::{Error, Result};
+use crate::sys::{Mode, OFlags, XattrFlags, fgetxattr, fsetxattr, openat, readlinkat, symlinkat};
 
 /// The file that nothing changes.
 const ANCHOR: &str = "anchor";

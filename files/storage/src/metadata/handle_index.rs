@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use lease::FileId;
 use parking_lot::Mutex;
-use rustix::fs::{AtFlags, readlinkat, renameat, symlinkat, unlinkat};
 use rustix::io::Errno;
 
 use super::file_places::{FilePlaces, KEPT_FOR, Place, name_hash, now};
@@ -24,6 +23,7 @@ use crate::names::hidden_folder;
 use crate::names::name::Name;
 use crate::names::object::{Object, Special};
 use crate::names::path::SmbPath;
+use crate::sys::{self, AtFlags, readlinkat, renameat, symlinkat, unlinkat};
 use crate::volume::Volume;
 
 pub(super) const PLACES: &str = "places";
@@ -337,7 +337,7 @@ impl Volume {
     /// Removes the links of one of the 256 folders that lead nowhere. It spares new ones, which may still guide a search.
     pub(super) fn sweep_links(&self) -> Result<()> {
         let (folder, root) = (open_directory(self.hidden(), format!("{PLACES}/{:02x}", rand::random::<u8>()))?, self.root()?.id);
-        for entry in rustix::fs::Dir::read_from(&folder)?.take(SWEPT_MAX) {
+        for entry in sys::list(&folder)?.take(SWEPT_MAX) {
             let Some(name) = Name::of_host(entry?.file_name(), Name::file) else { continue };
             let Ok(id) = u128::from_str_radix(name.as_str(), 16).map(FileId::from_u128) else { continue };
             let is_old = time_of(identity::facts_at(&folder, &name)?.stx_mtime).elapsed().is_ok_and(|age| age > KEPT_FOR);

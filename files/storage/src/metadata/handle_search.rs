@@ -5,7 +5,6 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use lease::FileId;
-use rustix::fs::FileType;
 
 use super::handle_index::if_there;
 use crate::cache::budget::cache_bytes;
@@ -13,6 +12,7 @@ use crate::error::{Error, Result};
 use crate::names::name::Name;
 use crate::names::object::Object;
 use crate::names::path::SmbPath;
+use crate::sys::{self, FileType};
 use crate::volume::Volume;
 
 /// How long the node searches for a file whose record is wrong.
@@ -50,7 +50,7 @@ impl Volume {
                 Err(Error::PathNotFound | Error::AccessDenied) => continue,
                 walked => walked?.0,
             };
-            for entry in rustix::fs::Dir::read_from(&folder)? {
+            for entry in sys::list(&folder)? {
                 let entry = entry?;
                 let Some(name) = Name::of_host(entry.file_name(), Name::file) else { continue };
                 if entry.ino() == inode

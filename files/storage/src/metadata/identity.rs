@@ -3,12 +3,12 @@
 use std::os::fd::AsFd;
 
 use lease::FileId;
-use rustix::fs::{AtFlags, FileType, Statx, StatxFlags, StatxTimestamp, XattrFlags, fgetxattr, fsetxattr, statx};
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::{Error, Result};
 use crate::names::name::Name;
+use crate::sys::{AtFlags, FileType, Statx, StatxFlags, StatxTimestamp, XattrFlags, fgetxattr, fsetxattr, statx};
 
 /// Where the identity of a file is kept on file systems that do not remember when a file was born.
 const STAMP_XATTR: &str = "user.tenure.id";

@@ -14,7 +14,6 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use lease::FileId;
-use rustix::fs::{AtFlags, Statx, XattrFlags, fgetxattr, fsetxattr, fstatvfs, lgetxattr, readlinkat, symlinkat, unlinkat};
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -25,6 +24,7 @@ use crate::error::{Error, Result};
 use crate::mount;
 use crate::names::directory::OpenEntry;
 use crate::names::hidden_folder;
+use crate::sys::{AtFlags, Statx, XattrFlags, fgetxattr, fsetxattr, fstatvfs, lgetxattr, readlinkat, symlinkat, unlinkat};
 use crate::volume::Volume;
 
 /// 16 bytes of id, then inode and generation in 8 little-endian bytes each.

@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
 use parking_lot::Mutex;
-use rustix::fs::{OFlags, Timespec, Timestamps, UTIME_NOW, fcntl_getfl, fcntl_setfl, futimens};
 use rustix::io::Errno;
 
 use super::record::{SETTING_LASTS, filetime};
 use crate::error::Result;
 use crate::handle::{Handle, timespec};
+use crate::sys::{OFlags, Timespec, Timestamps, UTIME_NOW, fcntl_getfl, fcntl_setfl, futimens};
 
 /// The times that changes through one handle leave alone (MS-FSA 2.1.1.6).
 #[derive(Debug, Default)]

@@ -7,6 +7,7 @@ use super::{identity, ids};
 use crate::error::{Error, Result};
 use crate::names::name::Name;
 use crate::names::{directory, entries, hidden_folder, tree};
+use crate::sys;
 use crate::volume::Volume;
 
 /// A folder in the hidden one. It is there once every file with streams has its id stored.
@@ -18,7 +19,7 @@ impl Volume {
         let Some(generations) = self.generations() else { return Ok(()) };
         for earlier in generations.earlier() {
             // No node reads these claims any more. Another node may be removing them too.
-            std::fs::remove_dir_all(entries::path_of(self.hidden()).join(ids::claims_of(earlier))).ok();
+            sys::remove_dir_all(entries::path_of(self.hidden()).join(ids::claims_of(earlier))).ok();
         }
         if directory::open_directory(self.hidden(), MIGRATED).is_ok() {
             return Ok(());

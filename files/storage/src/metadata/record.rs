@@ -5,7 +5,6 @@ use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use lease::FileId;
-use rustix::fs::{AtFlags, Statx, XattrFlags, fgetxattr, fsetxattr, lgetxattr, unlinkat};
 use rustix::io::Errno;
 
 use super::attributes::Attributes;
@@ -16,6 +15,7 @@ use crate::error::Result;
 use crate::names::hidden_folder;
 use crate::names::name::Name;
 use crate::samba::dosattrib;
+use crate::sys::{AtFlags, Statx, XattrFlags, fgetxattr, fsetxattr, lgetxattr, unlinkat};
 use crate::volume::Volume;
 
 /// Where a file's record is kept.

@@ -3,11 +3,11 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use lease::{FileId, FileKey, VolumeId};
-use rustix::fs::{Statx, StatxTimestamp};
 
 use super::attributes::Attributes;
 use super::record::Record;
 use crate::names::name::Name;
+use crate::sys::{Statx, StatxTimestamp};
 
 /// Bytes of a block as `stat` counts them, whatever the file system's own are.
 pub(crate) const STAT_BLOCK_BYTES: u64 = 512;

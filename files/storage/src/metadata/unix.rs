@@ -5,7 +5,6 @@ mod current;
 use std::os::fd::AsFd;
 
 use lease::FileId;
-use rustix::fs::{FileType, Gid, Mode, Statx, Uid, fchmod, fchown};
 
 use super::acl::{Acl, AclTag};
 use super::extra::Extra;
@@ -14,6 +13,7 @@ use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::mount::Caches;
 use crate::samba::ntacl;
+use crate::sys::{FileType, Gid, Mode, Statx, Uid, fchmod, fchown};
 use crate::volume::Volume;
 
 const ACCESS_ACL: &str = "system.posix_acl_access";

@@ -5,11 +5,11 @@ use std::os::fd::AsFd;
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::Path;
 
-use rustix::fs::{XattrFlags, fgetxattr, flistxattr, fremovexattr, fsetxattr, llistxattr};
 use rustix::io::Errno;
 use rustix::path::Arg;
 
 use crate::error::Result;
+use crate::sys::{XattrFlags, fgetxattr, flistxattr, fremovexattr, fsetxattr, llistxattr};
 
 /// XATTR_SIZE_MAX and XATTR_LIST_MAX of Linux.
 const BYTES_MAX: usize = 64 << 10;

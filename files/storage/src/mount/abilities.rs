@@ -4,7 +4,6 @@ use std::fs::File;
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
-use rustix::fs::{OFlags, RenameFlags, XattrFlags, fsetxattr, fsync, renameat_with};
 use rustix::io::Errno;
 
 use super::Mount;
@@ -15,6 +14,7 @@ use super::storage::Storage;
 use crate::error::{Error, Result};
 use crate::metadata::identity;
 use crate::mount;
+use crate::sys::{OFlags, RenameFlags, XattrFlags, fsetxattr, fsync, renameat_with};
 use crate::volume::open_root;
 
 /// Sizes of extended attributes that are tried, in bytes.

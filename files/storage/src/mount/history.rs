@@ -3,8 +3,6 @@
 use std::os::fd::OwnedFd;
 use std::path::Path;
 
-use rustix::fs::Dir;
-
 use super::abilities::Abilities;
 use super::probe::Defect;
 use crate::error::{Error, Result};
@@ -12,6 +10,7 @@ use crate::names::directory::open_directory;
 use crate::names::entries::{is_listed, look_up_again};
 use crate::names::hidden_folder::{self, HIDDEN, STREAMS};
 use crate::names::name::Name;
+use crate::sys;
 use crate::volume::open_root;
 
 /// A folder in the hidden one. It is there if the nodes tried the file system before they first served the share.
@@ -40,7 +39,7 @@ impl History {
         if has(&root, STREAMS)? {
             return Ok(if has(&root, PROBED)? { History::Probed } else { History::Unprobed });
         }
-        for entry in Dir::read_from(&root)? {
+        for entry in sys::list(&root)? {
             if !matches!(entry?.file_name().to_str(), Ok("." | ".." | HIDDEN)) {
                 return Ok(History::Unserved);
             }

@@ -5,10 +5,8 @@
 
 use std::fs::File;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use rustix::fs::{AtFlags, FlockOperation, Mode, OFlags, XattrFlags, fgetxattr, flock, fsetxattr, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
 use super::probe_turns::{self, ProbeTurns, TURNS};
@@ -20,6 +18,9 @@ use crate::names::directory::open_directory;
 use crate::names::entries::{is_listed, look_up_again};
 use crate::names::hidden_folder;
 use crate::names::name::Name;
+use crate::sys::{
+    self, AtFlags, FlockOperation, Mode, OFlags, XattrFlags, fgetxattr, flock, fsetxattr, openat, renameat, unlinkat,
+};
 use crate::volume::open_root;
 
 /// The other node overwrites this file without changing its size.
@@ -104,7 +105,7 @@ impl Probe {
         let scratch = Scratch { number, folder: hidden_folder::directory(&hidden, &folder_name(number))?, hidden };
         let make = |name| -> Result<File> {
             let file = open(&scratch.folder, name, OFlags::CREATE)?;
-            file.write_all_at(&[0; 8], 0)?;
+            sys::write_all_at(&file, &[0; 8], 0)?;
             Mount::new(true, false).publish(&file)?;
             Ok(file)
         };
@@ -164,7 +165,7 @@ impl Probe {
         }
         renameat(&folder, RENAMED[0], &folder, RENAMED[1])?;
         for (file, offset) in [(&appended, 8), (&overwritten, 0)] {
-            file.write_all_at(&written.to_le_bytes(), offset)?;
+            sys::write_all_at(file, &written.to_le_bytes(), offset)?;
             Mount::new(remote, false).publish(file)?;
         }
         Ok(Some(Changed { written, inode, lock_refused, remote }))
@@ -275,7 +276,7 @@ pub(crate) fn open(folder: &OwnedFd, name: &str, more: OFlags) -> Result<File> {
 /// None if the file ends before the number does.
 pub(crate) fn number_at(file: &File, offset: u64) -> Result<Option<u64>> {
     let mut bytes = [0; 8];
-    match file.read_exact_at(&mut bytes, offset) {
+    match sys::read_exact_at(file, &mut bytes, offset) {
         Ok(()) => Ok(Some(u64::from_le_bytes(bytes))),
         Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => Ok(None),
         Err(error) => Err(error.into()),

@@ -4,9 +4,6 @@
 
 use std::fs::File;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::FileExt;
-
-use rustix::fs::{OFlags, renameat};
 
 use super::probe::{Defect, OVERWRITTEN, number_at, open, present};
 use super::{Cache, Mount};
@@ -14,6 +11,7 @@ use crate::error::{Error, Result};
 use crate::mount;
 use crate::names::entries::{is_listed, look_up_again};
 use crate::names::name::Name;
+use crate::sys::{self, OFlags, renameat};
 
 /// Turns in one probe. The last one only reads.
 pub const TURNS: u32 = 5;
@@ -53,7 +51,7 @@ impl ProbeTurns {
             let (record, taken) = (u64::from(turn), u64::from(turn) + 1);
             for (number, offset) in [(record, 8 * taken), (taken, 0)] {
                 mount::drop_pages(&self.ledger)?;
-                self.ledger.write_all_at(&number.to_le_bytes(), offset)?;
+                sys::write_all_at(&self.ledger, &number.to_le_bytes(), offset)?;
                 mount.publish(&self.ledger)?;
             }
             mount.forget_name(&self.folder, &Name::file(&name_in(turn + 1))?)?;

@@ -7,7 +7,6 @@ mod streams;
 use std::os::fd::{AsFd, OwnedFd};
 
 use lease::FileId;
-use rustix::fs::Dir;
 
 use crate::error::{Error, Result};
 use crate::handle::Handle;
@@ -15,6 +14,7 @@ use crate::metadata::stat::Kind;
 use crate::metadata::{identity, xattr};
 use crate::names::directory::open_directory;
 use crate::names::hidden_folder;
+use crate::sys;
 use crate::volume::{Space, Volume};
 
 /// A limit on a folder and all below it, or on the files of one owner.
@@ -172,7 +172,7 @@ fn bytes_of_bundle(bundle: impl AsFd) -> Result<u64> {
     let band = list.split_once("<key>band-size</key>").and_then(|(_, rest)| rest.split_once("<integer>")?.1.split_once('<'));
     let band_bytes: u64 = band.and_then(|(digits, _)| digits.trim().parse().ok()).unwrap_or_default();
     let mut bands = 0;
-    for entry in Dir::new(open_directory(&bundle, "bands")?)? {
+    for entry in sys::list_owned(open_directory(&bundle, "bands")?)? {
         bands += u64::from(!entry?.file_name().to_bytes().starts_with(b"."));
     }
     Ok(band_bytes.saturating_mul(bands))

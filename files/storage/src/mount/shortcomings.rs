@@ -3,13 +3,12 @@
 use std::fs::File;
 use std::os::fd::OwnedFd;
 
-use rustix::fs::{AtFlags, Gid, Mode, Uid, fchmod, fchown, mkdirat, renameat, unlinkat};
-
 use super::Mount;
 use super::abilities::works;
 use crate::error::{Error, Result};
 use crate::metadata::identity;
 use crate::names::name::Name;
+use crate::sys::{AtFlags, Gid, Mode, Uid, fchmod, fchown, mkdirat, renameat, unlinkat};
 
 /// The uid and gid that the probe gives its file.
 const OTHER_OWNER: u32 = 65534;

@@ -4,18 +4,16 @@
 //! A cache with another id than before means that the mount's unstored writes may be lost.
 
 use std::fs::File;
-use std::io::{Read as _, Write as _};
 use std::os::fd::AsFd;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-
-use rustix::fs::{AtFlags, Mode, OFlags, major, minor, openat, syncfs, unlinkat};
 
 use super::mount_table::all_mounts;
 use crate::data::flush::sync_folder;
 use crate::error::{Error, Result};
 use crate::mount;
 use crate::names::hidden_folder::{self, HIDDEN};
+use crate::sys::{self, AtFlags, Mode, OFlags, major, minor, openat, syncfs, unlinkat};
 use crate::volume::open_root;
 
 /// A file in the hidden folder of a share on a local disk. The file has the id of the cache through
@@ -69,7 +67,7 @@ impl WriteCache {
         let mut text = Vec::new();
         match open_in(hidden_folder::directory(open_root(share)?, HIDDEN)?, LAST_CACHE, OFlags::RDONLY) {
             Err(Error::NotFound) => return Ok(None),
-            file => file?.take(ID_DIGITS).read_to_end(&mut text)?,
+            file => sys::read_up_to(&file?, ID_DIGITS, &mut text)?,
         };
         Ok(u64::from_str_radix(&String::from_utf8_lossy(&text), 16).ok().map(WriteCache))
     }
@@ -77,9 +75,9 @@ impl WriteCache {
     /// Notes on the disk that nodes serve the share at this path through this cache.
     pub fn note_in(self, share: &Path) -> Result<()> {
         let hidden = hidden_folder::directory(open_root(share)?, HIDDEN)?;
-        let mut file = open_in(&hidden, LAST_CACHE, OFlags::WRONLY | OFlags::CREATE)?;
-        file.write_all(format!("{:016x}", self.0).as_bytes())?;
-        file.sync_all()?;
+        let file = open_in(&hidden, LAST_CACHE, OFlags::WRONLY | OFlags::CREATE)?;
+        sys::write_all(&file, format!("{:016x}", self.0).as_bytes())?;
+        sys::sync_all(&file)?;
         sync_folder(hidden)
     }
 }
@@ -92,8 +90,8 @@ impl WriteCache {
 pub fn try_storage(share: &Path, node: &str) -> Result<()> {
     let folder = hidden_folder::directory(hidden_folder::directory(open_root(share)?, HIDDEN)?, &format!("tries-of-{node}"))?;
     let name = format!("{:016x}", rand::random::<u64>());
-    let mut file = open_in(&folder, &name, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
-    let stored = file.write_all(b"try").and_then(|()| file.sync_data()).map_err(Error::from).and(mount::close(file));
+    let file = open_in(&folder, &name, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
+    let stored = sys::write_all(&file, b"try").and_then(|()| sys::sync_data(&file)).map_err(Error::from).and(mount::close(file));
     stored.and(unlinkat(&folder, &name, AtFlags::empty()).map_err(Error::from))
 }
 

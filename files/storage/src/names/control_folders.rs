@@ -4,13 +4,12 @@
 
 use std::os::fd::AsFd;
 
-use rustix::fs::StatxAttributes;
-
 use super::name::Name;
 use crate::error::Result;
 use crate::metadata::identity;
 use crate::mount::Mount;
 use crate::mount::mount_table::{FileSystem, mounts_of};
+use crate::sys::StatxAttributes;
 
 /// The folders in which a file system has such a name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,6 +1,5 @@
 //! Making files and directories.
 
-use rustix::fs::{AtFlags, Mode, OFlags, mkdirat, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
 use super::directory::{self, Directory, OpenEntry};
@@ -13,6 +12,7 @@ use crate::handle::{Handle, Location};
 use crate::metadata::attributes::Attributes;
 use crate::metadata::stat::{Kind, time_of};
 use crate::metadata::unix::UnixChange;
+use crate::sys::{AtFlags, Mode, OFlags, mkdirat, openat, renameat, unlinkat};
 use crate::volume::Volume;
 
 /// The name of a folder while a node gives it its permissions. The node holds the lock of the folder above, so one name is enough.

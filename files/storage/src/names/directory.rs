@@ -5,7 +5,6 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 
 use lease::FileId;
-use rustix::fs::{FileType, Mode, OFlags, RawDir, Statx, openat};
 use rustix::io::Errno;
 
 use super::folder_lock::Guarded;
@@ -19,6 +18,7 @@ use crate::metadata::identity;
 use crate::metadata::stat::Kind;
 use crate::mount::{Cache, Mount};
 use crate::mutation::Mutation;
+use crate::sys::{self, FileType, Mode, OFlags, Statx, openat};
 use crate::volume::Volume;
 
 /// How often an entry is looked for that was there a moment ago: it may have been renamed meanwhile.
@@ -253,7 +253,7 @@ impl Directory {
     pub(crate) fn list(&self, mut show: impl FnMut(Name, u64)) -> Result<Option<Arc<Item>>> {
         let item = self.cached();
         Directory::read_entries(item.as_deref(), |note| {
-            for entry in rustix::fs::Dir::read_from(&self.fd)? {
+            for entry in sys::list(&self.fd)? {
                 let entry = entry?;
                 note(entry.file_name(), entry.ino());
                 if let Some(name) = Name::of_host(entry.file_name(), Name::file).filter(|name| !self.hides(name)) {
@@ -267,7 +267,7 @@ impl Directory {
 
     /// Whether nothing is in it, not even what no client could say.
     pub(crate) fn is_empty(&self) -> Result<bool> {
-        for entry in rustix::fs::Dir::read_from(&self.fd)? {
+        for entry in sys::list(&self.fd)? {
             if !matches!(entry?.file_name().to_bytes(), b"." | b"..") {
                 return Ok(false);
             }
@@ -320,7 +320,7 @@ fn scan(
     // An entry may take twice as much there as in the directory.
     let bytes = identity::facts(directory)?.stx_size.saturating_mul(2).clamp(SCAN_BYTES.0, SCAN_BYTES.1);
     let mut buffer = Vec::with_capacity(usize::try_from(bytes).unwrap_or_default());
-    let mut entries = RawDir::new(open_directory(directory, ".")?, buffer.spare_capacity_mut());
+    let mut entries = sys::list_into(open_directory(directory, ".")?, buffer.spare_capacity_mut());
     while let Some(entry) = entries.next() {
         let entry = entry?;
         note(entry.file_name(), entry.ino());
@@ -337,7 +337,7 @@ fn scan(
 
 /// The names in an open directory, as clients see them.
 pub(crate) fn names(directory: impl AsFd, parse: fn(&str) -> Result<Name>) -> Result<impl Iterator<Item = Result<Name>>> {
-    let entries = rustix::fs::Dir::read_from(directory)?;
+    let entries = sys::list(directory)?;
     Ok(entries.filter_map(move |entry| match entry {
         Ok(entry) => Name::of_host(entry.file_name(), parse).map(Ok),
         Err(errno) => Some(Err(errno.into())),

@@ -10,7 +10,6 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use lease::FileId;
-use rustix::fs::{AtFlags, Dir, Statx, StatxAttributes, XattrFlags, fsetxattr, lgetxattr, linkat, renameat};
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -20,6 +19,7 @@ use crate::error::{Error, Result};
 use crate::metadata::identity;
 use crate::mount::{Cache, Mount};
 use crate::mutation::Mutation;
+use crate::sys::{self, AtFlags, Statx, StatxAttributes, XattrFlags, fsetxattr, lgetxattr, linkat, renameat};
 
 /// A hash of the folder and the name that a node has last given to the file.
 const RENAMED_XATTR: &str = "user.tenure.renamed";
@@ -121,7 +121,7 @@ pub(crate) fn is_listed(directory: impl AsFd, name: &Name) -> Result<bool> {
 }
 
 fn listed_inode(directory: impl AsFd, name: &Name) -> Result<Option<u64>> {
-    for entry in Dir::read_from(directory)? {
+    for entry in sys::list(directory)? {
         let entry = entry?;
         if entry.file_name().to_bytes() == name.on_host().as_bytes() {
             return Ok(Some(entry.ino()));

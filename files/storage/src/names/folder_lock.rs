@@ -5,13 +5,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use lease::{FileId, FileKey};
-use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use crate::cluster::{Cluster, ClusterLock};
 use crate::error::{Error, Result};
 use crate::mutation::Mutation;
+use crate::sys::{FlockOperation, flock};
 use crate::threads::in_process_lock::InProcessGuard;
 use crate::threads::inline::wait_for_other;
 use crate::volume::Volume;

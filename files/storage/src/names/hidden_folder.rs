@@ -1,17 +1,16 @@
 //! The directory at the root of a share that no client sees: named streams, and what else the host has no place for.
 
 use std::fs::File;
-use std::io::{Read, Write};
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use rustix::fs::{AtFlags, Mode, OFlags, mkdirat, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
 use super::directory::open_directory;
 use crate::error::Result;
 use crate::metadata::record::Record;
 use crate::mount;
+use crate::sys::{self, AtFlags, Mode, OFlags, mkdirat, openat, renameat, unlinkat};
 
 /// Its name. At the top of a share no client can say it, in whatever case.
 pub(crate) const HIDDEN: &str = ".tenure";
@@ -63,15 +62,15 @@ pub(crate) fn read(directory: impl AsFd, name: &str) -> Result<Option<Vec<u8>>> 
         Err(errno) => return Err(errno.into()),
     };
     let mut bytes = Vec::new();
-    file.take(SMALL_FILE_BYTES_MAX).read_to_end(&mut bytes)?;
+    sys::read_up_to(&file, SMALL_FILE_BYTES_MAX, &mut bytes)?;
     Ok(Some(bytes))
 }
 
 /// The text of a small file that another program has written. It is empty unless the name is that of a regular file.
 pub(crate) fn text_of(directory: impl AsFd, name: &str) -> Result<String> {
-    let is_file = match rustix::fs::statat(&directory, name, AtFlags::SYMLINK_NOFOLLOW) {
+    let is_file = match sys::statat(&directory, name, AtFlags::SYMLINK_NOFOLLOW) {
         Err(Errno::NOENT) => false,
-        facts => rustix::fs::FileType::from_raw_mode(facts?.st_mode).is_file(),
+        facts => sys::FileType::from_raw_mode(facts?.st_mode).is_file(),
     };
     let bytes = if is_file { read(directory, name)? } else { None };
     Ok(String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned())
@@ -81,11 +80,11 @@ pub(crate) fn text_of(directory: impl AsFd, name: &str) -> Result<String> {
 pub(crate) fn replace(directory: impl AsFd, name: &str, bytes: &[u8], synced: bool) -> Result<()> {
     let temporary = unused_name();
     let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let mut file = File::from(openat(&directory, &temporary, flags, Mode::RUSR | Mode::WUSR)?);
+    let file = File::from(openat(&directory, &temporary, flags, Mode::RUSR | Mode::WUSR)?);
     let write = || -> Result<()> {
-        file.write_all(bytes)?;
+        sys::write_all(&file, bytes)?;
         if synced {
-            file.sync_all()?;
+            sys::sync_all(&file)?;
         }
         mount::close(file)?;
         Ok(renameat(&directory, &temporary, &directory, name)?)

@@ -2,8 +2,6 @@
 
 use std::thread;
 
-use rustix::fs::{FileType, Statx};
-
 use super::entries;
 use super::listing::Entry;
 use super::name::Name;
@@ -13,6 +11,7 @@ use crate::handle::Handle;
 use crate::metadata::identity;
 use crate::metadata::stat::{Kind, Stat};
 use crate::mount::Cache;
+use crate::sys::{FileType, Statx};
 use crate::volume::Volume;
 
 /// Threads that look up the entries of one listing, and the entries that are worth a thread.

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use lease::FileId;
-use rustix::fs::{FileType, Statx};
 
 use super::directory::{self, Directory};
 use super::name::Name;
@@ -12,6 +11,7 @@ use crate::error::{Error, Result};
 use crate::handle::{Handle, Location};
 use crate::metadata::identity;
 use crate::metadata::stat::Kind;
+use crate::sys::{FileType, Statx};
 use crate::volume::Volume;
 
 /// How often a file is looked for that others rename meanwhile.

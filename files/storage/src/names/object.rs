@@ -3,10 +3,6 @@
 use std::os::fd::OwnedFd;
 
 use lease::FileId;
-use rustix::fs::{
-    AtFlags, FileType, Gid, Mode, OFlags, Statx, Timestamps, Uid, chmod, chownat, makedev, mknodat, openat, readlinkat, symlinkat,
-    unlinkat, utimensat,
-};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::create::no_parent;
@@ -21,6 +17,10 @@ use crate::handle::{Handle, Location, Times, timespec};
 use crate::metadata::identity;
 use crate::metadata::stat::{Kind, Stat};
 use crate::metadata::unix::UnixChange;
+use crate::sys::{
+    AtFlags, FileType, Gid, Mode, OFlags, Statx, Timestamps, Uid, chmod, chownat, makedev, mknodat, openat, readlinkat, symlinkat,
+    unlinkat, utimensat,
+};
 use crate::volume::Volume;
 
 /// An entry of a folder.

@@ -3,7 +3,6 @@
 use std::os::fd::AsFd;
 
 use lease::FileId;
-use rustix::fs::{FileType, Statx};
 
 use super::directory::{self, OpenEntry};
 use super::location::unless_replaced;
@@ -15,6 +14,7 @@ use crate::handle::{Handle, Location};
 use crate::metadata::identity;
 use crate::metadata::stat::{Found, Kind, Lookup};
 use crate::mount::Cache;
+use crate::sys::{FileType, Statx};
 use crate::volume::Volume;
 
 impl Volume {

@@ -5,7 +5,6 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rustix::fs::{AtFlags, Mode, mkdirat, unlinkat};
 use rustix::io::Errno;
 
 use super::directory::open_directory;
@@ -16,6 +15,7 @@ use super::{hidden_folder, tree};
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::stat::Kind;
+use crate::sys::{AtFlags, Mode, mkdirat, unlinkat};
 use crate::volume::Volume;
 
 /// How long the move of a folder looks for the longest path in it. Clients give a request up after a minute.

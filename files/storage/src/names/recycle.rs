@@ -5,8 +5,6 @@
 
 use std::time::Duration;
 
-use rustix::fs::{FileType, Statx};
-
 use super::create::NewFile;
 use super::directory::Directory;
 use super::entries::path_of;
@@ -24,6 +22,7 @@ use crate::metadata::extra::Extra;
 use crate::metadata::stat::{Kind, time_of};
 use crate::metadata::unix::{UnixChange, UnixRights};
 use crate::metadata::{identity, xattr};
+use crate::sys::{FileType, Statx};
 use crate::volume::Volume;
 
 /// The SID S-1-9-1-2. A folder is a bin if its security descriptor has this group, so a bin stays private under any name.

@@ -4,7 +4,6 @@ use std::fs::File;
 use std::time::Instant;
 
 use lease::FileId;
-use rustix::fs::{AtFlags, FileType, Statx, unlinkat};
 
 use super::directory::Directory;
 use super::location::until_not_moved;
@@ -16,6 +15,7 @@ use crate::handle::Handle;
 use crate::metadata::identity;
 use crate::metadata::stat::{Kind, Stat};
 use crate::mount::Cache;
+use crate::sys::{AtFlags, FileType, Statx, unlinkat};
 use crate::volume::Volume;
 
 impl Handle {

@@ -5,7 +5,6 @@ use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 
 use lease::FileId;
-use rustix::fs::{AtFlags, RenameFlags, linkat, renameat, renameat_with, unlinkat};
 use rustix::io::Errno;
 
 use super::create::no_parent;
@@ -22,6 +21,7 @@ use crate::handle::{Handle, Location};
 use crate::metadata::identity;
 use crate::metadata::stat::Kind;
 use crate::mount::Mount;
+use crate::sys::{AtFlags, RenameFlags, linkat, renameat, renameat_with, unlinkat};
 use crate::volume::Volume;
 
 /// A rename or a link, with the entries that the node has found for it.

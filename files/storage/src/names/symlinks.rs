@@ -8,7 +8,6 @@ use std::os::fd::AsFd;
 use std::os::unix::ffi::OsStrExt;
 
 use lease::FileId;
-use rustix::fs::{AtFlags, FileType, Mode, OFlags, Statx, openat, unlinkat};
 
 use super::entries::path_of;
 use super::name::Name;
@@ -16,6 +15,7 @@ use super::path::SmbPath;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::identity;
+use crate::sys::{AtFlags, FileType, Mode, OFlags, Statx, openat, unlinkat};
 use crate::volume::Volume;
 
 impl Volume {

@@ -3,7 +3,6 @@
 use std::ops::ControlFlow;
 use std::os::fd::{AsFd, BorrowedFd};
 
-use rustix::fs::{Dir, FileType};
 use rustix::io::Errno;
 
 use super::directory::open_directory;
@@ -11,6 +10,7 @@ use super::hidden_folder;
 use super::name::Name;
 use crate::error::Result;
 use crate::mount::Mount;
+use crate::sys::{self, FileType};
 
 /// Shows each entry below `top`: its folder, its name, and the bytes that its path has more than that of `top`. Symbolic links are not followed.
 pub(crate) fn walk(
@@ -18,7 +18,7 @@ pub(crate) fn walk(
     top: impl AsFd,
     mut visit: impl FnMut(BorrowedFd<'_>, &Name, usize) -> Result<ControlFlow<()>>,
 ) -> Result<()> {
-    let mut open = vec![(Dir::read_from(top)?, 0)];
+    let mut open = vec![(sys::list(top)?, 0)];
     while let Some((folder, above)) = open.last_mut() {
         let Some(entry) = folder.next().transpose()? else {
             open.pop();
@@ -34,7 +34,7 @@ pub(crate) fn walk(
         }
         if matches!(entry.file_type(), FileType::Directory | FileType::Unknown) {
             match open_directory(folder, name.on_host()) {
-                Ok(below) => open.push((Dir::new(below)?, bytes)),
+                Ok(below) => open.push((sys::list_owned(below)?, bytes)),
                 Err(Errno::NOENT | Errno::STALE | Errno::NOTDIR | Errno::LOOP | Errno::ACCESS) => {}
                 Err(errno) => return Err(errno.into()),
             }

@@ -4,13 +4,13 @@ use std::collections::HashSet;
 
 use lease::FileId;
 use parking_lot::Mutex;
-use rustix::fs::{FileType, Statx};
 
 use super::directory;
 use super::name::Name;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::identity;
+use crate::sys::{FileType, Statx};
 
 /// Entries of a share that are named in the log.
 const LOGGED_MAX: usize = 1000;

@@ -3,10 +3,7 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{Read as _, Write as _};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
-
-use rustix::fs::{AtFlags, Gid, Mode, OFlags, Uid, fchmod, fchown, openat, renameat, unlinkat};
 
 use super::walk::keeping_time;
 use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, Visited, apple, dosattrib, ntacl};
@@ -16,6 +13,7 @@ use crate::metadata::{identity, xattr};
 use crate::mount;
 use crate::names::hidden_folder;
 use crate::names::name::Name;
+use crate::sys::{self, AtFlags, Gid, Mode, OFlags, Uid, fchmod, fchown, openat, renameat, unlinkat};
 
 /// The most bytes that an attribute has on Linux.
 const STREAM_BYTES_MAX: u64 = 64 << 10;
@@ -97,8 +95,11 @@ impl Visited<'_> {
             let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
             let mut file = File::from(openat(folder, &temporary, flags, Mode::RUSR | Mode::WUSR)?);
             let write = || -> Result<()> {
-                file.write_all(&apple::fork_header(u32::try_from(fork.stat()?.size).map_err(|_| Error::AttributesTooLarge)?))?;
-                std::io::copy(&mut fork.data()?, &mut file)?;
+                sys::write_all(
+                    &file,
+                    &apple::fork_header(u32::try_from(fork.stat()?.size).map_err(|_| Error::AttributesTooLarge)?),
+                )?;
+                sys::copy(&mut fork.data()?, &mut file)?;
                 fchown(&file, Some(Uid::from_raw(facts.stx_uid)), Some(Gid::from_raw(facts.stx_gid)))?;
                 fchmod(&file, Mode::from_raw_mode(u32::from(facts.stx_mode) & 0o777))?;
                 if !clean {
@@ -115,7 +116,7 @@ impl Visited<'_> {
 /// The attribute in which Samba keeps a stream. None for Finder info that is cut short.
 fn stream_attribute(stream: &Handle, name: &Name, formats: Formats) -> Result<Option<(OsString, Vec<u8>)>> {
     let mut data = Vec::new();
-    if stream.data()?.take(STREAM_BYTES_MAX).read_to_end(&mut data)? as u64 == STREAM_BYTES_MAX {
+    if sys::read_up_to(stream.data()?, STREAM_BYTES_MAX, &mut data)? as u64 == STREAM_BYTES_MAX {
         return Err(Error::AttributesTooLarge);
     }
     if formats.netatalk && name.same(apple::INFO_STREAM) {

@@ -5,7 +5,6 @@ use std::fs::File;
 use std::io::{Read, Seek as _, SeekFrom};
 use std::os::unix::ffi::OsStrExt as _;
 
-use rustix::fs::{FileType, Mode, OFlags, openat};
 use rustix::io::Errno;
 
 use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, Visited, apple};
@@ -14,6 +13,7 @@ use crate::handle::Handle;
 use crate::metadata::{identity, xattr};
 use crate::mount;
 use crate::names::name::Name;
+use crate::sys::{self, FileType, Mode, OFlags, openat};
 
 /// A stream has this name until it is whole, so that a run which is interrupted leaves no half stream.
 const UNFINISHED: &str = "tenure-converting";
@@ -81,7 +81,7 @@ impl Visited<'_> {
             return Ok(false);
         }
         let mut header = Vec::new();
-        (&file).take(1024).read_to_end(&mut header)?;
+        sys::read_up_to(&file, 1024, &mut header)?;
         let Some(fork) = apple::entry(&header, apple::FORK).filter(|fork| !fork.is_empty()) else { return Ok(false) };
         file.seek(SeekFrom::Start(fork.start))?;
         self.add_stream(apple::FORK_STREAM, (&file).take(fork.end - fork.start))?;
@@ -97,8 +97,8 @@ impl Visited<'_> {
             created => created,
         }?;
         let mut file = stream.data()?.try_clone()?;
-        file.set_len(0)?;
-        std::io::copy(&mut data, &mut file)?;
+        sys::set_len(&file, 0)?;
+        sys::copy(&mut data, &mut file)?;
         mount::close(file)?;
         match stream.rename_stream(&name, false) {
             Err(Error::Exists) => stream.unlink(),

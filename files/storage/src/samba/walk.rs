@@ -3,8 +3,6 @@
 use std::ffi::OsStr;
 use std::path::PathBuf;
 
-use rustix::fs::{AtFlags, FileType, Timespec, Timestamps, futimens, renameat, statat};
-
 use crate::error::{Error, Result};
 use crate::handle::{Handle, Location, timespec};
 use crate::metadata::{identity, xattr};
@@ -12,6 +10,7 @@ use crate::names::directory::{self, Directory};
 use crate::names::entries;
 use crate::names::name::Name;
 use crate::names::path::SmbPath;
+use crate::sys::{AtFlags, FileType, Timespec, Timestamps, futimens, renameat, statat};
 use crate::volume::Volume;
 
 /// A file or folder that the walk has reached.

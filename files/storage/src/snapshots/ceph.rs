@@ -5,12 +5,12 @@
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::atomic::Ordering;
 
-use rustix::fs::{AtFlags, Dir, Mode, mkdirat, unlinkat};
 use rustix::io::Errno;
 
 use crate::error::{Error, Result};
 use crate::metadata::identity;
 use crate::names::directory::open_directory;
+use crate::sys::{self, AtFlags, Mode, mkdirat, unlinkat};
 use crate::volume::Volume;
 
 impl Volume {
@@ -55,7 +55,7 @@ impl Volume {
     /// The names of the snapshots at the place of the last one that this node has taken.
     #[doc(hidden)]
     pub fn ceph_snapshot_names(&self) -> Result<Vec<String>> {
-        Dir::new(self.own_ceph_snapshots()?)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+        sys::list_owned(self.own_ceph_snapshots()?)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
     }
 
     /// Removes one of those.

@@ -4,14 +4,13 @@ use std::ffi::OsStr;
 use std::os::fd::OwnedFd;
 use std::path::{Component, Path, PathBuf};
 
-use rustix::fs::{AtFlags, StatxFlags, statx};
-
 use super::{Resolve, Snapshot, open_below, time};
 use crate::error::{Error, Result};
 use crate::metadata::identity;
 use crate::names::hidden_folder;
 use crate::names::name::{Name, fold};
 use crate::names::pattern::Pattern;
+use crate::sys::{AtFlags, StatxFlags, statx};
 use crate::volume::open_root;
 
 /// A folder whose entries are snapshots.

@@ -28,6 +28,7 @@ pub(super) async fn text(web: &Web) -> String {
     domain(&mut registry, web.catalog.account_state());
     fences(&mut registry, &web.fences.describe().await);
     durable_writes(&mut registry, web.fences.shares());
+    storage_calls(&mut registry);
     if let Some(front) = web.catalog.front() {
         let clients = front.clients.get();
         gauge(
@@ -131,6 +132,14 @@ fn node(registry: &mut Registry, web: &Web) {
         gauge(registry, "data_free_bytes", "Free space on the disk of the data folder", free);
         gauge(registry, "data_size_bytes", "Size of the disk of the data folder", size);
     }
+}
+
+fn storage_calls(registry: &mut Registry) {
+    let calls = Family::<[(&str, &str); 1], Counter>::default();
+    for (call, count) in files::storage_calls() {
+        calls.get_or_create(&[("call", call)]).inc_by(count);
+    }
+    registry.register("storage_calls", "System calls of this node to the file systems of its shares", calls);
 }
 
 /// The budgets of memory, and their use.

@@ -5,8 +5,6 @@
 
 use std::os::fd::AsFd;
 
-use rustix::fs::fchown;
-
 use crate::cache::Item;
 use crate::data::late_errors::LateErrors;
 use crate::error::{Error, Result};
@@ -14,6 +12,7 @@ use crate::metadata::stat::Kind;
 use crate::metadata::{identity, xattr};
 use crate::mount::Cache;
 use crate::names::entries::store_hint;
+use crate::sys::fchown;
 use crate::volume::Volume;
 
 /// The folder's `ctime` after a node last changed its permissions: nanoseconds since 1970, little-endian.

@@ -8,7 +8,6 @@ use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 
 use lease::FileId;
-use rustix::fs::{AtFlags, Dir, FileType, Gid, Mode, OFlags, Uid, fchown, openat, statat, unlinkat};
 use rustix::io::Errno;
 
 use super::{CEPH_USED, LimitedFolder, number};
@@ -18,6 +17,7 @@ use crate::metadata::{identity, xattr};
 use crate::names::directory::{self, open_directory};
 use crate::names::hidden_folder;
 use crate::names::name::Name;
+use crate::sys::{self, AtFlags, FileType, Gid, Mode, OFlags, Uid, fchown, openat, statat, unlinkat};
 use crate::volume::Volume;
 
 const CHARGES: &str = "charges";
@@ -83,7 +83,7 @@ impl Handle {
             }
             growing.extend((more > 0).then_some(charge));
         }
-        growing.iter().try_for_each(|charge| charge.set_len(units))?;
+        growing.iter().try_for_each(|charge| sys::set_len(charge, units))?;
         Ok(FREE_STREAM_BYTES)
     }
 
@@ -132,7 +132,7 @@ impl Volume {
     pub(super) fn charged_to(&self, folder: FileId) -> Result<u64> {
         let Some(charges) = self.charges_at(&folder.to_string())? else { return Ok(0) };
         let mut units = 0_u64;
-        for (count, entry) in Dir::read_from(&charges)?.enumerate() {
+        for (count, entry) in sys::list(&charges)?.enumerate() {
             if count == SUMMED_MAX && self.is_on_ceph()? {
                 units = units.max(number(&charges, CEPH_USED)?.unwrap_or_default());
                 break;
@@ -155,7 +155,8 @@ impl Volume {
             let lowered = if bytes <= FREE_STREAM_BYTES {
                 unlinkat(&charges, path, AtFlags::empty()).map_err(Error::from)
             } else {
-                open_charge(&charges, path, OFlags::empty()).and_then(|charge| Ok(charge.set_len(bytes.div_ceil(UNIT_BYTES))?))
+                open_charge(&charges, path, OFlags::empty())
+                    .and_then(|charge| Ok(sys::set_len(&charge, bytes.div_ceil(UNIT_BYTES))?))
             };
             lowered.or_else(|error| if error == Error::NotFound { Ok(()) } else { Err(error) })?;
         }
