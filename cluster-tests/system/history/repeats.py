@@ -1,15 +1,18 @@
-"""Checks that an NFS client can repeat a request whose answer was lost in a failover. The table has the effect of the first try by then."""
+"""Checks that a client can repeat a request whose answer was lost in a failover."""
 
 import itertools
 import re
+import socket
+import struct
+import time
 from functools import partial
 
-from harness import raw_nfs
+from harness import raw_nfs, raw_smb
 from harness.host import equal
 from harness.machines import NODES
 from harness.raw import outcome
 from harness.raw_nfs import HardMount, Reader, opaque, operation, to, words
-from harness.raw_smb import MAY_WRITE, Returning, Smb
+from harness.raw_smb import MAY_WRITE, OPEN_OR_NEW, Returning, Smb
 from harness.runner import Checks
 
 from history.lab import HOSTS, POOL, STORAGES, Lab
@@ -115,6 +118,30 @@ def late_first_tries() -> None:
         equal({name: client.read(f"{SHARE}/{name}") for name in client.listing(top)}, dict.fromkeys(names, b"text"))
 
 
+def interrupted_reconnect() -> None:
+    """The write that hangs makes the node report the lost connection late. The handle is on the
+    local share, so its reconnect goes on meanwhile.
+    """
+    with Lab(STORAGES["gluster"]) as lab:
+        lab.serve([SHARE])
+        first, contexts = Smb("alice", "share", HOSTS[0]), raw_smb.durable_lease(raw_smb.R | raw_smb.H)
+        file = first.open("durable", MAY_WRITE, OPEN_OR_NEW, contexts)
+        again = {b"DH2C": file + contexts[b"DH2Q"][16:] + bytes(4), b"RqLs": contexts[b"RqLs"]}
+        second = Smb("alice", SHARE, HOSTS[1], guid=first.guid, previous=first.session)
+        stuck = second.open("stuck", MAY_WRITE, OPEN_OR_NEW, raw_smb.durable_lease(raw_smb.R | raw_smb.H | raw_smb.W))
+        second.write(stuck)
+        with lab.paused_mount(2):
+            second.send(raw_smb.WRITE, struct.pack("<HHIQ16s16x", 49, 112, 4, 0, stuck) + b"text")
+            second.connect("share")
+            second.send(raw_smb.CREATE, raw_smb.create_request("durable", (MAY_WRITE, raw_smb.SHARE_ALL, raw_smb.OPEN, 0), again))
+            second.socket.shutdown(socket.SHUT_WR)
+            # The next logon would end the session before a wrong close could reach the table.
+            time.sleep(0.5)
+        third = Smb("alice", "share", HOSTS[2], guid=first.guid, previous=second.session)
+        third.write(third.open("durable", MAY_WRITE, contexts=again))
+
+
 def checks() -> Checks:
     yield "an NFS client repeats its requests on the next node, and leaves nothing open", check
     yield "requests that wake after their client has moved change nothing", late_first_tries
+    yield "a handle survives a connection that is lost during its reconnect", interrupted_reconnect

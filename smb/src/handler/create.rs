@@ -49,8 +49,14 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
     };
     let open = Open::new(Arc::clone(&created.open), tree.id, context.header.channel_sequence());
     if let Err(status) = context.session()?.add_open(Arc::new(open)) {
-        // LOGOFF or TREE_DISCONNECT was quicker.
-        Box::pin(created.open.release(&mut context.caller()?)).await.ok();
+        // The session or the tree connect has ended meanwhile.
+        if status == NtStatus::USER_SESSION_DELETED && created.open.is_kept() {
+            // The table keeps the open when the session ends, and the client will reconnect or
+            // replay it. A close could reach the table first, and would take the handle away.
+            created.open.closed.cancel();
+        } else {
+            Box::pin(created.open.release(&mut context.caller()?)).await.ok();
+        }
         return Err(status);
     }
     let apple = match query {
