@@ -63,7 +63,11 @@ impl Watchdog {
                 return;
             }
             let mine = self.leadership.borrow().mine;
-            let Some(term) = mine else { continue };
+            let Some(term) = mine else {
+                // A follower only has to notice the limit, which is far longer.
+                look.reset_after(patience.min(self.election_timeout));
+                continue;
+            };
             let (now, written) = (Instant::now(), Written::of(&self.raft.metrics().borrow_watched()));
             others.look(now, term, &written);
             if hanging > patience

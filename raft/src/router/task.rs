@@ -23,6 +23,9 @@ use crate::transport::Transport;
 
 /// How often the table is brought up to date, and searched for requests whose time has come.
 const SWEEP_INTERVAL: Duration = Duration::from_millis(20);
+/// The interval while the router knows no pending request. A request that is already on its way to
+/// the leader can wait this long in the inbox.
+const IDLE_SWEEP_INTERVAL: Duration = Duration::from_millis(250);
 /// The shortest pause after the leader took no more. As much again is added by chance.
 const REFUSED_PAUSE: Duration = Duration::from_millis(10);
 /// How often the pause before the stream to the leader is opened again is doubled.
@@ -41,6 +44,8 @@ pub(super) struct Task {
     outgoing: VecDeque<RequestId>,
     way: Way,
     ways: watch::Sender<Way>,
+    /// When the way last changed.
+    turned_at: Instant,
     /// The stream to the leader, if that is another node.
     stream: Option<Stream>,
     /// When it is opened again, and how often it ended since the leader was known.
@@ -69,6 +74,7 @@ impl Task {
             outgoing: VecDeque::new(),
             way: Way::default(),
             ways,
+            turned_at: Instant::now(),
             stream: None,
             reopen_at: Instant::now(),
             endings: 0,
@@ -77,9 +83,9 @@ impl Task {
 
     pub(super) async fn run(mut self, stop: CancellationToken) {
         let (waiters, inbox) = (self.waiters.clone(), self.inbox.clone());
-        let mut sweep = tokio::time::interval(SWEEP_INTERVAL);
-        sweep.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut swept_at = Instant::now();
         loop {
+            let sweep_at = swept_at + self.sweep_interval(swept_at);
             let wanted = !self.outgoing.is_empty();
             let room = self.stream.as_ref().filter(|_| wanted).map(|stream| stream.batches.clone());
             tokio::select! {
@@ -98,13 +104,22 @@ impl Task {
                 () = waiters.urgent() => self.take_completions(),
                 error = Stream::ended(self.stream.as_mut()) => self.stream_ended(&error),
                 () = Stream::room(room) => self.forward(),
-                _ = sweep.tick() => self.sweep(),
+                () = tokio::time::sleep_until(sweep_at) => {
+                    self.sweep();
+                    swept_at = Instant::now();
+                }
             }
         }
         let left = inbox.close();
         self.insert_all(left);
         let ids = self.table.ids();
         self.give_up_all(&ids);
+    }
+
+    fn sweep_interval(&self, swept_at: Instant) -> Duration {
+        // Right after a change of the way, the inbox may still get requests that took the old one.
+        let is_steady = !matches!(self.way.to, To::Nobody) && self.turned_at + IDLE_SWEEP_INTERVAL < swept_at;
+        if is_steady && self.table.len() == 0 { IDLE_SWEEP_INTERVAL } else { SWEEP_INTERVAL }
     }
 
     /// Takes up what has been handed over; returns what is to be brought to the leader.
@@ -184,6 +199,7 @@ impl Task {
 
     fn turn(&mut self, to: To) {
         self.way = Way { number: self.way.number + 1, to };
+        self.turned_at = Instant::now();
         self.ways.send_replace(self.way.clone());
     }
 

@@ -91,7 +91,8 @@ impl Default for LogConfig {
             cache_bytes: 16 << 20,
             read_bytes_max: 1 << 20,
             queued_writes_max: 4096,
-            idle_sync: Duration::from_millis(10),
+            // This is longer than the pause between two renewals of a server, so an entry costs one sync.
+            idle_sync: Duration::from_millis(1500),
             threads: true,
         }
     }
