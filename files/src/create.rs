@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{Durable, Folder, Grant, Operation, OplockLevel, Rejection};
-use storage::{Attributes, Extra, Handle, Kind, SmbPath, Stat};
+use storage::{Attributes, Extra, FirstLook, Handle, Kind, SmbPath, Stat};
 use tenure_sdk::Opened;
 use tokio_util::sync::CancellationToken;
 
@@ -244,7 +244,7 @@ async fn settle(
         {
             return Ok(None);
         }
-        prepare(caller, wanted, &open, made, (&opened, begun)).await
+        prepare(caller, wanted, &open, &target, (&opened, begun)).await
     };
     let stat = match prepared.await {
         Ok(Some(stat)) => stat,
@@ -289,11 +289,11 @@ async fn prepare(
     caller: &mut Caller<'_>,
     wanted: &Arc<Wanted>,
     open: &Open,
-    made: bool,
+    target: &Target,
     (opened, begun): (&Opened, Instant),
 ) -> Result<Option<Stat>> {
-    let asked = Arc::clone(wanted);
-    let prepare = move |handle: &Handle| prepare_file(handle, &asked, made);
+    let (asked, made, look) = (Arc::clone(wanted), target.made, target.first_look.clone());
+    let prepare = move |handle: &Handle| prepare_file(handle, &asked, made, look.as_deref());
     if made || !wanted.overwrites() {
         let stat = open.run(caller, Cost::short_if(wanted.allocation.is_none()), prepare).await?;
         if made && (wanted.allocation.is_some() || !wanted.extended.is_empty()) {
@@ -313,13 +313,14 @@ async fn prepare(
     open.recall_promises(caller).await.and(stat)
 }
 
-fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool) -> storage::Result<Option<Stat>> {
+fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool, look: Option<&FirstLook>) -> storage::Result<Option<Stat>> {
     let (overwrite, persistent) = (!made && wanted.overwrites(), wanted.persistent().is_some());
     if (made || overwrite) && handle.stream_name().is_some() {
         // The answer shows the attributes of the stream's file (MS-FSA 2.1.5.1.2).
         handle.set_archive().or_else(|error| if error == storage::Error::NotFound { Ok(()) } else { Err(error) })?;
     }
-    let stat = match handle.stat() {
+    let uses_data = wanted.desired.intersects(AccessMask::READ_DATA | AccessMask::WRITE_DATA);
+    let stat = match handle.stat_after_grant(look, uses_data) {
         Ok(Stat { links: 0, .. }) | Err(storage::Error::NotFound) => return Ok(None),
         stat => stat?,
     };

@@ -296,7 +296,7 @@ impl Open {
     /// Finds the file again after a rename through another node. This node's mount may not know the new name, but the table does.
     async fn follow_rename(&self, caller: &mut Caller<'_>) {
         if self.share.volume.mount().is_remote()
-            && self.run(caller, Cost::Long, |handle| Ok(handle.is_lost())).await == Ok(true)
+            && self.run(caller, Cost::Long, |handle| Ok(handle.seems_lost())).await == Ok(true)
             && let Some(paths) = caller.service.paths_of(&self.key).await
         {
             let is_at = |handle: &Handle, path: &str| SmbPath::parse(path).and_then(|path| handle.is_at(&path)) == Ok(true);

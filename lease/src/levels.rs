@@ -26,7 +26,8 @@
 /// | 18 | lasting opens get [delegations](crate::NfsCommand::Delegate); the table remembers which [NFS request](crate::NfsRequest) has changed a name |
 /// | 19 | the table knows which durable opens have unstored writes; an open does not time out in quarantine; NFS cannot remove a file that a server is deleting |
 /// | 20 | an open, a file and a client can have more byte-range locks; nodes tell each other their room for the table |
-pub const RULE_LEVEL: u32 = 20;
+/// | 21 | every node reads a file's id, attributes and ACL from one extended attribute |
+pub const RULE_LEVEL: u32 = 21;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -89,3 +90,7 @@ pub(crate) const MANY_LOCKS_SINCE: u32 = 20;
 /// From this rule level on every node answers `ReportTableUse`.
 #[doc(hidden)]
 pub const TABLE_BUDGET_SINCE: u32 = 20;
+/// From this rule level on every node reads a file's id, attributes and ACL from one extended
+/// attribute.
+#[doc(hidden)]
+pub const BUNDLES_SINCE: u32 = 21;

@@ -46,14 +46,14 @@ pub use id::{
     NfsOwnerId, NodeId, NoticeNumber, OpenId, RequestId, Sequence, ServerId, SessionId, ShareId, VolumeId,
 };
 pub use intent::{Action, ActionEntry, Intent, IntentCommand, NameChange, NewName, Settlement};
+#[doc(hidden)]
+pub use levels::{
+    BUNDLES_SINCE, MEMBERSHIP_SINCE, OUTAGES_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE,
+    TABLE_BUDGET_SINCE,
+};
 pub use levels::{
     CATALOG_SINCE, CUSTODY_SINCE, DELEGATIONS_SINCE, FAILOVER_SINCE, FENCING_SINCE, FREE_USE_SINCE, INTENTS_SINCE, LASTING_SINCE,
     MACS_SINCE, NFS_EVICTION_SINCE, PROMISES_SINCE, RULE_LEVEL, SEED_SINCE,
-};
-#[doc(hidden)]
-pub use levels::{
-    MEMBERSHIP_SINCE, OUTAGES_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE,
-    TABLE_BUDGET_SINCE,
 };
 pub use nfs::{NfsCommand, NfsRequest};
 pub use oplock::{OPLOCK_LEVEL_LEASE, OplockLevel};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use identity::Token;
 use lease::{FileKey, Rejection};
-use storage::{Attributes, Case, Error, Extra, Handle, Kind, Object, SmbPath};
+use storage::{Attributes, Case, Error, Extra, Handle, Kind, NewEntry, SmbPath};
 
 use super::target::Target;
 use super::{Wanted, look, rights};
@@ -64,10 +64,7 @@ enum Found {
 }
 
 fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<Found> {
-    let exactly = |found| if let Object::File(handle) = found { Ok(*handle) } else { Err(Error::Exists) };
-    let (volume, path) = (&share.volume, &wanted.path);
-    let existing = match if wanted.posix.is_some() { volume.open_exact(path).and_then(exactly) } else { volume.open_existing(path) }
-    {
+    let existing = match share.volume.open_for_request(&wanted.path, case_of(wanted)) {
         Ok(handle) => Some(handle).filter(|handle| share.reaches(&handle.path()) && share.reaches(&wanted.path)),
         Err(Error::NotFound) => None,
         Err(error) => return Err(error.into()),
@@ -117,6 +114,10 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
     make(share, token, wanted, maker).map(Found::Target)
 }
 
+fn case_of(wanted: &Wanted) -> Case {
+    if wanted.posix.is_some() { Case::Exact } else { Case::Ignored }
+}
+
 /// Whether this very request has made the file, and was not granted.
 fn is_made_by(handle: &Handle, wanted: &Wanted) -> storage::Result<bool> {
     let Some(guid) = wanted.persistent().filter(|_| handle.stream_name().is_none()) else { return Ok(false) };
@@ -147,40 +148,27 @@ fn make(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<
         return Err(Error::PathNotFound.into());
     }
     let announce = |folder| maker.announce(folder, path);
-    let (mut base, mut of_stream, case) = (None, None, if wanted.posix.is_some() { Case::Exact } else { Case::Ignored });
-    let descriptor = |kind| move |folders: &[Vec<u8>]| rights::permissions_of_new(share, token, wanted, (folders, kind));
-    let (kind, attributes) = match (directory, path.stream_name()) {
-        (true, _) => (Kind::Directory, wanted.attributes),
-        (false, None) => (Kind::File, wanted.attributes),
-        (false, Some(_)) => {
-            // A stream makes its file with it (MS-FSA 2.1.5.1.1).
-            match share.volume.create_announced(
-                &path.base(),
-                (Kind::File, wanted.attributes, case),
-                &announce,
-                descriptor(Kind::File),
-            ) {
-                Ok(file) => {
-                    share.changes.tell(&[Event::added(&file)]);
-                    base = Some(Arc::new(file));
-                }
-                Err(Error::Exists) => match rights::of_new_stream(share, token, wanted)? {
-                    Some(rights) => of_stream = Some(rights),
-                    None => return Ok(None),
-                },
-                Err(error) => return Err(error.into()),
+    let (mut base, mut of_stream) = (None, None);
+    let kind = if directory { Kind::Directory } else { Kind::File };
+    let permissions = |folders: &[Vec<u8>]| rights::permissions_of_new(share, token, wanted, (folders, kind));
+    let new = NewEntry { kind, attributes: wanted.attributes, case: case_of(wanted), maker: None };
+    if !directory && path.stream_name().is_some() {
+        // A stream makes its file with it (MS-FSA 2.1.5.1.1).
+        match share.volume.create_announced(&path.base(), new, &announce, permissions) {
+            Ok(file) => {
+                share.changes.tell(&[Event::added(&file)]);
+                base = Some(Arc::new(file.into_handle()));
             }
-            (Kind::File, wanted.attributes)
+            Err(Error::Exists) => match rights::of_new_stream(share, token, wanted)? {
+                Some(rights) => of_stream = Some(rights),
+                None => return Ok(None),
+            },
+            Err(error) => return Err(error.into()),
         }
-    };
-    match share.volume.create_announced(path, (kind, attributes, case), &announce, descriptor(kind)) {
+    }
+    let guid = wanted.persistent().map(lease::CreateGuid::to_bytes).or(wanted.posix.and_then(|posix| posix.verifier));
+    match share.volume.create_announced(path, NewEntry { maker: guid, ..new }, &announce, permissions) {
         Ok(handle) => {
-            let maker = wanted.persistent().map(lease::CreateGuid::to_bytes).or(wanted.posix.and_then(|posix| posix.verifier));
-            if let Some(maker) = maker.filter(|_| path.stream_name().is_none())
-                && let Err(error) = handle.set_extra(Extra::Maker, &maker)
-            {
-                tracing::debug!(%path, %error, "cannot store the CreateGuid; a replay after failover may say the file existed");
-            }
             let rights = of_stream.map_or_else(|| rights::of_new(share, token, wanted, &handle), Ok)?;
             Ok(Some(Target::new(handle, rights, true, base)))
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use lease::{Access, Operation, Share as ShareMode};
-use storage::{Handle, Kind, Stat};
+use storage::{FirstLook, Handle, JustOpened, Kind, Stat};
 
 use super::rights::Rights;
 use crate::budget::Reader;
@@ -18,6 +18,7 @@ use crate::terms::{AccessMask, CreateOptions};
 #[derive(Debug, Clone)]
 pub(super) struct Target {
     pub(super) handle: Arc<Handle>,
+    pub(super) first_look: Option<Box<FirstLook>>,
     pub(super) rights: Rights,
     /// Whether it was made just now.
     pub(super) made: bool,
@@ -34,9 +35,20 @@ pub(super) struct Target {
 }
 
 impl Target {
-    pub(super) fn new(mut handle: Handle, rights: Rights, made: bool, base: Option<Arc<Handle>>) -> Target {
+    pub(super) fn new(opened: JustOpened, rights: Rights, made: bool, base: Option<Arc<Handle>>) -> Target {
+        let (mut handle, first_look) = opened.into_parts();
         handle.forget_above();
-        Target { handle: Arc::new(handle), rights, made, linked: false, may_be_new: false, stat: None, reader: None, base }
+        Target {
+            handle: Arc::new(handle),
+            first_look,
+            rights,
+            made,
+            linked: false,
+            may_be_new: false,
+            stat: None,
+            reader: None,
+            base,
+        }
     }
 
     /// Takes back what was made for an open that came to nothing. The client's session may have ended, so the service uses its own.

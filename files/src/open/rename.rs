@@ -118,7 +118,7 @@ impl Open {
         // A directory is searched for paths that would become too long.
         let looked = self.run(caller, Cost::short_if(self.kind() == Kind::File), move |handle| {
             share.check_new_name(&to)?;
-            let (looked, from) = (share.volume.lookup(&to)?, handle.present_link()?);
+            let (looked, from) = (share.volume.lookup(&to)?, handle.cached_link()?);
             if is_link {
                 share.check_link(&token, (handle, opened), looked.parent)?;
             } else {

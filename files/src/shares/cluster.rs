@@ -79,6 +79,10 @@ impl Cluster for NodeCluster {
         lease::limits::path_bytes_max(self.near.rule_level())
     }
 
+    fn reads_bundles(&self) -> bool {
+        self.near.rule_level() >= lease::BUNDLES_SINCE
+    }
+
     fn serves_macs(&self) -> bool {
         self.near.rule_level() >= lease::MACS_SINCE
     }

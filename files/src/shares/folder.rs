@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use rpc::proto::v1 as pb;
 use storage::{Abilities, Cache, Caches, Defect, History, Mount};
@@ -11,9 +12,10 @@ use super::verdict::{self, Relation};
 use crate::share::Share;
 
 /// Quick probes with each other node before this node relies on its mount to cache no more than they have shown.
-pub(super) const QUICK_PROBES_MIN: u32 = 12;
-/// Probes with each other node after which this node gives that up.
-const PROBES_MAX: u32 = 30;
+const QUICK_PROBES_MIN: u32 = 12;
+/// After this many probes with a node, each further slow probe is followed by [`PAUSE_AFTER_SLOW`].
+const PROBES_WITHOUT_PAUSE: u32 = 30;
+const PAUSE_AFTER_SLOW: Duration = Duration::from_secs(30);
 
 /// The findings of one attempt to serve the folder, and of the time for which it is then served.
 pub(super) struct Folder {
@@ -29,16 +31,41 @@ pub(super) struct Folder {
     pub(super) probes: BTreeMap<String, Probes>,
 }
 
+/// The probes with one other node.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Probes {
-    pub(super) all: u32,
-    pub(super) quick: u32,
+    all: u32,
+    quick: u32,
+    /// When the last probe ended, if it was slow.
+    slow_at: Option<Instant>,
     pub(super) lock_refused: bool,
 }
 
 impl Probes {
-    pub(super) fn are_enough(&self) -> bool {
-        self.quick >= QUICK_PROBES_MIN || self.all >= PROBES_MAX
+    pub(super) fn note(&mut self, is_quick: bool, now: Instant) {
+        self.all = self.all.saturating_add(1);
+        self.quick += u32::from(is_quick);
+        self.slow_at = (!is_quick).then_some(now);
+    }
+
+    /// Forgets the probes so far, because the mount has changed.
+    pub(super) fn start_again(&mut self) {
+        *self = Probes { lock_refused: self.lock_refused, ..Probes::default() };
+    }
+
+    /// True if the probes show what the mount caches.
+    pub(super) fn are_conclusive(&self) -> bool {
+        self.quick >= QUICK_PROBES_MIN
+    }
+
+    fn are_too_slow(&self) -> bool {
+        !self.are_conclusive() && self.all >= PROBES_WITHOUT_PAUSE
+    }
+
+    /// A node that has started on a busy machine goes on probing, so that it leaves its slowest mode later.
+    pub(super) fn is_one_due(&self, now: Instant) -> bool {
+        let pauses = self.are_too_slow() && self.slow_at.is_some_and(|at| now < at + PAUSE_AFTER_SLOW);
+        !self.are_conclusive() && !pauses
     }
 }
 
@@ -87,8 +114,10 @@ impl Folder {
         }
         if self.abilities.declared.coherent {
             parts.push("data and names coherent".to_owned());
-        } else if remote && !self.probes.values().all(Probes::are_enough) {
+        } else if remote && self.probes.values().any(|probes| !probes.are_conclusive() && !probes.are_too_slow()) {
             parts.push("still probing its caches".to_owned());
+        } else if remote && self.probes.values().any(Probes::are_too_slow) {
+            parts.push("too slow for probes so far, so the node bypasses every cache and tries again".to_owned());
         } else if remote && !self.probes.is_empty() {
             for (what, cache) in [("data", self.caches.data), ("names", self.caches.names)] {
                 parts.push(match cache {
@@ -102,5 +131,25 @@ impl Folder {
         parts.extend((!renames_without_replacing).then(|| "no RENAME_NOREPLACE".to_owned()));
         parts.push(format!("attributes of {attribute_bytes} bytes fit"));
         parts.join(", ")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn probes_that_were_too_slow_are_taken_up_again() {
+        let (mut probes, begun) = (Probes::default(), Instant::now());
+        while probes.is_one_due(begun) {
+            probes.note(false, begun);
+        }
+        assert!(probes.are_too_slow());
+        let later = begun + PAUSE_AFTER_SLOW;
+        while probes.is_one_due(later) {
+            probes.note(true, later);
+        }
+        assert!(probes.are_conclusive());
+        assert_eq!(probes.all, PROBES_WITHOUT_PAUSE + QUICK_PROBES_MIN);
     }
 }

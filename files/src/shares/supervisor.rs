@@ -19,7 +19,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::cluster::NodeCluster;
-use super::folder::{Folder, QUICK_PROBES_MIN};
+use super::folder::{Folder, Probes};
 use super::members::{Member, Members};
 use super::verdict::{self, Relation, Verdict};
 use super::{Shares, Slot, State, ids, inner, permissions};
@@ -261,7 +261,7 @@ impl Supervisor<'_> {
         if changed {
             folder.mount.set_caches(None);
             folder.caches = Caches::default();
-            folder.probes.values_mut().for_each(|probes| (probes.all, probes.quick) = (0, 0));
+            folder.probes.values_mut().for_each(Probes::start_again);
         }
         Ok(())
     }
@@ -342,7 +342,7 @@ impl Supervisor<'_> {
             return Err(vec![verdict::differs_from(&better)]);
         }
         let is_known = |(name, relation): &(&str, Relation)| {
-            *relation == Relation::Without || folder.probes.get(*name).is_some_and(|probes| probes.quick >= QUICK_PROBES_MIN)
+            *relation == Relation::Without || folder.probes.get(*name).is_some_and(Probes::are_conclusive)
         };
         folder.mount.set_caches((!folder.probes.is_empty() && relations.iter().all(is_known)).then_some(folder.caches));
         self.report(folder.state(share, &relations, self.space(folder).await));

@@ -24,6 +24,7 @@ use self::settled_pages::SettledPages;
 use crate::cluster::Term;
 use crate::data::late_errors::LateErrors;
 use crate::error::Result;
+use crate::metadata::bundle::KnownLayouts;
 use crate::metadata::extra::Extra;
 use crate::metadata::identity;
 use crate::metadata::record::Record;
@@ -43,6 +44,7 @@ pub(super) struct Items {
     /// The id that each inode had last. The item of that id tells whether it still has.
     ids: Mutex<HashMap<u64, FileId>>,
     pub(super) settled: SettledPages,
+    pub(super) layouts: KnownLayouts,
 }
 
 /// The cache of one file or folder.
@@ -125,7 +127,9 @@ impl Volume {
     fn subject(&self, id: FileId, kind: Kind) -> Option<Subject> {
         let (mount, key) = (self.mount(), FileKey { volume: self.id(), file: id, stream: None });
         let subject = if kind == Kind::File { Subject::file(&key) } else { Subject::names(Folder::from(key)) };
-        (mount.caches() != Caches::default() && !mount.inodes_differ()).then_some(subject)
+        // The kernel's CephFS client is coherent, but without this cache each new name would read its whole folder.
+        let gains = mount.caches() != Caches::default() || kind == Kind::Directory && mount.is_of_ceph();
+        (gains && !mount.inodes_differ()).then_some(subject)
     }
 
     /// Has the node ask for a promise in the background, or renew it.
@@ -180,7 +184,7 @@ impl Volume {
 
     /// Notes the attributes after a refresh or a write, for the time when the file's promise has ended.
     pub(super) fn note_fresh_pages(&self, id: FileId, facts: &Statx) {
-        if self.mount().keeps_written_pages() {
+        if self.mount().is_only_ceph() {
             self.items().settled.note(id, facts);
         }
     }
@@ -255,7 +259,7 @@ impl Volume {
 
     /// The record of an open file.
     pub(super) fn record(&self, file: impl AsFd, id: FileId, item: Option<&Item>) -> Result<Option<Record>> {
-        let read = || self.records().read(&file, id);
+        let read = || self.read_record(&file, id);
         let Some(item) = item else { return read() };
         let known = item.facts().record;
         known.map_or_else(
@@ -281,20 +285,38 @@ impl Volume {
         if let Some((descriptor, _)) = &item.facts().descriptor {
             return Ok(descriptor.clone());
         }
-        let store = |facts: &mut Facts, bytes: &Vec<u8>| {
-            facts.descriptor = Reservation::for_bytes(bytes.len()).map(|reserved| (bytes.clone(), reserved));
-        };
-        item.fill(read, store)
+        item.fill(read, |facts, bytes| facts.note_descriptor(bytes))
     }
 
     /// NFS drops the extended attributes that it has cached when it sees that the file has changed.
     fn sync_once(&self, file: impl AsFd, item: &Item) -> Result<()> {
         let is_synced = item.facts().refreshed >= Cache::Kernel;
-        if is_synced { Ok(()) } else { self.refresh(file, Some(item), Cache::Kernel, &LateErrors::default()).map(drop) }
+        // CephFS shows each change of an extended attribute at once. A forced refresh would make the
+        // kernel's client ask the metadata server.
+        if is_synced || self.mount().coherent {
+            Ok(())
+        } else {
+            self.refresh(file, Some(item), Cache::Kernel, &LateErrors::default()).map(drop)
+        }
     }
 }
 
 impl Facts {
+    /// The record and the descriptor, if the item has both and the kernel has no older attributes.
+    pub(super) fn attributes(&self) -> Option<(Option<Record>, Vec<u8>)> {
+        Some((self.current_record(Cache::Kernel)?, self.descriptor.as_ref()?.0.clone()))
+    }
+
+    /// Notes the record, and the descriptor if the caller knows it.
+    pub(super) fn note_attributes(&mut self, record: Option<Record>, descriptor: Option<&[u8]>) {
+        self.record = Some(record);
+        descriptor.inspect(|bytes| self.note_descriptor(bytes));
+    }
+
+    fn note_descriptor(&mut self, bytes: &[u8]) {
+        self.descriptor = Reservation::for_bytes(bytes.len()).map(|reserved| (bytes.to_vec(), reserved));
+    }
+
     /// The record, if the item has it and the mount shows the file as it is.
     #[expect(clippy::option_option, reason = "the node may know that the file has no record")]
     pub(super) fn current_record(&self, cache: Cache) -> Option<Option<Record>> {

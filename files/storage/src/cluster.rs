@@ -22,6 +22,12 @@ pub trait Cluster: Debug + Send + Sync {
         true
     }
 
+    /// True if every node reads a file's id, attributes and ACL from one extended attribute.
+    #[doc(hidden)]
+    fn reads_bundles(&self) -> bool {
+        false
+    }
+
     /// True if every node takes the cluster's locks, so that no `flock` is needed beside them.
     fn locks_suffice(&self) -> bool {
         false

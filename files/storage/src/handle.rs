@@ -1,5 +1,7 @@
 //! An open file, and its times and attributes.
 
+pub(crate) mod first_look;
+
 use std::fs::File;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -8,6 +10,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use lease::{FileId, FileKey};
 use parking_lot::{Mutex, RwLock};
 
+use self::first_look::FirstLook;
 use crate::data::host_file::HostFile;
 use crate::data::late_errors::LateErrors;
 use crate::error::{Error, Result};
@@ -40,6 +43,10 @@ pub struct Handle {
     /// The node runs as root, and the file had a setuid or setgid bit when it was opened.
     pub(super) has_setuid: bool,
     pub(super) id: FileId,
+    /// The inode number. None for a file on a file system that is mounted below the share.
+    pub(super) inode: Option<u64>,
+    /// Set only while the handle is inside a [`JustOpened`](first_look::JustOpened).
+    pub(super) first_look: Option<Box<FirstLook>>,
     pub(super) stream: Option<OpenStream>,
     /// The names from the root to the file, as they were when it was last looked for.
     pub(super) location: Mutex<PackedLocation>,
@@ -105,12 +112,23 @@ impl Handle {
         Ok(Handle::with_id(volume, opened, (id, kind), place))
     }
 
+    /// Like [`new`](Handle::new), for a caller that needs the file's metadata next.
+    pub(super) fn with_first_look(volume: Volume, opened: OpenEntry, place: Location) -> Result<Handle> {
+        let kind = kind_of(&opened.facts)?;
+        // A folder's metadata is mostly cached, because every path through the folder needs it.
+        let look = if kind == Kind::File { volume.first_look(&opened)? } else { None };
+        let Some((id, look)) = look else { return Handle::new(volume, opened, place) };
+        Ok(Handle { first_look: Some(Box::new(look)), ..Handle::with_id(volume, opened, (id, kind), place) })
+    }
+
     pub(super) fn with_id(volume: Volume, opened: OpenEntry, (id, kind): (FileId, Kind), place: Location) -> Handle {
         let (file, place, keeps_written) =
             (Arc::new(HostFile::new(opened.fd, &volume)), Mutex::new(PackedLocation::new(place)), AtomicBool::new(false));
         let writable = opened.writable || kind == Kind::Directory;
         let (above, new_name) = (Vec::new(), AtomicBool::new(false));
         Handle {
+            inode: volume.is_on_top_device(&opened.facts).then_some(opened.facts.stx_ino),
+            first_look: None,
             volume,
             file,
             kind,
@@ -221,6 +239,9 @@ impl Handle {
     }
 
     fn stat_past(&self, cache: Cache) -> Result<Stat> {
+        if let Some(look) = &self.first_look {
+            return self.stat_of_look(look, cache);
+        }
         let base = self.volume.stat_of(&self.file, (self.id, self.kind), cache, &self.late_errors)?;
         let base = self.volume.stat_by_name(base, self.location.lock().last_name());
         match &self.stream {
@@ -269,24 +290,13 @@ impl Handle {
         })
     }
 
-    /// Sets the attributes of what was just made.
-    pub(super) fn set_first_attributes(&self, attributes: Attributes, born: SystemTime) -> Result<()> {
-        let default = Attributes::of_new(self.kind);
-        let attributes = attributes.stored() | default;
-        // The mounts of a cluster file system have no time of birth, or not the same. With Unix permissions, a file without a record is the host's.
-        let created = (self.volume.mount().is_remote() || self.volume.is_unix()).then_some(born);
-        // Most are made with none of their own, and need no record.
-        if attributes == default && created.is_none() {
-            return Ok(());
-        }
-        self.volume.write_record(&self.file, self.id, &Record { attributes, created, ..Record::default() })
-    }
-
     /// Does something with the file while nobody else does such a thing, whether in this process or in another.
     pub(super) fn alone<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
         let lock = self.volume.exclusive(&self.file, self.id, Guarded::Attributes)?;
-        // NFS drops the extended attributes that it has cached when it sees that the file has changed.
-        identity::synced_facts(&self.file)?;
+        if !self.volume.mount().is_only_ceph() {
+            // NFS drops the extended attributes that it has cached when it sees that the file has changed.
+            identity::synced_facts(&self.file)?;
+        }
         let _one_thread = self.one_thread.lock();
         lock.confirm()?;
         work()
@@ -299,7 +309,7 @@ impl Handle {
 
     /// The same for who is alone already.
     pub(super) fn change_record_alone(&self, change: impl FnOnce(&mut Record)) -> Result<()> {
-        let mut record = match self.volume.records().read(&self.file, self.id)? {
+        let mut record = match self.volume.read_record(&self.file, self.id)? {
             Some(record) => record,
             None => self.volume.default_record(self.kind, &identity::facts(&self.file)?),
         };

@@ -49,6 +49,8 @@ pub use data::streams::{STREAMS_PER_FILE_MAX, StreamInfo};
 #[doc(hidden)]
 pub use error::NoRoom;
 pub use error::{Error, Result};
+#[doc(hidden)]
+pub use handle::first_look::{FirstLook, JustOpened};
 pub use handle::{Handle, Times};
 pub use journal::{Follower, Journal, RECORD_BYTES_MAX};
 pub use metadata::acl::{Acl, AclTag};
@@ -70,6 +72,8 @@ pub use mount::storage::{CephMount, Storage};
 #[doc(hidden)]
 pub use mount::write_cache::{WriteCache, try_storage};
 pub use mount::{Cache, Caches, Mount};
+#[doc(hidden)]
+pub use names::create::NewEntry;
 pub use names::create::NewFile;
 pub use names::listing::{Entry, LISTING_NAMES_MAX, Listing};
 #[doc(hidden)]

@@ -3,6 +3,7 @@
 pub(crate) mod acl;
 pub(crate) mod archive;
 pub(crate) mod attributes;
+pub(crate) mod bundle;
 pub(crate) mod extra;
 mod file_places;
 pub(crate) mod folder_time;

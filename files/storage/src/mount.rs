@@ -70,8 +70,10 @@ pub struct Caches {
 }
 
 impl Caches {
-    /// A node assumes these caches of a remote mount until its probes are through.
+    /// A node assumes these caches of an unknown remote mount until its probes are through.
     pub(crate) const WORST: Caches = Caches { data: Cache::Daemon, names: Cache::Daemon };
+    /// `ceph-fuse` lets the kernel keep pages, and nothing else.
+    const OF_CEPH_FUSE: Caches = Caches { data: Cache::Kernel, names: Cache::Coherent };
 }
 
 /// The node's knowledge of its mount. Probes change it while the share is served.
@@ -204,13 +206,14 @@ impl Mount {
     /// Takes the result of probes. None if they have not covered every other node.
     pub fn set_caches(&self, found: Option<Caches>) {
         if self.remote {
-            *self.caches.write() = found.unwrap_or(Caches::WORST);
+            *self.caches.write() = found.unwrap_or(if self.is_of_ceph() { Caches::OF_CEPH_FUSE } else { Caches::WORST });
         }
     }
 
-    /// True if pages can be kept across this node's own write, whose times hide what a host has written just before.
-    pub(super) fn keeps_written_pages(&self) -> bool {
-        self.drops_old_pages && !self.remote_below.load(Ordering::Relaxed)
+    /// True if all files of the share are on CephFS. Its mounts never show a stale name or attribute,
+    /// and it gives the inode number of an open file to no other file.
+    pub(crate) fn is_only_ceph(&self) -> bool {
+        self.is_of_ceph() && !self.remote_below.load(Ordering::Relaxed)
     }
 
     /// True if [`refresh`](Mount::refresh) needs a descriptor that is open for writing.

@@ -13,6 +13,7 @@ pub(crate) mod name;
 pub(crate) mod named;
 pub(crate) mod object;
 pub(crate) mod open;
+mod open_entry;
 pub(crate) mod packed;
 pub(crate) mod path;
 pub(crate) mod path_length;

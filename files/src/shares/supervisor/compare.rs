@@ -7,7 +7,7 @@ use rpc::proto::v1 as pb;
 use storage::{Caches, Changed, Defect, DropOnThreads, Probe, ProbeTurns, TURNS};
 
 use super::Supervisor;
-use crate::shares::folder::{Folder, Probes};
+use crate::shares::folder::Folder;
 use crate::shares::ids;
 use crate::shares::members::Member;
 use crate::shares::verdict::Relation;
@@ -59,7 +59,7 @@ impl Supervisor<'_> {
     /// None if the disk has no room for a probe.
     async fn has_same(&self, folder: &mut Folder, member: &Member) -> Result<Option<bool>, String> {
         let remote = folder.abilities.remote;
-        if folder.probes.get(&member.name).is_some_and(|probes| !remote || probes.are_enough()) {
+        if folder.probes.get(&member.name).is_some_and(|probes| !remote || !probes.is_one_due(Instant::now())) {
             return Ok(Some(true));
         }
         let before = *self.shares.fencing.suspension.borrow();
@@ -106,7 +106,9 @@ impl Supervisor<'_> {
             tracing::debug!(share = self.slot.config().name, member = member.name, %error, "the turns of a probe have failed");
         }
         let probes = folder.probes.entry(member.name.clone()).or_default();
-        *probes = Probes { all: probes.all + 1, quick: probes.quick + u32::from(quick), lock_refused };
+        probes.lock_refused = lock_refused;
+        // No cache of CephFS runs out by itself, so a slow probe shows as much as a quick one.
+        probes.note(quick || folder.mount.is_of_ceph(), Instant::now());
         Ok(Some(true))
     }
 

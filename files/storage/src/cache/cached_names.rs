@@ -7,7 +7,9 @@ use std::sync::Arc;
 use lease::FileId;
 
 use super::budget::Reservation;
+use crate::metadata::identity;
 use crate::names::name::Name;
+use crate::sys::{FileType, Statx};
 
 /// The memory for a name beyond its text, in bytes.
 const NAME_OVERHEAD_BYTES: usize = 128;
@@ -16,7 +18,7 @@ const NAME_OVERHEAD_BYTES: usize = 128;
 #[derive(Debug, Default)]
 pub(crate) struct CachedNames {
     /// By their folded text. The host may have several that differ in case only.
-    entries: HashMap<String, Vec<(Name, u64, Reservation)>>,
+    entries: HashMap<String, Vec<(Name, Inode, Reservation)>>,
     /// The folder has no other names.
     complete: bool,
     /// By the name that the client has used.
@@ -25,6 +27,19 @@ pub(crate) struct CachedNames {
     pub(crate) itself: Option<OpenFolder>,
     /// The node has made sure that no other node [remembers](super::name_cache) these names.
     pub(crate) is_unmarked: bool,
+}
+
+/// The inode that a name leads to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Inode {
+    pub(crate) number: u64,
+    pub(crate) kind: FileType,
+}
+
+impl Inode {
+    pub(crate) fn of(facts: &Statx) -> Inode {
+        Inode { number: facts.stx_ino, kind: identity::file_type(facts) }
+    }
 }
 
 /// A folder that stays open.
@@ -53,8 +68,8 @@ impl OpenFolder {
 }
 
 impl CachedNames {
-    /// The inode number of the entry with exactly this name.
-    pub(crate) fn inode(&self, name: &Name) -> CachedName<u64> {
+    /// The inode of the entry with exactly this name.
+    pub(crate) fn inode(&self, name: &Name) -> CachedName<Inode> {
         let entry = self.entries.get(&name.folded()).and_then(|entries| entries.iter().find(|(other, ..)| other == name));
         self.answer(entry.map(|(_, inode, _)| *inode))
     }
@@ -74,8 +89,8 @@ impl CachedNames {
         self.complete.then_some(self.entries.len())
     }
 
-    /// Notes the inode number that a name has, or that the name is free.
-    pub(crate) fn note(&mut self, name: &Name, inode: Option<u64>) {
+    /// Notes the inode that a name has, or that the name is free.
+    pub(crate) fn note(&mut self, name: &Name, inode: Option<Inode>) {
         let folded = name.folded();
         let mut entries = self.entries.remove(&folded).unwrap_or_default();
         entries.retain(|(other, ..)| other != name);
@@ -91,7 +106,7 @@ impl CachedNames {
     }
 
     /// Notes all names of the folder.
-    pub(crate) fn note_all(&mut self, entries: &[(Name, u64)]) {
+    pub(crate) fn note_all(&mut self, entries: &[(Name, Inode)]) {
         (self.entries, self.complete) = (HashMap::with_capacity(entries.len()), true);
         for (name, inode) in entries {
             self.note(name, Some(*inode));
@@ -99,7 +114,7 @@ impl CachedNames {
     }
 
     /// Notes that this node has given a name or removed it. Returns the folders that it no longer keeps open.
-    pub(crate) fn change(&mut self, name: &Name, inode: Option<u64>) -> Vec<OpenFolder> {
+    pub(crate) fn change(&mut self, name: &Name, inode: Option<Inode>) -> Vec<OpenFolder> {
         self.note(name, inode);
         self.folders.extract_if(|asked, _| asked.same(name.as_str())).map(|(_, folder)| folder).collect()
     }
@@ -116,7 +131,11 @@ impl CachedNames {
 
 #[cfg(test)]
 mod tests {
-    use super::{CachedName, CachedNames, Name};
+    use super::{CachedName, CachedNames, FileType, Inode, Name};
+
+    fn file(number: u64) -> Inode {
+        Inode { number, kind: FileType::RegularFile }
+    }
 
     fn name(text: &str) -> Name {
         Name::file(text).expect("a name")
@@ -125,10 +144,10 @@ mod tests {
     #[test]
     fn a_name_is_absent_only_if_the_whole_folder_was_read() {
         let mut names = CachedNames::default();
-        names.note(&name("b"), Some(2));
-        assert_eq!((names.inode(&name("b")), names.inode(&name("a"))), (CachedName::Present(2), CachedName::Unknown));
+        names.note(&name("b"), Some(file(2)));
+        assert_eq!((names.inode(&name("b")), names.inode(&name("a"))), (CachedName::Present(file(2)), CachedName::Unknown));
         assert_eq!(names.in_any_case(&name("B")), CachedName::Unknown, "another spelling may come first");
-        names.note_all(&[(name("ab"), 1), (name("Ab"), 2)]);
+        names.note_all(&[(name("ab"), file(1)), (name("Ab"), file(2))]);
         assert_eq!((names.inode(&name("b")), names.inode(&name("AB"))), (CachedName::Absent, CachedName::Absent));
         assert_eq!(names.in_any_case(&name("AB")), CachedName::Present(name("Ab")));
         names.change(&name("Ab"), None);

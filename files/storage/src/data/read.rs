@@ -133,26 +133,40 @@ impl Handle {
             return Ok(None);
         }
         let (file, turn) = (self.data()?, self.volume.in_process_locks().wait(self.id, REMOTE_WAIT_MAX));
-        let drop_pages = || if Mutation::KeepsCachedPages.is_on() { Ok(()) } else { mount::drop_pages(file) };
-        let are_settled =
-            |present: &dyn Fn() -> Option<Statx>| self.stream.is_none() && self.volume.items().settled.has(self.id, present);
         let Some(item) = item else {
-            if !are_settled(&|| self.volume.refresh(file, None, self.mount_cache(), &self.late_errors).ok()) {
-                drop_pages()?;
+            let present = || self.volume.refresh(file, None, self.mount_cache(), &self.late_errors).ok();
+            if self.stream.is_some() || !self.volume.items().settled.has(self.id, present) {
+                drop_pages(file)?;
             }
             return Ok(Some(turn));
         };
         if !item.facts().has_new_pages {
-            let facts = self.volume.refresh(file, Some(item), self.mount_cache(), &self.late_errors)?;
-            if !item.has_pages_of(&facts) && !are_settled(&|| Some(facts)) {
-                drop_pages()?;
-            }
-            self.note_fresh_pages(&facts);
-            item.note_pages(Some(&facts));
-            item.facts().has_new_pages = true;
+            self.renew_pages(item)?;
         }
         Ok(Some(turn))
     }
+
+    /// Like [`renew_pages`](Handle::renew_pages), and waits for the file's other reads and writes first.
+    pub(crate) fn renew_pages_alone(&self, item: &Item) -> Result<Statx> {
+        let _turn = self.volume.in_process_locks().wait(self.id, REMOTE_WAIT_MAX);
+        self.renew_pages(item)
+    }
+
+    /// Refreshes a cached file, and drops the kernel's pages unless they are of its present version.
+    fn renew_pages(&self, item: &Item) -> Result<Statx> {
+        let facts = self.volume.refresh(&self.file, Some(item), self.mount_cache(), &self.late_errors)?;
+        if !item.has_pages_of(&facts) && !self.volume.items().settled.has(self.id, || Some(facts)) {
+            drop_pages(&self.file)?;
+        }
+        self.note_fresh_pages(&facts);
+        item.note_pages(Some(&facts));
+        item.facts().has_new_pages = true;
+        Ok(facts)
+    }
+}
+
+fn drop_pages(file: &File) -> Result<()> {
+    if Mutation::KeepsCachedPages.is_on() { Ok(()) } else { mount::drop_pages(file) }
 }
 
 /// Appends so many bytes of a file to a buffer, or fewer if the file ends. Returns their number.

@@ -7,6 +7,7 @@ use rustix::io::Errno;
 
 use crate::error::{Error, Result};
 use crate::handle::{Handle, timespec};
+use crate::metadata::identity;
 use crate::mutation::Mutation;
 use crate::sys::{self, Statx, Timespec, Timestamps, UTIME_NOW, futimens};
 
@@ -66,19 +67,13 @@ impl Handle {
         }
         let changed = change(self.data()?);
         // A change that fails may have been made in part.
-        let published = if Mutation::PublishesNothing.is_on() { Ok(None) } else { self.volume.mount().publish(self.data()?) };
-        if let Err(error) = published
-            && self.volume.mount().is_of_ceph()
-        {
-            // The close(2) in `publish` may have consumed the error of an earlier write-back. A
-            // later sync would no longer report that error.
-            self.late_errors.note(error);
-        }
+        let published = if Mutation::PublishesNothing.is_on() { Ok(None) } else { self.publish(item.is_some()) };
         if !Mutation::KeepsReadAhead.is_on() {
             self.volume.note_change(self.id, |facts| std::mem::take(&mut facts.windows));
         }
         if let Some(item) = &item {
-            let keeps_pages = self.volume.mount().keeps_written_pages();
+            // This write's times hide what a host has written just before. Only CephFS drops those pages itself.
+            let keeps_pages = self.volume.mount().is_only_ceph();
             item.note_pages(published.as_ref().ok().and_then(Option::as_ref).filter(|_| keeps_pages));
         }
         if changed.is_err() || published.is_err() {
@@ -99,6 +94,23 @@ impl Handle {
         }
         self.note_write_access()?;
         Ok(changed)
+    }
+
+    /// Returns once other nodes can read what this handle has written. The result has the new
+    /// attributes if the node caches the file.
+    fn publish(&self, is_cached: bool) -> Result<Option<Statx>> {
+        let (mount, file) = (self.volume.mount(), self.data()?);
+        if mount.is_only_ceph() {
+            // The metadata server recalls this mount's buffered writes before another mount reads.
+            return is_cached.then(|| identity::facts(file)).transpose();
+        }
+        mount.publish(file).inspect_err(|error| {
+            if mount.is_of_ceph() {
+                // The close(2) in `publish` may have consumed the error of an earlier write-back. A
+                // later sync would no longer report that error.
+                self.late_errors.note(*error);
+            }
+        })
     }
 }
 

@@ -27,7 +27,8 @@ impl Handle {
     /// Any node may have changed the record since the last call, so it is read each time unless the file is cached. That needs no lock.
     pub(crate) fn current_record(&self) -> Result<Option<Record>> {
         let item = self.volume.cached(self.id, self.kind);
-        if item.is_none() && self.volume.mount().caches().data != Cache::Coherent {
+        let mount = self.volume.mount();
+        if item.is_none() && mount.caches().data != Cache::Coherent && !mount.is_only_ceph() {
             // NFS drops the extended attributes that it has cached when it sees that the file has changed.
             identity::synced_facts(&self.file)?;
         }

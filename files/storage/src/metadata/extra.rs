@@ -5,6 +5,7 @@ use std::os::fd::AsFd;
 use lease::FileId;
 use rustix::io::Errno;
 
+use super::bundle::Bundled;
 use super::record::Records;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
@@ -14,6 +15,10 @@ use crate::volume::Volume;
 
 /// Bytes of one kind that are kept in an extended attribute. Some file systems keep all of it in one block of 4 KiB.
 pub const EXTRA_BYTES_MAX: usize = 3072;
+
+/// This value of its own attribute says that the maker in a file's bundle no longer counts. A change
+/// of the bundle would need a lock.
+const NO_MAKER: &[u8] = &[0];
 
 /// What is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,7 +57,10 @@ impl Handle {
     /// What is kept with the file; empty if nothing is. A stream has what its file has.
     pub fn extra(&self, extra: Extra) -> Result<Vec<u8>> {
         match extra {
-            Extra::SecurityDescriptor => self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors),
+            Extra::SecurityDescriptor => {
+                let seen = self.first_look.as_ref().and_then(|look| look.descriptor.clone());
+                seen.map_or_else(|| self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors), Ok)
+            }
             Extra::ExtendedAttributes | Extra::Maker => self.volume.extra(&self.file, self.id, extra),
         }
     }
@@ -72,7 +80,8 @@ impl Handle {
     pub fn set_extra(&self, extra: Extra, bytes: &[u8]) -> Result<()> {
         if extra == Extra::Maker {
             // Only the CREATE that makes the file writes it, so it needs no lock.
-            return self.keep(extra, bytes);
+            let hides_bundled = bytes.is_empty() && self.volume.bundled_maker(&self.file, self.id)?.is_some();
+            return self.keep(extra, if hides_bundled { NO_MAKER } else { bytes });
         }
         self.change_extra(extra, |_| Ok(bytes.to_vec()))
     }
@@ -114,7 +123,11 @@ impl Handle {
         if bytes.len() > EXTRA_BYTES_MAX {
             return Ok(false);
         }
-        let kept = self.volume.records().set_extra(&self.file, self.id, extra, bytes);
+        let mut kept = self.volume.records().set_extra(&self.file, self.id, extra, bytes);
+        if kept.is_ok() && extra == Extra::SecurityDescriptor {
+            // The bundle's descriptor counts until this step, so the file is never without an ACL.
+            kept = self.volume.change_bundle(&self.file, self.id, Bundled::Descriptor, |bundle| bundle.descriptor = None).map(drop);
+        }
         self.volume.forget_attributes(self.id);
         match kept {
             Err(Error::AttributesTooLarge) if self.volume.space()?.available_units == 0 => Err(Error::DiskFull),
@@ -127,8 +140,26 @@ impl Handle {
 impl Volume {
     /// The bytes that are kept with an open file; empty if there are none.
     pub(crate) fn extra(&self, file: impl AsFd, id: FileId, extra: Extra) -> Result<Vec<u8>> {
-        let bytes = self.records().extra(file, id, extra)?;
-        if extra == Extra::SecurityDescriptor { self.resolve_descriptor(bytes) } else { Ok(bytes) }
+        let separate = || self.records().extra(&file, id, extra);
+        match extra {
+            Extra::ExtendedAttributes => separate(),
+            Extra::SecurityDescriptor => {
+                self.bundled_descriptor(&file, id)?.map_or_else(|| self.resolve_descriptor(separate()?), Ok)
+            }
+            Extra::Maker => match &separate()?[..] {
+                [] => Ok(self.bundled_maker(&file, id)?.map(Vec::from).unwrap_or_default()),
+                NO_MAKER => Ok(Vec::new()),
+                maker => Ok(maker.to_vec()),
+            },
+        }
+    }
+
+    pub(super) fn bundled_descriptor(&self, file: impl AsFd, id: FileId) -> Result<Option<Vec<u8>>> {
+        Ok(self.bundle(file, id, Bundled::Descriptor)?.and_then(|bundle| bundle.descriptor))
+    }
+
+    fn bundled_maker(&self, file: impl AsFd, id: FileId) -> Result<Option<[u8; 16]>> {
+        Ok(self.bundle(file, id, Bundled::RecordAndMaker)?.and_then(|bundle| bundle.maker))
     }
 }
 

@@ -57,6 +57,12 @@ pub(crate) fn facts_at(directory: impl AsFd, name: &Name) -> Result<Statx> {
     Ok(statx(directory, name.on_host(), flags, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
 }
 
+/// The attributes that the kernel has of an entry after it has looked the name up.
+pub(crate) fn unsynced_facts_at(directory: impl AsFd, name: &Name) -> Result<Statx> {
+    let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::STATX_DONT_SYNC;
+    Ok(statx(directory, name.on_host(), flags, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
+}
+
 /// The attributes of an entry, past the kernel's cache.
 pub(crate) fn synced_facts_at(directory: impl AsFd, name: &Name) -> Result<Statx> {
     let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::STATX_FORCE_SYNC;

@@ -17,18 +17,22 @@ use lease::FileId;
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_128;
 
+use super::bundle::Bundle;
 use super::generation::{self, Generations};
 use super::identity;
 use super::stat::time_of;
 use crate::error::{Error, Result};
 use crate::mount;
 use crate::names::directory::OpenEntry;
+use crate::names::folder_lock::Guarded;
 use crate::names::hidden_folder;
 use crate::sys::{AtFlags, Statx, XattrFlags, fgetxattr, fsetxattr, fstatvfs, lgetxattr, readlinkat, symlinkat, unlinkat};
 use crate::volume::Volume;
 
-/// 16 bytes of id, then inode and generation in 8 little-endian bytes each.
+/// 16 bytes of id, then inode and generation in 8 little-endian bytes each. A [`Bundle`] may follow.
 pub(crate) const ID_XATTR: &str = "user.tenure.file";
+/// The id and the longest bundle fit into this.
+const ID_XATTR_BYTES_MAX: usize = 1024;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Stored {
@@ -37,22 +41,43 @@ struct Stored {
     generation: u64,
 }
 
-impl Stored {
-    fn read(file: BorrowedFd<'_>) -> Result<Option<Stored>> {
-        Stored::read_with(|value| fgetxattr(file, ID_XATTR, value))
+/// The value of [`ID_XATTR`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct IdAttribute {
+    stored: Stored,
+    pub(super) bundle: Option<Bundle>,
+}
+
+impl IdAttribute {
+    pub(super) fn read(file: impl AsFd) -> Result<Option<IdAttribute>> {
+        IdAttribute::read_with(|value| fgetxattr(file, ID_XATTR, value))
     }
 
-    fn read_with(get: impl FnOnce(&mut [u8]) -> rustix::io::Result<usize>) -> Result<Option<Stored>> {
-        let mut parts = [[0; 8]; 4];
-        match get(parts.as_flattened_mut()) {
-            // A value of another length names no generation of this share, so the file counts as a copy.
-            Ok(_) | Err(Errno::RANGE) => {}
+    fn read_with(get: impl FnOnce(&mut [u8]) -> rustix::io::Result<usize>) -> Result<Option<IdAttribute>> {
+        let mut words = [[0; 8]; ID_XATTR_BYTES_MAX / 8];
+        let length = match get(words.as_flattened_mut()) {
+            Ok(length) => length,
+            // A value that is too long names no generation of this share, so the file counts as a copy.
+            Err(Errno::RANGE) => 0,
             // BADF: it was opened without any right, only to be looked at.
             Err(Errno::NODATA | Errno::BADF | Errno::ACCESS | Errno::OPNOTSUPP) => return Ok(None),
             Err(errno) => return Err(errno.into()),
-        }
-        let [index, stamp, inode, generation] = parts.map(u64::from_le_bytes);
-        Ok(Some(Stored { id: identity::id_of(index, stamp.cast_signed()), inode, generation }))
+        };
+        let [index, stamp, inode, generation] = [0, 1, 2, 3].map(|word| u64::from_le_bytes(words[word]));
+        let stored = Stored { id: identity::id_of(index, stamp.cast_signed()), inode, generation };
+        Ok(Some(IdAttribute { stored, bundle: words.as_flattened().get(32..length).and_then(Bundle::decode) }))
+    }
+
+    pub(super) fn write(&self, file: impl AsFd, flags: XattrFlags) -> rustix::io::Result<()> {
+        let mut bytes = self.stored.bytes();
+        self.bundle.iter().for_each(|bundle| bundle.encode(&mut bytes));
+        fsetxattr(file, ID_XATTR, &bytes, flags)
+    }
+}
+
+impl Stored {
+    fn read(file: BorrowedFd<'_>) -> Result<Option<Stored>> {
+        Ok(IdAttribute::read(file)?.map(|attribute| attribute.stored))
     }
 
     fn bytes(self) -> Vec<u8> {
@@ -72,26 +97,60 @@ impl Volume {
         self.cached_inode(facts).map_or_else(|| self.identify(file.as_fd(), facts), |(id, _)| Ok(id))
     }
 
-    /// The id of a file or folder that this node has just made. It has no streams, and no older version has seen it.
-    pub(crate) fn id_of_new(&self, OpenEntry { fd, facts, .. }: &OpenEntry) -> Result<FileId> {
+    /// Stores the id of a file or folder that this node has just made, together with its bundle.
+    /// Returns the bundle only if it is stored. The entry has no streams, and no older version has seen it.
+    pub(crate) fn id_of_new(
+        &self,
+        OpenEntry { fd, facts, .. }: &OpenEntry,
+        bundle: Option<Bundle>,
+    ) -> Result<(FileId, Option<Bundle>)> {
         let is_usual = self.is_upgraded() && self.is_on_top_device(facts) && !self.mount().inodes_differ();
         if let Some(generations) = self.generations().filter(|_| is_usual) {
             let id = identity::id_by_birth(facts).unwrap_or_else(|| identity::id_of(facts.stx_ino, rand::random()));
             let stored = Stored { id, inode: facts.stx_ino, generation: generations.current() };
             let stored = if generations.earlier().is_empty() { stored } else { stored.with_derived_id() };
-            match fsetxattr(fd, ID_XATTR, &stored.bytes(), XattrFlags::CREATE).map_err(Error::from) {
-                Err(error) if error == Error::Exists || cannot_store(error) => {}
-                set => return set.map(|()| stored.id),
+            let attribute = IdAttribute { stored, bundle };
+            match attribute.write(fd, XattrFlags::CREATE) {
+                Ok(()) => return Ok(self.noted(attribute)),
+                // Another node has already seen the entry, or the file system takes only short values.
+                Err(Errno::EXIST | Errno::TOOBIG | Errno::RANGE) => {}
+                Err(errno) if cannot_store(errno.into()) => {}
+                Err(errno) => return Err(errno.into()),
             }
         }
-        self.identify(fd.as_fd(), facts)
+        Ok((self.identify(fd.as_fd(), facts)?, None))
     }
 
-    /// The id that is stored with the file at this path, if it is the right one for a file with these attributes.
-    pub(crate) fn stored_id(&self, path: &Path, facts: &Statx) -> Option<FileId> {
-        let generations = self.generations().filter(|_| self.is_on_top_device(facts) && !self.mount().inodes_differ())?;
-        let stored = Stored::read_with(|value| lgetxattr(path, ID_XATTR, value)).ok()??;
-        ((stored.inode, stored.generation) == (facts.stx_ino, generations.current())).then_some(stored.id)
+    /// The generation in the stored id of such a file. None if its id takes more than one read.
+    pub(crate) fn generation_for(&self, facts: &Statx) -> Option<u64> {
+        self.generations().filter(|_| self.is_on_top_device(facts) && !self.mount().inodes_differ()).map(Generations::current)
+    }
+
+    /// The id and the bundle that are stored with a file. None unless they were stored for this inode
+    /// in the current generation.
+    pub(crate) fn current_id(&self, file: impl AsFd, facts: &Statx) -> Result<Option<(FileId, Option<Bundle>)>> {
+        self.current_id_with(facts, |value| fgetxattr(file, ID_XATTR, value))
+    }
+
+    /// Like [`current_id`](Volume::current_id), for a file that is not open.
+    pub(crate) fn current_id_at(&self, path: &Path, facts: &Statx) -> Result<Option<(FileId, Option<Bundle>)>> {
+        self.current_id_with(facts, |value| lgetxattr(path, ID_XATTR, value))
+    }
+
+    fn current_id_with(
+        &self,
+        facts: &Statx,
+        get: impl FnOnce(&mut [u8]) -> rustix::io::Result<usize>,
+    ) -> Result<Option<(FileId, Option<Bundle>)>> {
+        let Some(generation) = self.generation_for(facts) else { return Ok(None) };
+        let is_current = |found: &IdAttribute| (found.stored.inode, found.stored.generation) == (facts.stx_ino, generation);
+        Ok(IdAttribute::read_with(get)?.filter(is_current).map(|found| self.noted(found)))
+    }
+
+    /// Remembers what a file has in its bundle, and returns the parts of the attribute.
+    fn noted(&self, IdAttribute { stored, bundle }: IdAttribute) -> (FileId, Option<Bundle>) {
+        self.items().layouts.note(stored.id, bundle.as_ref());
+        (stored.id, bundle)
     }
 
     fn identify(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<FileId> {
@@ -112,9 +171,11 @@ impl Volume {
             facts.stx_ino = inode;
             return identity::file_id(file, &facts);
         };
-        match Stored::read(file)? {
-            Some(stored) if (stored.inode, stored.generation) == (inode, generations.current()) => Ok(stored.id),
-            Some(stored) => self.id_after_move(file, facts, (stored, inode), generations),
+        match IdAttribute::read(file)? {
+            Some(found) if (found.stored.inode, found.stored.generation) == (inode, generations.current()) => {
+                Ok(self.noted(found).0)
+            }
+            Some(found) => self.id_after_move(file, facts, (&found, inode), generations),
             None => self.first_id(file, facts, inode, generations),
         }
     }
@@ -145,7 +206,7 @@ impl Volume {
             None if self.is_upgraded() => Ok(identity::id_of(facts.stx_ino, rand::random())),
             None => identity::file_id(file, facts),
         };
-        match id.and_then(|id| self.store(file, facts, to_store(id), XattrFlags::CREATE)) {
+        match id.and_then(|id| self.store(file, facts, IdAttribute { stored: to_store(id), bundle: None }, XattrFlags::CREATE)) {
             // Another node or thread was quicker.
             Err(Error::Exists) => {
                 identity::synced_facts(file)?;
@@ -173,10 +234,11 @@ impl Volume {
         &self,
         file: BorrowedFd<'_>,
         facts: &Statx,
-        (old, inode): (Stored, u64),
+        (found, inode): (&IdAttribute, u64),
         generations: &Generations,
     ) -> Result<FileId> {
         generations.reload(self.hidden())?;
+        let old = found.stored;
         let same = Stored { inode, generation: generations.current(), ..old };
         let new = if same == old {
             return Ok(old.id);
@@ -192,10 +254,25 @@ impl Volume {
             same.with_derived_id()
         };
         self.copy_streams(old.id, new.id)?;
-        match self.store(file, facts, new, XattrFlags::empty()) {
+        let stored = if found.bundle.is_some() {
+            self.store_beside_bundle(file, facts, new)
+        } else {
+            self.store(file, facts, IdAttribute { stored: new, bundle: None }, XattrFlags::empty())
+        };
+        match stored {
             Err(error) if cannot_store(error) => Ok(new.id),
             stored => stored,
         }
+    }
+
+    /// Replaces the id and keeps the bundle. That takes the lock for attributes, because another node
+    /// may have stored the same id first, and its client may be changing the bundle.
+    fn store_beside_bundle(&self, file: BorrowedFd<'_>, facts: &Statx, stored: Stored) -> Result<FileId> {
+        let lock = self.exclusive(&file, stored.id, Guarded::Attributes)?;
+        identity::synced_facts(file)?;
+        let bundle = IdAttribute::read(file)?.and_then(|found| found.bundle);
+        lock.confirm()?;
+        self.store(file, facts, IdAttribute { stored, bundle }, XattrFlags::empty())
     }
 
     /// True if this inode is the first of its generation to want the id. A backup may hold a file and a copy of it that no client had seen.
@@ -225,17 +302,18 @@ impl Volume {
         }
     }
 
-    fn store(&self, file: BorrowedFd<'_>, facts: &Statx, stored: Stored, flags: XattrFlags) -> Result<FileId> {
-        fsetxattr(file, ID_XATTR, &stored.bytes(), flags)?;
+    fn store(&self, file: BorrowedFd<'_>, facts: &Statx, attribute: IdAttribute, flags: XattrFlags) -> Result<FileId> {
+        attribute.write(file, flags)?;
+        let (id, _) = self.noted(attribute);
         // A change time that a client has set holds until the file changes, and to clients this is no change.
-        if let Some(mut record) = self.records().read(file, stored.id)?
+        if let Some(mut record) = self.read_record(file, id)?
             && let Some((set, _)) = record.changed
             && record.changed(time_of(facts.stx_ctime)) == set
         {
             record.changed = Some((set, SystemTime::now()));
-            self.write_record(file, stored.id, &record)?;
+            self.write_record(file, id, &record)?;
         }
-        Ok(stored.id)
+        Ok(id)
     }
 }
 

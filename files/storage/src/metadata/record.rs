@@ -8,6 +8,7 @@ use lease::FileId;
 use rustix::io::Errno;
 
 use super::attributes::Attributes;
+use super::bundle::Bundled;
 use super::extra::Extra;
 use super::stat::{Kind, Stat, time_of};
 use super::unix::HostView;
@@ -180,9 +181,20 @@ impl Volume {
         if hides { Stat { attributes: hidden, ..stat } } else { stat }
     }
 
+    /// Reads the record of an open file, from its bundle if it has one.
+    pub(crate) fn read_record(&self, file: impl AsFd, id: FileId) -> Result<Option<Record>> {
+        match self.bundle(&file, id, Bundled::RecordAndMaker) {
+            Ok(Some(bundle)) => Ok(Some(bundle.record)),
+            // NotFound: another node has deleted the file.
+            Ok(None) | Err(crate::Error::NotFound) => self.records().read(file, id),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Stores the record of an open file.
     pub(crate) fn write_record(&self, file: impl AsFd, id: FileId, record: &Record) -> Result<()> {
-        let written = self.records().write(file, id, record);
+        let bundled = self.change_bundle(&file, id, Bundled::RecordAndMaker, |bundle| bundle.record = *record);
+        let written = bundled.and_then(|is_bundled| if is_bundled { Ok(()) } else { self.records().write(file, id, record) });
         self.forget_attributes(id);
         written
     }
@@ -204,7 +216,7 @@ impl Records {
         Ok(Records::Sidecar(hidden_folder::directory(hidden, hidden_folder::ATTRIBUTES)?))
     }
 
-    /// The record that a node has stored for the open file, or else Samba's.
+    /// The record that a node has stored for an open file without a bundle, or else Samba's.
     pub(crate) fn read(&self, file: impl AsFd, id: FileId) -> Result<Option<Record>> {
         match self {
             Records::Xattrs => match Record::stored(|name, bytes| fgetxattr(&file, name, bytes)) {

@@ -200,6 +200,9 @@ impl Volume {
         } else if names.has(Extra::SecurityDescriptor.xattr()) {
             rights.is_cancelled = stamp.is_some_and(|stamp| !ntacl::is_hash_of(&stamp, &rights));
             rights.descriptor = self.extra(&file, id, Extra::SecurityDescriptor)?;
+        } else if names.has(super::ids::ID_XATTR) {
+            // The file may have been made while its share had Windows permissions.
+            rights.descriptor = self.bundled_descriptor(&file, id)?.unwrap_or_default();
         }
         Ok(rights)
     }

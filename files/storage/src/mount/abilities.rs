@@ -119,6 +119,7 @@ impl Abilities {
         let mut mount = Mount::untried(self.remote);
         mount.snapshot_folder.clone_from(&self.declared.snapshot_folder);
         (mount.coherent, mount.drops_old_pages) = (self.declared.coherent, self.declared.drops_old_pages);
+        mount.set_caches(None);
         self.apply_to(&mount);
         mount
     }

@@ -6,10 +6,15 @@ use super::directory::{self, Directory, OpenEntry};
 use super::name::{Case, Name};
 use super::named::Announce;
 use super::path::{SmbPath, StreamPart};
+use crate::cache::cached_names::Inode;
 use crate::cache::name_cache::Changing;
 use crate::error::{Error, Result};
+use crate::handle::first_look::{FirstLook, JustOpened};
 use crate::handle::{Handle, Location};
 use crate::metadata::attributes::Attributes;
+use crate::metadata::bundle::{BUNDLED_DESCRIPTOR_BYTES_MAX, Bundle};
+use crate::metadata::extra::Extra;
+use crate::metadata::record::Record;
 use crate::metadata::stat::{Kind, time_of};
 use crate::metadata::unix::UnixChange;
 use crate::sys::{AtFlags, Mode, OFlags, mkdirat, openat, renameat, unlinkat};
@@ -25,6 +30,20 @@ pub struct NewFile {
     pub mode: u32,
     /// Without Unix permissions, only the descriptor counts.
     pub rights: UnixChange,
+}
+
+/// A file, folder or stream that a client's request is about to make.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub struct NewEntry {
+    /// File or folder. A stream is a file.
+    pub kind: Kind,
+    /// The attributes that the client asks for.
+    pub attributes: Attributes,
+    /// Whether a name that differs only in case is in the way.
+    pub case: Case,
+    /// See [`Extra::Maker`]. A stream gets none.
+    pub maker: Option<[u8; 16]>,
 }
 
 impl NewFile {
@@ -70,7 +89,8 @@ impl Volume {
         attributes: Attributes,
         permissions: impl FnOnce(&[Vec<u8>]) -> Result<NewFile>,
     ) -> Result<Handle> {
-        self.create_announced(path, (kind, attributes, Case::Ignored), &|_| true, permissions)
+        let new = NewEntry { kind, attributes, case: Case::Ignored, maker: None };
+        self.create_announced(path, new, &|_| true, permissions).map(JustOpened::into_handle)
     }
 
     /// Creates it only if the lease table knows the folder. If the node is lost before it has reported the file, the table then breaks the folder's leases.
@@ -81,14 +101,17 @@ impl Volume {
     pub fn create_announced(
         &self,
         path: &SmbPath,
-        (kind, attributes, case): (Kind, Attributes, Case),
+        new: NewEntry,
         announce: Announce<'_>,
         permissions: impl FnOnce(&[Vec<u8>]) -> Result<NewFile>,
-    ) -> Result<Handle> {
+    ) -> Result<JustOpened> {
+        let NewEntry { kind, case, .. } = new;
         self.check_length(path)?;
         match (path.stream(), kind) {
             (Some(_), Kind::Directory) => return Err(Error::NotDirectory),
-            (Some(StreamPart::Named(name)), Kind::File) => return self.open_existing(&path.base())?.create_stream(name),
+            (Some(StreamPart::Named(name)), Kind::File) => {
+                return self.open_existing(&path.base())?.create_stream(name).map(JustOpened);
+            }
             (Some(StreamPart::Data) | None, _) => {}
         }
         let Some((mut parent, mut names, name)) = self.parent_of(path, true)? else { return Err(Error::Exists) };
@@ -110,9 +133,9 @@ impl Volume {
             Err(Error::Exists) => parent.clear(name).and_then(|()| attempt()),
             opened => opened,
         }?;
-        parent.added(name, opened.facts.stx_ino);
-        let made = self.finish_new(opened, (kind, attributes), &rights, Location { parent: parent.id, names });
-        let made = made.map(|handle| Handle { above, new_name: true.into(), ..handle });
+        parent.added(name, Inode::of(&opened.facts));
+        let made = self.finish_new(opened, new, &rights, Location { parent: parent.id, names });
+        let made = made.map(|handle| JustOpened(Handle { above, new_name: true.into(), ..handle }));
         if made.is_err() {
             // Without what was asked for it was not made. It is empty, and nobody was told of it.
             let flags = if kind == Kind::Directory { AtFlags::REMOVEDIR } else { AtFlags::empty() };
@@ -151,8 +174,10 @@ impl Volume {
         }
         lock.confirm()?;
         let opened = make_entry(&parent, &unfinished, Kind::Directory, Mode::from_raw_mode(new.mode & 0o777))?;
-        let (inode, place) = (opened.facts.stx_ino, Location { parent: parent.id, names: [names, vec![name.clone()]].concat() });
-        let made = self.finish_new(opened, (Kind::Directory, attributes), &new.rights, place).and_then(|_| {
+        let (inode, place) =
+            (Inode::of(&opened.facts), Location { parent: parent.id, names: [names, vec![name.clone()]].concat() });
+        let folder = NewEntry { kind: Kind::Directory, attributes, case: Case::Ignored, maker: None };
+        let made = self.finish_new(opened, folder, &new.rights, place).and_then(|_| {
             parent.clear(name).and_then(|()| lock.confirm())?;
             Ok(renameat(&parent, UNFINISHED, &parent, name.on_host())?)
         });
@@ -167,18 +192,34 @@ impl Volume {
     }
 
     /// Gives a new entry its id, attributes and permissions.
-    fn finish_new(
-        &self,
-        opened: OpenEntry,
-        (kind, attributes): (Kind, Attributes),
-        rights: &UnixChange,
-        place: Location,
-    ) -> Result<Handle> {
-        let (id, facts) = (self.id_of_new(&opened)?, opened.facts);
+    fn finish_new(&self, opened: OpenEntry, new: NewEntry, rights: &UnixChange, place: Location) -> Result<Handle> {
+        let (facts, kind) = (opened.facts, new.kind);
+        let usual = Record { attributes: Attributes::of_new(kind), ..Record::default() };
+        // The mounts of a cluster file system have no time of birth, or not the same. With Unix
+        // permissions, a file without a record is the host's.
+        let created = (self.mount().is_remote() || self.is_unix()).then(|| time_of(facts.stx_mtime));
+        let record = Record { attributes: new.attributes.stored() | usual.attributes, created, ..usual };
+        let descriptor = (!self.is_unix()).then(|| rights.descriptor.clone());
+        let bundle = self.makes_bundles().then(|| {
+            let fits = |bytes: &Vec<u8>| kind == Kind::File && bytes.len() <= BUNDLED_DESCRIPTOR_BYTES_MAX;
+            Bundle { record, maker: new.maker, descriptor: descriptor.clone().filter(fits) }
+        });
+        let (id, bundle) = self.id_of_new(&opened, bundle)?;
         let handle = Handle::with_id(self.clone(), opened, (id, kind), place);
-        handle.set_first_attributes(attributes, time_of(facts.stx_mtime))?;
-        if self.is_unix() { handle.apply(rights, &facts, true) } else { handle.set_first_descriptor(&rights.descriptor) }?;
-        Ok(handle)
+        if bundle.is_none() && record != usual {
+            self.write_record(&handle.file, id, &record)?;
+        }
+        if self.is_unix() {
+            handle.apply(rights, &facts, true)?;
+        } else if bundle.as_ref().is_none_or(|bundle| bundle.descriptor.is_none()) {
+            handle.set_first_descriptor(&rights.descriptor)?;
+        }
+        if let Some(maker) = new.maker.filter(|_| bundle.is_none())
+            && let Err(error) = handle.set_extra(Extra::Maker, &maker)
+        {
+            tracing::debug!(target: "smb_files::create", path = %handle.path(), %error, "cannot store the CreateGuid; a replay after failover may say the file existed");
+        }
+        Ok(Handle { first_look: Some(Box::new(FirstLook::of_new(&facts, record, descriptor))), ..handle })
     }
 
     /// Locks a folder for a new entry. Where the lock comes from the table, it shares a log entry with the announcement.

@@ -10,8 +10,9 @@ use rustix::io::Errno;
 use super::folder_lock::Guarded;
 use super::hidden_folder;
 use super::name::{Case, Name};
+pub(crate) use super::open_entry::{OpenEntry, open_entry};
 use crate::cache::Item;
-use crate::cache::cached_names::{CachedName, OpenFolder};
+use crate::cache::cached_names::{CachedName, Inode, OpenFolder};
 use crate::cache::name_cache::{Changing, ENTRIES_MIN, Presence};
 use crate::error::{Error, Result};
 use crate::metadata::identity;
@@ -91,8 +92,8 @@ impl Directory {
         let cached = item.facts().names.inode(name);
         match cached {
             CachedName::Absent => return Err(Error::NotFound),
-            CachedName::Present(inode) => match identity::facts_at(self, name) {
-                Ok(facts) if facts.stx_ino == inode => return Ok(facts),
+            CachedName::Present(inode) => match self.volume.mount().entry_as_cached(self, name) {
+                Ok(facts) if facts.stx_ino == inode.number => return Ok(facts),
                 // The mount has an older entry, or a program on the host has changed it.
                 Ok(_) | Err(Error::NotFound) => {}
                 Err(error) => return Err(error),
@@ -100,7 +101,19 @@ impl Directory {
             CachedName::Unknown => {}
         }
         let look_up = || self.entry_now(name).map(Some).or_else(|error| (error == Error::NotFound).then_some(None).ok_or(error));
-        item.fill(look_up, |facts, entry| facts.names.note(name, entry.map(|entry| entry.stx_ino)))?.ok_or(Error::NotFound)
+        item.fill(look_up, |facts, entry| facts.names.note(name, entry.as_ref().map(Inode::of)))?.ok_or(Error::NotFound)
+    }
+
+    /// The inode that the node has cached for exactly this name. It makes no call to the mount.
+    pub(crate) fn cached_entry(&self, name: &Name) -> Option<Inode> {
+        if let CachedName::Present(inode) = self.cached()?.facts().names.inode(name) { Some(inode) } else { None }
+    }
+
+    /// Opens a file whose name is cached, without a lookup. None in any other case, and after an
+    /// error: the caller then looks the name up, which reports an error that lasts.
+    pub(crate) fn open_cached_file(&self, name: &Name) -> Option<OpenEntry> {
+        let inode = self.cached_entry(name).filter(|inode| inode.kind == FileType::RegularFile && !self.hides(name))?;
+        open_entry(self, name, inode.kind, !self.volume.is_read_only()).ok().filter(|opened| Inode::of(&opened.facts) == inode)
     }
 
     /// Looks an entry up past all caches. A change that could destroy another file relies on this.
@@ -143,7 +156,7 @@ impl Directory {
     }
 
     /// Lets `read` go through all entries, and caches those that it shows if the folder is small.
-    fn read_entries<T>(item: Option<&Item>, read: impl FnOnce(&mut dyn FnMut(&CStr, u64)) -> Result<T>) -> Result<T> {
+    fn read_entries<T>(item: Option<&Item>, read: impl FnOnce(&mut dyn FnMut(&CStr, Inode)) -> Result<T>) -> Result<T> {
         let Some(item) = item else { return read(&mut |_, _| ()) };
         let read = || {
             let mut entries = Vec::new();
@@ -168,7 +181,7 @@ impl Directory {
     }
 
     /// Notes a name that was added to it, under the lock of [`changing`](Directory::changing).
-    pub(crate) fn added(&self, name: &Name, inode: u64) {
+    pub(crate) fn added(&self, name: &Name, inode: Inode) {
         self.volume
             .note_change(self.id, |facts| facts.names.change(name, Some(inode).filter(|_| !Mutation::ForgetsOwnName.is_on())));
         let item = self.cached();
@@ -255,7 +268,7 @@ impl Directory {
         Directory::read_entries(item.as_deref(), |note| {
             for entry in sys::list(&self.fd)? {
                 let entry = entry?;
-                note(entry.file_name(), entry.ino());
+                note(entry.file_name(), Inode { number: entry.ino(), kind: entry.file_type() });
                 if let Some(name) = Name::of_host(entry.file_name(), Name::file).filter(|name| !self.hides(name)) {
                     show(name, entry.ino());
                 }
@@ -314,7 +327,7 @@ fn scan(
     directory: &OwnedFd,
     name: &Name,
     parse: fn(&str) -> Result<Name>,
-    mut note: impl FnMut(&CStr, u64),
+    mut note: impl FnMut(&CStr, Inode),
 ) -> Result<Option<Name>> {
     let mut first: Option<Name> = None;
     // An entry may take twice as much there as in the directory.
@@ -323,7 +336,7 @@ fn scan(
     let mut entries = sys::list_into(open_directory(directory, ".")?, buffer.spare_capacity_mut());
     while let Some(entry) = entries.next() {
         let entry = entry?;
-        note(entry.file_name(), entry.ino());
+        note(entry.file_name(), Inode { number: entry.ino(), kind: entry.file_type() });
         if !name.same_bytes(entry.file_name().to_bytes()) {
             continue;
         }
@@ -342,46 +355,4 @@ pub(crate) fn names(directory: impl AsFd, parse: fn(&str) -> Result<Name>) -> Re
         Ok(entry) => Name::of_host(entry.file_name(), parse).map(Ok),
         Err(errno) => Some(Err(errno.into())),
     }))
-}
-
-/// An entry that was just opened.
-pub(crate) struct OpenEntry {
-    pub(crate) fd: OwnedFd,
-    pub(crate) writable: bool,
-    pub(crate) facts: Statx,
-}
-
-impl OpenEntry {
-    pub(crate) fn new(fd: OwnedFd, writable: bool) -> Result<OpenEntry> {
-        Ok(OpenEntry { facts: identity::facts(&fd)?, fd, writable })
-    }
-}
-
-/// Opens an entry that was found, with the rights that the host gives: to read and write, to read, to look.
-///
-/// What is neither file nor directory is refused before it is opened, and again after, in case it came in between.
-pub(crate) fn open_entry(directory: impl AsFd, name: &Name, kind: FileType, write: bool) -> Result<OpenEntry> {
-    let common = OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    // NONBLOCK, so that a pipe which takes the file's place does not hold the thread.
-    let file = common | OFlags::NONBLOCK | OFlags::NOCTTY;
-    let attempts = match (kind, write) {
-        (FileType::Directory, _) => [Some(common | OFlags::RDONLY | OFlags::DIRECTORY), None, Some(common | OFlags::PATH)],
-        (FileType::RegularFile, true) => [Some(file | OFlags::RDWR), Some(file | OFlags::RDONLY), Some(common | OFlags::PATH)],
-        (FileType::RegularFile, false) => [Some(file | OFlags::RDONLY), None, Some(common | OFlags::PATH)],
-        _ => return Err(Error::AccessDenied),
-    };
-    for flags in attempts.into_iter().flatten() {
-        match openat(&directory, name.on_host(), flags, Mode::empty()) {
-            Ok(fd) => {
-                let opened = OpenEntry::new(fd, flags.contains(OFlags::RDWR))?;
-                return if identity::file_type(&opened.facts) == kind { Ok(opened) } else { Err(Error::AccessDenied) };
-            }
-            Err(Errno::NOTDIR) => return Err(Error::AccessDenied),
-            Err(Errno::ACCESS | Errno::PERM | Errno::ROFS | Errno::TXTBSY) => {}
-            // A lease that another program of the host has on it does not keep it from being looked at.
-            Err(Errno::AGAIN) if !write => {}
-            Err(errno) => return Err(errno.into()),
-        }
-    }
-    Err(Error::AccessDenied)
 }

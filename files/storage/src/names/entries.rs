@@ -38,12 +38,24 @@ impl Mount {
         if cache == Cache::Daemon && folder.is_none_or(|folder| may_be_renamed(&directory, folder, name)) {
             return listed_entry(&directory, name);
         }
-        identity::facts_at(directory, name)
+        self.entry_as_cached(directory, name)
+    }
+
+    /// The attributes of an entry, as far as the mount's caches know it.
+    pub(crate) fn entry_as_cached(&self, directory: impl AsFd, name: &Name) -> Result<Statx> {
+        // On `ceph-fuse` each lookup reaches the daemon, and its reply has the attributes.
+        let is_ceph_fuse = self.is_only_ceph() && !self.coherent;
+        if is_ceph_fuse { identity::unsynced_facts_at(directory, name) } else { identity::facts_at(directory, name) }
+    }
+
+    /// True if another node's mount may keep a name after it has gone.
+    pub(crate) fn needs_name_notes(&self) -> bool {
+        self.is_remote() && !self.is_only_ceph()
     }
 
     /// Notes on a file which name it is about to get. None if it is about to lose one of several.
     pub(crate) fn note_name(&self, file: impl AsFd, place: Option<(FileId, &Name)>) -> Result<()> {
-        if !self.is_remote() {
+        if !self.needs_name_notes() {
             return Ok(());
         }
         store_hint(file, RENAMED_XATTR, &place.map(|(folder, name)| note_of(folder, name)).unwrap_or_default())

@@ -98,7 +98,9 @@ impl Listed {
         let (id, facts, record) = cached.flatten().or_else(|| {
             let facts = self.inode.and_then(|_| identity::synced_facts_at(&folder.file, name).ok()).filter(is_it)?;
             let path = entries::path_of(&folder.file).join(name.on_host());
-            Some((volume.stored_id(&path, &facts)?, facts, volume.records().read_at(&path)?))
+            let (id, bundle) = volume.current_id_at(&path, &facts).ok()??;
+            let record = if let Some(bundle) = bundle { Some(bundle.record) } else { volume.records().read_at(&path)? };
+            Some((id, facts, record))
         })?;
         let record = record.unwrap_or_else(|| volume.default_record(Kind::File, &facts));
         let stat = volume.stat_by_name(Stat::new(Kind::File, &volume.mount().for_clients(facts), Some(&record)), Some(name));

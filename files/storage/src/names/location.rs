@@ -39,6 +39,12 @@ impl Handle {
         matches!(self.locate(), Err(Error::NotFound))
     }
 
+    /// Like [`is_lost`](Handle::is_lost), but a change by the host can show a second late.
+    #[doc(hidden)]
+    pub fn seems_lost(&self) -> bool {
+        matches!(self.locate_as_cached(), Err(Error::NotFound))
+    }
+
     /// False if the file has left this folder for another, or if it has several names and is to have `one_name`.
     pub fn stays_in(&self, folder: Option<FileId>, one_name: bool) -> bool {
         // An error of the file system proves nothing, so the answer is no.
@@ -104,21 +110,40 @@ impl Handle {
         }
     }
 
-    /// The inode number of the entry of that name, if it is the file. The answer comes past all caches.
-    pub(crate) fn inode_at(&self, parent: &Directory, name: &Name) -> Result<Option<u64>> {
-        match parent.entry_now(name) {
-            Ok(facts) => Ok(self.is(parent, name, &facts)?.then_some(facts.stx_ino)),
-            Err(Error::NotFound) => Ok(None),
-            Err(error) => Err(error),
+    /// Like [`locate`](Handle::locate), but believes the folder's cached names. It is for a change
+    /// that checks the name again under the folder's lock.
+    pub(crate) fn locate_as_cached(&self) -> Result<(Directory, Name)> {
+        let place = self.location();
+        if let Some((name, above)) = place.names.split_last()
+            && self.volume.cached(place.parent, Kind::Directory).is_some()
+            && let Ok((parent, actual)) = self.volume.directory(above)
+            && (parent.id, &actual[..]) == (place.parent, above)
+            && parent.cached_entry(name).is_some_and(|inode| Some(inode.number) == self.inode)
+        {
+            return Ok((parent, name.clone()));
         }
+        self.locate()
     }
 
-    /// True if an entry with these attributes is the file. A local file system gives the inode of an open file to no other.
+    /// The attributes of the entry of that name, if it is the file. The lookup goes past all caches.
+    pub(crate) fn check_at(&self, parent: &Directory, name: &Name) -> Result<Statx> {
+        let facts = parent.entry_now(name)?;
+        if self.is(parent, name, &facts)? { Ok(facts) } else { Err(Error::NotFound) }
+    }
+
+    /// True if an entry with these attributes is the file.
     fn is(&self, parent: &Directory, name: &Name, facts: &Statx) -> Result<bool> {
-        if self.volume.mount().is_remote() || !self.volume.is_on_top_device(facts) {
+        // These file systems give the inode number of an open file to no other file.
+        let mount = self.volume.mount();
+        if (!mount.is_remote() || mount.is_only_ceph()) && self.inode == Some(facts.stx_ino) && self.volume.is_on_top_device(facts)
+        {
+            return Ok(true);
+        }
+        if mount.is_remote() || !self.volume.is_on_top_device(facts) {
             let id = self.volume.id_at(parent, name, facts)?;
             return Ok(id == Some(self.id) || self.is_renumbered_as(id, facts)?);
         }
+        // On overlayfs a file can get another inode when it is first changed.
         let own = identity::facts(&self.file)?;
         Ok(own.stx_ino == facts.stx_ino && self.volume.is_on_top_device(&own))
     }

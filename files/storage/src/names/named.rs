@@ -13,6 +13,7 @@ use crate::data::flush::sync_folder;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::stat::Kind;
+use crate::sys::Statx;
 use crate::volume::Volume;
 
 /// A name in a folder.
@@ -90,11 +91,11 @@ impl Named<'_> {
         }
     }
 
-    /// The inode number, if this name still leads to the entry. The answer comes past all caches.
-    pub(crate) fn inode_at(self, folder: &Directory, name: &Name) -> Result<u64> {
+    /// The entry's attributes, if this name still leads to it. The lookup goes past all caches.
+    pub(crate) fn check_at(self, folder: &Directory, name: &Name) -> Result<Statx> {
         match self {
-            Named::File(handle) => handle.inode_at(folder, name)?.ok_or(Error::NotFound),
-            Named::Special(special) => special.check_at(folder, name).map(|()| special.inode),
+            Named::File(handle) => handle.check_at(folder, name),
+            Named::Special(special) => special.check_at(folder, name),
         }
     }
 }

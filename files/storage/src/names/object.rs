@@ -10,8 +10,10 @@ use super::directory::{self, Directory};
 use super::location::unless_replaced;
 use super::name::{Case, Name};
 use super::named::{Announce, ChangedFolders, Link, Named};
+use super::open::Identify;
 use super::path::SmbPath;
 use super::rename::Relocation;
+use crate::cache::cached_names::Inode;
 use crate::error::{Error, Result};
 use crate::handle::{Handle, Location, Times, timespec};
 use crate::metadata::identity;
@@ -84,8 +86,12 @@ impl Object {
 impl Volume {
     /// The object at a path whose last name is exact. It follows no symbolic link.
     pub fn open_exact(&self, path: &SmbPath) -> Result<Object> {
+        self.open_exact_with(path, Handle::new)
+    }
+
+    pub(super) fn open_exact_with(&self, path: &SmbPath, identify: Identify) -> Result<Object> {
         match self.parent_of(path, false)? {
-            Some((parent, names, name)) => self.open_in_folder(&parent, &names, name),
+            Some((parent, names, name)) => self.open_in_folder(&parent, &names, name, identify),
             None => Ok(Object::File(Box::new(self.open_file(path, false)?))),
         }
     }
@@ -95,50 +101,29 @@ impl Volume {
     pub fn open_symlink(&self, path: &SmbPath) -> Result<Special> {
         let (parent, names, name) = self.parent_of(path, true)?.ok_or(Error::AccessDenied)?;
         let (name, _) = parent.find(name)?.ok_or(Error::NotFound)?;
-        match self.open_in_folder(&parent, &names, &name)? {
+        match self.open_in_folder(&parent, &names, &name, Handle::new)? {
             Object::Special(link) if link.kind == SpecialKind::Symlink => Ok(*link),
             Object::Special(_) | Object::File(_) => Err(Error::AccessDenied),
         }
     }
 
-    fn open_in_folder(&self, parent: &Directory, names: &[Name], name: &Name) -> Result<Object> {
+    fn open_in_folder(&self, parent: &Directory, names: &[Name], name: &Name, identify: Identify) -> Result<Object> {
         if parent.hides(name) {
             return Err(Error::NotFound);
         }
-        unless_replaced(parent, || parent.entry(name), |facts| self.open_entry_as(parent, names.to_vec(), name, facts))
-    }
-
-    /// Opens an entry that has just had these attributes.
-    fn open_entry_as(&self, parent: &Directory, mut names: Vec<Name>, name: &Name, facts: Statx) -> Result<Object> {
-        let above = parent.descriptors.clone();
-        names.push(name.clone());
-        let kind = match identity::file_type(&facts) {
-            kind @ (FileType::RegularFile | FileType::Directory) => {
-                let opened = directory::open_entry(parent, name, kind, !self.is_read_only())?;
-                let handle = Handle::new(self.clone(), opened, Location { parent: parent.id, names })?;
-                return Ok(Object::File(Box::new(Handle { above, ..handle })));
-            }
-            FileType::Symlink => SpecialKind::Symlink,
-            FileType::Fifo => SpecialKind::Pipe,
-            FileType::Socket => SpecialKind::Socket,
-            FileType::CharacterDevice => SpecialKind::Character(facts.stx_rdev_major, facts.stx_rdev_minor),
-            FileType::BlockDevice => SpecialKind::Block(facts.stx_rdev_major, facts.stx_rdev_minor),
-            FileType::Unknown => return Err(Error::NotFound),
+        let object_of = |opened| {
+            let place = Location { parent: parent.id, names: [names, std::slice::from_ref(name)].concat() };
+            Ok(Object::File(Box::new(Handle { above: parent.descriptors.clone(), ..identify(self.clone(), opened, place)? })))
         };
-        let target =
-            if kind == SpecialKind::Symlink { readlinkat(parent, name.on_host(), Vec::new())?.into_bytes() } else { Vec::new() };
-        Ok(Object::Special(Box::new(Special {
-            id: identity::id_of(facts.stx_ino, xxh3_64(&target).wrapping_add((facts.stx_mode >> 12).into()).cast_signed()),
-            parent: parent.id,
-            path: SmbPath::of_names(names, None),
-            above,
-            kind,
-            mode: u32::from(facts.stx_mode) & 0o7777,
-            target,
-            owners: (facts.stx_uid, facts.stx_gid),
-            stat: Stat::new(Kind::File, &facts, None),
-            inode: facts.stx_ino,
-        })))
+        match parent.open_cached_file(name).map(object_of) {
+            None | Some(Err(Error::NotFound)) => {}
+            Some(opened) => return opened,
+        }
+        let open = |facts: Statx| match Special::of_entry(parent, names, name, &facts)? {
+            Some(special) => Ok(Object::Special(Box::new(special))),
+            None => object_of(directory::open_entry(parent, name, identity::file_type(&facts), !self.is_read_only())?),
+        };
+        unless_replaced(parent, || parent.entry(name), open)
     }
 
     /// Makes a special file, with these owners if they are given. Only a symbolic link has a `target`. The others get the mode 0600.
@@ -182,9 +167,9 @@ impl Volume {
             unlinkat(&parent, name.on_host(), AtFlags::empty())?;
             return Err(error);
         }
-        parent.added(name, identity::facts_at(&parent, name)?.stx_ino);
+        parent.added(name, Inode::of(&identity::facts_at(&parent, name)?));
         lock.finish();
-        Ok((self.open_in_folder(&parent, &names, name)?, ChangedFolders::of(&[&parent])))
+        Ok((self.open_in_folder(&parent, &names, name, Handle::new)?, ChangedFolders::of(&[&parent])))
     }
 
     fn own_special(&self, file: &OwnedFd, (uid, gid): (Option<u32>, Option<u32>)) -> Result<()> {
@@ -233,14 +218,6 @@ impl Volume {
         Ok(Relocation { from: Named::Special(link).link(), to, replaces: None, posix: true })
     }
 
-    /// The special file that has this name. None for a file or a folder.
-    pub(crate) fn special_at(&self, parent: &Directory, name: &Name, facts: &Statx) -> Result<Option<Special>> {
-        if [FileType::RegularFile, FileType::Directory].contains(&identity::file_type(facts)) {
-            return Ok(None);
-        }
-        Ok(if let Object::Special(special) = self.open_entry_as(parent, Vec::new(), name, *facts)? { Some(*special) } else { None })
-    }
-
     /// Changes a special file under the lock of its folder.
     fn with_special(&self, link: &Special, change: impl FnOnce(&Directory, &Name) -> Result<()>) -> Result<()> {
         let (parent, _, name) = self.parent_of(&link.path, false)?.ok_or(Error::NotFound)?;
@@ -258,9 +235,37 @@ fn open_special(parent: &Directory, name: &Name) -> Result<OwnedFd> {
 }
 
 impl Special {
+    /// Describes an entry that has just had these attributes. None for a file or a folder.
+    pub(super) fn of_entry(parent: &Directory, names: &[Name], name: &Name, facts: &Statx) -> Result<Option<Special>> {
+        let kind = match identity::file_type(facts) {
+            FileType::RegularFile | FileType::Directory => return Ok(None),
+            FileType::Symlink => SpecialKind::Symlink,
+            FileType::Fifo => SpecialKind::Pipe,
+            FileType::Socket => SpecialKind::Socket,
+            FileType::CharacterDevice => SpecialKind::Character(facts.stx_rdev_major, facts.stx_rdev_minor),
+            FileType::BlockDevice => SpecialKind::Block(facts.stx_rdev_major, facts.stx_rdev_minor),
+            FileType::Unknown => return Err(Error::NotFound),
+        };
+        let target =
+            if kind == SpecialKind::Symlink { readlinkat(parent, name.on_host(), Vec::new())?.into_bytes() } else { Vec::new() };
+        Ok(Some(Special {
+            id: identity::id_of(facts.stx_ino, xxh3_64(&target).wrapping_add((facts.stx_mode >> 12).into()).cast_signed()),
+            parent: parent.id,
+            path: SmbPath::of_names([names, std::slice::from_ref(name)].concat(), None),
+            above: parent.descriptors.clone(),
+            kind,
+            mode: u32::from(facts.stx_mode) & 0o7777,
+            target,
+            owners: (facts.stx_uid, facts.stx_gid),
+            stat: Stat::new(Kind::File, facts, None),
+            inode: facts.stx_ino,
+        }))
+    }
+
     /// Fails unless this entry is the special file. The answer comes past all caches.
-    pub(crate) fn check_at(&self, parent: &Directory, name: &Name) -> Result<()> {
-        self.check(&parent.entry_now(name)?)
+    pub(crate) fn check_at(&self, parent: &Directory, name: &Name) -> Result<Statx> {
+        let facts = parent.entry_now(name)?;
+        self.check(&facts).map(|()| facts)
     }
 
     fn check(&self, facts: &Statx) -> Result<()> {
@@ -277,7 +282,7 @@ impl Handle {
     pub fn entry(&self, name: &Name) -> Result<Object> {
         let mut folder = self.as_directory()?;
         folder.descriptors = self.with_above()?;
-        self.volume.open_in_folder(&folder, &self.location().names, name)
+        self.volume.open_in_folder(&folder, &self.location().names, name, Handle::new)
     }
 
     /// The security descriptors of the folders above this one, and its own.

@@ -6,10 +6,12 @@ use lease::FileId;
 
 use super::directory::{self, OpenEntry};
 use super::location::unless_replaced;
-use super::name::Name;
+use super::name::{Case, Name};
+use super::object::Object;
 use super::path::{SmbPath, StreamPart};
 use crate::data::late_errors::LateErrors;
 use crate::error::{Error, Result};
+use crate::handle::first_look::JustOpened;
 use crate::handle::{Handle, Location};
 use crate::metadata::identity;
 use crate::metadata::stat::{Found, Kind, Lookup};
@@ -99,7 +101,25 @@ impl Volume {
     /// # Errors
     /// [`Error::NotFound`] if it is not there, and as [`lookup`](Volume::lookup).
     pub fn open_existing(&self, path: &SmbPath) -> Result<Handle> {
-        let base = self.open_file(path, true)?;
+        self.open_path(path, Handle::new)
+    }
+
+    /// Opens a file for a client's request, and reads its metadata on the way. With [`Case::Exact`]
+    /// it works like [`open_exact`](Volume::open_exact), and a special file gives [`Error::Exists`].
+    #[doc(hidden)]
+    pub fn open_for_request(&self, path: &SmbPath, case: Case) -> Result<JustOpened> {
+        let identify: Identify = if path.stream_name().is_some() { Handle::new } else { Handle::with_first_look };
+        match case {
+            Case::Ignored => self.open_path(path, identify).map(JustOpened),
+            Case::Exact => match self.open_exact_with(path, identify)? {
+                Object::File(handle) => Ok(JustOpened(*handle)),
+                Object::Special(_) => Err(Error::Exists),
+            },
+        }
+    }
+
+    fn open_path(&self, path: &SmbPath, identify: Identify) -> Result<Handle> {
+        let base = self.open_file_with(path, true, identify)?;
         match path.stream() {
             Some(StreamPart::Data) if base.kind == Kind::Directory => Err(Error::IsDirectory),
             None | Some(StreamPart::Data) => Ok(base),
@@ -109,6 +129,10 @@ impl Volume {
 
     /// Opens the file or folder of a path, whatever stream that names. With `follow` it heeds the share's setting for symbolic links.
     pub(crate) fn open_file(&self, path: &SmbPath, follow: bool) -> Result<Handle> {
+        self.open_file_with(path, follow, Handle::new)
+    }
+
+    fn open_file_with(&self, path: &SmbPath, follow: bool, identify: Identify) -> Result<Handle> {
         let Some((parent, names, name)) = self.parent_of(path, follow)? else {
             let root = self.root()?;
             let place = Location { parent: root.id, names: Vec::new() };
@@ -118,17 +142,27 @@ impl Volume {
                 ..Handle::with_id(self.clone(), opened, (root.id, Kind::Directory), place)
             });
         };
+        let handle_of = |name: Name, opened| {
+            let handle = identify(self.clone(), opened, Location { parent: parent.id, names: [&names[..], &[name]].concat() })?;
+            Ok(Handle { above: parent.descriptors.clone(), ..handle })
+        };
+        match parent.open_cached_file(name).map(|opened| handle_of(name.clone(), opened)) {
+            None | Some(Err(Error::NotFound)) => {}
+            Some(opened) => return opened,
+        }
         let open = |(name, facts): (Name, Statx)| {
             if follow && let Some(target) = self.follow(&parent, &name, &facts)? {
                 return Ok(target);
             }
             let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), !self.is_read_only())?;
-            let handle = Handle::new(self.clone(), opened, Location { parent: parent.id, names: [&names[..], &[name]].concat() })?;
-            Ok(Handle { above: parent.descriptors.clone(), ..handle })
+            handle_of(name, opened)
         };
         unless_replaced(&parent, || parent.find(name)?.ok_or(Error::NotFound), open)
     }
 }
+
+/// Makes the handle of an open entry: [`Handle::new`] or [`Handle::with_first_look`].
+pub(super) type Identify = fn(Volume, OpenEntry, Location) -> Result<Handle>;
 
 /// File or directory; [`Error::AccessDenied`] for anything else.
 pub(crate) fn kind_of(facts: &Statx) -> Result<Kind> {

@@ -1,6 +1,7 @@
 //! Deleting.
 
 use std::fs::File;
+use std::sync::Arc;
 use std::time::Instant;
 
 use lease::FileId;
@@ -48,7 +49,7 @@ impl Handle {
             return Ok(ChangedFolders(vec![folder.into()]));
         }
         until_not_moved(|| {
-            let (parent, name) = self.locate()?;
+            let (parent, name) = self.locate_as_cached()?;
             match self.volume.remove_in(&parent, &name, Named::File(self), permit) {
                 Err(Error::NotFound) => Ok(None),
                 removed => removed.map(Some),
@@ -88,7 +89,7 @@ impl Volume {
 
     fn remove_in(&self, parent: &Directory, name: &Name, entry: Named<'_>, permit: Permit<'_>) -> Result<ChangedFolders> {
         let lock = parent.changing()?;
-        entry.inode_at(parent, name)?;
+        let links = entry.check_at(parent, name)?.stx_nlink;
         if let Named::File(handle) = entry {
             self.before_unlink(&handle.file, || handle.refresh(&handle.file))?;
         }
@@ -97,6 +98,9 @@ impl Volume {
         parent.removed(name);
         self.mount().note_folder_changed(parent);
         match entry {
+            Named::File(handle) if self.mount().is_only_ceph() && (links == 1 || handle.kind == Kind::Directory) => {
+                self.after_last_unlink_on_ceph(handle);
+            }
             Named::File(handle) => self.after_unlink(&handle.file, handle.id),
             Named::Special(special) => self.after_unlink_special(special),
         }
@@ -112,7 +116,7 @@ impl Volume {
 
     /// A name of an open file is about to be deleted. If the file has others, a mount that has cached this one would go on finding it there.
     pub(crate) fn before_unlink(&self, file: &File, refresh: impl FnOnce() -> Result<Statx>) -> Result<()> {
-        if self.mount().is_remote() && refresh()?.stx_nlink > 1 {
+        if self.mount().needs_name_notes() && refresh()?.stx_nlink > 1 {
             self.mount().note_name(file, None)?;
         }
         Ok(())
@@ -137,6 +141,21 @@ impl Volume {
             Ok(true) => tidy(self),
             Err(error) => warn_of_leftovers(id, error),
         }
+    }
+
+    /// Tidies up after a file that had one name before its unlink. A `statx` of the deleted file
+    /// would go to the metadata server, so the node makes one only before it removes streams.
+    fn after_last_unlink_on_ceph(&self, handle: &Handle) {
+        let (volume, file, id) = (self.clone(), Arc::clone(&handle.file), handle.id);
+        self.forget_attributes(id);
+        self.threads().run_beside(move || match volume.stream_directory(id) {
+            Ok(Some(_)) => volume.after_unlink(&file, id),
+            Ok(None) => {
+                volume.forget_place(id);
+                volume.forget_claim(id);
+            }
+            Err(error) => warn_of_leftovers(id, error),
+        });
     }
 
     /// True if the file has lost its last name.

@@ -15,6 +15,7 @@ use super::name::{Case, Name};
 use super::named::{ChangedFolders, Link, Named, Permit, permitted};
 use super::object::Special;
 use super::path::SmbPath;
+use crate::cache::cached_names::Inode;
 use crate::cache::name_cache::Changing;
 use crate::error::{Error, Result};
 use crate::handle::{Handle, Location};
@@ -110,6 +111,13 @@ impl Handle {
     pub fn present_link(&self) -> Result<Link> {
         self.locate().map(|_| Named::File(self).link())
     }
+
+    /// The file's name as the node has cached it. A rename or a link with a wrong name fails, and
+    /// drops that cache.
+    #[doc(hidden)]
+    pub fn cached_link(&self) -> Result<Link> {
+        self.locate_as_cached().map(|_| Named::File(self).link())
+    }
 }
 
 impl Volume {
@@ -121,7 +129,7 @@ impl Volume {
     pub fn rename_exactly(&self, entry: Named<'_>, planned: &Relocation, permit: Permit<'_>) -> Result<ChangedFolders> {
         let ((source, old), target) = self.both_ends(planned)?;
         let lock = lock_both(&source, &target.parent)?;
-        let inode = entry.inode_at(&source, old)?;
+        let inode = Inode::of(&entry.check_at(&source, old)?);
         let occupant = self.occupant(entry, &target, Some((&source, old)), planned)?;
         let (mount, is_free) = (self.mount(), matches!(occupant, Occupant::None));
         let note = |place| if let Named::File(handle) = entry { mount.note_name(&handle.file, place) } else { Ok(()) };
@@ -142,7 +150,7 @@ impl Volume {
             handle.new_name.store(true, Ordering::Relaxed);
             handle.moved_to(target.location());
         }
-        self.note_move((entry.id(), entry.kind()), inode, &target.location());
+        self.note_move((entry.id(), entry.kind()), inode.number, &target.location());
         // Any other rename may have changed a third name.
         if is_free {
             lock.finish();
@@ -173,7 +181,7 @@ impl Volume {
     pub fn link_exactly(&self, entry: Named<'_>, planned: &Relocation, permit: Permit<'_>) -> Result<ChangedFolders> {
         let ((source, old), target) = self.both_ends(planned)?;
         let lock = lock_both(&source, &target.parent)?;
-        let inode = entry.inode_at(&source, old)?;
+        let inode = Inode::of(&entry.check_at(&source, old)?);
         let occupant = self.occupant(entry, &target, None, planned)?;
         lock.confirm().and_then(|()| permitted(permit))?;
         let none = AtFlags::empty();
@@ -233,7 +241,7 @@ impl Volume {
         let Some((name, facts)) = target.parent.taken_by(target.name, case)? else {
             return target.parent.clear(target.name).map(|()| Occupant::None);
         };
-        let special = if planned.posix { self.special_at(&target.parent, &name, &facts)? } else { None };
+        let special = if planned.posix { Special::of_entry(&target.parent, &[], &name, &facts)? } else { None };
         let id = special.as_ref().map_or_else(|| self.id_at(&target.parent, &name, &facts), |special| Ok(Some(special.id)))?;
         if id == Some(entry.id()) {
             let same = source.is_some_and(|(parent, old)| parent.id == target.parent.id && *old == name);

@@ -9,6 +9,7 @@ use super::walk::keeping_time;
 use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, Visited, apple, dosattrib, ntacl};
 use crate::error::{Error, Result};
 use crate::handle::Handle;
+use crate::metadata::bundle::Bundled;
 use crate::metadata::{identity, xattr};
 use crate::mount;
 use crate::names::hidden_folder;
@@ -36,7 +37,8 @@ impl Visited<'_> {
             let name = self.volume.acl_attribute().or_else(|| self.volume.acl_attribute_among(&before)).unwrap_or(ntacl::XATTRS[0]);
             xattr::set(file, name, &ntacl::encode(&metadata.descriptor, rights.as_ref()))?;
         }
-        if before.has(crate::metadata::record::RECORD_XATTR) || !self.volume.is_unix() {
+        let has_bundle = self.volume.bundle(file, handle.id, Bundled::RecordAndMaker)?.is_some();
+        if has_bundle || before.has(crate::metadata::record::RECORD_XATTR) || !self.volume.is_unix() {
             let stat = handle.stat()?;
             xattr::set(file, dosattrib::XATTR, &dosattrib::encode(stat.attributes, stat.created))?;
         }

@@ -1,0 +1,150 @@
+//! Carries what a node has read when it opened a file, up to the answer to that open.
+//!
+//! An open checks the client's rights, asks the lease table, and answers with the file's
+//! attributes. Without this, each of those steps would ask the mount again.
+
+use std::ops::{Deref, DerefMut};
+use std::time::Duration;
+
+use lease::FileId;
+
+use super::Handle;
+use crate::error::Result;
+use crate::metadata::identity;
+use crate::metadata::record::Record;
+use crate::metadata::stat::{Kind, Stat, time_of};
+use crate::mount::Cache;
+use crate::names::directory::OpenEntry;
+use crate::sys::Statx;
+use crate::volume::Volume;
+
+/// Two changes within this time can leave the same change time, because kernels have coarse clocks.
+const CLOCK_TICK_MAX: Duration = Duration::from_millis(20);
+/// The pages of a larger file are checked at its first read or write. That check waits for the
+/// file's running reads, which an open should not do.
+const SMALL_FILE_BYTES: u64 = 1 << 20;
+
+/// The metadata of a file at the moment at which the node opened or made it.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct FirstLook {
+    pub(super) facts: Statx,
+    pub(super) record: Option<Record>,
+    /// None if the node has not read it.
+    pub(crate) descriptor: Option<Vec<u8>>,
+    /// Any later change of the record or the descriptor gives the file another change time.
+    ctime_shows_changes: bool,
+}
+
+/// A handle that answers from its [`FirstLook`]. It is for the checks that follow an open at once.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct JustOpened(pub(crate) Handle);
+
+impl JustOpened {
+    /// The handle, which asks the mount from now on, and the input for [`Handle::stat_after_grant`].
+    pub fn into_parts(mut self) -> (Handle, Option<Box<FirstLook>>) {
+        let look = self.0.first_look.take();
+        (self.0, look)
+    }
+
+    /// The handle, which asks the mount from now on.
+    pub fn into_handle(self) -> Handle {
+        self.into_parts().0
+    }
+}
+
+impl Deref for JustOpened {
+    type Target = Handle;
+
+    fn deref(&self) -> &Handle {
+        &self.0
+    }
+}
+
+impl DerefMut for JustOpened {
+    fn deref_mut(&mut self) -> &mut Handle {
+        &mut self.0
+    }
+}
+
+impl FirstLook {
+    /// The metadata that this node has just given to a new file.
+    pub(crate) fn of_new(facts: &Statx, record: Record, descriptor: Option<Vec<u8>>) -> FirstLook {
+        FirstLook { facts: *facts, record: Some(record), descriptor, ctime_shows_changes: false }
+    }
+}
+
+impl Volume {
+    /// Reads the id and the metadata of an entry. None if the entry has yet to get its id.
+    pub(crate) fn first_look(&self, OpenEntry { fd, facts, .. }: &OpenEntry) -> Result<Option<(FileId, FirstLook)>> {
+        let mount = self.mount();
+        let is_settled = time_of(facts.stx_ctime).elapsed().is_ok_and(|age| age > CLOCK_TICK_MAX);
+        let ctime_shows_changes = is_settled && mount.is_only_ceph();
+        let cached = self.cached_inode(facts).and_then(|(id, item)| Some((id, item.facts().attributes()?)));
+        if let Some((id, (record, descriptor))) = cached {
+            let (facts, descriptor) = (mount.for_clients(*facts), Some(descriptor));
+            return Ok(Some((id, FirstLook { facts, record, descriptor, ctime_shows_changes })));
+        }
+        if self.generation_for(facts).is_none() {
+            return Ok(None);
+        }
+        // The kernel keeps no attributes for `ceph-fuse`.
+        let is_current = mount.caches().data == Cache::Coherent || mount.is_only_ceph();
+        let facts = mount.for_clients(if is_current { *facts } else { identity::synced_facts(fd)? });
+        let Some((id, bundle)) = self.current_id(fd, &facts)? else { return Ok(None) };
+        let (record, descriptor) = match bundle {
+            Some(bundle) => (Some(bundle.record), bundle.descriptor.filter(|_| !self.is_unix())),
+            None => (self.records().read(fd, id)?, None),
+        };
+        Ok(Some((id, FirstLook { facts, record, descriptor, ctime_shows_changes })))
+    }
+}
+
+impl Handle {
+    /// The attributes for the answer to an open that the table has granted. If the client
+    /// `uses_data`, the same refresh also serves its first read or write.
+    #[doc(hidden)]
+    pub fn stat_after_grant(&self, look: Option<&FirstLook>, uses_data: bool) -> Result<Stat> {
+        let Some(look) = look else { return self.stat() };
+        let (volume, cache) = (&self.volume, self.mount_cache());
+        let is_unchanged = |facts: &Statx| {
+            look.ctime_shows_changes && identity::nanoseconds(facts.stx_ctime) == identity::nanoseconds(look.facts.stx_ctime)
+        };
+        let item = volume.cached(self.id, self.kind);
+        let facts = match item.as_deref() {
+            None => volume.refresh(&self.file, None, cache, &self.late_errors)?,
+            Some(item) => {
+                let is_small = self.kind == Kind::File && look.facts.stx_size < SMALL_FILE_BYTES;
+                let renews = uses_data && is_small && !item.facts().has_new_pages;
+                let refresh = || {
+                    if renews {
+                        self.renew_pages_alone(item)
+                    } else {
+                        volume.refresh(&self.file, Some(item), cache, &self.late_errors)
+                    }
+                };
+                item.fill(refresh, |known, facts| {
+                    if is_unchanged(facts) {
+                        known.note_attributes(look.record, look.descriptor.as_deref());
+                    }
+                })?
+            }
+        };
+        volume.note_inode(self.id, item.as_deref(), &facts);
+        let record = if is_unchanged(&facts) { look.record } else { volume.record(&self.file, self.id, item.as_deref())? };
+        Ok(self.stat_with(&facts, record))
+    }
+
+    /// The attributes as of the first look. Only the cache of a FUSE daemon takes a further refresh.
+    pub(super) fn stat_of_look(&self, look: &FirstLook, cache: Cache) -> Result<Stat> {
+        let facts = if cache == Cache::Daemon { self.refresh(&self.file)? } else { look.facts };
+        Ok(self.stat_with(&facts, look.record))
+    }
+
+    fn stat_with(&self, facts: &Statx, record: Option<Record>) -> Stat {
+        let record = record.unwrap_or_else(|| self.volume.default_record(self.kind, facts));
+        let stat = self.volume.mount().stat(&self.file, self.kind, facts, Some(&record));
+        self.volume.stat_by_name(stat, self.location.lock().last_name())
+    }
+}
