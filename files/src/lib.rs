@@ -55,7 +55,7 @@ pub use share::{Connecting, NotConnected, Share};
 pub use shares::{Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Outage, Round, is_wanted, means_user};
 pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
 #[doc(hidden)]
-pub use storage::{NoRoom, storage_calls};
+pub use storage::NoRoom;
 #[doc(hidden)]
 pub use tenure_sdk::waits;
 #[doc(hidden)]

@@ -61,8 +61,8 @@ impl Status {
     /// If the table may still have the open, a repeat in this session would get BAD_STATEID, and
     /// nobody would ever close the open. A new session gets its stateids from the table again.
     pub(crate) fn of_failed_close(error: Error) -> Status {
-        let (is_of_table, status) = (!matches!(error, Error::File(_)), Status::from(error));
-        if is_of_table && status == Status::DELAY { Status::BADSESSION } else { status }
+        let (is_of_storage, status) = (matches!(error, Error::File(_)), Status::from(error));
+        if !is_of_storage && status == Status::DELAY { Status::BADSESSION } else { status }
     }
 
     /// The kind of failure, for the metrics of a share.

@@ -52,6 +52,8 @@ pub use identity::{Accounts, Sid, Token, auth, domain, unix};
 pub use limits::{Limits, Refusal, UNREACHABLE_MAX, UNREACHABLE_MIN};
 pub use server::{Figures, Served, SmbServer, StartError};
 pub use smb_wire::{crypto, inbound, wire};
+#[doc(hidden)]
+pub use storage::storage_calls;
 
 /// Files of a folder of the host, as SMB sees them.
 pub mod files {

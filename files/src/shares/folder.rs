@@ -62,7 +62,8 @@ impl Probes {
         !self.are_conclusive() && self.all >= PROBES_WITHOUT_PAUSE
     }
 
-    /// A node that has started on a busy machine goes on probing, so that it leaves its slowest mode later.
+    /// Probes go on until they are conclusive. A node that has started on a busy machine would
+    /// otherwise stay in its slowest mode.
     pub(super) fn is_one_due(&self, now: Instant) -> bool {
         let pauses = self.are_too_slow() && self.slow_at.is_some_and(|at| now < at + PAUSE_AFTER_SLOW);
         !self.are_conclusive() && !pauses

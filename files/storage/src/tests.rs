@@ -2,6 +2,7 @@
 
 mod attributes;
 mod basic;
+mod bundles;
 mod extra;
 mod host_made;
 mod hostile;

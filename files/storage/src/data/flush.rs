@@ -69,7 +69,6 @@ impl Handle {
 
     /// Returns the error that close(2) would report now.
     pub fn check_close(&self) -> Result<()> {
-        // Each write has been published, so only the close itself can still report anything.
         match mount::close(self.data()?.try_clone()?) {
             // Another node has deleted the file.
             Err(Error::NotFound) => Ok(()),

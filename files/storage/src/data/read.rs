@@ -147,7 +147,7 @@ impl Handle {
     }
 
     /// Like [`renew_pages`](Handle::renew_pages), and waits for the file's other reads and writes first.
-    pub(crate) fn renew_pages_alone(&self, item: &Item) -> Result<Statx> {
+    pub(crate) fn wait_and_renew_pages(&self, item: &Item) -> Result<Statx> {
         let _turn = self.volume.in_process_locks().wait(self.id, REMOTE_WAIT_MAX);
         self.renew_pages(item)
     }

@@ -18,8 +18,9 @@ use crate::names::directory::OpenEntry;
 use crate::sys::Statx;
 use crate::volume::Volume;
 
-/// Two changes within this time can leave the same change time, because kernels have coarse clocks.
-const CLOCK_TICK_MAX: Duration = Duration::from_millis(20);
+/// A younger change time may stay the same at the next change. Kernels have coarse clocks, and the
+/// clocks of two machines differ.
+const CTIME_SETTLED_AFTER: Duration = Duration::from_secs(1);
 /// The pages of a larger file are checked at its first read or write. That check waits for the
 /// file's running reads, which an open should not do.
 const SMALL_FILE_BYTES: u64 = 1 << 20;
@@ -76,10 +77,10 @@ impl FirstLook {
 }
 
 impl Volume {
-    /// Reads the id and the metadata of an entry. None if the entry has yet to get its id.
+    /// Reads the id and the metadata of an entry. None unless the entry has a current stored id.
     pub(crate) fn first_look(&self, OpenEntry { fd, facts, .. }: &OpenEntry) -> Result<Option<(FileId, FirstLook)>> {
         let mount = self.mount();
-        let is_settled = time_of(facts.stx_ctime).elapsed().is_ok_and(|age| age > CLOCK_TICK_MAX);
+        let is_settled = time_of(facts.stx_ctime).elapsed().is_ok_and(|age| age > CTIME_SETTLED_AFTER);
         let ctime_shows_changes = is_settled && mount.is_only_ceph();
         let cached = self.cached_inode(facts).and_then(|(id, item)| Some((id, item.facts().attributes()?)));
         if let Some((id, (record, descriptor))) = cached {
@@ -119,7 +120,7 @@ impl Handle {
                 let renews = uses_data && is_small && !item.facts().has_new_pages;
                 let refresh = || {
                     if renews {
-                        self.renew_pages_alone(item)
+                        self.wait_and_renew_pages(item)
                     } else {
                         volume.refresh(&self.file, Some(item), cache, &self.late_errors)
                     }
@@ -136,7 +137,7 @@ impl Handle {
         Ok(self.stat_with(&facts, record))
     }
 
-    /// The attributes as of the first look. Only the cache of a FUSE daemon takes a further refresh.
+    /// The attributes as of the first look. Only the cache of a FUSE daemon needs a further refresh.
     pub(super) fn stat_of_look(&self, look: &FirstLook, cache: Cache) -> Result<Stat> {
         let facts = if cache == Cache::Daemon { self.refresh(&self.file)? } else { look.facts };
         Ok(self.stat_with(&facts, look.record))

@@ -35,8 +35,9 @@ pub(crate) struct Bundle {
     pub(crate) record: Record,
     /// See [`Extra::Maker`](super::extra::Extra::Maker).
     pub(crate) maker: Option<[u8; 16]>,
-    /// None if the descriptor has its own attribute. That is so for a folder's ACL, and for any ACL
-    /// that a client has changed, because an operator removes that attribute after a lockout.
+    /// Empty if the file only inherits its ACL. None if `user.tenure.sd` counts instead: for a folder,
+    /// with Unix permissions, and for an ACL that is long or was changed. An operator can end a
+    /// lockout by removing that attribute, and the file keeps its id.
     pub(crate) descriptor: Option<Vec<u8>>,
 }
 
@@ -51,11 +52,11 @@ impl Bundle {
         bytes.extend(self.descriptor.iter().flatten());
     }
 
-    /// Decodes the bytes behind an id. None if they are no bundle.
+    /// Decodes the bytes behind an id. None if there are none.
     pub(super) fn decode(bytes: &[u8]) -> Option<Bundle> {
         // The lost ACL may have kept users out. An invalid descriptor admits only administrators.
         let damaged = || Bundle { record: Record::default(), maker: None, descriptor: Some(vec![0]) };
-        bytes.strip_prefix(&[VERSION]).map(|fields| Bundle::of_fields(fields).unwrap_or_else(damaged))
+        (!bytes.is_empty()).then(|| bytes.strip_prefix(&[VERSION]).and_then(Bundle::of_fields).unwrap_or_else(damaged))
     }
 
     fn of_fields(mut rest: &[u8]) -> Option<Bundle> {
@@ -81,7 +82,7 @@ pub(crate) enum Bundled {
 }
 
 /// Remembers [`Bundled`] for some recently used files, so that the node does not look for a bundle
-/// before each read of a separate attribute. Nothing ever moves into a bundle, so this cannot go stale.
+/// before each read of a separate attribute. No node ever moves anything into a bundle.
 ///
 /// Each slot has a hash of the file's id in its upper bits, and the variant in its lower two.
 #[derive(Debug)]
@@ -124,7 +125,7 @@ impl Volume {
 
     /// Reads a file's bundle. None if the file has none, or if the bundle is known to lack `part`.
     pub(crate) fn bundle(&self, file: impl AsFd, id: FileId, part: Bundled) -> Result<Option<Bundle>> {
-        Ok(self.attribute_with(file, id, part)?.and_then(|attribute| attribute.bundle))
+        Ok(self.id_attribute_unless_it_lacks(file, id, part)?.and_then(|attribute| attribute.bundle))
     }
 
     /// Changes `part` of a file's bundle. Returns false in the cases in which [`bundle`](Volume::bundle)
@@ -136,7 +137,7 @@ impl Volume {
         part: Bundled,
         change: impl FnOnce(&mut Bundle),
     ) -> Result<bool> {
-        let Some(before) = self.attribute_with(&file, id, part)? else { return Ok(false) };
+        let Some(before) = self.id_attribute_unless_it_lacks(&file, id, part)? else { return Ok(false) };
         let mut after = before.clone();
         let Some(bundle) = &mut after.bundle else { return Ok(false) };
         change(bundle);
@@ -146,8 +147,10 @@ impl Volume {
         Ok(true)
     }
 
-    fn attribute_with(&self, file: impl AsFd, id: FileId, part: Bundled) -> Result<Option<IdAttribute>> {
-        if matches!(self.records(), Records::Sidecar(_)) || self.items().layouts.lacks(id, part) {
+    fn id_attribute_unless_it_lacks(&self, file: impl AsFd, id: FileId, part: Bundled) -> Result<Option<IdAttribute>> {
+        // Where the node stores no ids, as in a snapshot, a file and its copy can have the same id.
+        let ids_are_unique = self.generations().is_some() && !self.mount().inodes_differ();
+        if matches!(self.records(), Records::Sidecar(_)) || ids_are_unique && self.items().layouts.lacks(id, part) {
             return Ok(None);
         }
         Ok(IdAttribute::read(file)?.inspect(|attribute| self.items().layouts.note(id, attribute.bundle.as_ref())))

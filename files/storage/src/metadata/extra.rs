@@ -16,7 +16,7 @@ use crate::volume::Volume;
 /// Bytes of one kind that are kept in an extended attribute. Some file systems keep all of it in one block of 4 KiB.
 pub const EXTRA_BYTES_MAX: usize = 3072;
 
-/// This value of its own attribute says that the maker in a file's bundle no longer counts. A change
+/// This value of `user.tenure.maker` says that the maker in a file's bundle no longer counts. A change
 /// of the bundle would need a lock.
 const NO_MAKER: &[u8] = &[0];
 

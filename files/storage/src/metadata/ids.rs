@@ -57,8 +57,8 @@ impl IdAttribute {
         let mut words = [[0; 8]; ID_XATTR_BYTES_MAX / 8];
         let length = match get(words.as_flattened_mut()) {
             Ok(length) => length,
-            // A value that is too long names no generation of this share, so the file counts as a copy.
-            Err(Errno::RANGE) => 0,
+            // No node writes so long a value. It reads as zeros: the id of a copy, and a damaged bundle.
+            Err(Errno::RANGE) => ID_XATTR_BYTES_MAX,
             // BADF: it was opened without any right, only to be looked at.
             Err(Errno::NODATA | Errno::BADF | Errno::ACCESS | Errno::OPNOTSUPP) => return Ok(None),
             Err(errno) => return Err(errno.into()),
@@ -111,7 +111,7 @@ impl Volume {
             let stored = if generations.earlier().is_empty() { stored } else { stored.with_derived_id() };
             let attribute = IdAttribute { stored, bundle };
             match attribute.write(fd, XattrFlags::CREATE) {
-                Ok(()) => return Ok(self.noted(attribute)),
+                Ok(()) => return Ok(self.note_layout(attribute)),
                 // Another node has already seen the entry, or the file system takes only short values.
                 Err(Errno::EXIST | Errno::TOOBIG | Errno::RANGE) => {}
                 Err(errno) if cannot_store(errno.into()) => {}
@@ -121,7 +121,8 @@ impl Volume {
         Ok((self.identify(fd.as_fd(), facts)?, None))
     }
 
-    /// The generation in the stored id of such a file. None if its id takes more than one read.
+    /// The share's current generation. None if the stored id of the file with these attributes
+    /// cannot simply be compared with its inode number.
     pub(crate) fn generation_for(&self, facts: &Statx) -> Option<u64> {
         self.generations().filter(|_| self.is_on_top_device(facts) && !self.mount().inodes_differ()).map(Generations::current)
     }
@@ -144,11 +145,11 @@ impl Volume {
     ) -> Result<Option<(FileId, Option<Bundle>)>> {
         let Some(generation) = self.generation_for(facts) else { return Ok(None) };
         let is_current = |found: &IdAttribute| (found.stored.inode, found.stored.generation) == (facts.stx_ino, generation);
-        Ok(IdAttribute::read_with(get)?.filter(is_current).map(|found| self.noted(found)))
+        Ok(IdAttribute::read_with(get)?.filter(is_current).map(|found| self.note_layout(found)))
     }
 
     /// Remembers what a file has in its bundle, and returns the parts of the attribute.
-    fn noted(&self, IdAttribute { stored, bundle }: IdAttribute) -> (FileId, Option<Bundle>) {
+    fn note_layout(&self, IdAttribute { stored, bundle }: IdAttribute) -> (FileId, Option<Bundle>) {
         self.items().layouts.note(stored.id, bundle.as_ref());
         (stored.id, bundle)
     }
@@ -173,7 +174,7 @@ impl Volume {
         };
         match IdAttribute::read(file)? {
             Some(found) if (found.stored.inode, found.stored.generation) == (inode, generations.current()) => {
-                Ok(self.noted(found).0)
+                Ok(self.note_layout(found).0)
             }
             Some(found) => self.id_after_move(file, facts, (&found, inode), generations),
             None => self.first_id(file, facts, inode, generations),
@@ -255,19 +256,20 @@ impl Volume {
         };
         self.copy_streams(old.id, new.id)?;
         let stored = if found.bundle.is_some() {
-            self.store_beside_bundle(file, facts, new)
+            self.replace_id_of_bundled(file, facts, new)
         } else {
             self.store(file, facts, IdAttribute { stored: new, bundle: None }, XattrFlags::empty())
         };
         match stored {
-            Err(error) if cannot_store(error) => Ok(new.id),
+            // Every node derives the same id, so a later lookup can store it.
+            Err(error) if cannot_store(error) || error == Error::Unavailable => Ok(new.id),
             stored => stored,
         }
     }
 
     /// Replaces the id and keeps the bundle. That takes the lock for attributes, because another node
     /// may have stored the same id first, and its client may be changing the bundle.
-    fn store_beside_bundle(&self, file: BorrowedFd<'_>, facts: &Statx, stored: Stored) -> Result<FileId> {
+    fn replace_id_of_bundled(&self, file: BorrowedFd<'_>, facts: &Statx, stored: Stored) -> Result<FileId> {
         let lock = self.exclusive(&file, stored.id, Guarded::Attributes)?;
         identity::synced_facts(file)?;
         let bundle = IdAttribute::read(file)?.and_then(|found| found.bundle);
@@ -304,7 +306,7 @@ impl Volume {
 
     fn store(&self, file: BorrowedFd<'_>, facts: &Statx, attribute: IdAttribute, flags: XattrFlags) -> Result<FileId> {
         attribute.write(file, flags)?;
-        let (id, _) = self.noted(attribute);
+        let (id, _) = self.note_layout(attribute);
         // A change time that a client has set holds until the file changes, and to clients this is no change.
         if let Some(mut record) = self.read_record(file, id)?
             && let Some((set, _)) = record.changed

@@ -92,7 +92,7 @@ impl Directory {
         let cached = item.facts().names.inode(name);
         match cached {
             CachedName::Absent => return Err(Error::NotFound),
-            CachedName::Present(inode) => match self.volume.mount().entry_as_cached(self, name) {
+            CachedName::Present(inode) => match self.volume.mount().entry_as_mount_has_it(self, name) {
                 Ok(facts) if facts.stx_ino == inode.number => return Ok(facts),
                 // The mount has an older entry, or a program on the host has changed it.
                 Ok(_) | Err(Error::NotFound) => {}
@@ -124,6 +124,20 @@ impl Directory {
     /// Prepares a name that was found free, under the lock of [`changing`](Directory::changing), to be given to a file.
     pub(crate) fn clear(&self, name: &Name) -> Result<()> {
         self.volume.mount().forget_name(self, name)
+    }
+
+    /// Fails if a program on the host has made a name that the node has cached as free. A rename
+    /// would replace that file, because most cluster file systems lack `RENAME_NOREPLACE`.
+    pub(crate) fn check_still_free(&self, name: &Name) -> Result<()> {
+        // Where a daemon caches names, `clear` has already looked.
+        if !self.volume.mount().is_remote() || self.volume.mount().caches().names == Cache::Daemon {
+            return Ok(());
+        }
+        match self.entry_now(name) {
+            Ok(_) => Err(Error::Exists),
+            Err(Error::NotFound) => Ok(()),
+            Err(error) => Err(error),
+        }
     }
 
     /// The first in order of the names that differ from this in case only.

@@ -38,11 +38,11 @@ impl Mount {
         if cache == Cache::Daemon && folder.is_none_or(|folder| may_be_renamed(&directory, folder, name)) {
             return listed_entry(&directory, name);
         }
-        self.entry_as_cached(directory, name)
+        self.entry_as_mount_has_it(directory, name)
     }
 
     /// The attributes of an entry, as far as the mount's caches know it.
-    pub(crate) fn entry_as_cached(&self, directory: impl AsFd, name: &Name) -> Result<Statx> {
+    pub(crate) fn entry_as_mount_has_it(&self, directory: impl AsFd, name: &Name) -> Result<Statx> {
         // On `ceph-fuse` each lookup reaches the daemon, and its reply has the attributes.
         let is_ceph_fuse = self.is_only_ceph() && !self.coherent;
         if is_ceph_fuse { identity::unsynced_facts_at(directory, name) } else { identity::facts_at(directory, name) }

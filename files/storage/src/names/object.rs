@@ -10,7 +10,7 @@ use super::directory::{self, Directory};
 use super::location::unless_replaced;
 use super::name::{Case, Name};
 use super::named::{Announce, ChangedFolders, Link, Named};
-use super::open::Identify;
+use super::open::MakeHandle;
 use super::path::SmbPath;
 use super::rename::Relocation;
 use crate::cache::cached_names::Inode;
@@ -89,9 +89,9 @@ impl Volume {
         self.open_exact_with(path, Handle::new)
     }
 
-    pub(super) fn open_exact_with(&self, path: &SmbPath, identify: Identify) -> Result<Object> {
+    pub(super) fn open_exact_with(&self, path: &SmbPath, make_handle: MakeHandle) -> Result<Object> {
         match self.parent_of(path, false)? {
-            Some((parent, names, name)) => self.open_in_folder(&parent, &names, name, identify),
+            Some((parent, names, name)) => self.open_in_folder(&parent, &names, name, make_handle),
             None => Ok(Object::File(Box::new(self.open_file(path, false)?))),
         }
     }
@@ -107,13 +107,13 @@ impl Volume {
         }
     }
 
-    fn open_in_folder(&self, parent: &Directory, names: &[Name], name: &Name, identify: Identify) -> Result<Object> {
+    fn open_in_folder(&self, parent: &Directory, names: &[Name], name: &Name, make_handle: MakeHandle) -> Result<Object> {
         if parent.hides(name) {
             return Err(Error::NotFound);
         }
         let object_of = |opened| {
             let place = Location { parent: parent.id, names: [names, std::slice::from_ref(name)].concat() };
-            Ok(Object::File(Box::new(Handle { above: parent.descriptors.clone(), ..identify(self.clone(), opened, place)? })))
+            Ok(Object::File(Box::new(Handle { above: parent.descriptors.clone(), ..make_handle(self.clone(), opened, place)? })))
         };
         match parent.open_cached_file(name).map(object_of) {
             None | Some(Err(Error::NotFound)) => {}

@@ -108,18 +108,18 @@ impl Volume {
     /// it works like [`open_exact`](Volume::open_exact), and a special file gives [`Error::Exists`].
     #[doc(hidden)]
     pub fn open_for_request(&self, path: &SmbPath, case: Case) -> Result<JustOpened> {
-        let identify: Identify = if path.stream_name().is_some() { Handle::new } else { Handle::with_first_look };
+        let make_handle: MakeHandle = if path.stream_name().is_some() { Handle::new } else { Handle::with_first_look };
         match case {
-            Case::Ignored => self.open_path(path, identify).map(JustOpened),
-            Case::Exact => match self.open_exact_with(path, identify)? {
+            Case::Ignored => self.open_path(path, make_handle).map(JustOpened),
+            Case::Exact => match self.open_exact_with(path, make_handle)? {
                 Object::File(handle) => Ok(JustOpened(*handle)),
                 Object::Special(_) => Err(Error::Exists),
             },
         }
     }
 
-    fn open_path(&self, path: &SmbPath, identify: Identify) -> Result<Handle> {
-        let base = self.open_file_with(path, true, identify)?;
+    fn open_path(&self, path: &SmbPath, make_handle: MakeHandle) -> Result<Handle> {
+        let base = self.open_file_with(path, true, make_handle)?;
         match path.stream() {
             Some(StreamPart::Data) if base.kind == Kind::Directory => Err(Error::IsDirectory),
             None | Some(StreamPart::Data) => Ok(base),
@@ -132,7 +132,7 @@ impl Volume {
         self.open_file_with(path, follow, Handle::new)
     }
 
-    fn open_file_with(&self, path: &SmbPath, follow: bool, identify: Identify) -> Result<Handle> {
+    fn open_file_with(&self, path: &SmbPath, follow: bool, make_handle: MakeHandle) -> Result<Handle> {
         let Some((parent, names, name)) = self.parent_of(path, follow)? else {
             let root = self.root()?;
             let place = Location { parent: root.id, names: Vec::new() };
@@ -143,7 +143,7 @@ impl Volume {
             });
         };
         let handle_of = |name: Name, opened| {
-            let handle = identify(self.clone(), opened, Location { parent: parent.id, names: [&names[..], &[name]].concat() })?;
+            let handle = make_handle(self.clone(), opened, Location { parent: parent.id, names: [&names[..], &[name]].concat() })?;
             Ok(Handle { above: parent.descriptors.clone(), ..handle })
         };
         match parent.open_cached_file(name).map(|opened| handle_of(name.clone(), opened)) {
@@ -162,7 +162,7 @@ impl Volume {
 }
 
 /// Makes the handle of an open entry: [`Handle::new`] or [`Handle::with_first_look`].
-pub(super) type Identify = fn(Volume, OpenEntry, Location) -> Result<Handle>;
+pub(super) type MakeHandle = fn(Volume, OpenEntry, Location) -> Result<Handle>;
 
 /// File or directory; [`Error::AccessDenied`] for anything else.
 pub(crate) fn kind_of(facts: &Statx) -> Result<Kind> {

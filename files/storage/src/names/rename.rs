@@ -239,7 +239,8 @@ impl Volume {
         }
         let case = if planned.posix { Case::Exact } else { Case::Ignored };
         let Some((name, facts)) = target.parent.taken_by(target.name, case)? else {
-            return target.parent.clear(target.name).map(|()| Occupant::None);
+            target.parent.clear(target.name)?;
+            return target.parent.check_still_free(target.name).map(|()| Occupant::None);
         };
         let special = if planned.posix { Special::of_entry(&target.parent, &[], &name, &facts)? } else { None };
         let id = special.as_ref().map_or_else(|| self.id_at(&target.parent, &name, &facts), |special| Ok(Some(special.id)))?;

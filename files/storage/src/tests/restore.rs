@@ -10,11 +10,11 @@ use crate::metadata::identity::{facts, file_id};
 use crate::metadata::ids::ID_XATTR;
 
 /// Copies with extended attributes, as a backup does.
-fn copy(from: &Path, to: &Path) {
+pub(super) fn copy(from: &Path, to: &Path) {
     assert!(Command::new("cp").arg("-aT").args([from, to]).status().expect("cp runs").success());
 }
 
-fn restored(share: &Share) -> Share {
+pub(super) fn restored(share: &Share) -> Share {
     let directory = tempfile::tempdir().expect("a temporary directory");
     copy(share.host(), directory.path());
     Share::of(directory)

@@ -136,7 +136,7 @@ fn node(registry: &mut Registry, web: &Web) {
 
 fn storage_calls(registry: &mut Registry) {
     let calls = Family::<[(&str, &str); 1], Counter>::default();
-    for (call, count) in files::storage_calls() {
+    for (call, count) in smb::storage_calls() {
         calls.get_or_create(&[("call", call)]).inc_by(count);
     }
     registry.register("storage_calls", "System calls of this node to the file systems of its shares", calls);
