@@ -64,7 +64,7 @@ impl Watchdog {
             }
             let mine = self.leadership.borrow().mine;
             let Some(term) = mine else {
-                // A follower only has to notice the limit, which is far longer.
+                // A follower has no leadership to hand over, so it can look less often.
                 look.reset_after(patience.min(self.election_timeout));
                 continue;
             };

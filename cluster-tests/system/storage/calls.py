@@ -19,7 +19,7 @@ FILES = 20
 MAY_DELETE, DISPOSITION = 0x10080, 13
 # The most calls for a creation, a read, a rename and a deletion. A node caches no folder of a local
 # file system, so the files lie five folders deep only on the others.
-CALLS_MAX = {"local": (0, 0, 0, 0), "gluster": (0, 0, 0, 0), "ceph": (0, 0, 0, 0)}
+CALLS_MAX = {"local": (41, 23, 71, 41), "gluster": (17, 9, 25, 29), "ceph": (10, 6, 9, 11)}
 
 
 class Windows(Smb):

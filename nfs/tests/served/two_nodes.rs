@@ -57,8 +57,8 @@ fn a_client_keeps_its_open_its_lock_and_its_listing_at_the_next_node() {
 fn a_close_that_has_missed_the_table_is_repeated_at_the_next_node() {
     let mut stage = Stage::new();
     stage.put("delegated", "");
-    let (mut opener, mut holder) = (stage.client("a"), stage.client_with("b", CALLED_BACK));
-    let opened = opener.open(&open("unshared", BOTH).guarded().denying(BOTH));
+    let (mut writer, mut holder) = (stage.client("a"), stage.client_with("b", CALLED_BACK));
+    let opened = writer.open(&open("unshared", BOTH).guarded().denying(BOTH));
     let held = delegated(&mut holder, "delegated", READ);
     let next = stage.add_server(LEASE_TIME);
     let mut rival = Client::register(next, "c", 1, TERMS).mount();
@@ -67,7 +67,7 @@ fn a_close_that_has_missed_the_table_is_repeated_at_the_next_node() {
     await_recall(&mut holder, &held);
     stage.end_first_incarnation();
 
-    let endings = [(opener, opened.file, close(opened.state)), (holder, held.file, op(Op::DelegReturn).state(held.state))];
+    let endings = [(writer, opened.file, close(opened.state)), (holder, held.file, op(Op::DelegReturn).state(held.state))];
     for (mut client, file, ending) in endings {
         assert_eq!(client.on(&file, ending.clone()).status, Status::Delay);
         // After BAD_STATEID the client would take its open for closed.

@@ -21,8 +21,9 @@
 //! 3. Checksums chain, also across segments, and each segment begins with what all before it come to. So a missing, exchanged or
 //!    old segment is noticed, at either end of the log and within it.
 //!
-//! What can not be noticed: the power fails within [`LogConfig::idle_sync`] of the last write, *and* the disk loses exactly that
-//! write although it was synced.
+//! What can not be noticed: the power fails, *and* the disk loses synced writes at the end of the
+//! log that the tail file on the disk does not prove yet. While entries come more often than
+//! [`LogConfig::idle_sync`], only the kernel's write-back stores that file.
 //!
 //! # Rules
 //!

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use lease::FileKey;
 use rustix::fs::{XattrFlags, getxattr, removexattr, setxattr};
 
-use super::restore::copy;
+use super::restore::{copy, restored};
 use super::*;
 use crate::metadata::ids::ID_XATTR;
 use crate::metadata::xattr;
@@ -128,7 +128,7 @@ fn the_acl_of_a_folder_and_a_long_acl_have_their_own_attribute() {
 fn a_copy_and_a_restore_keep_the_bundle() {
     let (share, file) = with_bundle();
     copy(&share.host().join("f"), &share.host().join("copy"));
-    for share in [&super::restore::restored(&share), &share] {
+    for share in [&restored(&share), &share] {
         for (name, keeps_id) in [("f", true), ("copy", false)] {
             assert_eq!(open(&share.a, name).expect("opened").id() == file.id(), keeps_id);
             assert_eq!(metadata(&share.b, name), (true, ACL.to_vec()));
