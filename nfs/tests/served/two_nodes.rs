@@ -70,8 +70,8 @@ fn a_close_that_has_missed_the_table_is_repeated_at_the_next_node() {
     let endings = [(writer, opened.file, close(opened.state)), (holder, held.file, op(Op::DelegReturn).state(held.state))];
     for (mut client, file, ending) in endings {
         assert_eq!(client.on(&file, ending.clone()).status, Status::Delay);
-        // After BAD_STATEID the client would take its open for closed.
-        assert_eq!(client.on(&file, ending.clone()).status, Status::BadSession);
+        // A repeat in this session would get BAD_STATEID, and the client would take its open for closed.
+        assert_eq!(client.run(&[]).status, Status::BadSession);
         client.connection = Connection::to(next);
         (client.session, client.seqid) = (client.connection.run(&[TERMS.create_session(client.id, 2)]).ok().fixed(), 0);
         client.on(&file, ending).ok();
