@@ -7,7 +7,7 @@ import struct
 import time
 from functools import partial
 
-from harness import raw_nfs, raw_smb
+from harness import mounts, raw_nfs, raw_smb
 from harness.host import equal
 from harness.machines import NODES
 from harness.raw import outcome
@@ -122,7 +122,7 @@ def interrupted_reconnect() -> None:
     """The write that hangs makes the node report the lost connection late. The handle is on the
     local share, so its reconnect goes on meanwhile.
     """
-    with Lab(STORAGES["gluster"]) as lab:
+    with Lab(partial(mounts.gluster, name="second")) as lab:
         lab.serve([SHARE])
         first, contexts = Smb("alice", "share", HOSTS[0]), raw_smb.durable_lease(raw_smb.R | raw_smb.H)
         file = first.open("durable", MAY_WRITE, OPEN_OR_NEW, contexts)

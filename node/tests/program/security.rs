@@ -138,7 +138,8 @@ fn a_certificate_is_renewed_without_a_restart() {
         let own = findings.into_iter().find(|finding| finding["check"] == "certificate" && finding["subject"] == "n2");
         own.map(|finding| finding["found"].as_str().unwrap_or_default().to_owned())
     };
-    assert_eq!(certificate(&nodes).as_deref(), Some("expires in 364 days"));
+    // Within the second of its issue, a certificate still has all of its 365 days.
+    until("the first certificate", || certificate(&nodes).filter(|found| found == "expires in 364 days"));
     issue(&authority, "tls2", &["node/n2"], "5");
     until("the new certificate", || certificate(&nodes).filter(|found| found == "expires in 4 days"));
     until("a warning", || nodes.log(2).contains("a certificate expires soon").then_some(()));
