@@ -128,7 +128,7 @@ pub(crate) fn close(file: impl IntoRawFd) -> Result<()> {
     nix::unistd::close(file).map_err(|errno| Errno::from_raw_os_error(errno as i32))
 }
 
-/// Only the advice to read ahead counts. Any other advice stays in the kernel.
+/// Counts a call only for read-ahead, because no other advice reaches the storage.
 pub(crate) fn fadvise(file: impl AsFd, offset: u64, bytes: Option<NonZeroU64>, advice: Advice) -> Result<()> {
     if advice == Advice::WillNeed {
         count(Call::Read);

@@ -92,7 +92,7 @@ impl Default for LogConfig {
             cache_bytes: 16 << 20,
             read_bytes_max: 1 << 20,
             queued_writes_max: 4096,
-            // This is longer than the pause between two renewals of a server, so an entry costs one sync.
+            // An SMB server renews each second. A shorter time would add syncs after each renewal.
             idle_sync: Duration::from_millis(1500),
             threads: true,
         }

@@ -33,7 +33,7 @@ pub struct FirstLook {
     pub(super) record: Option<Record>,
     /// None if the node has not read it.
     pub(crate) descriptor: Option<Vec<u8>>,
-    /// Any later change of the record or the descriptor gives the file another change time.
+    /// True if a later change of the DOS attributes or the ACL is sure to change the ctime.
     ctime_shows_changes: bool,
 }
 

@@ -40,7 +40,7 @@ pub struct NewEntry {
     pub kind: Kind,
     /// The attributes that the client asks for.
     pub attributes: Attributes,
-    /// Whether a name that differs only in case is in the way.
+    /// With `Case::Ignored`, the creation fails if the name exists in another case.
     pub case: Case,
     /// See [`Extra::Maker`]. A stream gets none.
     pub maker: Option<[u8; 16]>,

@@ -133,7 +133,7 @@ impl Handle {
 
     /// True if an entry with these attributes is the file.
     fn is(&self, parent: &Directory, name: &Name, facts: &Statx) -> Result<bool> {
-        // These file systems give the inode number of an open file to no other file.
+        // Local file systems and CephFS never reuse the inode number of an open file.
         let mount = self.volume.mount();
         if (!mount.is_remote() || mount.is_only_ceph()) && self.inode == Some(facts.stx_ino) && self.volume.is_on_top_device(facts)
         {
