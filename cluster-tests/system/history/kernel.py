@@ -93,9 +93,10 @@ class KernelLab(Lab):
     @contextlib.contextmanager
     def paused_guest(self) -> Iterator[None]:
         """The kernel's mount has no daemon, so the whole machine is paused, as a virtual one can be."""
-        os.killpg(self.kernel.pid, signal.SIGSTOP)
+        # The guest's kernel kills each of its processes that gets a signal from the host.
+        self.kernel.send_signal(signal.SIGSTOP)
         yield
-        os.killpg(self.kernel.pid, signal.SIGCONT)
+        self.kernel.send_signal(signal.SIGCONT)
         self.settle()
 
     @contextlib.contextmanager
