@@ -181,7 +181,7 @@ class Cluster(contextlib.ExitStack):
         assert process.wait(PATIENCE) == 0, f"n{node} has not stopped in order: {self.log(node)[-2000:]}"
 
     def kill(self, *nodes: int) -> None:
-        ended = {node: self.log(node)[-2000:] for node in nodes if self.running[node].poll() is not None}
+        ended = {node: (code, self.log(node)[-2000:]) for node in nodes if (code := self.running[node].poll()) is not None}
         for node in nodes:
             self.running[node].kill()
         for node in nodes:

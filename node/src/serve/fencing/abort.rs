@@ -6,9 +6,9 @@
 //! fatal signal ends the calling thread. execve(2) ends all other threads in that way, and needs no
 //! service manager.
 
-use std::os::unix::process::CommandExt as _;
+use std::ffi::{CString, OsString};
+use std::os::unix::ffi::OsStringExt as _;
 use std::path::PathBuf;
-use std::process::Command;
 use std::time::Duration;
 
 use smb::files::Storage;
@@ -53,7 +53,9 @@ pub(in crate::serve) fn start_anew() -> Failure {
     // `/proc/self/exe` works after an upgrade has replaced the program's file. It is only the
     // fallback, because it gives the process the name `exe`.
     let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| PathBuf::from("/proc/self/exe"));
-    let mut arguments = std::env::args_os();
-    let error = Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec();
+    let to_c = |text: OsString| CString::new(text.into_vec()).expect("the kernel has passed it as a C string");
+    // `Command::exec` would first make SIGPIPE fatal again. Another thread's write to a closed socket
+    // would then end the node, and systemd takes that signal for a clean exit.
+    let Err(error) = nix::unistd::execv(&to_c(program.into()), &std::env::args_os().map(to_c).collect::<Vec<_>>());
     Failure::Refused(format!("the node cannot start anew: {error}; its service manager should restart it"))
 }
