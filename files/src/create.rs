@@ -3,10 +3,12 @@
 mod again;
 mod ask;
 mod brief;
+mod early;
 mod find;
 mod link;
 mod look;
 mod mac;
+mod reclaim;
 mod rights;
 mod target;
 mod version;
@@ -16,7 +18,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lease::{Durable, Folder, Grant, Operation, OplockLevel, Rejection};
+use lease::{Durable, Folder, Grant, Operation, OplockLevel, Rejection, Seal};
 use storage::{Attributes, Extra, FirstLook, Handle, Kind, SmbPath, Stat};
 use tenure_sdk::Opened;
 use tokio_util::sync::CancellationToken;
@@ -144,6 +146,8 @@ impl Share {
         mark: NamesMark,
     ) -> Result<Option<Created>> {
         let (path, begun) = (target.handle.path(), Instant::now());
+        let (parent, has_expiring_custody) = (target.handle.parent(), caller.service.has_expiring_custody(&self.config()));
+        let (mut seal, mut early_id) = (None, None);
         let asked = async {
             let folder = Folder::beside(&target.handle.key(), target.handle.parent()).key();
             if target.made && target.handle.stream_name().is_none() && caller.service.deletes(&folder).await == Some(true) {
@@ -160,15 +164,26 @@ impl Share {
                 }
                 caller.service.tell_looks_at(&target.handle.key()).await;
             }
-            if target.may_be_new && !self.config().early_answers {
+            if target.may_be_new && !has_expiring_custody {
                 caller.service.await_maker(&target.handle.key(), target.handle.parent()).await;
             }
-            if caller.waiter.purpose().is_some()
+            let opened = if let Some(early) = early::open(caller, self, wanted, &target).await {
+                (seal, early_id) = (early.seal, Some(early.opened.open));
+                early.opened
+            } else if caller.waiter.purpose().is_some()
                 && let Some(created) = Box::pin(brief::open(caller, self, wanted, &target)).await?
             {
                 return Ok(ControlFlow::Break(created));
-            }
-            ask::ask(caller, self, wanted, &target).await.map(ControlFlow::Continue)
+            } else {
+                ask::ask(caller, self, wanted, &target).await?
+            };
+            // `settle` catches a file that has moved, but skips new files. An early overwrite needs
+            // the present number of links before it empties the file.
+            let needs_check =
+                if target.made { caller.service.may_have_changed_names(mark) } else { early_id.is_some() && wanted.overwrites() };
+            let needs_check = has_expiring_custody || needs_check && self.config().early_answers;
+            let has_moved = needs_check && Box::pin(early::check_folder(caller, self, &target, parent, early_id)).await?;
+            Ok(ControlFlow::Continue((opened, has_moved)))
         };
         let (opened, has_moved) = match asked.await {
             Ok(ControlFlow::Break(created)) => return Ok(Some(created)),
@@ -184,7 +199,11 @@ impl Share {
         }
         // The table holds an open back while a name of its file changes, and then grants it for the file that had the name.
         let doubted = (!target.made && (has_moved || caller.service.may_have_changed_names(mark))).then_some(path);
-        settle(caller, self, wanted, (target, doubted), (opened, begun)).await
+        let created = settle(caller, self, wanted, (target, doubted), (opened, begun), seal).await?;
+        if let Some(created) = created.as_ref().filter(|_| early_id.is_some()) {
+            early::record_if_needed(caller, self, created).await?;
+        }
+        Ok(created)
     }
 
     /// NFS clients, and those of a continuously available share, expect a new file on the disk before the answer.
@@ -227,12 +246,13 @@ async fn settle(
     wanted: &Arc<Wanted>,
     (target, doubted): (Target, Option<SmbPath>),
     (opened, begun): (Opened, Instant),
+    seal: Option<Seal>,
 ) -> Result<Option<Created>> {
     let (made, rights) = (target.made, target.rights);
     let mut open = Open::new(opened.open, share, Arc::clone(&target.handle), rights.granted, wanted.options)
         .with_reader(target.reader.clone());
     (open.lease, open.linked, open.create_guid) = (opened.lease.map(|lease| lease.key), target.linked, wanted.create_guid());
-    open.is_posix = wanted.posix.is_some();
+    (open.is_posix, open.seal) = (wanted.posix.is_some(), seal);
     let lets_enter = wanted.share_access.contains(ShareAccess::WRITE) && !rights.granted.contains(AccessMask::DELETE);
     open.guards_folder = open.kind() == Kind::Directory && !lets_enter;
     if opened.durable.is_some() {

@@ -173,10 +173,11 @@ impl Share {
         if let Some(file) = *replaces {
             caller.service.tell_looks_at(&FileKey { file, ..folder.key() }).await;
         }
+        let name = NewName::new(to.path.to_string().into(), to.folder, *replaces);
         if let By::Open(open) = by {
-            caller.service.prepare_rename(open, folder, *replaces).await;
+            caller.service.prepare_rename(open, folder, &name).await;
         }
-        NewName::new(to.path.to_string().into(), to.folder, *replaces)
+        name
     }
 }
 

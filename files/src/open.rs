@@ -24,7 +24,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use lease::{CreateGuid, FileKey, LeaseKey, OpenId, Operation};
+use lease::{CreateGuid, FileKey, LeaseKey, OpenId, Operation, Seal};
 use storage::{Handle, Kind, Listing, SmbPath};
 use tokio::sync::{Mutex, OnceCell};
 use tokio_util::sync::CancellationToken;
@@ -66,6 +66,9 @@ pub struct Open {
     pub create_guid: Option<CreateGuid>,
     /// Cancelled once no request can name it any more.
     pub closed: CancellationToken,
+    /// The checksum with which its client can reclaim it, if it was granted early.
+    #[doc(hidden)]
+    pub seal: Option<Seal>,
     pub(crate) handle: Arc<Handle>,
     /// Whether its file had other names too (hard links) when it was opened.
     pub(crate) linked: bool,
@@ -119,6 +122,7 @@ impl Open {
             lease,
             create_guid,
             closed,
+            seal: None,
             handle,
             linked,
             look,

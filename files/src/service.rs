@@ -27,7 +27,7 @@ use tokio_util::task::TaskTracker;
 
 pub(crate) use self::creating::Maker;
 pub use self::custody::CONTENDED_PAUSE;
-pub(crate) use self::custody::EARLY_ANSWER_HOLDS;
+pub(crate) use self::custody::OpenedEarly;
 pub(crate) use self::intents::NamesMark;
 pub(crate) use self::locks::Lock;
 pub use self::notices::{Notice, Notices};
@@ -55,6 +55,8 @@ pub struct Service {
     seed: Option<NonZeroU64>,
     /// The counts of that copy's intents.
     intent_counts: Option<watch::Receiver<IntentCounts>>,
+    /// The number of this service's changes of names that the table's count may lack.
+    pub(crate) early_name_changes: AtomicU64,
     creating: creating::Creating,
     runtime: tokio::runtime::Handle,
     looks: looks::Looks,
@@ -100,6 +102,7 @@ impl Service {
             begun: Instant::now(),
             seed,
             intent_counts,
+            early_name_changes: AtomicU64::new(0),
             creating,
             runtime: tokio::runtime::Handle::current(),
             looks,

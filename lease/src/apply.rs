@@ -20,6 +20,7 @@ mod doubt;
 mod evict;
 mod expire;
 mod fence;
+mod firm;
 mod free;
 mod grace;
 mod grant;
@@ -40,6 +41,7 @@ mod park;
 mod policy;
 mod promise;
 mod readdress;
+mod reclaim;
 mod reconnect;
 mod release;
 mod replay;
@@ -109,7 +111,8 @@ impl State {
             (_, Action::Command(command)) => step.command(request.as_ref(), command),
             (Some(request), Action::Intent(command)) => step.request(request, Decoded::Intent(command)),
             (Some(request), Action::Nfs(command)) => step.request(request, Decoded::Nfs(command)),
-            (None, Action::Intent(_) | Action::Nfs(_)) => (),
+            (Some(request), Action::Early(command)) => step.request(request, Decoded::Early(command)),
+            (None, Action::Intent(_) | Action::Nfs(_) | Action::Early(_)) => (),
         }
         let effects = step.effects;
         self.contain_violations(effects)
@@ -153,6 +156,7 @@ impl Step<'_> {
             Decoded::RecallFolders(volume) => self.recall_folders(id, volume),
             Decoded::Intent(command) => self.carry_out_intent(id, command),
             Decoded::Nfs(command) => Some(self.carry_out_nfs(id, command)),
+            Decoded::Early(command) => Some(self.carry_out_early(id, command)),
             Decoded::Plain(command) => self.carry_out_plain(id, command),
         }
     }

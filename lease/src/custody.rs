@@ -1,10 +1,13 @@
 //! Custody: the table lends a folder to one SMB server, which then answers requests about files in it before the log has them.
 
 mod custodian;
+mod firm;
 
 use std::fmt;
 
 pub use custodian::{Custodian, CustodyAction, CustodyCounts, FolderStatus};
+pub(crate) use firm::Sealer;
+pub use firm::{EarlyCommand, EarlyNames, SEALED_ID_BITS, Seal};
 
 use crate::command::Open;
 use crate::id::{ClientGuid, ConnectionId, FileId, FileKey, OpenId, VolumeId};
@@ -84,9 +87,20 @@ pub struct EarlyGrant {
     pub(crate) connection: ConnectionId,
     pub(crate) lease: Option<Grant>,
     pub(crate) durable: Option<Durable>,
+    /// True if the folder's custody is [firm](EarlyCommand::Borrow).
+    pub(crate) is_firm: bool,
+    /// Present if the client can reclaim the open.
+    pub(crate) sealer: Option<Sealer>,
 }
 
 impl EarlyGrant {
+    /// Returns the function that computes the open's seal from its id. None if no client can
+    /// reclaim the open.
+    #[doc(hidden)]
+    pub fn sealer(&self) -> Option<impl FnOnce(OpenId) -> Seal + use<>> {
+        self.sealer.map(|sealer| move |id| sealer.seal(id))
+    }
+
     fn outcome(&self, open: OpenId) -> Outcome {
         Outcome::Opened { open, lease: self.lease, oplock: self.open.oplock, delegation: None, durable: self.durable, before: None }
     }

@@ -11,9 +11,9 @@ use std::sync::Arc;
 pub(crate) use record::IntentRecord;
 
 use crate::command::{Command, Entry, ForeignAccess, Operation, Request};
-use crate::custody::Folder;
+use crate::custody::{EarlyCommand, Folder};
 use crate::id::{FileId, FileKey, OpenId, Sequence, SessionId};
-use crate::levels::{DELEGATIONS_SINCE, INTENTS_SINCE};
+use crate::levels::{DELEGATIONS_SINCE, FIRM_CUSTODY_SINCE, INTENTS_SINCE};
 use crate::nfs::{NfsCommand, NfsRequest};
 use crate::time::LogTime;
 
@@ -27,6 +27,9 @@ pub enum Action {
     Intent(IntentCommand),
     /// A request of an NFS server, from rule level 18.
     Nfs(NfsCommand),
+    /// A request about early answers, from rule level 22.
+    #[doc(hidden)]
+    Early(EarlyCommand),
 }
 
 /// One entry of the log, for [`State::apply_action`](crate::State::apply_action). It is an [`Entry`] that can carry any [`Action`].
@@ -141,6 +144,7 @@ impl Action {
             Action::Intent(IntentCommand::Intend(intent)) => intent.rule_level(),
             Action::Intent(_) => INTENTS_SINCE,
             Action::Nfs(_) => DELEGATIONS_SINCE,
+            Action::Early(_) => FIRM_CUSTODY_SINCE,
         }
     }
 }
@@ -176,7 +180,7 @@ impl ActionEntry {
     pub fn into_entry(self) -> Result<Entry, Box<ActionEntry>> {
         match self.action {
             Action::Command(command) => Ok(Entry { at: self.at, request: self.request, command }),
-            Action::Intent(_) | Action::Nfs(_) => Err(Box::new(self)),
+            Action::Intent(_) | Action::Nfs(_) | Action::Early(_) => Err(Box::new(self)),
         }
     }
 }
@@ -293,6 +297,7 @@ impl fmt::Display for Action {
         match self {
             Action::Command(command) => command.fmt(f),
             Action::Nfs(command) => command.fmt(f),
+            Action::Early(command) => command.fmt(f),
             Action::Intent(IntentCommand::Accept) => f.write_str("accept intents"),
             Action::Intent(IntentCommand::Intend(intent)) => write!(f, "intend to {intent}"),
             Action::Intent(IntentCommand::Settle { intent, settlement }) => write!(f, "settle {intent} as {settlement:?}"),

@@ -27,7 +27,8 @@
 /// | 19 | the table knows which durable opens have unstored writes; an open does not time out in quarantine; NFS cannot remove a file that a server is deleting |
 /// | 20 | an open, a file and a client can have more byte-range locks; nodes tell each other their room for the table |
 /// | 21 | every node reads a file's id, attributes and ACL from one extended attribute |
-pub const RULE_LEVEL: u32 = 21;
+/// | 22 | custody is firm: it ends only with its return or with its server, and clients reclaim the durable opens that it has not recorded |
+pub const RULE_LEVEL: u32 = 22;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -94,3 +95,6 @@ pub const TABLE_BUDGET_SINCE: u32 = 20;
 /// attribute.
 #[doc(hidden)]
 pub const BUNDLES_SINCE: u32 = 21;
+/// From this rule level on the table knows [`EarlyCommand`](crate::EarlyCommand).
+#[doc(hidden)]
+pub const FIRM_CUSTODY_SINCE: u32 = 22;

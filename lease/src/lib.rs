@@ -35,6 +35,8 @@ pub use command::{
 pub use custody::{
     Custodian, CustodyAction, CustodyChange, CustodyCommand, CustodyCounts, EarlyGrant, EarlyOpen, Folder, FolderStatus,
 };
+#[doc(hidden)]
+pub use custody::{EarlyCommand, EarlyNames, SEALED_ID_BITS, Seal};
 pub use effect::{Break, Effect, OplockBreak, Recall, Route};
 #[doc(hidden)]
 pub use fencing::{
@@ -48,8 +50,8 @@ pub use id::{
 pub use intent::{Action, ActionEntry, Intent, IntentCommand, NameChange, NewName, Settlement};
 #[doc(hidden)]
 pub use levels::{
-    BUNDLES_SINCE, MEMBERSHIP_SINCE, OUTAGES_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE,
-    TABLE_BUDGET_SINCE,
+    BUNDLES_SINCE, FIRM_CUSTODY_SINCE, MEMBERSHIP_SINCE, OUTAGES_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE,
+    STORED_IDS_SINCE, TABLE_BUDGET_SINCE,
 };
 pub use levels::{
     CATALOG_SINCE, CUSTODY_SINCE, DELEGATIONS_SINCE, FAILOVER_SINCE, FENCING_SINCE, FREE_USE_SINCE, INTENTS_SINCE, LASTING_SINCE,

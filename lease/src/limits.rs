@@ -81,6 +81,7 @@ pub const CHANGE_KEPT: Duration = DURABLE_TIMEOUT_MAX;
 pub const INTENT_AWAITED: Duration = Duration::from_millis(500);
 
 /// How long requests wait for a server that does not return a recalled folder. It is longer than an election.
+/// From rule level 22 this limit holds only for the opens of new files.
 pub const CUSTODY: Duration = Duration::from_millis(1500);
 /// A server answers nothing early while one of its early answers is this old and not in the log.
 pub const UNRECORDED_MAX: Duration = Duration::from_millis(50);

@@ -213,3 +213,45 @@ impl PromiseMutation {
         chosen == Some(self)
     }
 }
+
+/// A bug in firm custody, made on purpose.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FirmMutation {
+    /// A server answers a change early although a client caches the folder.
+    IgnoresFolderLeases,
+    /// A client reclaims an open although another client has used the file.
+    ForgetsUsedFiles,
+    /// A client that leaves a living server cannot reclaim its open.
+    ForgetsOrphanOfLiveServer,
+    /// A server renames a file early through a durable open.
+    RenamesThroughOrphan,
+}
+
+#[cfg(feature = "mutations")]
+static CHOSEN_OF_FIRM_CUSTODY: std::sync::OnceLock<FirmMutation> = std::sync::OnceLock::new();
+
+impl FirmMutation {
+    /// The simulation of custody has to find each of these.
+    pub const ALL: &[FirmMutation] = &[
+        FirmMutation::IgnoresFolderLeases,
+        FirmMutation::ForgetsUsedFiles,
+        FirmMutation::ForgetsOrphanOfLiveServer,
+        FirmMutation::RenamesThroughOrphan,
+    ];
+
+    /// Switches the bug on until the process ends. Only the first call counts.
+    #[cfg(feature = "mutations")]
+    pub fn choose(self) {
+        CHOSEN_OF_FIRM_CUSTODY.get_or_init(|| self);
+    }
+
+    pub(crate) fn is_on(self) -> bool {
+        #[cfg(feature = "mutations")]
+        let chosen = CHOSEN_OF_FIRM_CUSTODY.get().copied();
+        #[cfg(not(feature = "mutations"))]
+        let chosen = None;
+        chosen == Some(self)
+    }
+}

@@ -10,6 +10,7 @@ mod containment;
 mod custody;
 mod delegations;
 mod fencing;
+mod firm;
 mod foreign;
 mod golden;
 mod intents;

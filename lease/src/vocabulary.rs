@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use crate::catalog::BucketId;
 use crate::command::{Command, Delegation, DurableRequest, ForeignAccess, Open, Operation};
-use crate::custody::Folder;
+use crate::custody::{EarlyCommand, Folder};
 use crate::effect::{Effect, Route};
 use crate::free::FreeUse;
 use crate::id::{ConnectionId, CreateGuid, FileId, FileKey, Incarnation, OpenId, ServerId, SessionId, ShareId, VolumeId};
@@ -46,6 +46,7 @@ pub(crate) enum Decoded<'a> {
     RecallFolders(VolumeId),
     Intent(&'a IntentCommand),
     Nfs(&'a NfsCommand),
+    Early(&'a EarlyCommand),
     /// A command that means what its variant says.
     Plain(&'a Command),
 }

@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-const FILES: [&str; 15] = [
+const FILES: [&str; 16] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
@@ -13,6 +13,7 @@ const FILES: [&str; 15] = [
     "proto/tenure/v1/certificate.proto",
     "proto/tenure/v1/rate.proto",
     "proto/tenure/v1/budget.proto",
+    "proto/tenure/v1/action.proto",
     "proto/tenure/v1/change.proto",
     "proto/tenure/v1/domain.proto",
     "proto/tenure/v1/console.proto",
@@ -25,6 +26,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         println!("cargo:rerun-if-changed={file}");
     }
     let build = tonic_prost_build::configure().codec_path("crate::codec::Counted");
+    // A later release can then add commands without breaking a program's `match`.
+    let build = build.enum_attribute(".tenure.v1.ActionRequest.command", "#[non_exhaustive]");
+    let build = build.boxed(".tenure.v1.ActionRequest.command.reclaim_open");
     build.emit_rerun_if_changed(false).compile_fds(protox::compile(FILES, ["proto"])?)?;
     Ok(())
 }

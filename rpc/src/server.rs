@@ -29,6 +29,7 @@ use crate::events::Events;
 use crate::limits::{HEADER_BYTES_MAX, MESSAGE_BYTES_MAX, PEER_MESSAGE_BYTES_MAX, STREAMS_PER_CONNECTION_MAX};
 use crate::near::{NearNames, NearPool, NearShares};
 use crate::proto::peer::peer_service_server::PeerServiceServer;
+use crate::proto::v1::action_service_server::ActionServiceServer;
 use crate::proto::v1::admin_service_server::AdminServiceServer;
 use crate::proto::v1::change_service_server::ChangeServiceServer;
 use crate::proto::v1::file_service_server::FileServiceServer;
@@ -230,6 +231,9 @@ fn router<'a>(
         let intents = IntentServiceServer::from_arc(Arc::clone(&leases))
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX);
+        let actions = ActionServiceServer::from_arc(Arc::clone(&leases))
+            .max_decoding_message_size(MESSAGE_BYTES_MAX)
+            .max_encoding_message_size(MESSAGE_BYTES_MAX);
         let leases = LeaseServiceServer::from_arc(leases)
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX);
@@ -259,6 +263,7 @@ fn router<'a>(
             .add_service(ShareServiceServer::new(Shares(options.shares.clone())).max_decoding_message_size(MESSAGE_BYTES_MAX))
             .add_service(leases)
             .add_service(intents)
+            .add_service(actions)
             .add_service(admin)
             .add_service(membership)
             .add_service(FileServiceServer::new(Files(options.shares.clone())).max_decoding_message_size(MESSAGE_BYTES_MAX))

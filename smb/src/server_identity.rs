@@ -5,13 +5,22 @@
 
 use std::num::NonZeroU64;
 
-use lease::{OpenId, VolumeId};
+use lease::{OpenId, SEALED_ID_BITS, Seal, VolumeId};
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128_with_seed};
 
 use crate::wire::FileId;
 
 /// The ServerGuid of a cluster whose table has no seed.
 pub(crate) const DEFAULT_GUID: [u8; 16] = *b"tenure smb front";
+
+/// A sealed persistent id has this bit, then 16 bits of seal, then 47 bits of the open's id.
+const SEALED: u64 = 1 << 63;
+const ID_BELOW_SEAL: u64 = (1 << SEALED_ID_BITS) - 1;
+
+/// The seal in a handle, if its open was granted early.
+pub(crate) fn seal_of(file_id: FileId) -> Option<Seal> {
+    u16::try_from(file_id.persistent.checked_sub(SEALED)? >> SEALED_ID_BITS).ok().map(Seal)
+}
 
 /// Equal on all nodes of a cluster, for as long as the cluster exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,14 +53,23 @@ impl Identity {
         FileId { persistent: open.get() ^ self.open_mask, volatile: open.get() }
     }
 
+    /// The same for an open that may have a seal.
+    pub(crate) fn sealed_id(self, open: OpenId, seal: Option<Seal>) -> FileId {
+        let plain = self.file_id(open);
+        let sealed = |Seal(seal)| SEALED | u64::from(seal) << SEALED_ID_BITS | plain.persistent & ID_BELOW_SEAL;
+        FileId { persistent: seal.map_or(plain.persistent, sealed), ..plain }
+    }
+
     /// The open that a request names. None if the halves of the id do not belong together.
     pub(crate) fn open_id(self, file_id: FileId) -> Option<OpenId> {
-        Some(OpenId::new(file_id.volatile)).filter(|open| self.file_id(*open) == file_id)
+        Some(OpenId::new(file_id.volatile))
+            .filter(|open| self.file_id(*open) == file_id || self.reconnected_id(file_id) == Some(*open))
     }
 
     /// The open that a reconnect names, by the persistent half alone (MS-SMB2 3.3.5.9.7). None if the client leaves that at 0.
     pub(crate) fn reconnected_id(self, file_id: FileId) -> Option<OpenId> {
-        (file_id.persistent != 0).then(|| OpenId::new(file_id.persistent ^ self.open_mask))
+        let id_bits = if seal_of(file_id).is_some() { ID_BELOW_SEAL } else { u64::MAX };
+        (file_id.persistent != 0).then(|| OpenId::new((file_id.persistent ^ self.open_mask) & id_bits))
     }
 }
 
@@ -75,6 +93,19 @@ mod tests {
             numbers(DEFAULT_GUID, 7),
             (0x6c5e_5c6f_21eb_bbf8_d300_44fd_3385_e2d4_u128.to_le_bytes(), 0xcd94_65d5_9fbc_f3de, 0x78a8_aaff_c720_14dd)
         );
+    }
+
+    #[test]
+    fn a_sealed_handle_names_its_open_and_its_seal() {
+        for (seed, seal) in [(0, None), (7, None), (0, Some(Seal(0))), (7, Some(Seal(u16::MAX)))] {
+            let (own, open) = (Identity::new(DEFAULT_GUID, NonZeroU64::new(seed)), OpenId::new(ID_BELOW_SEAL - 1));
+            let id = own.sealed_id(open, seal);
+            assert_eq!(
+                (own.open_id(id), own.reconnected_id(FileId { volatile: 0, ..id }), seal_of(id)),
+                (Some(open), Some(open), seal)
+            );
+            assert_eq!(own.open_id(FileId { volatile: 5, ..id }), None);
+        }
     }
 
     #[test]

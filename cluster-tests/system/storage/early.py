@@ -1,7 +1,5 @@
 """A share with early answers: what the log is spared, what other nodes see, and what a failure costs."""
 
-import contextlib
-import itertools
 import signal
 import struct
 import sys
@@ -12,11 +10,9 @@ from functools import partial
 
 from harness import mounts
 from harness.client import (
-    ALL,
     CREATE,
     DENIED,
     FOLDER,
-    OK,
     OPEN,
     SHARING_VIOLATION,
     Client,
@@ -26,16 +22,13 @@ from harness.cluster import Cluster
 from harness.host import equal, until
 from harness.kinds import serving
 from harness.machines import NODES
-from harness.raw_smb import Smb
+from harness.raw import outcome
+from harness.raw_smb import DISPOSITION, MAY_DELETE, MAY_READ, MAY_WRITE, NEW, H, R, Smb, W, durable_lease
 from harness.runner import Checks, checks_in
-from smbprotocol.create_contexts import SMB2CreateContextRequest
-from smbprotocol.exceptions import SMBException
-from smbprotocol.open import Open
 
 ALONE = "it times how long early answers make others wait"
 SHARE = "early_answers = true"
-BATCH, DIRECTORY_LEASING, DELETE_PENDING = 0x9, 0x20, 0xC0000056
-ROUNDS = 3
+PARENT_KEY_SET, DIRECTORY_LEASING, DELETE_PENDING = 0x4, 0x20, 0xC0000056
 
 
 def new_folder(nodes: Cluster, node: int, client: Client) -> str:
@@ -52,13 +45,22 @@ def new_folder(nodes: Cluster, node: int, client: Client) -> str:
     return name
 
 
-def durable(client: Client, name: str, file_id: bytes = b"") -> bytes:
-    """Makes a file with a durable handle, or reconnects the handle with this id."""
-    context, file, guid = SMB2CreateContextRequest(), Open(client.tree, name), uuid.uuid5(uuid.NAMESPACE_URL, name).bytes
-    context["buffer_name"] = b"DH2C" if file_id else b"DH2Q"
-    context["buffer_data"] = file_id + guid + bytes(4) if file_id else struct.pack("<II8x", 0, 0) + guid
-    file.create(2, ALL, 0, 0, OPEN if file_id else CREATE, 0, [context], BATCH)
-    return bytes(file.file_id)
+class Handle:
+    """A durable handle of a new file, under a lease for reads, writes and handles."""
+
+    def __init__(self, client: Smb, path: str) -> None:
+        self.path, self.contexts = path, durable_lease(R | W | H)
+        self.file = client.open(path, MAY_WRITE, NEW, self.contexts)
+
+    def reconnect(self, client: Smb) -> None:
+        contexts = {b"DH2C": self.file + self.contexts[b"DH2Q"][16:] + bytes(4), b"RqLs": self.contexts[b"RqLs"]}
+        equal(client.open(self.path, MAY_WRITE, OPEN, contexts), self.file)
+
+
+def raw_client(nodes: Cluster, node: int, before: Smb | None = None) -> Smb:
+    """A client that comes back ends the session that it had `before`."""
+    nodes.settle(node)
+    return Smb("alice", "share", nodes.host(node), guid=before.guid if before else b"", previous=before.session if before else None)
 
 
 def check_small_files_need_no_log(nodes: Cluster) -> None:
@@ -72,8 +74,8 @@ def check_small_files_need_no_log(nodes: Cluster) -> None:
         client.rename(f"{one}/a", f"{other}/b", replace=True)
         equal(client.get(f"{other}/b"), b"a")
         client.delete(f"{other}/b")
-        # The log alone would take 15 entries. The renewals of three nodes go on meanwhile.
-        return nodes.metric(1, "applied_index") - before <= 2
+        # The log alone would take 15 entries. The deletion takes one, and the renewals of three nodes go on.
+        return nodes.metric(1, "applied_index") - before <= 3
 
     until("a round of small files leaves the log alone", is_quiet)
 
@@ -98,61 +100,73 @@ def check_others_meet_an_early_open(nodes: Cluster) -> None:
     equal(nodes.metric(1, "early_opens_lost_total"), 0)
 
 
-def check_a_node_without_a_quorum_drops_only_the_client_that_it_has_answered(nodes: Cluster) -> None:
+def check_a_node_without_a_quorum_keeps_the_client_that_it_has_answered(nodes: Cluster) -> None:
+    client = nodes.client(1)
+
     def attempt() -> bool:
-        client, bystander = nodes.client(1), nodes.client(1)
         name = new_folder(nodes, 1, client)
         with ThreadPoolExecutor(1) as pool:
             for node in (2, 3):
                 nodes.running[node].send_signal(signal.SIGSTOP)
             opened = pool.submit(client.open, f"{name}/first")
+            # The outage lasts longer than the first deadline of a recalled folder.
+            time.sleep(1.6)
             # On a busy machine the node has lost contact before the open, and does not answer early.
-            with contextlib.suppress(AssertionError):
-                until("the client is dropped", lambda: nodes.metric(1, "early_opens_lost_total"), seconds=2)
+            was_early = opened.done()
             for node in (2, 3):
                 nodes.running[node].send_signal(signal.SIGCONT)
-        if not nodes.metric(1, "early_opens_lost_total"):
-            return False
-        until("its connection has ended", lambda: not opened.result().open.connection.transport.connected)
-        equal(bystander.get(f"{name}/first"), b"1")
-        return True
+        with opened.result() as file:
+            equal(file.read(), b"1")
+        return was_early
 
-    until("an early answer has missed the log", attempt)
+    until("the node has answered without a quorum", attempt)
 
 
-def kill_under_load(nodes: Cluster, node: int) -> str:
-    client, other = nodes.client(node), nodes.client(node % 3 + 1)
-    name, elsewhere = new_folder(nodes, node, client), new_folder(nodes, (node + 1) % 3 + 1, nodes.client((node + 1) % 3 + 1))
-    # Each handle with the times at which it was asked for and answered.
-    handles: list[tuple[bytes, float, float]] = []
-
-    def work() -> None:
-        with contextlib.suppress(OSError, SMBException):
-            for number in itertools.count():
-                asked = time.monotonic()
-                handles.append((durable(client, f"{name}/{number}"), asked, time.monotonic()))
-
-    with ThreadPoolExecutor(1) as pool:
-        pool.submit(work)
-        until("the client has many files open", lambda: len(handles) > 100)
-        killed = time.monotonic()
+def check_a_client_gets_its_unrecorded_handles_back_after_a_kill(nodes: Cluster) -> None:
+    def attempt() -> bool:
+        node = min(set(NODES) - {nodes.leader()})
+        client, elsewhere = raw_client(nodes, node), node % 3 + 1
+        other, before = nodes.client(elsewhere), nodes.metric(elsewhere, "early_opens_reclaimed_total")
+        name = new_folder(nodes, node, nodes.client(node))
+        client.set(client.open(f"{name}/first", MAY_DELETE), DISPOSITION, b"\1")
+        *kept, taken, replaced, last = (Handle(client, f"{name}/{number}") for number in range(20))
+        client.write(last.file, b"old")
         nodes.kill(node)
-    waits = []
-    for folder in (elsewhere, name):
-        equal(other.get(f"{folder}/first"), b"1")
-        waits.append(time.monotonic() - killed)
-    lost = [number for number, handle in enumerate(handles) if status(durable, other, f"{name}/{number}", handle[0]) != OK]
-    for number in lost:
-        assert handles[-1][1] - handles[number][2] < 0.05, f"handle {number} of {len(handles)} is lost"
-        equal(other.get(f"{name}/{number}"), b"")
-    nodes.start(node)
-    nodes.client(node)
-    return f"{len(lost)} of {len(handles)} handles lost; an open elsewhere after {waits[0]:.2f} s, in its folder after {waits[1]:.2f} s"
+        equal(other.get(taken.path), b"")
+        other.delete(replaced.path)
+        other.put(replaced.path, b"another file", CREATE)
+        assert outcome(last.reconnect, raw_client(nodes, elsewhere)) != "OK", "another client has got the handle"
+        client = raw_client(nodes, elsewhere, client)
+        equal([outcome(handle.reconnect, client) for handle in (taken, replaced)], ["NAME_NOT_FOUND"] * 2)
+        for handle in (*kept, last):
+            handle.reconnect(client)
+            client.write(handle.file, b"new", offset=3)
+            client.close(handle.file)
+        equal(other.get(last.path), b"oldnew")
+        until("the file that was marked for deletion has gone", lambda: "first" not in other.listing(name))
+        nodes.start(node)
+        nodes.client(node)
+        return nodes.metric(elsewhere, "early_opens_reclaimed_total") > before
+
+    until("a kill has met an unrecorded handle", attempt)
 
 
-def check_a_kill_loses_only_the_last_handles(nodes: Cluster) -> None:
-    for number in range(ROUNDS):
-        print(f"        {kill_under_load(nodes, number % 3 + 1)}")
+def check_a_client_that_leaves_a_paused_node_keeps_its_handle(nodes: Cluster) -> None:
+    def attempt() -> bool:
+        node = min(set(NODES) - {nodes.leader()})
+        client, elsewhere = raw_client(nodes, node), node % 3 + 1
+        before = nodes.metric(elsewhere, "early_opens_reclaimed_total")
+        handle = Handle(client, f"{new_folder(nodes, node, nodes.client(node))}/young")
+        nodes.running[node].send_signal(signal.SIGSTOP)
+        try:
+            moved = raw_client(nodes, elsewhere, client)
+        finally:
+            nodes.running[node].send_signal(signal.SIGCONT)
+        handle.reconnect(moved)
+        moved.close(handle.file)
+        return nodes.metric(elsewhere, "early_opens_reclaimed_total") > before
+
+    until("a pause has met an unrecorded handle", attempt)
 
 
 def check_the_smb_server_returns_to_its_node_after_a_drain(nodes: Cluster) -> None:
@@ -177,7 +191,7 @@ def check_the_smb_server_returns_to_its_node_after_a_drain(nodes: Cluster) -> No
         equal(status(nodes.client(2).get, f"{name}/first"), SHARING_VIOLATION)
 
 
-def check_a_folder_of_a_node_that_hangs_is_taken_back(nodes: Cluster) -> None:
+def check_a_new_file_passes_a_node_that_hangs_with_its_folder(nodes: Cluster) -> None:
     node = min(set(NODES) - {nodes.leader()})
     client, other = nodes.client(node), nodes.client(node % 3 + 1)
     name = new_folder(nodes, node, client)
@@ -200,11 +214,31 @@ def announces_directory_leases(nodes: Cluster) -> bool:
     return bool(Smb("alice", "share", nodes.host(1)).capabilities & DIRECTORY_LEASING)
 
 
-def check_directory_leases_are_announced_only_if_a_share_grants_them(nodes: Cluster) -> None:
+def use_leased_folder(nodes: Cluster) -> None:
+    """The holder of a folder's lease gets early answers, and another client's change breaks it."""
+    client, lease = raw_client(nodes, 1), {b"RqLs": durable_lease(R | H)[b"RqLs"]}
+    client.open("leased", MAY_READ, NEW, lease, options=FOLDER)
+
+    def is_early() -> bool:
+        before, key = nodes.metric(1, "early_opens_total"), uuid.uuid4()
+        below = {b"RqLs": struct.pack("<16sII8x16s4x", key.bytes, R | W | H, PARENT_KEY_SET, lease[b"RqLs"])}
+        client.close(client.open(f"leased/{key}", MAY_WRITE, NEW, below))
+        return nodes.metric(1, "early_opens_total") > before
+
+    until("the node answers early", is_early)
+    client.open("leased", MAY_READ, OPEN, lease, options=FOLDER)
+    equal((client.breaks, nodes.metric(1, "folders_recalled_total")), ([], 0))
+    raw_client(nodes, 1).put("leased/foreign")
+    assert lease[b"RqLs"][:16] in client.next_break()
+
+
+def check_folders_have_leases_unless_the_configuration_has_only_early_shares(nodes: Cluster) -> None:
     assert not announces_directory_leases(nodes)
     plain = mounts.local()[0]
     with serving(mounts.local()[:1], f'{SHARE}\n[[share]]\nid = 2\nname = "plain"\npath = "{plain}"') as mixed:
         assert announces_directory_leases(mixed)
+        mixed.settle()
+        use_leased_folder(mixed)
 
 
 def checks() -> Checks:

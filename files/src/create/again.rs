@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lease::{CreateGuid, Durable, FileKey, Grant, LeaseRequest, OpenId, OpenedAs, OplockLevel, Reconnect, Rejection};
+use lease::{CreateGuid, Durable, FileKey, Grant, LeaseRequest, OpenId, OpenedAs, OplockLevel, Reconnect, Rejection, Seal};
 use storage::Error::{AccessDenied, Busy, Exhausted, InvalidName, Io, NotDirectory, NotFound, PathNotFound, Unavailable};
 use storage::{Handle, SmbPath, fold};
 use tenure_sdk::{CallError, Opened, Reconnected};
@@ -34,6 +34,7 @@ pub struct Reconnecting {
 /// An open that the table has given to the session.
 struct Regranted {
     id: OpenId,
+    seal: Option<Seal>,
     create_guid: Option<CreateGuid>,
     before: OpenedAs,
     lease: Option<Grant>,
@@ -44,6 +45,16 @@ struct Regranted {
 impl Share {
     /// Has the table give a durable open back, and opens its file again.
     pub async fn reconnect(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Reconnecting) -> Result<Created> {
+        self.reconnect_with(caller, wanted, None).await
+    }
+
+    /// The open keeps its `seal`, because the client expects the same handle as before.
+    pub(super) async fn reconnect_with(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        wanted: Reconnecting,
+        seal: Option<Seal>,
+    ) -> Result<Created> {
         let Reconnecting { open, create_guid, persistent, lease, path } = wanted;
         if open.is_none() && create_guid.is_none() {
             return Err(NotFound.into());
@@ -76,7 +87,8 @@ impl Share {
         }
         let Reconnected { open: id, lease, oplock, durable, before, index, .. } = reconnected?;
         caller.waiter.note_granted(Some((id, index)));
-        serve_again(caller, self, Regranted { id, create_guid, before, lease, oplock, durable: Some(durable) }, (path, found)).await
+        serve_again(caller, self, Regranted { id, seal, create_guid, before, lease, oplock, durable: Some(durable) }, (path, found))
+            .await
     }
 }
 
@@ -118,7 +130,7 @@ pub(super) async fn replayed(caller: &mut Caller<'_>, share: &Arc<Share>, wanted
         lease::CreateAction::Overwritten => CreateAction::Overwritten,
         lease::CreateAction::Superseded => CreateAction::Superseded,
     };
-    let regranted = Regranted { id, create_guid: wanted.create_guid(), before, lease, oplock, durable };
+    let regranted = Regranted { id, seal: None, create_guid: wanted.create_guid(), before, lease, oplock, durable };
     Ok(Created { action, ..serve_again(caller, share, regranted, (None, None)).await? })
 }
 
@@ -129,7 +141,7 @@ async fn serve_again(
     regranted: Regranted,
     (path, found): (Option<SmbPath>, Option<Box<Handle>>),
 ) -> Result<Created> {
-    let Regranted { id, create_guid, before, lease, oplock, durable } = regranted;
+    let Regranted { id, seal, create_guid, before, lease, oplock, durable } = regranted;
     let created = |open, (stat, maximal)| Created { open, action: CreateAction::Opened, lease, oplock, durable, stat, maximal };
     let (of_share, token) = (Arc::clone(share), Arc::clone(&caller.token));
     let look = move |handle: &Handle| {
@@ -184,7 +196,7 @@ async fn serve_again(
         options.remove(CreateOptions::DELETE_ON_CLOSE);
     }
     let mut open = Open::new(id, share, handle, access, options).with_reader(reader);
-    (open.lease, open.create_guid) = (lease.map(|lease| lease.key), create_guid);
+    (open.lease, open.create_guid, open.seal) = (lease.map(|lease| lease.key), create_guid, seal);
     open.note_position(before.position);
     caller.hold(&open);
     if durable.is_some() {

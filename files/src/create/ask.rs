@@ -12,13 +12,14 @@ use tenure_sdk::{CallError, Opened};
 use super::Wanted;
 use super::target::Target;
 use crate::caller::Caller;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::recycle;
-use crate::share::{Cost, Share};
+use crate::service::Service;
+use crate::share::Share;
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
 
-/// Asks the table, and waits for the clients that are in the way. Also returns true if an early answer may have taken the name from the file.
-pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Result<(Opened, bool)> {
+/// The table's form of a request to open this file.
+pub(super) fn request(caller: &Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Open {
     let Target { handle, made, linked, rights, .. } = target;
     let asked = asked(caller, share, wanted, handle.kind() == Kind::Directory);
     let open = Open {
@@ -41,46 +42,37 @@ pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted,
         None if share.config().time_machine => open.with_long_timeout(),
         None => open,
     };
-    let renames = open.directory && rights.granted.contains(AccessMask::DELETE) && !share.config().early_answers;
-    let open = if renames && caller.waiter.is_mac() { open.renaming_as_posix() } else { open };
-    caller.waiter.note_granted(None);
-    let (service, parent) = (Arc::clone(&caller.service), open.parent);
+    let renames =
+        open.directory && rights.granted.contains(AccessMask::DELETE) && !caller.service.has_expiring_custody(&share.config());
+    if renames && caller.waiter.is_mac() { open.renaming_as_posix() } else { open }
+}
+
+/// Asks in the background for the promises that make the use of this open cheaper.
+pub(super) fn want_promises(service: &Arc<Service>, wanted: &Wanted, Target { handle, made, .. }: &Target) {
+    let is_folder = handle.kind() == Kind::Directory;
     // The folder's promise brings one for the file, under which its close need not wait.
-    let folder = Folder::beside(&open.file, handle.parent());
+    let folder = Folder::beside(&handle.key(), handle.parent());
     service.want_promise_of(Subject::names, folder);
-    if !open.directory && (*made || wanted.desired.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA)) {
+    if !is_folder && (*made || wanted.desired.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA)) {
         service.want_promise_of(Subject::leases, folder);
     }
-    if open.directory && wanted.desired.contains(AccessMask::READ_DATA) {
+    if is_folder && wanted.desired.contains(AccessMask::READ_DATA) {
         // The promise arrives with the open, so that the first listing need not look up each name again.
         handle.want_names();
     }
-    // Another name of the file may lie in a folder that this node does not have.
-    let early =
-        if share.config().early_answers && !linked && wanted.posix.is_none() { service.open_early(&open).await } else { None };
-    let is_early = early.is_some();
-    let opened = match early {
-        Some(opened) => opened,
-        None => match wanted.posix.and_then(|posix| posix.lasting).zip(caller.waiter.wanted_delegation()) {
-            Some(((beside, _), delegation)) => Box::pin(ask_with_delegation(caller, open, beside, delegation)).await?,
-            None => caller.answer_to(service.table.begin_open(open)).await?,
-        },
+}
+
+/// Asks the table, and waits for the clients that are in the way.
+pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Result<Opened> {
+    let open = request(caller, share, wanted, target);
+    caller.waiter.note_granted(None);
+    want_promises(&caller.service, wanted, target);
+    let opened = match wanted.posix.and_then(|posix| posix.lasting).zip(caller.waiter.wanted_delegation()) {
+        Some(((beside, _), delegation)) => Box::pin(ask_with_delegation(caller, open, beside, delegation)).await?,
+        None => caller.answer_to(caller.service.table.begin_open(open)).await?,
     };
     caller.waiter.note_granted(Some((opened.open, opened.index)));
-    let mut has_moved = false;
-    if share.config().early_answers {
-        // Custody protects a file by its folder. If the file has moved since it was looked up, the open has named the wrong one.
-        let (asked, of_handle) = (handle.path(), Arc::clone(handle));
-        let stays = caller.run(share, Cost::Short, move || Ok(of_handle.stays_in(parent, is_early))).await == Ok(true);
-        has_moved = !stays || *linked || handle.path() != asked;
-        if !stays {
-            let recalled = service.recall_folders(share.config().volume).await;
-            let confirmed = if is_early { service.confirm(caller.session, opened.open).await } else { Ok(()) };
-            // Nobody could close the open if its client does not get it.
-            recalled.map_err(Error::from).and(confirmed).inspect_err(|_| caller.waiter.disconnect())?;
-        }
-    }
-    Ok((opened, has_moved))
+    Ok(opened)
 }
 
 /// Asks for a lasting open, and for a delegation beside it. The client gets none if the open has to wait.
@@ -125,9 +117,10 @@ pub(super) async fn ask_replay(caller: &Caller<'_>, share: &Share, wanted: &Want
 /// What an open asks for, whatever file it is of.
 fn asked(caller: &Caller<'_>, share: &Share, wanted: &Wanted, directory: bool) -> Open {
     // A client that cannot cache folders gets no lease on one, but may still not name a key that is another file's.
-    // A share with early answers grants none either: the table lends no folder that a client caches.
+    // Below rule level 22, the table lends no folder that a client caches.
     // Files enter a recycle bin without the table, so no client may cache its folders.
-    let leased = !directory || wanted.directory_leases && !share.config().early_answers && !recycle::has_bins_in(&wanted.path);
+    let leased = !directory
+        || wanted.directory_leases && !caller.service.has_expiring_custody(&share.config()) && !recycle::has_bins_in(&wanted.path);
     Open {
         session: caller.session,
         directory,

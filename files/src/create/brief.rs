@@ -25,7 +25,7 @@ pub(super) async fn open(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &W
         && wanted.share_access == ShareAccess::READ | ShareAccess::WRITE | ShareAccess::DELETE;
     let file = target.handle.key();
     let is_plain_file = stat.kind == Kind::File && stat.links == 1 && file.stream.is_none() && !target.handle.is_through_symlink();
-    if !is_brief || !is_plain_file || share.config().early_answers || !caller.service.has_intents() {
+    if !is_brief || !is_plain_file || caller.service.has_expiring_custody(&share.config()) || !caller.service.has_intents() {
         return Ok(None);
     }
     if !caller.service.seem_closed(vec![file]).await {

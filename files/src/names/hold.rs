@@ -1,6 +1,7 @@
 //! Changes the storage while the table, or the custody of a folder, holds the files.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use lease::{Intent, OpenId, Rejection, Settlement};
@@ -10,7 +11,7 @@ use tenure_sdk::StandingIntent;
 use super::{By, unheld};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
-use crate::service::{EARLY_ANSWER_HOLDS, Service};
+use crate::service::Service;
 use crate::share::{Cost, Share};
 
 /// Changes the storage and tells the watchers. It runs on a thread of the share.
@@ -28,19 +29,20 @@ pub(super) enum Hold {
 pub(super) struct EarlyChange {
     service: Arc<Service>,
     open: OpenId,
-    until: Instant,
+    until: Option<Instant>,
     done: bool,
 }
 
 impl Drop for EarlyChange {
     fn drop(&mut self) {
+        self.service.early_name_changes.fetch_add(1, Ordering::SeqCst);
         self.service.table.with_custodian(|custodian, _| custodian.end_change(self.open, self.done));
     }
 }
 
 impl Hold {
     fn holds(&self) -> bool {
-        !matches!(self, Hold::Early(early) if early.until <= Instant::now())
+        !matches!(self, Hold::Early(early) if early.until.is_some_and(|until| until <= Instant::now()))
     }
 
     fn end(self, changed: &storage::Result<ChangedFolders>) {
@@ -79,8 +81,9 @@ impl Share {
         let is_short =
             intent.new_name().map_or_else(|| !caller.service.shares.recycles(self.volume.id()), |name| name.replaces.is_none());
         let cost = Cost::short_if(!syncs && !intent.is_folder && is_short);
-        let (service, until) = (Arc::clone(&caller.service), Instant::now() + EARLY_ANSWER_HOLDS);
+        let service = Arc::clone(&caller.service);
         let hold = if let By::Open(open) = by
+            && let until = service.early_answer_limit(open)
             && service.table.with_custodian(|custodian, now| custodian.begin_change(&intent, now)) == Some(true)
         {
             Hold::Early(EarlyChange { service, open, until, done: false })

@@ -47,6 +47,10 @@ impl Open {
         if attributes.is_none() && times == Times::default() {
             return Ok(());
         }
+        if self.seal.is_some() && attributes.is_some_and(|attributes| attributes.contains(Attributes::READONLY)) {
+            // The client could not reclaim the right to write to a read-only file.
+            caller.service.record(caller.session, self.id).await?;
+        }
         let mut filter = CompletionFilter::empty();
         filter.set(CompletionFilter::ATTRIBUTES, attributes.is_some());
         filter.set(CompletionFilter::CREATION, times.created.is_some());

@@ -81,14 +81,23 @@ impl Inode {
         let Some(request) = caller.waiter.nfs_request().filter(|_| is_alike) else { return Ok(false) };
         match caller.service.change_for(request).await? {
             Some(AskedChange::Done(file)) => return Ok(file == self.id()),
-            // With early answers the table does not hear of each new file, so the entry may be
-            // another client's. A needless EEXIST does less harm than two owners of one lock file.
-            Some(AskedChange::InDoubt) if !self.share.config().early_answers => {}
+            Some(AskedChange::InDoubt) if !caller.service.has_expiring_custody(&self.share.config()) => {}
             Some(_) | None => return Ok(false),
         }
         let (file, folder) = (self.key(), self.entry.named().link().folder);
-        caller.service.await_maker(&file, folder).await;
-        let is_unused = caller.service.read_table(move |state| state.has_followed(request) && !state.has_heard_of(&file)).await?;
+        let folder = Folder::beside(&file, folder);
+        if self.share.config().early_answers && caller.service.read_table(move |state| state.custodian_of(folder)).await?.is_some()
+        {
+            // A node reports its new files when it returns the folder.
+            caller.service.recall_folders(folder.volume).await?;
+        }
+        caller.service.await_maker(&file, folder.id).await;
+        // If a node was lost with the folder, the entry may be that of an SMB client. A needless
+        // EEXIST does less harm than two owners of one lock file.
+        let is_unused = move |state: &lease::State| {
+            state.has_followed(request) && !state.has_heard_of(&file) && !state.may_have_unreported_changes_in(folder)
+        };
+        let is_unused = caller.service.read_table(is_unused).await?;
         if is_unused && (kind != FileType::File || self.attributes(caller).await?.stat.size == 0) {
             match self.remove(caller).await {
                 // The request then finds the name as it is.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lease::{FileId, FileKey, Folder, Intent, VolumeId};
+use lease::{FileId, FileKey, Folder, ForeignAccess, Intent, VolumeId};
 use parking_lot::Mutex;
 use storage::SmbPath;
 use tokio::sync::watch;
@@ -38,7 +38,7 @@ struct Announced {
 #[derive(Debug)]
 pub(crate) struct Maker {
     service: Arc<Service>,
-    /// None on a share with early answers, which grants no leases on folders.
+    /// None on a share with early answers below rule level 22, which grants no leases on folders.
     volume: Option<VolumeId>,
     folder: Mutex<Option<Use>>,
     departure: Option<Departure>,
@@ -61,7 +61,7 @@ impl Drop for Use {
 
 impl Maker {
     pub(crate) fn new(service: &Arc<Service>, share: &Share, departure: Option<&Departure>) -> Arc<Maker> {
-        let volume = (!share.config().early_answers).then(|| share.volume.id());
+        let volume = (!service.has_expiring_custody(&share.config())).then(|| share.volume.id());
         Arc::new(Maker { service: Arc::clone(service), volume, folder: Mutex::default(), departure: departure.cloned() })
     }
 
@@ -132,16 +132,29 @@ impl Service {
     /// The table cannot tell such a file from one that a program on the host has made, so the wait has a limit.
     pub(crate) async fn await_maker(&self, file: &FileKey, folder: FileId) {
         let Some(near) = self.near.as_ref().filter(|_| self.has_intents()) else { return };
-        let (known, (patience, pause), begun) = (file.clone(), MAKER_AWAITED, Instant::now());
-        if near.read(move |state| state.has_heard_of(&known)).await.is_some_and(|(_, has_heard)| has_heard) {
+        let (folder, file, (patience, pause), begun) = (Folder::beside(file, folder), file.clone(), MAKER_AWAITED, Instant::now());
+        let is_made_early = || self.table.with_custodian(|custodian, _| custodian.has_made(&file)) == Some(true);
+        let known = file.clone();
+        if is_made_early() || near.read(move |state| state.has_heard_of(&known)).await.is_some_and(|(_, has_heard)| has_heard) {
             return;
         }
-        while begun.elapsed() < patience {
+        let server = self.table.id();
+        while begun.elapsed() < patience && !is_made_early() {
             let file = file.clone();
-            let is_unreported =
-                move |state: &lease::State| state.is_created_in(Folder::beside(&file, folder)) && !state.has_heard_of(&file);
+            let is_unreported = move |state: &lease::State| state.is_created_in(folder) && !state.has_heard_of(&file);
             if near.read_newest(is_unreported).await != Some(true) {
                 return;
+            }
+            if near
+                .read(move |state| state.custodian_of(folder))
+                .await
+                .and_then(|(_, lent_to)| lent_to)
+                .is_some_and(|other| other != server)
+            {
+                // That node reports its new files when it returns the folder. If the recall fails,
+                // the wait simply runs to its limit.
+                let recall = ForeignAccess { parent: Some(folder.id), ..ForeignAccess::recalling_folders(folder.volume) };
+                tokio::time::timeout(patience, Box::pin(self.table.foreign_access(&recall))).await.ok();
             }
             tokio::time::sleep(pause).await;
         }

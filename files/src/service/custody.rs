@@ -1,70 +1,136 @@
 //! Early answers on shares that allow them: the server borrows the folder of a file, and decides from its node's copy of the table.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{
-    CUSTODY_SINCE, Command, CustodyCommand, FileId, FileKey, Folder, FolderStatus, ForeignAccess, OpenId, Outcome, SessionId,
-    VolumeId,
+    CUSTODY_SINCE, Command, CustodyCommand, FIRM_CUSTODY_SINCE, FileKey, Folder, FolderStatus, ForeignAccess, NewName, OpenId,
+    Outcome, Seal, SessionId, State, VolumeId,
 };
 use storage::Kind;
 use tenure_sdk::{CallError, Opened};
 
 use super::Service;
 use crate::open::Open;
+use crate::rules::ShareSpec;
 
 /// How long the server leaves a folder alone that other servers keep asking for.
 pub const CONTENDED_PAUSE: Duration = Duration::from_secs(60);
-/// How long the server may act on an early answer without asking again. The custody lasts at least a tenth longer.
-pub(crate) const EARLY_ANSWER_HOLDS: Duration = Duration::from_secs(1);
+/// How long the server may act on an early answer below rule level 22. The custody lasts at least a
+/// tenth longer.
+const EARLY_ANSWER_HOLDS: Duration = Duration::from_secs(1);
+
+/// An open that the server has granted without the log.
+#[derive(Debug)]
+pub(crate) struct OpenedEarly {
+    pub(crate) opened: Opened,
+    /// Present if the open is durable, and its client can reclaim it.
+    pub(crate) seal: Option<Seal>,
+}
 
 impl Service {
+    pub(crate) fn has_firm_custody(&self) -> bool {
+        self.near.as_ref().is_some_and(|near| near.rule_level() >= FIRM_CUSTODY_SINCE)
+    }
+
+    /// True if a share has early answers below rule level 22. The share then goes without leases on
+    /// folders, delegations and other features that need firm custody.
+    #[doc(hidden)]
+    pub fn has_expiring_custody(&self, share: &ShareSpec) -> bool {
+        share.early_answers && self.near.is_some() && !self.has_firm_custody()
+    }
+
+    /// The time until which the server may act on an early answer that it gives now through this
+    /// open. None under firm custody, which lasts as long as the incarnation.
+    pub(crate) fn early_answer_limit(&self, open: OpenId) -> Option<Instant> {
+        let is_firm = self.table.with_custodian(|custodian, _| custodian.is_firm(open)) == Some(true);
+        (!is_firm).then(|| Instant::now() + EARLY_ANSWER_HOLDS)
+    }
+
     /// Answers an open without the log. None if the log has to decide.
-    pub(crate) async fn open_early(&self, open: &lease::Open) -> Option<Opened> {
+    pub(crate) async fn open_early(&self, open: lease::Open) -> Option<OpenedEarly> {
         let near = self.near.as_ref().filter(|near| near.rule_level() >= CUSTODY_SINCE)?;
-        let folder = Folder::beside(&open.file, open.parent?);
-        match self.folder_status(folder)? {
-            FolderStatus::Held => {}
-            // The open would wait for one entry anyway, and its close then needs none.
-            FolderStatus::Borrowable => self.borrow(folder, Some(open.clone())).await?,
-            FolderStatus::Unavailable => return None,
+        let (folder, server, open) = (Folder::beside(&open.file, open.parent?), self.table.id(), Arc::new(open));
+        let status = self.folder_status(folder).filter(|status| *status != FolderStatus::Unavailable)?;
+        if status == FolderStatus::Held
+            && let Some(early) = self.grant_early(Arc::clone(&open)).await
+        {
+            return Some(early);
         }
-        let open = open.clone();
-        let (index, grant) = near.read(move |state| state.early_grant(&open)).await?;
-        self.table.open_early(grant?, index)
+        // The open would wait for one entry anyway, and its close then needs none.
+        let asked = Arc::clone(&open);
+        if self.has_firm_custody() {
+            let request = near.read(move |state| state.borrow_request_for(&asked, server)).await?.1?;
+            self.borrow(folder, self.table.call_early(request)).await;
+        } else {
+            self.borrow_by_old_rules(folder, move |state| state.early_grant(&asked).is_some()).await?;
+        }
+        self.grant_early(open).await
+    }
+
+    async fn grant_early(&self, open: Arc<lease::Open>) -> Option<OpenedEarly> {
+        let (index, grant) = self.near.as_ref()?.read(move |state| state.early_grant(&open)).await?;
+        let sealer = grant.as_ref()?.sealer();
+        let opened = self.table.open_early(grant?, index)?;
+        Some(OpenedEarly { seal: sealer.map(|seal| seal(opened.open)), opened })
+    }
+
+    /// Records an early open now, and waits for that. It is for state that a reconnect cannot
+    /// restore, such as a mark for deletion.
+    pub(crate) async fn record(&self, session: SessionId, open: OpenId) -> crate::Result<()> {
+        if !self.has_firm_custody() || self.table.record_now(open).await? { Ok(()) } else { self.confirm(session, open).await }
     }
 
     fn folder_status(&self, folder: Folder) -> Option<FolderStatus> {
         self.table.with_custodian(|custodian, now| custodian.status(folder, now))
     }
 
+    /// Sends the `request` for a folder.
+    async fn borrow<T>(&self, folder: Folder, request: impl Future<Output = T>) {
+        if let Some(share) = self.shares.of_volume(folder.volume).and_then(|slot| slot.served_now()) {
+            let is_remote = share.volume.mount().is_remote_for_any();
+            self.table.with_custodian(|custodian, _| custodian.set_cached(folder.volume, is_remote));
+            // After a refusal the server may have the folder all the same, for another of its clients.
+            request.await;
+        }
+    }
+
     /// Asks for a folder, unless the node's copy of the table shows that this would be in vain. None if it has not asked.
-    async fn borrow(&self, folder: Folder, open: Option<lease::Open>) -> Option<()> {
+    async fn borrow_by_old_rules(&self, folder: Folder, is_useful: impl FnOnce(&State) -> bool + Send + 'static) -> Option<()> {
         let server = self.table.id();
-        let useful = move |state: &lease::State| {
-            open.is_none_or(|open| state.early_grant(&open).is_some()) && state.would_lend(folder, server)
-        };
-        self.near.as_ref()?.read(useful).await.filter(|(_, useful)| *useful)?;
-        let is_remote = self.shares.of_volume(folder.volume)?.served_now()?.volume.mount().is_remote_for_any();
-        self.table.with_custodian(|custodian, _| custodian.set_cached(folder.volume, is_remote));
-        // After a refusal the server may have the folder all the same, for another of its clients.
-        self.table.call(&Command::Custody(CustodyCommand::Borrow(folder))).await.ok();
+        let is_useful = move |state: &State| state.would_lend(folder, server) && is_useful(state);
+        self.near.as_ref()?.read(is_useful).await.filter(|(_, is_useful)| *is_useful)?;
+        self.borrow(folder, self.table.call(&Command::Custody(CustodyCommand::Borrow(folder)))).await;
         Some(())
     }
 
-    /// Borrows a folder that the server is about to change, if it can.
-    async fn borrow_folder(&self, folder: Folder) {
-        if self.folder_status(folder) == Some(FolderStatus::Borrowable) {
-            self.borrow(folder, None).await;
+    /// Borrows the folder that contains the path `entry`, for a change that would break any lease on
+    /// that folder. None if the log has to decide the change.
+    async fn borrow_for_change(&self, folder: Folder, entry: Arc<str>) -> Option<()> {
+        self.folder_status(folder).filter(|status| *status != FolderStatus::Unavailable)?;
+        if self.table.with_custodian(|custodian, _| custodian.allows_any_change(folder))? {
+            return Some(());
         }
+        if !self.has_firm_custody() {
+            return self.borrow_by_old_rules(folder, |_| true).await;
+        }
+        let (near, server) = (self.near.as_ref()?, self.table.id());
+        let request = move |state: &State| state.is_unleased(folder).then(|| state.borrow_request(folder, &entry, true, server));
+        if let Some(request) = near.read(request).await?.1? {
+            self.borrow(folder, self.table.call_early(request)).await;
+        }
+        let (index, allows) =
+            near.read(move |state| state.is_unleased(folder) && state.may_have_unreported_changes_in(folder)).await?;
+        self.table.with_custodian(|custodian, _| allows.then(|| custodian.allow_any_change(folder, index)))?
     }
 
     /// Borrows the target folder and checks that the replaced file is unused, so that the server can answer a rename early.
-    pub(crate) async fn prepare_rename(&self, open: OpenId, folder: Folder, replaces: Option<FileId>) {
+    pub(crate) async fn prepare_rename(&self, open: OpenId, folder: Folder, name: &NewName) {
         if self.table.with_custodian(|custodian, _| custodian.is_unsent(open)) != Some(true) {
             return;
         }
-        self.borrow_folder(folder).await;
-        if let Some(file) = replaces
+        self.borrow_for_change(folder, Arc::clone(&name.path)).await;
+        if let Some(file) = name.replaces
             && let Some(index) = self.seen_free(FileKey { file, ..folder.key() }).await
         {
             self.table.with_custodian(|custodian, _| custodian.allow_replacing(open, (folder, file), index));
@@ -74,12 +140,13 @@ impl Service {
     /// Borrows what the server needs to answer a change of attributes early. On a cluster file system, no other server may cache them.
     pub(crate) async fn prepare_attributes(&self, open: &Open) {
         let (file, folder) = (open.key.file, Folder::beside(&open.key, open.handle.parent()));
-        self.borrow_folder(folder).await;
-        if !open.share.volume.mount().is_remote_for_any() || self.folder_status(folder) != Some(FolderStatus::Held) {
+        if self.borrow_for_change(folder, open.handle.table_path()).await.is_none()
+            || !open.share.volume.mount().is_remote_for_any()
+        {
             return;
         }
         if open.handle.file_kind() == Kind::Directory {
-            self.borrow_folder(Folder::beside(&open.key, file)).await;
+            self.borrow_for_change(Folder::beside(&open.key, file), format!("{}\\", open.handle.table_path()).into()).await;
         } else if !open.linked
             && !open.is_stream()
             && let Some(index) = self.seen_free(open.key.clone()).await
@@ -97,9 +164,9 @@ impl Service {
 
     /// Closes an open. Returns whether the server has to delete the file, and for an early answer until when it may.
     pub(crate) async fn close(&self, session: SessionId, open: OpenId) -> Result<(bool, Option<Instant>), CallError> {
-        let until = Instant::now() + EARLY_ANSWER_HOLDS;
+        let until = self.early_answer_limit(open);
         if let Some(Outcome::Closed { delete }) = self.table.answer_early(|| Command::Close { session, open }) {
-            return Ok((delete, Some(until)));
+            return Ok((delete, until));
         }
         Ok((self.table.close(session, open).await?, None))
     }

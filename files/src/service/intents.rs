@@ -1,6 +1,7 @@
 //! Follows the table's intents: whether the cluster has them, whether names have changed, and which intents a lost node has left in doubt.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ const DOUBT_RETRY: Duration = Duration::from_millis(500);
 /// How often it looks for a file that other clients keep renaming.
 const SEARCHES_MAX: usize = 8;
 
-/// The number of changes of names that this node's table had at some moment.
+/// The number of changes of names that this node knew of at some moment.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NamesMark(Option<u64>);
 
@@ -55,7 +56,7 @@ impl Service {
 
     /// Taken before the service looks a name up.
     pub(crate) fn names_mark(&self) -> NamesMark {
-        NamesMark(self.intent_counts().map(|counts| counts.name_changes))
+        NamesMark(self.intent_counts().map(|counts| counts.name_changes + self.early_name_changes.load(Ordering::SeqCst)))
     }
 
     /// False if no client has changed any name between the mark and the last answer of the table.
@@ -63,7 +64,7 @@ impl Service {
         // Another node's table may be ahead of this node's.
         let attached = self.attachment.borrow().as_ref().map(|attached| attached.node);
         let is_near = attached == self.near.as_ref().map(rpc::NearTable::node);
-        self.intent_counts().is_some_and(|counts| !is_near || Some(counts.name_changes) != before)
+        self.has_intents() && (!is_near || self.names_mark().0 != before)
     }
 
     /// Takes FILE_DELETE_ON_CLOSE back from an open that its client will not get. False if the cluster cannot do that yet.

@@ -350,7 +350,9 @@ impl Service {
         };
         let own = near.read(of_connection).await.map(|(_, own)| own).unwrap_or_default();
         while !self.is_lost() && fencing.calls.changes_before(now).iter().any(|(_, session, _)| own.contains(session)) {
-            if now.elapsed() >= RETURN_WITHIN && orders.abandon(connection).await {
+            // The table can quarantine only the files of the opens that it knows.
+            let is_known = self.table.with_custodian(|custodian, _| custodian.has_unrecorded_opens(connection)) != Some(true);
+            if is_known && now.elapsed() >= RETURN_WITHIN && orders.abandon(connection).await {
                 return;
             }
             tokio::time::sleep(LOOK_EVERY.max(now.elapsed() / 8)).await;

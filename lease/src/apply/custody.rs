@@ -6,12 +6,13 @@ use super::policy::{lease_asked, oplock_asked, through_share, undisputed};
 use crate::command::{DurableRequest, ForeignAccess, Open};
 use crate::custody::{CustodyChange, CustodyCommand, EarlyGrant, EarlyOpen, Folder};
 use crate::effect::Effect;
-use crate::id::{ClientGuid, FileKey, OpenId, RequestId, ServerId, VolumeId};
+use crate::id::{ClientGuid, OpenId, RequestId, ServerId, VolumeId};
+use crate::levels::FIRM_CUSTODY_SINCE;
 use crate::limits::{CUSTODY, OPENS_PER_CUSTODY};
 use crate::mutation::Mutation;
 use crate::oplock::OplockLevel;
 use crate::outcome::{Outcome, Rejection};
-use crate::state::{Answer, Custody, Deleting, File, HoldId, Needs, State};
+use crate::state::{Answer, Custody, Deleting, File, Firm, FirmStage, HoldId, Needs, State};
 use crate::vocabulary::Opening;
 
 /// A server opens a folder early only while it has fewer opens than this, because the check reads each of them.
@@ -19,7 +20,7 @@ const LISTINGS_MAX: usize = 64;
 
 impl Open {
     /// False if the answer depends on more than the file, or has to survive the server.
-    fn can_be_early(&self) -> bool {
+    pub(super) fn can_be_early(&self) -> bool {
         let persistent = matches!(self.durable, Some(DurableRequest::V2 { persistent: true, .. }));
         let finds_another = self.replay || self.only_replay || self.app.is_some();
         let leases_folder = self.directory && self.lease_context().is_some();
@@ -31,6 +32,16 @@ impl State {
     /// The grant for an open of a file that nobody uses. None if the log has to decide. Only a [`Custodian`](crate::Custodian) knows whether this
     /// copy of the table is new enough to act on.
     pub fn early_grant(&self, open: &Open) -> Option<EarlyGrant> {
+        let grant = self.grant_for_only_open(open)?;
+        match self.custody(grant.folder).and_then(|custody| custody.firm.as_ref()) {
+            Some(firm) => {
+                self.firm_grant(grant).filter(|_| (firm.for_changes || !open.may_change()) && firm.has_entry_at(&open.name))
+            }
+            None => Some(grant),
+        }
+    }
+
+    pub(super) fn grant_for_only_open(&self, open: &Open) -> Option<EarlyGrant> {
         let folder = Folder::beside(&open.file, open.parent?);
         let session = self.session(open.session).filter(|session| !session.evicted)?;
         let (client, connection) = (session.client, session.route.connection);
@@ -58,11 +69,11 @@ impl State {
             // The default may change before the open is recorded.
             *timeout = durable.timeout;
         }
-        Some(EarlyGrant { folder, open, client, connection, lease, durable })
+        Some(EarlyGrant { folder, open, client, connection, lease, durable, is_firm: false, sealer: None })
     }
 
     /// True if the client uses neither the open's lease key nor its CreateGuid.
-    fn has_new_names(&self, open: &Open, client: ClientGuid) -> bool {
+    pub(super) fn has_new_names(&self, open: &Open, client: ClientGuid) -> bool {
         let mut namesakes = open.create_guid().into_iter().flat_map(|guid| self.called(guid));
         open.lease.is_none_or(|lease| self.hold(HoldId::lease(client, lease.key)).is_none())
             && namesakes.all(|(_, other)| other.client != client)
@@ -72,7 +83,8 @@ impl State {
 impl Step<'_> {
     pub(super) fn custody(&mut self, id: RequestId, command: &CustodyCommand) -> Answer {
         match command {
-            CustodyCommand::Borrow(folder) => self.lend_folder(id, *folder),
+            CustodyCommand::Borrow(folder) if self.state.would_lend(*folder, id.server) => Ok(self.lend_folder(id, *folder, None)),
+            CustodyCommand::Borrow(_) => Err(Rejection::FileNotAvailable),
             CustodyCommand::Record(early) => self.record(id, early),
             CustodyCommand::Return(folder) => {
                 if self.state.custody(*folder).is_some_and(|custody| custody.is_of(id)) {
@@ -83,20 +95,23 @@ impl Step<'_> {
         }
     }
 
-    fn lend_folder(&mut self, RequestId { server, incarnation, .. }: RequestId, folder: Folder) -> Answer {
-        if !self.state.would_lend(folder, server) {
-            return Err(Rejection::FileNotAvailable);
-        }
+    pub(super) fn lend_folder(
+        &mut self,
+        RequestId { server, incarnation, .. }: RequestId,
+        folder: Folder,
+        firm: Option<Firm>,
+    ) -> Outcome {
         let first_open = OpenId::new(self.state.meta().opens + 1);
         self.state.meta_mut().opens += OPENS_PER_CUSTODY;
-        self.state.set_custody(folder, Some(Custody { server, incarnation, first_open, recorded: Vec::new(), until: None }));
+        self.state.set_custody(folder, Some(Custody { server, incarnation, first_open, recorded: Vec::new(), until: None, firm }));
         self.effects.push(Effect::Custody { to: server, incarnation, folder, change: CustodyChange::Lent { first_open } });
-        Ok(Outcome::Noted)
+        Outcome::Noted
     }
 
     /// Records an early open. The table refuses if the custody is over or an invariant would break, and the server then drops the client.
     fn record(&mut self, request: RequestId, EarlyOpen { id, folder, open, written, deleting }: &EarlyOpen) -> Answer {
-        let client = self.session_of(request, open.session)?.client;
+        let client = self.session_of(request, open.session).map(|session| session.client);
+        let client = client.inspect_err(|_| self.note_orphan(request, Folder::beside(&open.file, *folder), open))?;
         self.state.check_open(open)?;
         let parent = open.parent.filter(|_| open.can_be_early()).ok_or(Rejection::InvalidParameter)?;
         let [folder, parent] = [*folder, parent].map(|id| Folder::beside(&open.file, id));
@@ -116,7 +131,7 @@ impl Step<'_> {
         }
         self.state.set_custody(folder, Some(custody));
         let opening = Opening::new(open, self.state.rule_level());
-        let outcome = self.add_open(*id, opening, client, (open.lease_context(), open.oplock, None));
+        let outcome = self.add_open(*id, opening, client, (open.lease_context(), open.oplock, None), Some(open.session));
         let mut edit = self.state.edit_file(&open.file);
         if *edit.file().name() != open.name {
             edit.rename(&open.name);
@@ -125,6 +140,7 @@ impl Step<'_> {
         if *deleting && !Mutation::RecordForgetsDeletion.is_on() {
             edit.set_deleting(Some(Deleting::Pending { parent_key: super::open::parent_key(open) }));
         }
+        self.inherit_lost_writes(folder, &open.file, *id);
         if let Some(folder) = guarded {
             self.recall_folder(folder);
         }
@@ -138,34 +154,69 @@ impl Step<'_> {
     }
 
     /// Recalls the folders that a request needs. True if the request has to wait for one.
-    pub(super) fn recall_for(&mut self, request: RequestId, needs: Needs) -> bool {
+    pub(super) fn recall_for(&mut self, request: RequestId, needs: Needs<'_>) -> bool {
         let folders: Vec<Folder> = self.state.lent_among(needs, request).map(|(folder, _)| folder).collect();
         for folder in &folders {
             self.recall_folder(*folder);
+        }
+        if folders.is_empty() {
+            self.note_used_files(needs);
         }
         !folders.is_empty() && !Mutation::WaitsForNoFolder.is_on()
     }
 
     pub(super) fn recall_folder(&mut self, folder: Folder) {
-        let Some(custody) = self.state.custody(folder).filter(|custody| custody.until.is_none()).cloned() else { return };
+        if let Some(custody) = self.state.custody(folder).filter(|custody| custody.until.is_none()).cloned() {
+            self.tell_recall(folder, custody);
+        }
+    }
+
+    fn tell_recall(&mut self, folder: Folder, custody: Custody) {
         let Custody { server: to, incarnation, .. } = custody;
         self.state.set_custody(folder, Some(Custody { until: Some(self.state.now().after(CUSTODY)), ..custody }));
         self.effects.push(Effect::Custody { to, incarnation, folder, change: CustodyChange::Recalled });
     }
 
-    pub(super) fn end_custody(&mut self, folder: Folder) {
-        if self.state.set_custody(folder, None).is_some_and(|custody| custody.until.is_some()) {
-            let lines: Vec<FileKey> = self.state.lines_needing(folder).cloned().collect();
-            self.wake.extend(lines);
+    /// Acts on the deadline of a custody.
+    pub(super) fn age_custody(&mut self, folder: Folder) {
+        let Some(custody) = self.state.custody_record(folder).cloned() else { return };
+        if custody.is_in(FirmStage::Ended) {
+            self.expire_orphans(folder, custody);
+        } else if custody.firm.is_some() && self.state.is_current(custody.server, custody.incarnation) {
+            // The server may have missed the first recall.
+            self.tell_recall(folder, custody);
+            self.state.edit_firm(folder, |firm| firm.stage = FirmStage::Overdue);
+            self.wake.extend(self.state.lines_needing(folder).cloned());
+        } else {
+            self.end_custody(folder);
         }
+    }
+
+    fn end_custody(&mut self, folder: Folder) {
+        let has_orphans = self.state.may_have_orphans_in(folder);
+        let Some(custody) = self.state.set_custody(folder, None) else { return };
+        if custody.until.is_some() {
+            self.wake.extend(self.state.lines_needing(folder).cloned());
+        }
+        if self.state.rule_level() >= FIRM_CUSTODY_SINCE && custody.allows_changes() {
+            // A new count makes each server check the names of the opens that it has under way.
+            self.state.meta_mut().name_changes += 1;
+        }
+        if has_orphans {
+            self.keep_for_orphans(folder, custody);
+        }
+    }
+
+    /// The folders that the newest incarnation of a server has.
+    pub(super) fn folders_of(&self, server: ServerId) -> Vec<Folder> {
+        let life = self.state.server(server).map(|known| (server, known.incarnation));
+        let own = self.state.custodies().filter(|(_, custody)| Some((custody.server, custody.incarnation)) == life);
+        own.filter(|(_, custody)| !custody.is_in(FirmStage::Ended)).map(|(folder, _)| folder).collect()
     }
 
     /// A server's life ends. Unless it is known to be `over`, its process may still answer clients, and keeps its folders for their time.
     pub(super) fn end_custodies(&mut self, server: ServerId, over: bool) {
-        let life = self.state.server(server).map(|known| (server, known.incarnation));
-        let own = self.state.custodies().filter(|(_, custody)| Some((custody.server, custody.incarnation)) == life);
-        let folders: Vec<Folder> = own.map(|(folder, _)| folder).collect();
-        for folder in folders {
+        for folder in self.folders_of(server) {
             if over { self.end_custody(folder) } else { self.recall_folder(folder) }
         }
     }

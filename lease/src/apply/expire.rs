@@ -18,7 +18,7 @@ impl Step<'_> {
                     self.lose_life(server, true);
                 }
                 Deadline::Return(server, number) => self.forget_return(server, number),
-                Deadline::Custody(folder) => self.end_custody(folder),
+                Deadline::Custody(folder) => self.age_custody(folder),
                 Deadline::Promise(server, subject) => self.state.set_promise(server, subject, None),
                 Deadline::Intent(number) => self.age_intent(number),
                 Deadline::Break(hold) => self.revoke(hold),

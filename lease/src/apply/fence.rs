@@ -2,24 +2,23 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Step;
-use crate::command::Access;
 use crate::fencing::{FenceOrder, FencePhase, Writes};
 use crate::id::{FileKey, OpenId, ServerId, SessionId};
-use crate::levels::OUTAGES_SINCE;
+use crate::levels::{FIRM_CUSTODY_SINCE, OUTAGES_SINCE};
 use crate::promise::Subject;
 use crate::state::{FenceRecord, FenceSlot, File, Keyed, OpenRecord, Scope, Session};
 
-/// FILE_WRITE_EA, FILE_WRITE_ATTRIBUTES, WRITE_DAC and WRITE_OWNER (MS-SMB2 2.2.13.1.1).
-const WRITES_METADATA: u32 = 0x10 | Access::WRITE_ATTRIBUTES | 0x4_0000 | 0x8_0000;
+/// After a quarantine of this length, orphans get their full time again.
+const LONG_QUARANTINE: Duration = Duration::from_secs(60);
 
 /// True if a server can change the file through this open. A lock of the nodes is an open with the right to delete.
 ///
 /// Clients keep folders open with all rights. The names in a folder are guarded by its lock and by intents.
 fn can_change(file: &File, open: &OpenRecord) -> bool {
-    let changes = open.access.writes_data() || open.access.0 & (Access::DELETE | WRITES_METADATA) != 0;
-    changes && !file.directory() || open.delete_on_close
+    open.access.changes_file() && !file.directory() || open.delete_on_close
 }
 
 impl Step<'_> {
@@ -34,7 +33,10 @@ impl Step<'_> {
             FenceOrder::Begin if phase != FencePhase::UnderWay => self.set_phase(server, FencePhase::UnderWay, fences + 1),
             FenceOrder::Release { through, except } => {
                 let except: BTreeSet<Scope> = except.iter().map(|file| Scope::File(Subject::file(file))).collect();
-                self.end_quarantine(server, |number, scope| number <= *through && !except.contains(&scope));
+                // The table cannot tell whether an excepted file lies in a folder that was lent.
+                let keeps_entries = !except.is_empty() && self.state.rule_level() >= FIRM_CUSTODY_SINCE;
+                let is_kept = |scope| except.contains(&scope) || keeps_entries && matches!(scope, Scope::Entries(_));
+                self.end_quarantine(server, |number, scope| number <= *through && !is_kept(scope));
                 if phase == FencePhase::UnderWay && except.is_empty() {
                     self.set_phase(server, FencePhase::Armed, fences);
                 }
@@ -83,7 +85,11 @@ impl Step<'_> {
         self.quarantine_sessions(&sessions);
         let intents = self.state.intents().filter(|(request, _)| request.server == server);
         let mut scopes: Vec<Scope> = intents.flat_map(|(_, intent)| Scope::of_intent(intent)).collect();
-        for (folder, _) in self.state.lent_folders().filter(|(_, holder)| *holder == server) {
+        for (folder, _) in self
+            .state
+            .lent_folders()
+            .filter(|(folder, holder)| *holder == server && self.state.may_have_unreported_changes_in(*folder))
+        {
             scopes.extend([Scope::File, Scope::Entries].map(|scope| scope(Subject::file(&folder.key()))));
         }
         for scope in scopes.into_iter().chain([Scope::Incarnation(incarnation)]) {
@@ -117,7 +123,7 @@ impl Step<'_> {
     }
 
     /// A scope that is in quarantine already gets a new number, since the server's answer for the old one is outdated.
-    fn quarantine(&mut self, server: ServerId, scope: Scope) {
+    pub(super) fn quarantine(&mut self, server: ServerId, scope: Scope) {
         if let Some(number) = self.state.index().quarantined.get(&(scope, server)).copied() {
             self.state.set_fence_record((server, FenceSlot::Quarantined(number)), None);
         }
@@ -132,6 +138,14 @@ impl Step<'_> {
         let slots: Vec<FenceSlot> = self.state.fence_records_of(server).filter(is_ended).map(|(slot, _)| slot).collect();
         if !slots.is_empty() {
             self.wake.extend(self.state.index().parked.values().cloned());
+        }
+        // Only a long quarantine counts. Otherwise clients that often move would keep orphans for ever.
+        let is_long = |record: (FenceSlot, &FenceRecord)| {
+            is_ended(&record)
+                && matches!(record.1, FenceRecord::Quarantined(_, since) if self.state.now().since(*since) >= LONG_QUARANTINE)
+        };
+        if self.state.fence_records_of(server).any(is_long) {
+            self.renew_orphans(server);
         }
         for slot in slots {
             if let Some(FenceRecord::Quarantined(Scope::File(subject), since)) = self.state.set_fence_record((server, slot), None)

@@ -38,6 +38,11 @@ impl Step<'_> {
                 return Some(Err(rejection));
             }
             self.keep_intent(Some(id), Arc::clone(intent), Phase::Standing);
+            let folder = intent.file.clone().into();
+            if self.state.custody(folder).is_some_and(|custody| custody.firm.is_some() && !custody.is_of(id)) {
+                // The open of the new file will need the folder.
+                self.recall_folder(folder);
+            }
             return Some(Ok(Outcome::Clear));
         }
         if let Some((_, open)) = intent.through {

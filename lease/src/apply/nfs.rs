@@ -93,7 +93,7 @@ impl Step<'_> {
         let own = own.lasting(name, file.handle(open.id).ok_or(Rejection::NoSuchDelegation)?.timeout);
         let (number, opening) = (OpenId::new(state.meta().opens + 1), Opening::new(&own, state.rule_level()));
         self.state.meta_mut().opens = number.get();
-        Ok(self.add_open(number, opening, client, (None, OplockLevel::None, Some(asked))))
+        Ok(self.add_open(number, opening, client, (None, OplockLevel::None, Some(asked)), Some(opening.session)))
     }
 
     /// The open of a revoked delegation stays, so that any server can tell the client. It loses its rights, and so is in no client's way.

@@ -10,7 +10,7 @@ use crate::id::{FileKey, NfsClient, RequestId};
 use crate::limits::{LockLimits, PARKED_OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX};
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::range::{ByteRange, LockOwner};
-use crate::state::{Answer, File, Hold, Keyed, LockRecord, Locks, Needs, Own, Replaced, State, Waiting};
+use crate::state::{Answer, File, Hold, Keyed, LockRecord, Locks, Own, Replaced, State, Waiting};
 
 /// Whether a range is one that NFS can lock: "to the end of the file" is spelt out by then, and nothing at all is not locked.
 fn check_range(range: ByteRange) -> Result<(), Rejection> {
@@ -65,7 +65,8 @@ impl Step<'_> {
         {
             return Some(Err(rejection));
         }
-        if self.state.check_grace(file.volume, *reclaim, parked).is_ok() && self.recall_for(id, Needs::of_file(file, None)) {
+        if self.state.check_grace(file.volume, *reclaim, parked).is_ok() && self.recall_for(id, self.state.needs_of_nfs_lock(file))
+        {
             return self.make_line((file, name, false), None, parked).err().map(Err);
         }
         let allowed = self.state.check_kept_from_all(file).and_then(|()| self.state.check_grace(file.volume, *reclaim, parked));

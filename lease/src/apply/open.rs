@@ -10,7 +10,7 @@ use super::policy::{delegation_asked, lease_asked, oplock_asked, through_share, 
 use super::sharing::demands_of_open;
 use crate::command::{Delegation, Disposition, LeaseRequest, Open};
 use crate::free::FreeUse;
-use crate::id::{ClientGuid, LeaseKey, OpenId, RequestId};
+use crate::id::{ClientGuid, LeaseKey, OpenId, RequestId, SessionId};
 use crate::levels::FREE_USE_BESIDE_NFS_SINCE;
 use crate::limits::opens_per_file_max;
 use crate::oplock::OplockLevel;
@@ -99,8 +99,15 @@ impl Step<'_> {
     /// run.
     fn attempt(&mut self, id: RequestId, opening: Opening<'_>, client: ClientGuid, parked: bool) -> Result<Answer, Wait> {
         let open = opening.open;
+        let mut needs = Needs::of_open(open);
+        needs.lease = open.lease.map(|lease| (client, lease.key));
+        if parked && open.created && open.file.stream.is_none() {
+            // Another client may have opened the new file early while this request has waited.
+            needs.used[0] = Some(open.file.file);
+        }
+        needs.itself.take_if(|_| self.state.joins_known_lease(open, client, id.server));
         // A request that has waited counts as one that came within a grace period.
-        if self.state.check_grace(open.file.volume, open.reclaim, parked).is_ok() && self.recall_for(id, Needs::of_open(open)) {
+        if self.state.check_grace(open.file.volume, open.reclaim, parked).is_ok() && self.recall_for(id, needs) {
             return self.wait_in_line(open, (client, parked), Wait::default());
         }
         let kept = self.state.check_kept_from(open, client);
@@ -181,21 +188,23 @@ impl Step<'_> {
         self.state.meta_mut().opens = id.get();
         let oplock = oplock_asked(self.state, &open, client);
         let delegation = delegation_asked(self.state, open, client);
-        self.add_open(id, open, client, (asked, oplock, delegation))
+        self.add_open(id, open, client, (asked, oplock, delegation), Some(open.session))
     }
 
-    /// Adds an open with as much of this caching as it can have beside the others.
+    /// Adds an open with as much of this caching as it can have beside the others. The server of the
+    /// session `served_by` may get free use of it.
     pub(super) fn add_open(
         &mut self,
         id: OpenId,
         opening: Opening<'_>,
         client: ClientGuid,
         (asked, oplock, delegation): (Option<LeaseRequest>, OplockLevel, Option<Delegation>),
+        served_by: Option<SessionId>,
     ) -> Outcome {
         let open = opening.open;
         let Open { session, file, name, directory, access, share, disposition, parent, delete_on_close, .. } = open;
         let now = self.state.granted_at();
-        let frees = self.state.frees(Some(*session)).filter(|to| !self.state.awaits_return(file, Some(to.server)));
+        let frees = self.state.frees(served_by).filter(|to| !self.state.awaits_return(file, Some(to.server)));
         let mut edit = self.state.know_file(file, name, *directory);
         if *disposition != Disposition::Keep {
             // No data is left, so no lock is on any (LS-035).

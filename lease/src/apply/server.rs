@@ -126,6 +126,9 @@ impl Step<'_> {
     pub(super) fn lose_life(&mut self, server: ServerId, over: bool) {
         let sessions: Vec<SessionId> = self.state.index().sessions_of(server, None).collect();
         self.doubt(&sessions);
+        for folder in self.folders_of(server) {
+            self.state.edit_firm(folder, |firm| firm.has_orphans = true);
+        }
         self.end_life(server, over);
     }
 

@@ -2,14 +2,20 @@
 //! docs/outages.md).
 
 use super::Step;
+use crate::custody::Folder;
 use crate::fencing::{Writes, WrittenOpen};
 use crate::id::{FileKey, OpenId, ServerId, SessionId};
-use crate::state::{FenceRecord, Keyed, Scope};
+use crate::state::{Custody, FenceRecord, Keyed, Scope};
 
 impl Step<'_> {
     /// Applies a server's report of one open's writes.
     pub(super) fn note_writes(&mut self, server: ServerId, WrittenOpen { file, open, session }: &WrittenOpen, reported: Writes) {
-        let Some(known) = self.state.writes_of(file, *open) else { return };
+        let Some(known) = self.state.writes_of(file, *open) else {
+            if reported == Writes::Lost {
+                self.lose_unrecorded_writes(|folder, custody| folder.key() == *file || custody.with_recorded(*open).is_some());
+            }
+            return;
+        };
         let present_session = self.state.file(file).and_then(|file| file.open(*open)?.session);
         let applies = match (known, reported) {
             // Another session may have written since the server's sync.
@@ -60,6 +66,8 @@ impl Step<'_> {
         for stream in files.flat_map(|file| self.state.index().streams_of(file)).collect::<Vec<_>>() {
             self.end_doubt(server, &stream, Writes::Lost);
         }
+        let has_orphans = |custody: &Custody| custody.firm.as_ref().is_some_and(|firm| firm.has_orphans);
+        self.lose_unrecorded_writes(|_, custody| custody.server == server && has_orphans(custody));
     }
 
     /// Marks each open as damaged that has unstored writes and is still on this fenced server.
@@ -67,6 +75,26 @@ impl Step<'_> {
         let opens = self.state.index().sessions_of(server, None).flat_map(|session| self.unstored_opens_of(session));
         for (file, open) in opens.collect::<Vec<_>>() {
             self.state.set_writes(&file, open, Writes::Lost);
+        }
+        self.lose_unrecorded_writes(|_, custody| custody.server == server);
+    }
+
+    /// Marks the unrecorded opens of the chosen custodies as damaged.
+    fn lose_unrecorded_writes(&mut self, is_chosen: impl Fn(Folder, &Custody) -> bool) {
+        let written = self.state.custodies().filter(|(_, custody)| custody.firm.is_some() && custody.allows_changes());
+        let chosen = written.filter(|(folder, custody)| is_chosen(*folder, custody)).map(|(folder, _)| folder);
+        for folder in chosen.collect::<Vec<_>>() {
+            self.state.edit_firm(folder, |firm| firm.has_lost_writes = true);
+            // Later opens under this custody would count as damaged too.
+            self.recall_folder(folder);
+        }
+    }
+
+    /// Marks an early open as damaged, if its writes were lost before the table knew the open.
+    pub(super) fn inherit_lost_writes(&mut self, folder: Folder, file: &FileKey, open: OpenId) {
+        let firm = self.state.custody_record(folder).and_then(|custody| custody.firm.as_ref());
+        if firm.is_some_and(|firm| firm.has_lost_writes) && self.state.writes_of(file, open).is_some() {
+            self.state.set_writes(file, open, Writes::Lost);
         }
     }
 }

@@ -4,6 +4,7 @@
 //! recorded. A request that the log has to decide is held back until the early answers about its file are in the log.
 
 mod answer;
+mod firm;
 mod folders;
 mod order;
 mod private;
@@ -15,6 +16,7 @@ use std::time::Duration;
 
 pub use folders::FolderStatus;
 
+use self::firm::Unreported;
 use self::folders::{Borrowed, Recalls};
 use self::order::{Requests, Subject};
 use self::private::PrivateFiles;
@@ -49,6 +51,9 @@ pub struct Custodian {
     unrecorded: BTreeSet<(Duration, OpenId)>,
     requests: Requests,
     private: PrivateFiles,
+    /// True once the server has asked for firm custody of any folder.
+    borrows_firmly: bool,
+    unreported: Unreported,
     /// When the youngest request was sent that has its answer.
     heard: Duration,
     actions: Vec<CustodyAction>,
@@ -80,6 +85,8 @@ pub struct CustodyCounts {
     pub recalls: u64,
     /// Early opens whose client it had to drop.
     pub lost: u64,
+    /// Unrecorded opens of other servers that it has given back to their clients.
+    pub reclaimed: u64,
 }
 
 /// An early open, until it is closed or left to the table.
@@ -91,12 +98,15 @@ struct Early {
     stage: Stage,
     /// Its time in [`Custodian::unrecorded`], while it is there.
     since: Duration,
-    /// When its client is dropped unless it is recorded; none once either has happened.
+    /// When its client is dropped unless it is recorded; none once either has happened. Under firm
+    /// custody the time only limits how long the server repeats a refused record.
     drop_at: Option<Duration>,
     written: bool,
     deleting: bool,
     /// Its client was told that it is closed.
     closed: bool,
+    /// The server has deleted its file, and reports that once the table has the close.
+    deleted: bool,
     /// A request waits for it to be in the log, so nothing more is answered early through it.
     awaited: bool,
     /// The server changes its name right now. The path and the folder are those from before.

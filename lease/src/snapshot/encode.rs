@@ -23,9 +23,9 @@ use crate::mutation::Mutation;
 use crate::promise::Subject;
 use crate::settings::{Settings, ShareSettings};
 use crate::state::{
-    Answer, Breaking, Client, Connection, Custody, Deleter, Deleting, File, Granted, Handle, Hold, HoldV2, Keyed, Lapses,
-    LockRecord, Locks, Meta, News, Notice, OpenRecord, Parked, Period, Promise, Replays, Returning, Server, Session, Standing,
-    Under,
+    Answer, Breaking, Client, Connection, Custody, Deleter, Deleting, File, Firm, FirmStage, Granted, Handle, Hold, HoldV2, Keyed,
+    Lapses, LockRecord, Locks, Meta, News, Notice, OpenRecord, Parked, Period, Promise, Replays, Returning, Server, Session,
+    Standing, Under,
 };
 use crate::state::{FenceRecord, FenceSlot};
 use crate::time::LogTime;
@@ -197,7 +197,7 @@ fn server(part: &Server) -> wire::Server {
     }
 }
 
-fn custody(Custody { server, incarnation, first_open, recorded, until }: &Custody) -> wire::Custody {
+fn custody(Custody { server, incarnation, first_open, recorded, until, firm }: &Custody) -> wire::Custody {
     wire::Custody {
         version: wire::VERSION,
         server: server.get(),
@@ -205,6 +205,14 @@ fn custody(Custody { server, incarnation, first_open, recorded, until }: &Custod
         first_open: first_open.get(),
         recorded: recorded.clone(),
         until: until.map(LogTime::as_millis),
+        firm: firm.clone().map(|Firm { path, for_changes, stage, has_orphans, used, has_lost_writes }| {
+            let stage = match stage {
+                FirmStage::Lent => 0,
+                FirmStage::Overdue => 1,
+                FirmStage::Ended => 2,
+            };
+            wire::Firm { path: path.to_string(), for_changes, stage, has_orphans, used, has_lost_writes }
+        }),
     }
 }
 

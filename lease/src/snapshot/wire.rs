@@ -5,6 +5,7 @@
 
 mod addresses;
 mod answer;
+mod custody;
 mod locks;
 mod parked;
 
@@ -12,6 +13,7 @@ use prost::Message;
 
 pub(super) use addresses::{Addresses, Loan};
 pub(super) use answer::{Answer, Durable, Grant, OpenedAs};
+pub(super) use custody::{Custody, Firm};
 pub(super) use locks::{Lock, NfsOwner, Range, Replays};
 pub(super) use parked::{
     App, DurableRequest, LeaseRequest, Parked, ParkedAccess, ParkedLock, ParkedNfsLock, ParkedOpen, ParkedOperation,
@@ -367,21 +369,4 @@ pub(super) struct Notice {
     pub(super) revoked: bool,
     #[prost(uint32, optional, tag = "5")]
     pub(super) epoch: Option<u32>,
-}
-
-/// A folder that is lent.
-#[derive(Clone, PartialEq, Eq, Message)]
-pub(super) struct Custody {
-    #[prost(uint32, tag = "1")]
-    pub(super) version: u32,
-    #[prost(uint64, tag = "2")]
-    pub(super) server: u64,
-    #[prost(uint64, tag = "3")]
-    pub(super) incarnation: u64,
-    #[prost(uint64, tag = "4")]
-    pub(super) first_open: u64,
-    #[prost(bytes = "vec", tag = "5")]
-    pub(super) recorded: Vec<u8>,
-    #[prost(uint64, optional, tag = "6")]
-    pub(super) until: Option<u64>,
 }

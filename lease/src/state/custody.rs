@@ -1,25 +1,22 @@
-//! The folders that are lent to servers, and the requests that have to wait for them.
+//! The folders that are lent to servers.
 
 use std::sync::Arc;
 
-use crate::command::{Access, Disposition, ForeignAccess, Open, Operation, Share};
+use crate::command::{Access, Disposition, Open, Share};
 use crate::custody::Folder;
 use crate::id::{FileId, FileKey, Incarnation, OpenId, RequestId, ServerId, VolumeId};
-use crate::intent::Intent;
-use crate::levels::{CUSTODY_SINCE, PROMISES_BESIDE_CUSTODY_SINCE};
+use crate::levels::CUSTODY_SINCE;
 use crate::limits::{LENT_FOLDERS_MAX, OPENS_PER_CUSTODY};
-use crate::mutation::Mutation;
 use crate::snapshot::{Group, RecordOf};
-use crate::state::Scope;
-use crate::state::{Deadline, File, Keyed, OpenRecord, Parked, Role, State, Waiting};
+use crate::state::{Deadline, File, Firm, FirmStage, OpenRecord, Role, Scope, State};
 use crate::time::LogTime;
 
 /// The access and share mode with which a rename enters a folder (MS-FSA 2.1.5.15.12).
-const ENTERS: (Access, Share) = (Access(Access::WRITE_DATA), Share(Share::READ | Share::WRITE));
+pub(super) const ENTERS: (Access, Share) = (Access(Access::WRITE_DATA), Share(Share::READ | Share::WRITE));
 /// FILE_READ_EA (MS-SMB2 2.2.13.1.1), which is part of GENERIC_READ.
 const READ_EA: u32 = 0x8;
 /// So many of the newest opens in a folder tell whether other servers use it. Older ones are safe, since no open file is answered early.
-const OPENS_LOOKED_AT: usize = 256;
+pub(super) const OPENS_LOOKED_AT: usize = 256;
 
 /// The custody of one folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,13 +26,24 @@ pub(crate) struct Custody {
     pub(crate) first_open: OpenId,
     /// A bit for each id from `first_open` on that was recorded: two opens with one id would corrupt the indexes.
     pub(crate) recorded: Vec<u8>,
-    /// The time at which it ends, once it is recalled.
+    /// Its next deadline, once it is recalled.
     pub(crate) until: Option<LogTime>,
+    /// None for a custody of rule level 6, which simply ends at its deadline.
+    pub(crate) firm: Option<Firm>,
 }
 
 impl Custody {
     pub(crate) fn is_of(&self, request: RequestId) -> bool {
         (self.server, self.incarnation) == (request.server, request.incarnation)
+    }
+
+    pub(crate) fn is_in(&self, stage: FirmStage) -> bool {
+        self.firm.as_ref().is_some_and(|firm| firm.stage == stage)
+    }
+
+    /// True if the server may have changed files without the table's knowledge.
+    pub(crate) fn allows_changes(&self) -> bool {
+        self.firm.as_ref().is_none_or(|firm| firm.for_changes)
     }
 
     /// Marks an id as recorded. None if it is not one of this custody, or was recorded before.
@@ -47,18 +55,6 @@ impl Custody {
         custody.recorded[byte] |= bit;
         (custody != *self).then_some(custody)
     }
-}
-
-/// The folders that have to be back before the table decides a request.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Needs {
-    volume: VolumeId,
-    /// The request does not name its file's folder, so it may be any.
-    all: bool,
-    /// Needed from other servers only: a server puts its own requests behind its early answers.
-    parents: [Option<FileId>; 2],
-    /// The request is about this folder itself.
-    itself: Option<FileId>,
 }
 
 impl Open {
@@ -90,73 +86,21 @@ fn only_lists(access: Access, share: Share, delete_on_close: bool) -> bool {
         && !delete_on_close
 }
 
-impl Needs {
-    pub(crate) fn of_file(file: &FileKey, parent: Option<FileId>) -> Needs {
-        Needs { volume: file.volume, all: parent.is_none(), parents: [parent, None], itself: None }
-    }
-
-    pub(crate) fn of_open(open: &Open) -> Needs {
-        let guards = open.guards_folder() && !Mutation::LeasesLentFolder.is_on();
-        Needs { itself: guards.then_some(open.file.file), ..Needs::of_file(&open.file, open.parent) }
-    }
-
-    /// No server answers early about a file that is open in the table, so only new names count.
-    pub(crate) fn of_operation(file: &FileKey, operation: &Operation) -> Needs {
-        let none = Needs { volume: file.volume, ..Needs::default() };
-        if Mutation::RenamesIntoLentFolder.is_on() {
-            none
-        } else if let Operation::Rename { parent, replaces, .. } = operation {
-            Needs { all: parent.is_none() && replaces.is_some(), parents: [*parent, None], itself: Some(file.file), ..none }
-        } else if let Operation::Link { parent } = operation {
-            Needs { parents: [*parent, None], ..none }
-        } else {
-            none
-        }
-    }
-
-    /// A change of attributes needs its folder only under the rules by which a custodian caches them.
-    pub(crate) fn of_access(ForeignAccess { file, parent, operation }: &ForeignAccess, rule_level: u32) -> Needs {
-        let needs = Needs::of_operation(file, operation);
-        if *operation == Operation::SetAttributes && rule_level < PROMISES_BESIDE_CUSTODY_SINCE {
-            return needs;
-        }
-        Needs { all: parent.is_none(), parents: [needs.parents[0], *parent], ..needs }
-    }
-
-    pub(crate) fn of_intent(intent: &Intent, rule_level: u32) -> Needs {
-        if intent.through.is_some() {
-            Needs::of_operation(&intent.file, &intent.operation())
-        } else {
-            Needs::of_access(&intent.access(), rule_level)
-        }
-    }
-
-    fn of_parked(line: &FileKey, parked: &Parked, rule_level: u32) -> Needs {
-        match &parked.waiting {
-            Waiting::Open(open) => Needs::of_open(open),
-            Waiting::Operation { operation, .. } => Needs::of_operation(line, operation),
-            Waiting::Access(access) => Needs::of_access(access, rule_level),
-            Waiting::NfsLock(lock) => Needs::of_file(&lock.file, None),
-            Waiting::Intent(intent) => Needs::of_intent(intent, rule_level),
-            Waiting::Lock(_) => Needs::default(),
-        }
-    }
-
-    fn has(self, Folder { volume, id }: Folder) -> bool {
-        volume == self.volume && (self.all || self.itself == Some(id) || self.parents.contains(&Some(id)))
-    }
-}
-
 impl State {
     /// The folders that are lent, each with its server.
     pub fn lent_folders(&self) -> impl ExactSizeIterator<Item = (Folder, ServerId)> {
-        self.lent.iter().map(|(folder, custody)| (*folder, custody.server))
+        let lent = self.custodies().filter(|(_, custody)| !custody.is_in(FirmStage::Ended));
+        lent.map(|(folder, custody)| (folder, custody.server)).collect::<Vec<_>>().into_iter()
     }
 
     /// True if the table would lend the folder to this server now.
     pub fn would_lend(&self, folder: Folder, server: ServerId) -> bool {
+        self.file(&folder.key()).is_none_or(|file| file.holds().is_empty()) && self.would_lend_beside_leases(folder, server)
+    }
+
+    pub(super) fn would_lend_beside_leases(&self, folder: Folder, server: ServerId) -> bool {
         let key = folder.key();
-        let guarded = |file: &File| !file.holds().is_empty() || file.tally().conflicts(ENTERS.0, ENTERS.1);
+        let guarded = |file: &File| file.tally().conflicts(ENTERS.0, ENTERS.1);
         let server_of =
             |hash, open| self.session(self.file_of_open(open, hash)?.open(open)?.session?).map(|known| known.route.server);
         self.rule_level() >= CUSTODY_SINCE
@@ -186,42 +130,24 @@ impl State {
         self.is_unused(file) && !self.others_may_cache(file, server)
     }
 
+    /// The custody of a folder that is lent now.
     pub(crate) fn custody(&self, folder: Folder) -> Option<&Custody> {
+        self.custody_record(folder).filter(|custody| !custody.is_in(FirmStage::Ended))
+    }
+
+    /// The custody of a folder, even if the table keeps it only for its orphans.
+    pub(crate) fn custody_record(&self, folder: Folder) -> Option<&Custody> {
         self.lent.get(&folder)
     }
 
+    /// All records of custody, also those that have ended.
     pub(crate) fn custodies(&self) -> impl Iterator<Item = (Folder, &Custody)> {
         self.lent.iter().map(|(folder, custody)| (*folder, custody))
     }
 
-    /// The lent folders among those that a request needs.
-    pub(crate) fn lent_among(&self, needs: Needs, asking: RequestId) -> impl Iterator<Item = (Folder, &Custody)> {
-        let lent = move |id: Option<FileId>| self.lent.get_key_value(&Folder { volume: needs.volume, id: id? });
-        let parents = needs.parents.into_iter().filter_map(lent).filter(move |(_, custody)| !custody.is_of(asking));
-        let all = self
-            .lent
-            .range(Folder { volume: needs.volume, id: FileId::default() }..)
-            .take_while(move |(folder, _)| needs.all && folder.volume == needs.volume);
-        parents.chain(lent(needs.itself)).chain(all).map(|(folder, custody)| (*folder, custody))
-    }
-
-    /// True while a parked request waits for a recalled folder.
-    pub(crate) fn awaits_folder(&self, line: &File, parked: &Parked) -> bool {
-        !self.lent.is_empty()
-            && self
-                .lent_among(Needs::of_parked(line.key(), parked, self.rule_level()), parked.request)
-                .any(|(_, custody)| custody.until.is_some())
-    }
-
-    /// The files on which a request is parked that needs this folder.
-    pub(crate) fn lines_needing(&self, folder: Folder) -> impl Iterator<Item = &FileKey> {
-        let needs = move |request: &RequestId, line: &FileKey| {
-            let parked = self.file(line).map_or(&[][..], File::parked);
-            // Each line is looked at once, with its first request.
-            parked.first().is_some_and(|first| first.request == *request)
-                && parked.iter().any(|parked| Needs::of_parked(line, parked, self.rule_level()).has(folder))
-        };
-        self.index.parked.iter().filter(move |(request, line)| needs(request, line)).map(|(_, line)| line)
+    pub(crate) fn custodies_on(&self, volume: VolumeId) -> impl Iterator<Item = (Folder, &Custody)> {
+        let from_first = self.lent.range(Folder { volume, id: FileId::default() }..);
+        from_first.take_while(move |(folder, _)| folder.volume == volume).map(|(folder, custody)| (*folder, custody))
     }
 
     /// Begins, changes or ends the custody of a folder. Returns the one before.

@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 
 use crate::command::Open;
 use crate::custody::Folder;
-use crate::id::{FileId, FileKey, RequestId, ServerId};
+use crate::id::{FileId, FileKey, RequestId, ServerId, VolumeId};
 use crate::intent::{Intent, NameChange};
 use crate::promise::Subject;
 use crate::snapshot::RecordOf;
@@ -219,8 +219,13 @@ impl State {
 
     /// Notes that the maker of a file has reported it.
     pub(crate) fn note_reported(&mut self, file: &FileKey, folder: Option<FileId>) {
-        let hash = hash_of(file, file.file);
-        if folder.is_some_and(|id| self.is_created_in(Folder::beside(file, id))) && self.reported.files.insert(hash) {
+        if folder.is_some_and(|id| self.is_created_in(Folder::beside(file, id))) {
+            self.note_reported_hash(hash_of(file, file.file));
+        }
+    }
+
+    pub(crate) fn note_reported_hash(&mut self, hash: u64) {
+        if self.reported.files.insert(hash) {
             self.reported.order.push_back(hash);
             if self.reported.order.len() > REPORTED_MAX {
                 self.reported.order.pop_front().inspect(|oldest| _ = self.reported.files.remove(oldest));
@@ -249,6 +254,11 @@ impl State {
     /// True if a file or folder, whichever of its streams the key names, has this part in an intent.
     pub(crate) fn has_role(&self, file: &FileKey, role: Role) -> bool {
         !self.intents.is_empty() && self.intents_with(hash_of(file, file.file), role).next().is_some()
+    }
+
+    /// True while a server renames any folder of the volume.
+    pub(super) fn renames_folder_on(&self, volume: VolumeId) -> bool {
+        self.has_role(&FileKey { volume, ..FileKey::default() }, Role::MovingPaths)
     }
 
     /// True if another server changes the subject of a promise right now.

@@ -34,13 +34,17 @@ pub(crate) struct LostNames {
     interrupted: VecDeque<(FileKey, LogTime)>,
 }
 
-fn hash_of(file: &FileKey, path: &str) -> u64 {
+pub(crate) fn hash_of_name(file: &FileKey, path: &str) -> u64 {
     xxh3_64_with_seed(path.as_bytes(), file.behind())
 }
 
 impl State {
     pub(crate) fn note_name_lost(&mut self, file: &FileKey, path: &str) {
-        let (LostNames { order, names, .. }, hash) = (&mut self.lost_names, hash_of(file, path));
+        self.note_lost_hash(hash_of_name(file, path));
+    }
+
+    pub(crate) fn note_lost_hash(&mut self, hash: u64) {
+        let LostNames { order, names, .. } = &mut self.lost_names;
         order.push_back(hash);
         let known = names.entry(hash).or_default();
         *known = (known.0 + 1, true);
@@ -56,7 +60,7 @@ impl State {
     }
 
     pub(crate) fn note_name_gained(&mut self, file: &FileKey, path: &str) {
-        if let Some((_, is_lost)) = self.lost_names.names.get_mut(&hash_of(file, path)) {
+        if let Some((_, is_lost)) = self.lost_names.names.get_mut(&hash_of_name(file, path)) {
             *is_lost = false;
         }
     }
@@ -94,6 +98,6 @@ impl State {
     #[doc(hidden)]
     pub fn has_lost_race(&self, intent: &Intent) -> bool {
         let takes_name = intent.asked_by.is_some() && matches!(intent.change, NameChange::Remove | NameChange::Rename(_));
-        takes_name && self.lost_names.names.get(&hash_of(&intent.file, &intent.path)).is_some_and(|(_, is_lost)| *is_lost)
+        takes_name && self.lost_names.names.get(&hash_of_name(&intent.file, &intent.path)).is_some_and(|(_, is_lost)| *is_lost)
     }
 }

@@ -11,7 +11,7 @@ use crate::mutation::PromiseMutation;
 use crate::oplock::OplockLevel;
 use crate::promise::Subject;
 use crate::snapshot::RecordOf;
-use crate::state::{Deadline, File, Keyed, OpenRecord, Parked, Server, Session, State};
+use crate::state::{Deadline, File, FirmStage, Keyed, OpenRecord, Parked, Server, Session, State};
 use crate::time::LogTime;
 
 /// A file with more opens is not promised, because the check reads each of them.
@@ -94,7 +94,7 @@ impl State {
                 || file.opens().iter().any(|open| changes(open) && is_foreign(open) && !PromiseMutation::IgnoresWriters.is_on())
         };
         // A server that has a folder in custody changes files without telling the table first.
-        let mut lent = self.lent.range(Folder { volume: subject.volume, id: FileId::default() }..);
+        let has_no_lent_folder = || self.custodies_on(subject.volume).all(|(_, custody)| custody.is_in(FirmStage::Ended));
         let is_clear_of_custody = || {
             let of_folder = folder.is_some_and(|folder| [Subject::names(folder), Subject::leases(folder)].contains(&subject));
             // A custodian's copy of the table shows either this open, or the promise that was granted before its close.
@@ -109,7 +109,7 @@ impl State {
             && !self.awaits_return(&subject.key(), None)
             // A server whose open has ended without its word may still write.
             && !self.awaits_other_life(&subject.file_key(), asking)
-            && (lent.next().is_none_or(|(folder, _)| folder.volume != subject.volume) || is_clear_of_custody())
+            && (is_clear_of_custody() || has_no_lent_folder())
             && !self.index.streams_of(subject.file_key()).any(|stream| self.file(&stream).is_some_and(is_in_use))
     }
 

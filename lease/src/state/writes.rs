@@ -37,9 +37,13 @@ impl State {
     }
 
     /// The opens of a volume that have unstored writes. The call scans every file of the table.
+    ///
+    /// An item that names a lent folder stands for all unrecorded opens in that folder.
     #[doc(hidden)]
     pub fn unstored_opens(&self, volume: VolumeId) -> Vec<WrittenOpen> {
-        let mut opens = Vec::new();
+        let lent = self.custodies_on(volume).filter(|(_, custody)| custody.firm.is_some() && custody.allows_changes());
+        let mut opens: Vec<_> =
+            lent.map(|(folder, custody)| WrittenOpen { file: folder.key(), open: custody.first_open, session: None }).collect();
         for file in self.files.iter().filter(|file| file.key().volume == volume) {
             let written = |open| WrittenOpen { file: file.key().clone(), open, session: None };
             opens.extend(self.opens_with_writes(file, Writes::Unstored).into_iter().map(written));

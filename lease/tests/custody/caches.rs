@@ -47,6 +47,7 @@ impl World {
         // Each folder lies in the next one, so that its server may have the folder above and not the folder itself.
         let above = (1..=FOLDERS).find(|id| FileId::from_u128((*id).into()) == folder).map(|id| id % FOLDERS + 1);
         let (file, parent) = file.map_or((folder, FileId::from_u128(above.unwrap_or_default().into())), |file| (file, folder));
+        self.allow_any_change(server, parent);
         self.begin_change(client, file);
         Command::ForeignAccess(ForeignAccess { file: key(file), parent: Some(parent), operation: Operation::SetAttributes })
     }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lease::limits::UNRECORDED_MAX;
 use lease::{
-    Access, Command, CustodyCommand, Effect, Entry, FileId, FileKey, NoticeNumber, OpenId, Operation, Outcome, Request, RequestId,
-    Sequence, State,
+    Access, Action, ActionEntry, Command, CustodyCommand, EarlyCommand, Effect, Entry, FileId, FileKey, NoticeNumber, OpenId,
+    Operation, Outcome, Request, RequestId, Sequence, State,
 };
 
 use crate::server::Answer;
@@ -21,6 +21,7 @@ pub(crate) struct Checker {
     requests: BTreeMap<RequestId, (Command, Vec<OpenId>)>,
     /// Files that an open has named in a folder which they had left. Custody cannot order such an open, and drops a client instead.
     pub(crate) misplaced: BTreeSet<FileKey>,
+    has_refused_key: bool,
     sequences: u64,
 }
 
@@ -32,6 +33,12 @@ struct Unrecorded {
     told: Outcome,
     /// The table as it would be if the log had decided this open and all that was done through it, and the open's id there.
     decided: Option<(State, OpenId)>,
+}
+
+impl Checker {
+    pub(crate) fn note_reclaimed(&mut self, id: OpenId) {
+        self.unrecorded.remove(&id);
+    }
 }
 
 impl World {
@@ -158,20 +165,30 @@ impl World {
         self.checker.requests.insert(RequestId { server, incarnation, sequence }, (command.clone(), closed.collect()));
     }
 
-    pub(crate) fn check_entry(&mut self, entry: &Entry, effects: &[Effect]) {
+    pub(crate) fn check_entry(&mut self, entry: &ActionEntry, effects: &[Effect]) {
+        if self.firm {
+            // A server's recorded opens end with its incarnation too, whether it knows that or not.
+            let is_current = |(id, incarnation)| self.table.is_current(id, incarnation);
+            self.checker.unrecorded.retain(|_, early| is_current(self.servers[early.server].life));
+        }
         for (id, early) in self.checker.unrecorded.iter().filter(|(id, _)| self.is_relied_on(**id)) {
             assert!(self.is_lent(early.folder, early.server), "a client relies on {id}, and its custody is over");
         }
         for effect in effects {
             let Effect::Reply { to, outcome } = effect else { continue };
-            if let Command::Custody(CustodyCommand::Record(early)) = &entry.command
-                && entry.request.is_some_and(|request| request.id == *to)
-            {
-                self.check_record(early.id, outcome);
+            match entry.request.filter(|request| request.id == *to).map(|_| &entry.action) {
+                Some(Action::Command(Command::Custody(CustodyCommand::Record(early)))) => self.check_record(early.id, outcome),
+                Some(Action::Early(EarlyCommand::Reclaim { id, open, .. })) => self.check_reclaim(*id, open, outcome),
+                Some(_) | None => {}
             }
             match (self.checker.requests.remove(to), outcome) {
                 (Some((Command::Open(open), closed)), _) => {
                     self.note_place(&open);
+                    if outcome.is_ok() {
+                        self.orphans.note_grant(&open);
+                    } else {
+                        self.orphans.note_request(open.file.file);
+                    }
                     if let Ok(Outcome::Opened { open, .. }) = outcome {
                         assert!(self.checker.ids.insert(*open), "{open} is given twice");
                     }
@@ -190,7 +207,9 @@ impl World {
     }
 
     fn check_record(&mut self, id: OpenId, answer: &Answer) {
+        self.checker.has_refused_key |= *answer == Err(lease::Rejection::KeyOnOtherFile);
         let Ok(recorded) = answer else { return self.mark("records refused") };
+        self.orphans.forget(id);
         let Some(early) = self.checker.unrecorded.remove(&id) else { return };
         self.mark("records");
         assert_eq!(*recorded, early.told, "the log records another answer");
@@ -220,7 +239,8 @@ impl World {
 
     pub(crate) fn check_drop(&mut self) {
         self.mark("clients dropped");
-        let excused = self.faulty || !self.checker.misplaced.is_empty();
+        // Under firm custody only a lease key that a client has used for two files can explain it.
+        let excused = self.faulty && !self.firm || self.checker.has_refused_key || !self.checker.misplaced.is_empty();
         assert!(excused, "a client is dropped although nothing has failed");
     }
 }

@@ -8,6 +8,7 @@
 mod caches;
 mod check;
 mod client;
+mod orphans;
 #[path = "../naive/rng.rs"]
 mod rng;
 mod server;
@@ -15,10 +16,12 @@ mod world;
 
 use std::collections::BTreeMap;
 
+#[cfg(feature = "mutations")]
+use lease::mutation::{FirmMutation, Mutation};
 use world::World;
 
 /// A run that has not met each of these proves nothing about it.
-const DEMANDED: [&str; 15] = [
+const DEMANDED: [&str; 21] = [
     "early opens",
     "early closes",
     "early renames",
@@ -34,6 +37,12 @@ const DEMANDED: [&str; 15] = [
     "private files cached",
     "promises beside another's custody",
     "early attributes",
+    "early opens beside a folder's lease",
+    "clients that leave a living server",
+    "orphans reclaimed",
+    "orphans ended by another client",
+    "reclaims that wait",
+    "marks for deletion recorded",
 ];
 
 fn setting(name: &str) -> Option<usize> {
@@ -44,7 +53,10 @@ fn setting(name: &str) -> Option<usize> {
 fn early_answers_are_those_of_the_log() {
     #[cfg(feature = "mutations")]
     if let Some(bug) = setting("CUSTODY_BUG") {
-        lease::mutation::Mutation::OF_CUSTODY[bug].choose();
+        match bug.checked_sub(Mutation::OF_CUSTODY.len()) {
+            Some(bug) => FirmMutation::ALL[bug].choose(),
+            None => Mutation::OF_CUSTODY[bug].choose(),
+        }
     }
     let (first, mut marks) = (setting("CUSTODY_FIRST_SEED").unwrap_or(0), BTreeMap::<&str, u64>::new());
     for seed in first..first + setting("CUSTODY_SEEDS").unwrap_or(150) {
@@ -61,11 +73,12 @@ fn early_answers_are_those_of_the_log() {
 #[cfg(feature = "mutations")]
 #[test]
 fn each_bug_made_on_purpose_is_found() {
-    for (number, bug) in lease::mutation::Mutation::OF_CUSTODY.into_iter().enumerate() {
+    let older = Mutation::OF_CUSTODY.iter().map(|bug| format!("{bug:?}"));
+    for (number, bug) in older.chain(FirmMutation::ALL.iter().map(|bug| format!("{bug:?}"))).enumerate() {
         let mut run = std::process::Command::new(std::env::current_exe().unwrap());
         run.args(["early_answers", "--nocapture"]).env("CUSTODY_BUG", number.to_string()).env("CUSTODY_SEEDS", "2000");
         let said = String::from_utf8(run.output().unwrap().stderr).unwrap();
-        let found = said.lines().find(|line| line.starts_with("found by")).unwrap_or_else(|| panic!("no seed finds {bug:?}"));
-        println!("{bug:?}: {found}: {}", said.lines().nth(2).unwrap_or_default());
+        let found = said.lines().find(|line| line.starts_with("found by")).unwrap_or_else(|| panic!("no seed finds {bug}"));
+        println!("{bug}: {found}: {}", said.lines().nth(2).unwrap_or_default());
     }
 }

@@ -5,8 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use lease::{
-    Command, Custodian, CustodyAction, CustodyChange, Effect, FileKey, Incarnation, NoticeNumber, Outcome, Promises, Rejection,
-    Request, RequestId, Sequence, ServerId, State, Subject,
+    Action, Command, Custodian, CustodyAction, CustodyChange, Effect, FileKey, Incarnation, NoticeNumber, Outcome, Promises,
+    Rejection, Request, RequestId, Sequence, ServerId, State, Subject,
 };
 
 use crate::world::World;
@@ -33,7 +33,7 @@ pub(crate) struct Server {
     pub(crate) deaf_until: u64,
     pub(crate) inbox: VecDeque<Delivery>,
     /// Requests without an answer, with the time at which they were made.
-    pending: BTreeMap<Sequence, (Command, Duration)>,
+    pending: BTreeMap<Sequence, (Action, Duration)>,
     sequences: u64,
     notices_seen: NoticeNumber,
     tick_at: Option<Duration>,
@@ -76,11 +76,16 @@ impl World {
         server.copy.get_or_insert_with(|| (self.index, Rc::clone(&self.table))).clone()
     }
 
-    pub(crate) fn ask(&mut self, server: usize, command: Command) -> Sequence {
+    pub(crate) fn ask(&mut self, server: usize, command: impl Into<Action>) -> Sequence {
+        let command = command.into();
         let (now, own) = (self.clock(), &mut self.servers[server]);
         own.sequences += 1;
         let sequence = Sequence::new(own.sequences);
-        let admitted = own.custodian.admit(sequence, &command);
+        let admitted = if let Action::Command(command) = &command {
+            own.custodian.admit(sequence, command)
+        } else {
+            matches!(&command, Action::Early(command) if own.custodian.admit_early(sequence, command))
+        };
         own.pending.insert(sequence, (command, now));
         if admitted {
             self.send(server, sequence);
@@ -120,6 +125,9 @@ impl World {
         }
         if self.now.is_multiple_of(4) {
             self.read_caches(server);
+        }
+        if let Some(report) = self.servers[server].custodian.take_report() {
+            self.ask(server, Action::Early(report));
         }
         for action in self.servers[server].custodian.actions() {
             match action {
@@ -175,12 +183,16 @@ impl World {
         }
         own.custodian.answered(sequence, sent, index, &answer);
         own.promises.answered(index, sequence, sent, now);
-        if matches!(command, Command::StartServer { .. }) {
+        if matches!(command, Action::Command(Command::StartServer { .. })) {
             own.serves = true;
             self.ask(server, Command::AcceptFreeUse);
         }
         if let Some(client) = self.clients.iter().position(|client| (client.server, client.awaits) == (server, Some(sequence))) {
-            self.hear(client, &command, answer);
+            if let Action::Command(command) = &command {
+                self.hear(client, command, answer);
+            } else if let Action::Early(command) = command {
+                self.hear_early(client, command, &answer);
+            }
         } else if answer == Ok(Outcome::Closed { delete: true }) {
             self.attach_again(server);
         }

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use lease::{Command, Entry, FileId, FileKey, LogTime, RULE_LEVEL, Request, State};
+use lease::{Action, ActionEntry, Command, FIRM_CUSTODY_SINCE, FileId, FileKey, LogTime, RULE_LEVEL, Request, State};
 
 use crate::caches::Versions;
 use crate::check::Checker;
 use crate::client::Client;
+use crate::orphans::Orphans;
 use crate::rng::Rng;
 use crate::server::{Delivery, Server};
 
@@ -20,6 +21,7 @@ pub(crate) const SERVERS: u64 = 3;
 /// Their ids are 1 to 3, and they lie in folder 4.
 pub(crate) const FOLDERS: u64 = 3;
 
+#[expect(clippy::struct_excessive_bools, reason = "a seed chooses each on its own")]
 pub(crate) struct World {
     pub(crate) dice: Rng,
     pub(crate) now: u64,
@@ -30,11 +32,14 @@ pub(crate) struct World {
     pub(crate) brisk: bool,
     /// The servers ask for promises.
     pub(crate) caching: bool,
+    /// The cluster has the rules of firm custody.
+    pub(crate) firm: bool,
+    pub(crate) orphans: Orphans,
     pub(crate) versions: Versions,
     pub(crate) table: Rc<State>,
     pub(crate) index: u64,
     /// Requests by the time at which they reach the log.
-    underway: BTreeMap<u64, Vec<(Request, Command)>>,
+    underway: BTreeMap<u64, Vec<(Request, Action)>>,
     /// There is no leader until then, and log time stands still.
     leaderless_until: u64,
     log_time: u64,
@@ -59,6 +64,8 @@ impl World {
             straying: [0, 3, 10, 40][usize::try_from(dice.below(4)).expect("below four")],
             brisk: dice.percent(15),
             caching: dice.percent(50),
+            firm: !seed.is_multiple_of(3),
+            orphans: Orphans::default(),
             versions: Versions::default(),
             clients: (0..2 + dice.below(4)).map(Client::new).collect(),
             dice,
@@ -84,7 +91,7 @@ impl World {
     }
 
     pub(crate) fn run(mut self) -> BTreeMap<&'static str, u64> {
-        self.apply(None, Command::RaiseRules { level: RULE_LEVEL });
+        self.apply(None, Command::RaiseRules { level: if self.firm { RULE_LEVEL } else { FIRM_CUSTODY_SINCE - 1 } });
         (1..=SERVERS).for_each(|id| self.start_server(id));
         while self.now < WORK || !self.is_settled() {
             assert!(self.now < END, "something is left: {:?}", self.table.counts());
@@ -105,7 +112,11 @@ impl World {
     fn is_settled(&self) -> bool {
         self.table.lent_folders().len() == 0 && self.clients.iter().all(Client::is_done) && {
             let counts = self.table.counts();
-            counts.opens + counts.parked + self.table.deleting() == 0
+            // A reclaimed open waits for minutes if its client does not reconnect it again.
+            let waiting: Vec<_> =
+                self.table.opens().filter(|open| self.orphans.is_reclaimed(open.id) && open.session.is_none()).collect();
+            let marked = waiting.iter().filter(|open| self.table.deletes(&open.file)).count();
+            counts.opens == waiting.len() && counts.parked == 0 && self.table.deleting() <= marked
         }
     }
 
@@ -137,7 +148,7 @@ impl World {
     }
 
     /// Requests overtake each other, and some arrive twice.
-    pub(crate) fn transmit(&mut self, server: usize, request: Request, command: &Command) {
+    pub(crate) fn transmit(&mut self, server: usize, request: Request, command: &Action) {
         for _ in 0..=u8::from(self.faulty && self.dice.percent(3)) {
             let longest = if self.faulty && self.dice.percent(3) { 200 } else { 4 };
             let at = self.now.max(self.servers[server].mute_until) + 1 + self.dice.below(longest);
@@ -160,10 +171,10 @@ impl World {
         }
     }
 
-    fn apply(&mut self, request: Option<Request>, command: Command) {
-        let entry = Entry { at: LogTime::from_millis(self.log_time), request, command };
+    fn apply(&mut self, request: Option<Request>, action: impl Into<Action>) {
+        let entry = ActionEntry::new(LogTime::from_millis(self.log_time), request, action.into());
         let table = Rc::make_mut(&mut self.table);
-        let effects = table.apply(&entry);
+        let effects = table.apply_action(&entry);
         drop(table.take_touched());
         self.index += 1;
         self.check_entry(&entry, &effects);

@@ -31,11 +31,6 @@ pub(super) struct Wish {
     pub(super) share: u64,
 }
 
-/// True if the keys of a share allow delegations. The table does not see at once what a node does with early answers.
-fn allows_delegations(share: &files::ShareSpec) -> bool {
-    share.nfs_delegations && !share.early_answers
-}
-
 impl Compound {
     /// Decides whether an operation should get a delegation. [`end_wish`](Self::end_wish) has to follow.
     pub(super) fn begin_wish(&self, operation: &Operation, share: &Share) -> Option<Wish> {
@@ -45,7 +40,8 @@ impl Compound {
         let is_wanted = want < WANT_NONE && (want != WANT_READ || kind == Delegation::Read) && open.deny == 0;
         // Most new files are written once, so the return of a delegation would cost more than it saves.
         let is_useful = open.claim == Claim::Plain && (want != 0 || !open.create.as_ref().is_some_and(|how| how.guarded));
-        if !(is_wanted && is_useful && allows_delegations(&config) && self.life.service.has_delegations() && session.back.is_up()) {
+        let is_allowed = config.nfs_delegations && !self.life.service.has_expiring_custody(&config);
+        if !(is_wanted && is_useful && is_allowed && self.life.service.has_delegations() && session.back.is_up()) {
             return None;
         }
         let (other, delegations) = (StateId::of_delegation(session.client.id), &mut session.client.states.lock().delegations);

@@ -96,7 +96,7 @@ impl Draft {
         for share in written {
             if share.flag("early_answers") && share.flag("continuously_available") {
                 return Err(Refusal::Invalid(format!(
-                    "{share} has both early_answers and continuously_available, but an early answer can be lost with its node"
+                    "{share} has both early_answers and continuously_available, but a persistent handle always waits for the log"
                 )));
             }
             self.check_permissions(&share)?;

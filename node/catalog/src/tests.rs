@@ -180,7 +180,7 @@ fn a_wrong_change_is_refused_with_its_cause() {
         ("share set büro encrypt=maybe", "true or false"),
         ("share set büro encrypt+=true", "no list"),
         ("share set büro hosts=pc7", "host names do not work"),
-        ("share set büro early_answers=on continuously_available=on", "can be lost"),
+        ("share set büro early_answers=on continuously_available=on", "always waits for the log"),
         ("share remove c", "has no share 'c'"),
         ("user add staff", "name of group"),
         ("user add a/b", "no SMB client allows"),

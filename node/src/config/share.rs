@@ -231,7 +231,7 @@ pub(super) fn shares(written: Vec<Share>) -> Result<BTreeMap<ShareId, NamedShare
         }
         if share.settings.continuously_available && share.served.as_ref().is_some_and(|served| served.early_answers) {
             return refuse(format!(
-                "share '{name}' has both early_answers and continuously_available, but an early answer can be lost with its node: \
+                "share '{name}' has both early_answers and continuously_available, but a persistent handle always waits for the log: \
                  set early_answers = false"
             ));
         }

@@ -7,6 +7,7 @@ mod action;
 mod address;
 mod command;
 mod custody;
+mod early;
 mod foreign;
 mod handle;
 mod lock;

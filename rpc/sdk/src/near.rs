@@ -10,7 +10,7 @@ use tonic::Status;
 use crate::proto::v1 as pb;
 
 /// Messages of the SMB server to its node.
-pub type Requests = BoxStream<'static, Result<pb::AttachWithIntentsRequest, Status>>;
+pub type Requests = BoxStream<'static, Result<pb::AttachWithActionsRequest, Status>>;
 /// Messages of the node to the SMB server.
 pub type Responses = BoxStream<'static, Result<pb::AttachResponse, Status>>;
 

@@ -1,6 +1,7 @@
-//! A request of either kind, in the words of the protocol files.
+//! A request of any kind, in the words of the protocol files.
 
 use crate::proto::v1 as pb;
+use crate::proto::v1::action_request::Command as ActionWire;
 use crate::proto::v1::intent_request::Command as IntentWire;
 use crate::proto::v1::request::Command as Wire;
 
@@ -9,9 +10,28 @@ use crate::proto::v1::request::Command as Wire;
 pub(crate) enum Outgoing {
     Command(Wire),
     Intent(IntentWire),
+    Action(ActionWire),
+}
+
+/// The kinds of stream to a node, oldest first. Each carries the requests of the older kinds too.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum StreamKind {
+    #[default]
+    Commands,
+    Intents,
+    Actions,
 }
 
 impl Outgoing {
+    /// The oldest kind of stream that carries this request.
+    pub(crate) fn stream_kind(&self) -> StreamKind {
+        match self {
+            Outgoing::Command(_) => StreamKind::Commands,
+            Outgoing::Intent(_) => StreamKind::Intents,
+            Outgoing::Action(_) => StreamKind::Actions,
+        }
+    }
+
     pub(crate) fn command(&self) -> Option<&Wire> {
         if let Outgoing::Command(command) = self { Some(command) } else { None }
     }
@@ -20,6 +40,7 @@ impl Outgoing {
         match self {
             Outgoing::Command(command) => command.encoded_len(),
             Outgoing::Intent(command) => command.encoded_len(),
+            Outgoing::Action(command) => command.encoded_len(),
         }
     }
 
@@ -29,12 +50,13 @@ impl Outgoing {
     }
 
     /// Appends it to a message.
-    pub(crate) fn append_to(&self, sequence: u64, message: &mut pb::AttachWithIntentsRequest) {
+    pub(crate) fn append_to(&self, sequence: u64, message: &mut pb::AttachWithActionsRequest) {
         match self.clone() {
             Outgoing::Command(command) => {
                 message.message.get_or_insert_default().requests.push(pb::Request { sequence, command: Some(command) });
             }
             Outgoing::Intent(command) => message.intents.push(pb::IntentRequest { sequence, command: Some(command) }),
+            Outgoing::Action(command) => message.actions.push(pb::ActionRequest { sequence, command: Some(command) }),
         }
     }
 }

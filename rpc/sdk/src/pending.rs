@@ -149,9 +149,9 @@ impl Table {
     }
 
     /// Takes what has to be sent now, for one message: at most so many, and none after the message has [`FULL`] bytes.
-    pub(super) fn take_unsent(&mut self, max: usize, now: Instant) -> pb::AttachWithIntentsRequest {
+    pub(super) fn take_unsent(&mut self, max: usize, now: Instant) -> pb::AttachWithActionsRequest {
         self.end_lingering();
-        let (mut message, mut count) = (pb::AttachWithIntentsRequest::default(), 0);
+        let (mut message, mut count) = (pb::AttachWithActionsRequest::default(), 0);
         let end = self.window_end();
         let mut bytes = 0;
         while count < max

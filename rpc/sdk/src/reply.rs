@@ -38,7 +38,7 @@ impl Reply {
                 let Outcome::Opened { open, .. } = outcome else { return None };
                 Some(Wire::Close(pb::Close { session: *session, open: open.get() }).into())
             }
-            Outgoing::Intent(_) => None,
+            Outgoing::Intent(_) | Outgoing::Action(_) => None,
         });
         Reply { grant: back.map(|back| Grant { back: Some(back), returns: returns.clone() }), answer }
     }

@@ -22,7 +22,7 @@ use super::options::ServerOptions;
 use super::pending::{Asker, Table};
 use super::reply::Reply;
 use super::{Attached, CallError, ClientError};
-use crate::outgoing::Outgoing;
+use crate::outgoing::{Outgoing, StreamKind};
 use crate::proto::v1 as pb;
 use crate::proto::v1::request::Command as Wire;
 
@@ -54,6 +54,8 @@ pub(super) enum Order {
     AskLater { sequence: u64, command: Outgoing, asker: Asker },
     /// Everything that is owed, again.
     FetchOwed,
+    /// The custodian has an action that must not wait for its next tick.
+    ServeCustodian,
     /// Another node.
     MoveTo { address: String, done: oneshot::Sender<Result<(), ClientError>> },
 }
@@ -104,10 +106,10 @@ pub(super) struct Session {
     custody_at: Option<Instant>,
     /// The table knows that this server knows what free use is.
     uses_freely: bool,
-    intents: requests::Intents,
+    stream_kinds: requests::StreamKinds,
     link: Link,
     trouble: Trouble,
-    outbound: Option<mpsc::Sender<pb::AttachWithIntentsRequest>>,
+    outbound: Option<mpsc::Sender<pb::AttachWithActionsRequest>>,
     last_message: Instant,
     silence: Duration,
     /// Set once the life has begun; the fence holds from then on.
@@ -135,7 +137,13 @@ impl Session {
         let Ends { orders, notices, fence, attached, sequences, free, custodian, trouble } = ends;
         let now = Instant::now();
         let (returns, returned) = mpsc::channel(OPENS_PENDING_MAX);
-        let who = Who { server: options.server, incarnation, seen_index: 0, dialer: options.dialer.clone(), uses_intents: false };
+        let who = Who {
+            server: options.server,
+            incarnation,
+            seen_index: 0,
+            dialer: options.dialer.clone(),
+            stream_kind: StreamKind::Commands,
+        };
         Session {
             link: Link::search(who, options.endpoints.clone(), &trouble),
             trouble,
@@ -155,7 +163,7 @@ impl Session {
             custodian,
             custody_at: None,
             uses_freely: false,
-            intents: requests::Intents::default(),
+            stream_kinds: requests::StreamKinds::default(),
             outbound: None,
             last_message: now,
             silence: SILENCE_MIN,
@@ -233,6 +241,8 @@ impl Session {
                 self.take_request(sequence, command, asker);
                 self.table.linger(sequence, Instant::now());
             }
+            // This order only wakes the loop, which calls `serve_custodian`.
+            Order::ServeCustodian => {}
             Order::FetchOwed => self.search("reattaching to fetch missed notices", true),
             Order::MoveTo { address, done } => {
                 if !self.options.endpoints.contains(&address) {
@@ -314,7 +324,7 @@ impl Session {
     /// Looks for a node: the one it is attached to last, or first if it is not to blame.
     fn search(&mut self, why: &str, same_first: bool) {
         let current = self.attached.borrow().as_ref().map(|attached| attached.address.clone());
-        self.intents.are_carried = false;
+        self.stream_kinds.attached = StreamKind::Commands;
         if self.outbound.take().is_some() {
             tracing::info!(server = %self.options.server, reason = why, "detached");
             self.attached.send_replace(None);
@@ -333,15 +343,15 @@ impl Session {
             incarnation: self.incarnation,
             seen_index: self.seen_index,
             dialer: dialer.clone(),
-            uses_intents: self.intents.are_used,
+            stream_kind: self.stream_kinds.needed,
         };
         self.link = Link::search(who, addresses, &self.trouble);
     }
 
     /// A node attached the server.
     fn on_up(&mut self, up: Up) {
-        let Up { outbound, has_intents, inbound, attached } = up;
-        self.intents.are_carried = has_intents;
+        let Up { outbound, kind, inbound, attached } = up;
+        self.stream_kinds.attached = kind;
         tracing::info!(server = %self.options.server, node = %attached.node, address = attached.address, "attached");
         let now = Instant::now();
         let problem = self.trouble.last();
@@ -364,7 +374,7 @@ impl Session {
 }
 
 /// Waits until there is something to send, and room for it.
-async fn has_room(outbound: Option<&mpsc::Sender<pb::AttachWithIntentsRequest>>, wanted: bool) {
+async fn has_room(outbound: Option<&mpsc::Sender<pb::AttachWithActionsRequest>>, wanted: bool) {
     match outbound {
         Some(outbound) if wanted && outbound.reserve().await.is_ok() => {}
         // Nothing to send, or nowhere: another branch changes that.

@@ -41,6 +41,7 @@ fn is_served(listener: Listener, service: &str, call: &str) -> bool {
             Listener::Operators,
             "tenure.v1.LeaseService"
             | "tenure.v1.IntentService"
+            | "tenure.v1.ActionService"
             | "tenure.v1.MemberService"
             | "tenure.v1.RateService"
             | "tenure.v1.BudgetService"
@@ -114,7 +115,9 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.v1.FileServerService" => matches!(call, "CloseOpen" | "TakeSnapshot") && role == Role::Admin,
         "tenure.v1.MembershipService" => call == "SetMemberAddress" && role == Role::Admin,
         // A node enters in the log whatever it wants; that of its SMB front end needs no certificate of its own.
-        "tenure.v1.LeaseService" | "tenure.v1.IntentService" => matches!(role, Role::Server(_) | Role::Node(_)),
+        "tenure.v1.LeaseService" | "tenure.v1.IntentService" | "tenure.v1.ActionService" => {
+            matches!(role, Role::Server(_) | Role::Node(_))
+        }
         "tenure.v1.FileService" => call == "FindFile" && matches!(role, Role::Admin | Role::Viewer),
         // Nodes ask each other who they are before there is a cluster.
         "tenure.v1.AdminService" if call == "Status" => true,

@@ -83,8 +83,26 @@ impl pb::intent_service_server::IntentService for Leases {
         &self,
         request: tonic::Request<tonic::Streaming<pb::AttachWithIntentsRequest>>,
     ) -> Result<tonic::Response<Self::AttachWithIntentsStream>, Status> {
-        let responses = self.attach_server(request.into_inner().boxed()).await?;
+        let wrapped = |pb::AttachWithIntentsRequest { message, intents }| pb::AttachWithActionsRequest {
+            message,
+            intents,
+            actions: Vec::new(),
+        };
+        let responses = self.attach_server(request.into_inner().map_ok(wrapped).boxed()).await?;
         Ok(tonic::Response::new(responses.map_ok(|message| pb::AttachWithIntentsResponse { message: Some(message) }).boxed()))
+    }
+}
+
+#[tonic::async_trait]
+impl pb::action_service_server::ActionService for Leases {
+    type AttachWithActionsStream = BoxStream<'static, Result<pb::AttachWithActionsResponse, Status>>;
+
+    async fn attach_with_actions(
+        &self,
+        request: tonic::Request<tonic::Streaming<pb::AttachWithActionsRequest>>,
+    ) -> Result<tonic::Response<Self::AttachWithActionsStream>, Status> {
+        let responses = self.attach_server(request.into_inner().boxed()).await?;
+        Ok(tonic::Response::new(responses.map_ok(|message| pb::AttachWithActionsResponse { message: Some(message) }).boxed()))
     }
 }
 
@@ -110,7 +128,7 @@ impl Stream {
     async fn serve(
         self,
         greeting: pb::Attached,
-        first: pb::AttachWithIntentsRequest,
+        first: pb::AttachWithActionsRequest,
         inbound: Requests,
         shutdown: CancellationToken,
         mut drain: watch::Receiver<bool>,
@@ -132,7 +150,7 @@ impl Stream {
     }
 
     /// Moves messages both ways.
-    async fn pump(&self, greeting: pb::Attached, first: pb::AttachWithIntentsRequest, mut inbound: Requests) -> Ended {
+    async fn pump(&self, greeting: pb::Attached, first: pb::AttachWithActionsRequest, mut inbound: Requests) -> Ended {
         let greeting = self.response(Some(greeting), Vec::new());
         if let Err(ended) = self.send(greeting).await {
             return ended;
@@ -160,12 +178,15 @@ impl Stream {
     }
 
     /// Takes one message of requests.
-    async fn receive(&self, pb::AttachWithIntentsRequest { message, intents }: pb::AttachWithIntentsRequest) -> Result<(), Ended> {
+    async fn receive(
+        &self,
+        pb::AttachWithActionsRequest { message, intents, actions }: pb::AttachWithActionsRequest,
+    ) -> Result<(), Ended> {
         let pb::AttachRequest { attach, floor, notices_seen, requests } = message.unwrap_or_default();
         if attach.is_some() {
             return Err(Some(Status::invalid_argument("attach: is allowed in the first message only")));
         }
-        let count = requests.len() + intents.len();
+        let count = requests.len() + intents.len() + actions.len();
         if count > REQUESTS_PER_MESSAGE_MAX {
             let problem = format!("requests: at most {REQUESTS_PER_MESSAGE_MAX} in a message, got {count}");
             return Err(Some(Status::invalid_argument(problem)));
@@ -175,13 +196,15 @@ impl Stream {
         let commands =
             requests.iter().map(|asked| (asked.sequence, convert::command_from(asked.command.as_ref()).map(Action::from)));
         let of_names = intents.iter().map(|asked| (asked.sequence, convert::action_from(asked.command.as_ref())));
-        for (sequence, action) in commands.chain(of_names) {
+        let early =
+            actions.iter().map(|asked| (asked.sequence, convert::early_command_from(asked.command.as_ref()).map(Action::Early)));
+        for (sequence, action) in commands.chain(of_names).chain(early) {
             match self.checked(sequence, action, (floor, notices_seen)) {
                 Ok(pair) => accepted.push(pair),
                 Err(bad) => failures.push(convert::failure(sequence, pb::FailureReason::Invalid, bad.to_string())),
             }
         }
-        if !intents.is_empty() {
+        if count > requests.len() {
             accepted.sort_by_key(|(request, _)| request.id.sequence);
         }
         self.stopwatch.start(&accepted);

@@ -115,7 +115,7 @@ impl pb::lease_service_server::LeaseService for Leases {
     type AttachStream = ReceiverStream<Result<pb::AttachResponse, Status>>;
 
     async fn attach(&self, request: Request<Streaming<pb::AttachRequest>>) -> Result<Response<Self::AttachStream>, Status> {
-        let wrapped = |message| pb::AttachWithIntentsRequest { message: Some(message), intents: Vec::new() };
+        let wrapped = |message| pb::AttachWithActionsRequest { message: Some(message), intents: Vec::new(), actions: Vec::new() };
         self.attach_server(request.into_inner().map(move |message| message.map(wrapped)).boxed()).await.map(Response::new)
     }
 

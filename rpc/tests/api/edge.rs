@@ -285,6 +285,7 @@ async fn reflection_lists_every_service() {
         "grpc.health.v1.Health",
         "grpc.reflection.v1.ServerReflection",
         "tenure.peer.v1.PeerService",
+        "tenure.v1.ActionService",
         "tenure.v1.AdminService",
         "tenure.v1.BudgetService",
         "tenure.v1.CatalogService",

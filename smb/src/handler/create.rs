@@ -40,11 +40,7 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
     }
     let query = ServerQuery::find(&request.contexts).map_err(malformed)?;
     let created = match reconnect::wanted(context, &request)? {
-        Some(again) => {
-            context.begin_opening(again.lease.map(|lease| lease.key))?;
-            // The open is as durable as it was, which is not said again (observed; MS-SMB2 leaves it to the server).
-            Created { durable: None, ..share.reconnect(&mut context.caller()?, again).await.map_err(status)? }
-        }
+        Some(again) => reconnect::answer(context, share, &request, again).await?,
         None => open(context, share, &request).await?,
     };
     let open = Open::new(Arc::clone(&created.open), tree.id, context.header.channel_sequence());

@@ -49,7 +49,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         codes::PIPE_WAIT => return Err(NtStatus::OBJECT_NAME_NOT_FOUND),
         _ => {
             let open = context.open(request.file_id)?;
-            (of_open(context, &open, &request).await?, context.identity().file_id(open.id))
+            (of_open(context, &open, &request).await?, context.identity().sealed_id(open.id, open.seal))
         }
     };
     if output.bytes.len() as u64 > u64::from(request.max_output) {

@@ -10,6 +10,7 @@ use crate::custody::{EarlyGrant, Folder};
 use crate::id::{FileId, FileKey, OpenId, SessionId};
 use crate::intent::{Intent, NameChange};
 use crate::limits::PATH_BYTES_MAX;
+use crate::mutation::FirmMutation;
 use crate::outcome::Outcome;
 
 impl Custodian {
@@ -27,8 +28,16 @@ impl Custodian {
             return None;
         }
         subjects.extend(guarded.map(Subject::Folder));
-        let Borrowed::Held { ids, .. } = self.folders.get_mut(&grant.folder)? else { return None };
+        let Borrowed::Held { ids, sealed_for, .. } = self.folders.get_mut(&grant.folder)? else { return None };
         let id = OpenId::new(ids.next()?);
+        // Another client may have missed the answer to its CLOSE. After a failover it could reclaim
+        // that open first, and this client would lose its own.
+        if grant.sealer.is_some() && *sealed_for.entry(grant.open.file.file).or_insert(grant.client) != grant.client {
+            return None;
+        }
+        if grant.open.created {
+            self.note_made(&grant.open.file);
+        }
         subjects.extend(owners.into_iter().chain([Subject::Open(id), Subject::Folder(grant.folder)]));
         self.about.extend(subjects.iter().map(|subject| (*subject, id)));
         self.unrecorded.insert((now, id));
@@ -46,6 +55,7 @@ impl Custodian {
             written: false,
             deleting: false,
             closed: false,
+            deleted: false,
             awaited: false,
             changing: None,
         };
@@ -93,7 +103,7 @@ impl Custodian {
     /// True if a file is marked for deletion by an early answer.
     pub fn deletes(&self, file: &FileKey) -> bool {
         let mut opens = self.opens_about(Subject::File(file.file)).map(|id| &self.opens[&id]);
-        opens.any(|early| early.grant.open.file == *file && (early.deleting || early.closed && early.deletes()))
+        opens.any(|early| early.grant.open.file == *file && !early.deleted && (early.deleting || early.closed && early.deletes()))
     }
 
     /// Answers an operation, a close, the report of a deletion, or a change of attributes without an open.
@@ -110,16 +120,31 @@ impl Custodian {
                 self.operate(*open, operation, now).then_some(Outcome::Clear)
             }
             Command::Close { session, open } => self.close(*session, *open, now),
-            Command::Deleted { file } => {
-                let id = self.opens_about(Subject::File(file.file)).find(|id| self.is_unsent(*id) && self.opens[id].closed)?;
-                self.deletes(file).then(|| self.forget(id)).map(|()| Outcome::Deleted)
-            }
-            // The table would only recall promises, and break leases on the folder. A lent folder has no leases.
+            Command::Deleted { file } => self.note_deleted(file),
+            // The table would only recall promises, and break leases on the folder.
             Command::ForeignAccess(ForeignAccess { file, parent: Some(parent), operation: Operation::SetAttributes }) => {
-                (self.uses(Folder::beside(file, *parent), now) && self.caches_alone(file, now)).then_some(Outcome::Clear)
+                let folder = Folder::beside(file, *parent);
+                let is_early = self.allows_any_change(folder) && self.uses(folder, now) && self.caches_alone(file, now);
+                // A server reports a new file in this way too, if the table knows no open of it.
+                is_early.then(|| self.note_made(file)).map(|()| Outcome::Clear)
             }
             _ => None,
         }
+    }
+
+    fn note_deleted(&mut self, file: &FileKey) -> Option<Outcome> {
+        let id = self.opens_about(Subject::File(file.file)).find(|id| self.opens[id].closed).filter(|_| self.deletes(file))?;
+        let early = self.opens.get_mut(&id)?;
+        if early.stage == Stage::Unsent {
+            let name = Arc::clone(&early.grant.open.name);
+            self.note_name_change(file, &name, None);
+            self.forget(id);
+        } else if early.stage == Stage::Recorded && early.grant.is_firm {
+            early.deleted = true;
+        } else {
+            return None;
+        }
+        Some(Outcome::Deleted)
     }
 
     /// Answers a rename or a link, as an intent does. Until [`end_change`](Custodian::end_change) the server does not record the open,
@@ -143,10 +168,16 @@ impl Custodian {
     #[doc(hidden)]
     pub fn end_change(&mut self, id: OpenId, done: bool) {
         let Some(early) = self.opens.get_mut(&id) else { return };
-        if let Some(before) = early.changing.take().filter(|_| !done) {
-            (early.grant.open.name, early.grant.open.parent) = before;
+        let (open, is_awaited) = (&mut early.grant.open, early.awaited);
+        match early.changing.take() {
+            Some(before) if !done => (open.name, open.parent) = before,
+            Some((old, _)) => {
+                let (file, new) = (open.file.clone(), Arc::clone(&open.name));
+                self.note_name_change(&file, &old, Some(&new));
+            }
+            None => {}
         }
-        if early.awaited {
+        if is_awaited {
             self.advance(id);
         }
     }
@@ -164,7 +195,11 @@ impl Custodian {
     fn operate(&mut self, id: OpenId, operation: &Operation, now: Duration) -> bool {
         let Some(early) = self.opens.get_mut(&id) else { return false };
         let (unsent, file) = (early.stage == Stage::Unsent, early.grant.open.file.clone());
+        // A client reclaims an open by its first name, and needs its rights again for that.
+        let is_sealed = early.grant.sealer.is_some() && !FirmMutation::RenamesThroughOrphan.is_on();
         match operation {
+            _ if early.grant.is_firm && !early.grant.open.may_change() && !matches!(operation, Operation::Read { .. }) => false,
+            Operation::Rename { .. } | Operation::Link { .. } | Operation::SetSecurity if is_sealed => false,
             // The folder may have other opens.
             _ if early.grant.open.only_lists() => *operation == Operation::SetAttributes && self.caches_alone(&file, now),
             // Once the open is recorded, the table promises free use instead.
@@ -178,6 +213,7 @@ impl Custodian {
                 early.deleting = *delete;
                 true
             }
+            Operation::Dispose { delete: true } if early.grant.is_firm => early.deletes(),
             Operation::Rename { name, parent, replaces } if unsent => self.rename(id, name, (*parent, *replaces), now),
             Operation::Link { parent } => {
                 self.private.remove(file.file);
@@ -194,8 +230,12 @@ impl Custodian {
         let two_folders = open.parent == Some(folder.id) || open.parent == Some(target.id);
         let moved = (target != *folder).then_some(open.file.file);
         let replaceable = replaces.is_none_or(|file| self.about.contains(&(Subject::File(file), id)));
-        if open.directory || name.len() > PATH_BYTES_MAX || !two_folders || !replaceable || !self.uses(target, now) {
+        let may_enter = two_folders && (moved.is_none() || self.allows_any_change(target));
+        if open.directory || name.len() > PATH_BYTES_MAX || !may_enter || !replaceable || !self.uses(target, now) {
             return false;
+        }
+        if let Some(file) = replaces {
+            self.note_name_change(&FileKey { file, ..target.key() }, name, None);
         }
         for file in replaces.into_iter().chain(moved) {
             self.private.remove(file);
@@ -208,9 +248,10 @@ impl Custodian {
     }
 
     fn close(&mut self, session: SessionId, id: OpenId, now: Duration) -> Option<Outcome> {
-        let early = self
-            .usable(session, id, now)
-            .filter(|early| early.changing.is_none() && (early.stage == Stage::Unsent || !early.deletes()))?;
+        // Under firm custody any further open of the file waits until the table has this close.
+        let may_delete = |early: &Early| early.stage == Stage::Unsent || early.stage == Stage::Recorded && early.grant.is_firm;
+        let early =
+            self.usable(session, id, now).filter(|early| early.changing.is_none() && (!early.deletes() || may_delete(early)))?;
         let delete = early.deletes();
         early.closed = true;
         match early.stage {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::{Custodian, Subject};
 use crate::command::Command;
 use crate::custody::{CustodyChange, CustodyCommand, Folder};
+use crate::id::{ClientGuid, FileId};
 use crate::limits::{LENT_FOLDERS_MAX, OPENS_PER_CUSTODY};
 use crate::mutation::Mutation;
 
@@ -34,6 +35,10 @@ pub(super) enum Borrowed {
         index: u64,
         ids: Range<u64>,
         used: Duration,
+        /// See [`Custodian::allow_any_change`].
+        allows_any_change: bool,
+        /// The client that has got a seal for each file.
+        sealed_for: BTreeMap<FileId, ClientGuid>,
     },
     /// Its early answers are on their way to the log.
     Recalled,
@@ -81,9 +86,13 @@ impl Custodian {
         match change {
             CustodyChange::Lent { first_open } => {
                 let ids = first_open.get()..first_open.get().saturating_add(OPENS_PER_CUSTODY);
+                let held =
+                    Borrowed::Held { index, ids, used: now, allows_any_change: !self.borrows_firmly, sealed_for: BTreeMap::new() };
                 // If an earlier custody of it is being returned, that ends this one too.
-                self.folders.entry(folder).or_insert(Borrowed::Held { index, ids, used: now });
+                self.folders.entry(folder).or_insert(held);
             }
+            // The table repeats the recall of a firm custody.
+            CustodyChange::Recalled if self.borrows_firmly && matches!(self.folders.get(&folder), Some(Borrowed::Recalled)) => {}
             CustodyChange::Recalled => {
                 self.counts.recalls += 1;
                 self.recalls.note(folder, now);
@@ -126,6 +135,7 @@ impl Custodian {
         let recorded = || self.opens_about(Subject::Folder(folder)).next().is_none() || Mutation::ReturnsBeforeRecording.is_on();
         if matches!(self.folders.get(&folder), Some(Borrowed::Recalled)) && recorded() {
             self.folders.insert(folder, Borrowed::Returning);
+            self.unreported.is_due = true;
             self.ask(Command::Custody(CustodyCommand::Return(folder)));
         }
     }

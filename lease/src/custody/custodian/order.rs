@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{Custodian, CustodyAction, Stage};
 use crate::command::{Command, Open, Operation};
-use crate::custody::{CustodyCommand, Folder};
+use crate::custody::{CustodyCommand, EarlyCommand, Folder};
 use crate::id::{ConnectionId, CreateGuid, FileId, LeaseKey, OpenId, Sequence, SessionId};
 use crate::intent::IntentCommand;
 use crate::mutation::Mutation;
@@ -148,6 +148,20 @@ impl Custodian {
             IntentCommand::Accept | IntentCommand::Settle { .. } | IntentCommand::Resolve { .. } => Vec::new(),
         };
         self.admit_about(sequence, subjects)
+    }
+
+    /// The same for a request about early answers.
+    #[doc(hidden)]
+    pub fn admit_early(&mut self, sequence: Sequence, command: &EarlyCommand) -> bool {
+        match command {
+            EarlyCommand::Borrow { folder, .. } => {
+                self.borrows_firmly = true;
+                self.requests.pending.insert(sequence, Pending::Borrow(*folder));
+                true
+            }
+            EarlyCommand::Report(_) => true,
+            EarlyCommand::Reclaim { open, .. } => self.admit_about(sequence, names_of(open)),
+        }
     }
 
     fn admit_about(&mut self, sequence: Sequence, subjects: Vec<Subject>) -> bool {

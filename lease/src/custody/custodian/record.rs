@@ -18,7 +18,8 @@ impl Custodian {
     }
 
     pub(super) fn record_due(&mut self, now: Duration) {
-        let late = self.unrecorded.iter().map(|(_, id)| *id).filter(|id| self.opens[id].drop_at.is_some_and(|at| at <= now));
+        let is_late = |early: &Early| !early.grant.is_firm && early.drop_at.is_some_and(|at| at <= now);
+        let late = self.unrecorded.iter().map(|(_, id)| *id).filter(|id| is_late(&self.opens[id]));
         for id in late.filter(|_| !Mutation::KeepsUnrecordedClients.is_on()).collect::<Vec<_>>() {
             self.drop_client(id);
         }
@@ -63,7 +64,11 @@ impl Custodian {
         let Some(early) = self.opens.get_mut(&id) else { return };
         self.requests.note_answered(names_of(&early.grant.open), index);
         if early.stage == Stage::Closing {
-            if *answer == Ok(Outcome::Closed { delete: true }) && !early.deletes() {
+            let owes_deletion = *answer == Ok(Outcome::Closed { delete: true });
+            if owes_deletion && early.deleted {
+                let file = early.grant.open.file.clone();
+                self.ask(Command::Deleted { file });
+            } else if owes_deletion && !early.deletes() {
                 self.actions.push(CustodyAction::FetchOwed);
             }
             self.forget(id);
@@ -73,6 +78,14 @@ impl Custodian {
                 self.unrecorded.remove(&(early.since, id));
             }
             self.advance(id);
+        } else if *answer == Err(Rejection::SharingViolation)
+            && early.grant.is_firm
+            && !early.closed
+            && early.drop_at > Some(self.heard)
+        {
+            // Another server has opened the file under an outdated name. That server notices
+            // this and closes its open, so the next tick sends the record again.
+            early.stage = Stage::Unsent;
         } else {
             self.drop_client(id);
             self.forget(id);

@@ -17,8 +17,8 @@ use crate::settings::{Settings, ShareSettings};
 use crate::snapshot::encode::{addresses, free, handle as handles, lock, parked, settings};
 use crate::snapshot::wire;
 use crate::state::{
-    Answers, Breaking, Client, Connection, Custody, Deleter, Deleting, Handle, Head, Hold, HoldId, HoldV2, Lapses, LockRecord,
-    Meta, News, Notice, OpenRecord, Parked, Promise, Replays, Returning, Server, Session, Standing, Under,
+    Answers, Breaking, Client, Connection, Custody, Deleter, Deleting, Firm, FirmStage, Handle, Head, Hold, HoldId, HoldV2, Lapses,
+    LockRecord, Meta, News, Notice, OpenRecord, Parked, Promise, Replays, Returning, Server, Session, Standing, Under,
 };
 use crate::time::LogTime;
 
@@ -83,7 +83,7 @@ pub(super) fn returning(value: &[u8]) -> Option<Returning> {
 }
 
 pub(super) fn custody(value: &[u8]) -> Option<Custody> {
-    let wire::Custody { version: _, server, incarnation, first_open, recorded, until } =
+    let wire::Custody { version: _, server, incarnation, first_open, recorded, until, firm } =
         versioned(value, |custody: &wire::Custody| custody.version)?;
     Some(Custody {
         server: ServerId::new(server),
@@ -91,7 +91,13 @@ pub(super) fn custody(value: &[u8]) -> Option<Custody> {
         first_open: OpenId::new(first_open),
         recorded,
         until: until.map(LogTime::from_millis),
+        firm: firm.map_or(Some(None), |firm| firm_custody(firm).map(Some))?,
     })
+}
+
+fn firm_custody(wire::Firm { path, for_changes, stage, has_orphans, used, has_lost_writes }: wire::Firm) -> Option<Firm> {
+    let stage = *[FirmStage::Lent, FirmStage::Overdue, FirmStage::Ended].get(stage as usize)?;
+    used.is_sorted().then(|| Firm { path: path.into(), for_changes, stage, has_orphans, used, has_lost_writes })
 }
 
 fn route(wire::Route { server, incarnation, connection }: wire::Route) -> Route {

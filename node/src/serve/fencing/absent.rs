@@ -76,7 +76,10 @@ impl FenceNode {
         let volumes: Vec<VolumeId> = on_ceph.map(|slot| slot.config().volume).collect();
         let waiting = move |state: &State| -> Vec<WrittenOpen> {
             let unstored = volumes.into_iter().flat_map(|volume| state.unstored_opens(volume));
-            unstored.filter(|written| state.file_of_kept(written.open).is_some()).collect()
+            let waits = |written: &WrittenOpen| {
+                state.file_of_kept(written.open).is_some() || state.may_have_orphans_in(written.file.clone().into())
+            };
+            unstored.filter(waits).collect()
         };
         let Ok(opens) = self.coordinator.read(Consistency::Stale, waiting).await else { return false };
         for part in opens.chunks(OPENS_PER_ORDER_MAX) {

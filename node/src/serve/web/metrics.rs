@@ -90,11 +90,7 @@ fn node(registry: &mut Registry, web: &Web) {
     gauge(registry, "shares_unserved", "Shares that this node lists and does not serve", unserved);
     let warned = shares.iter().filter(|share| share.served && !share.problems.is_empty()).count() as u64;
     gauge(registry, "shares_with_warnings", "Shares that this node serves with a warning", warned);
-    let custody = options.shares.as_ref().map(|shares| shares.custody()).unwrap_or_default();
-    gauge(registry, "folders_in_custody", "Folders in which this node may answer early", custody.folders as u64);
-    counter(registry, "folders_recalled", "Folders recalled from this node's custody by another request", custody.recalls);
-    counter(registry, "early_opens", "Opens that this node has answered before the log had them", custody.opens);
-    counter(registry, "early_opens_lost", "Early opens that did not reach the log, so that their client was dropped", custody.lost);
+    early_answers(registry, options.shares.as_ref().map(|shares| shares.custody()).unwrap_or_default());
 
     let breaks = Family::<[(&str, &str); 1], Counter>::default();
     breaks.get_or_create(&[("ended", "acknowledged")]).inc_by(chronicle.answered().count());
@@ -132,6 +128,19 @@ fn node(registry: &mut Registry, web: &Web) {
         gauge(registry, "data_free_bytes", "Free space on the disk of the data folder", free);
         gauge(registry, "data_size_bytes", "Size of the disk of the data folder", size);
     }
+}
+
+fn early_answers(registry: &mut Registry, custody: lease::CustodyCounts) {
+    gauge(registry, "folders_in_custody", "Folders in which this node may answer early", custody.folders as u64);
+    counter(registry, "folders_recalled", "Folders recalled from this node's custody by another request", custody.recalls);
+    counter(registry, "early_opens", "Opens that this node has answered before the log had them", custody.opens);
+    counter(registry, "early_opens_lost", "Early opens that did not reach the log, so that their client was dropped", custody.lost);
+    counter(
+        registry,
+        "early_opens_reclaimed",
+        "Unrecorded early opens that clients have got back through this node",
+        custody.reclaimed,
+    );
 }
 
 fn storage_calls(registry: &mut Registry) {

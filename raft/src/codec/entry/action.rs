@@ -3,6 +3,7 @@
 use lease::{Action, ActionEntry, Entry, IntentCommand, LogTime, NfsCommand, Request};
 
 use super::command::CommandRecord;
+use super::early::EarlyRecord;
 use super::record::{EntryRecord, RequestRecord};
 use crate::codec::CodecError;
 
@@ -24,36 +25,36 @@ pub(super) struct ActionRecord {
     /// See [`NfsCommand::to_bytes`] (rule level 18).
     #[prost(bytes = "vec", optional, tag = "57")]
     nfs: Option<Vec<u8>>,
+    #[prost(oneof = "EarlyRecord", tags = "58, 59, 60")]
+    early: Option<EarlyRecord>,
 }
 
 impl TryFrom<&ActionEntry> for ActionRecord {
     type Error = CodecError;
 
     fn try_from(entry: &ActionEntry) -> Result<ActionRecord, CodecError> {
-        let (command, intent, nfs) = match &entry.action {
-            Action::Command(command) => (Some(command.into()), None, None),
-            Action::Intent(command) => (None, Some(command.to_bytes()), None),
-            Action::Nfs(command) => (None, None, Some(command.to_bytes())),
+        let request = entry.request.as_ref().map(RequestRecord::from);
+        let mut record = ActionRecord { at: entry.at.as_millis(), request, ..ActionRecord::default() };
+        match &entry.action {
+            Action::Command(command) => record.command = Some(command.into()),
+            Action::Intent(command) => record.intent = Some(command.to_bytes()),
+            Action::Nfs(command) => record.nfs = Some(command.to_bytes()),
+            Action::Early(command) => record.early = Some(command.try_into()?),
             _ => return Err(CodecError::Missing("command")),
-        };
-        Ok(ActionRecord {
-            at: entry.at.as_millis(),
-            request: entry.request.as_ref().map(RequestRecord::from),
-            command,
-            intent,
-            nfs,
-        })
+        }
+        Ok(record)
     }
 }
 
 impl TryFrom<ActionRecord> for ActionEntry {
     type Error = CodecError;
 
-    fn try_from(ActionRecord { at, request, command, intent, nfs }: ActionRecord) -> Result<ActionEntry, CodecError> {
-        let action = match (command, intent, nfs) {
-            (command, None, None) => return Entry::try_from(EntryRecord { at, request, command }).map(ActionEntry::from),
-            (None, Some(bytes), None) => IntentCommand::from_bytes(&bytes).map(Action::from),
-            (None, None, Some(bytes)) => NfsCommand::from_bytes(&bytes).map(Action::from),
+    fn try_from(ActionRecord { at, request, command, intent, nfs, early }: ActionRecord) -> Result<ActionEntry, CodecError> {
+        let action = match (command, intent, nfs, early) {
+            (command, None, None, None) => return Entry::try_from(EntryRecord { at, request, command }).map(ActionEntry::from),
+            (None, Some(bytes), None, None) => IntentCommand::from_bytes(&bytes).map(Action::from),
+            (None, None, Some(bytes), None) => NfsCommand::from_bytes(&bytes).map(Action::from),
+            (None, None, None, Some(early)) => Some(Action::Early(early.try_into()?)),
             _ => None,
         };
         Ok(ActionEntry::new(LogTime::from_millis(at), request.map(Request::from), action.ok_or(CodecError::Missing("command"))?))

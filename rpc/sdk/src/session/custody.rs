@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use lease::{Action, CustodyAction, Outcome, Rejection, Sequence};
 
 use super::{Asker, Ended, Session};
-use crate::convert::{action_from, command_from, command_to};
+use crate::convert::{action_from, command_from, command_to, early_command_from, early_command_to};
 use crate::outgoing::Outgoing;
 use crate::{Evicted, Notice};
 
@@ -18,6 +18,9 @@ impl Session {
             }
             Outgoing::Intent(wire) => {
                 matches!(action_from(Some(wire)), Ok(Action::Intent(command)) if !custodian.admit_intent(Sequence::new(sequence), &command))
+            }
+            Outgoing::Action(wire) => {
+                early_command_from(Some(wire)).is_ok_and(|command| !custodian.admit_early(Sequence::new(sequence), &command))
             }
         });
         self.table.add(sequence, command, asker);
@@ -32,6 +35,7 @@ impl Session {
             let sent = sent.map_or(Duration::ZERO, |sent| now.saturating_sub(sent.elapsed()));
             custodian.answered(Sequence::new(sequence), sent, index, answer);
         });
+        self.custodian.answers.notify_waiters();
     }
 
     /// Carries out the custodian's actions, and sets the time of its next tick.
@@ -39,7 +43,12 @@ impl Session {
         if self.custody_at.take_if(|at| *at <= Instant::now()).is_some() {
             self.custodian.with(lease::Custodian::tick);
         }
-        while let Some(actions) = self.custodian.with(|custodian, _| custodian.actions()).filter(|actions| !actions.is_empty()) {
+        while let Some((report, actions)) = self.custodian.with(|custodian, _| (custodian.take_report(), custodian.actions())) {
+            if let Some(report) = report.and_then(early_command_to) {
+                self.ask(Outgoing::Action(report), Asker::Nobody);
+            } else if actions.is_empty() {
+                break;
+            }
             for action in actions {
                 self.carry_out(action);
             }

@@ -76,7 +76,7 @@ impl Session {
                 self.free.lock().opens.close(OpenId::new(open));
                 command
             }
-            Outgoing::Intent(_) => command,
+            Outgoing::Intent(_) | Outgoing::Action(_) => command,
         }
     }
 

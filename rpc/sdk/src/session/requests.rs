@@ -4,19 +4,19 @@ use std::time::Instant;
 
 use super::{OPENS_PENDING_MAX, Session, deliveries};
 use crate::CallError;
-use crate::outgoing::Outgoing;
+use crate::outgoing::{Outgoing, StreamKind};
 use crate::pending::{Asker, REQUEST_MAX};
 use crate::proto::v1 as pb;
 use crate::proto::v1::request::Command as Wire;
 use crate::reply::Reply;
 
-/// Intents need a stream of their own kind.
+/// Newer requests need newer kinds of stream.
 #[derive(Debug, Default)]
-pub(super) struct Intents {
-    /// The server has asked for one.
-    pub(super) are_used: bool,
-    /// The stream to its node can carry them.
-    pub(super) are_carried: bool,
+pub(super) struct StreamKinds {
+    /// The kind that the server's requests so far have needed.
+    pub(super) needed: StreamKind,
+    /// The kind of the stream to its node.
+    pub(super) attached: StreamKind,
 }
 
 impl Session {
@@ -47,9 +47,10 @@ impl Session {
                 }
             }
             Outgoing::Command(_) => {}
-            Outgoing::Intent(_) => {
-                if !std::mem::replace(&mut self.intents.are_used, true) && !self.intents.are_carried {
-                    self.search("reattaching with a stream that carries intents", true);
+            Outgoing::Intent(_) | Outgoing::Action(_) => {
+                let (kind, StreamKinds { needed, attached }) = (command.stream_kind(), &mut self.stream_kinds);
+                if std::mem::replace(needed, kind.max(*needed)) < kind && *attached < kind {
+                    self.search("reattaching with a stream that carries newer requests", true);
                 }
             }
         }

@@ -67,6 +67,7 @@ const TABLE: &str = "
     tenure.v1.FileServerService/TakeSnapshot               admin
     tenure.v1.FileService/FindFile                         admin viewer
     tenure.v1.IntentService/*                              node server
+    tenure.v1.ActionService/*                              node server
     tenure.v1.LeaseService/*                               node server
     tenure.v1.MemberService/*                              node
     tenure.v1.MembershipService/SetMemberAddress           admin
@@ -161,6 +162,7 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             }
             "tenure.v1.LeaseService"
             | "tenure.v1.IntentService"
+            | "tenure.v1.ActionService"
             | "tenure.v1.MemberService"
             | "tenure.v1.RateService"
             | "tenure.v1.BudgetService"

@@ -28,13 +28,7 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
     if request.impersonation_level > IMPERSONATION_LEVEL_MAX {
         return Err(NtStatus::BAD_IMPERSONATION_LEVEL);
     }
-    let mut desired = request.desired_access;
-    if options.contains(CreateOptions::NO_INTERMEDIATE_BUFFERING) {
-        desired.remove(AccessMask::APPEND_DATA);
-    }
-    if desired.is_empty() || desired.bits() & !ACCESS_VALID != 0 {
-        return Err(NtStatus::ACCESS_DENIED);
-    }
+    let desired = desired_access(request)?;
     if request.share_access.bits() > 7 || request.attributes.bits() & !ATTRIBUTES_VALID != 0 {
         return Err(NtStatus::INVALID_PARAMETER);
     }
@@ -75,6 +69,17 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
         app,
         replay: context.header.flags.contains(HeaderFlags::REPLAY),
     })
+}
+
+pub(super) fn desired_access(request: &CreateRequest<'_>) -> Result<AccessMask, NtStatus> {
+    let mut desired = request.desired_access;
+    if request.options.contains(CreateOptions::NO_INTERMEDIATE_BUFFERING) {
+        desired.remove(AccessMask::APPEND_DATA);
+    }
+    if desired.is_empty() || desired.bits() & !ACCESS_VALID != 0 {
+        return Err(NtStatus::ACCESS_DENIED);
+    }
+    Ok(desired)
 }
 
 /// The path, with the disposition and the options that follow from its form (MS-FSA 2.1.5.1, phases 1 and 7).

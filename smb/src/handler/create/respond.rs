@@ -35,7 +35,7 @@ pub(super) fn response(created: &Created, asked: &CreateContexts<'_>, identity: 
         allocation_size: stat.allocated,
         end_of_file: stat.size,
         attributes: FileAttributes::from_bits_retain(stat.attributes.bits()),
-        file_id: identity.file_id(open.id),
+        file_id: identity.sealed_id(open.id, open.seal),
         contexts,
     }
 }

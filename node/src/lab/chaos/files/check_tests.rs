@@ -181,15 +181,16 @@ fn a_rule_counts_only_the_cases_that_could_have_broken_it() {
 }
 
 #[test]
-fn an_early_share_may_lose_only_a_handle_from_just_before_a_fault() {
+fn an_early_share_may_lose_a_young_handle_only_under_older_rules() {
     let early = |event| Event { share: Some(ShareKind::Early), ..event };
-    let killed = run(false, None, &[("kill", 10, 12)]);
+    assert_eq!(broken(vec![early(lost_handle(10, false, false))], &run(false, None, &[("kill", 10, 12)])), [Rule::LostHandle]);
+    let killed = run(false, Some(18), &[("kill", 10, 12)]);
     let circumstances = Circumstances::of(&killed, WAIT_MAX);
     let allowed = check(&[early(lost_handle(10, false, false))], &circumstances);
     assert_eq!((allowed.findings, allowed.scores.iter().map(|score| score.excused).sum()), (Vec::new(), 1_u64));
     let wrong = vec![early(lost_handle(5, false, false)), early(lost_handle(10, true, false)), lost_handle(10, false, false)];
     assert_eq!(broken(wrong, &killed), [Rule::LostHandle; 3]);
-    assert_eq!(broken(vec![early(lost_handle(10, false, false))], &run(true, None, &[("stop", 10, 12)])), [Rule::LostHandle]);
+    assert_eq!(broken(vec![early(lost_handle(10, false, false))], &run(true, Some(18), &[("stop", 10, 12)])), [Rule::LostHandle]);
 }
 
 #[test]

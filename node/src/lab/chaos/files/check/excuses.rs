@@ -57,7 +57,7 @@ const KINDS: [(&str, &[Effect]); 24] = [
 
 /// The statuses of a write through a node whose disk is full.
 const NO_ROOM: [&str; 3] = ["DISK_FULL", "NOSPC", "FBIG"];
-/// The longest time for which a node keeps a handle that it has granted early and the log does not have.
+/// Below rule level 22, the longest time for which a node keeps an early handle that the log lacks.
 const UNRECORDED_MAX: Duration = Duration::from_millis(1400);
 /// How long after the cluster has recovered a client may notice the effect of a fault.
 const AFTERMATH: Duration = Duration::from_secs(6);
@@ -127,6 +127,7 @@ impl Circumstances {
             // A lock goes through the log, so the handle of a granted lock is no longer an early one.
             (Rule::LostHandle, What::Reconnected { opened, locked: false, .. }) => {
                 event.share == Some(ShareKind::Early)
+                    && self.starts_below(lease::FIRM_CUSTODY_SINCE)
                     && !event.client.starts_with("nfs")
                     && self.meets(Effect::Outage, *opened, *opened + UNRECORDED_MAX)
             }

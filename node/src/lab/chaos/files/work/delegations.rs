@@ -42,13 +42,13 @@ impl Contest {
         }
         steps.settled().await;
         let world = &self.holder.actor.world;
-        if world.run.cluster.starts_below(lease::DELEGATIONS_SINCE) {
+        let since = if world.share == ShareKind::Early { lease::FIRM_CUSTODY_SINCE } else { lease::DELEGATIONS_SINCE };
+        if world.run.cluster.starts_below(since) {
             return;
         }
-        let gives = world.share != ShareKind::Early;
         // The faults may have met each round of a short run.
-        while gives && self.granted == 0 && again(Box::pin(self.contend()).await).await {}
-        let problem = ((self.granted > 0) != gives).then(|| format!("has got {} delegations", self.granted));
+        while self.granted == 0 && again(Box::pin(self.contend()).await).await {}
+        let problem = (self.granted == 0).then(|| "has got no delegation".to_owned());
         self.holder.actor.note_test(Rule::Granted, "delegated", problem);
     }
 

@@ -25,8 +25,9 @@ pub(super) async fn add(work: &mut Work) -> Answer {
     work.make_folders(&["leased", FOLDER]).await?;
     work.make_file(FILE, 1).await?;
     for (path, node) in [(FILE, 0), (FOLDER, 1)] {
-        // A share with early answers grants no leases on folders.
-        if path == FOLDER && work.world.share == ShareKind::Early {
+        // Under older rules, a share with early answers grants no leases on folders.
+        if path == FOLDER && work.world.share == ShareKind::Early && work.world.run.cluster.starts_below(lease::FIRM_CUSTODY_SINCE)
+        {
             continue;
         }
         let watcher = Smb::new(Actor::new(&work.world, "smb-watcher", node, &[]));

@@ -1,0 +1,70 @@
+//! The steps of an open that only a share with early answers has (docs/custody.md).
+
+use std::sync::Arc;
+
+use lease::{FileId, OpenId};
+use storage::Attributes;
+
+use super::target::Target;
+use super::{Created, Wanted, ask};
+use crate::caller::{Caller, Purpose};
+use crate::error::{Error, Result};
+use crate::service::OpenedEarly;
+use crate::share::{Cost, Share};
+use crate::terms::CreateOptions;
+
+/// Grants an open without the log. None if the log has to decide.
+pub(super) async fn open(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Option<OpenedEarly> {
+    // The maker of a file gets rights that a later check may refuse, so it could not reclaim them.
+    let could_reclaim_rights =
+        target.rights.maximal.contains(target.rights.granted) && !wanted.attributes.contains(Attributes::READONLY);
+    // Another name of a linked file may lie in a folder that this node does not have.
+    if !share.config().early_answers || target.linked || wanted.posix.is_some() || wanted.durable.is_some() && !could_reclaim_rights
+    {
+        return None;
+    }
+    caller.waiter.note_granted(None);
+    ask::want_promises(&caller.service, wanted, target);
+    let early = caller.service.open_early(ask::request(caller, share, wanted, target)).await?;
+    caller.waiter.note_granted(Some((early.opened.open, early.opened.index)));
+    Some(early)
+}
+
+/// Checks that a file still lies in the `folder` that its open has named, since custody protects a
+/// file by its folder. The file of an `early` open must have no second name either. Returns true if
+/// the file may no longer have the requested name.
+pub(super) async fn check_folder(
+    caller: &mut Caller<'_>,
+    share: &Share,
+    target: &Target,
+    folder: FileId,
+    early: Option<OpenId>,
+) -> Result<bool> {
+    let (asked, handle) = (target.handle.path(), Arc::clone(&target.handle));
+    let stays = caller.run(share, Cost::Short, move || Ok(handle.stays_in(Some(folder), early.is_some()))).await == Ok(true);
+    if !stays {
+        leave_to_table(caller, share, early).await?;
+    }
+    Ok(!stays || target.linked || target.handle.path() != asked)
+}
+
+/// Has the table record an early open before its answer, if the open cannot stay unrecorded.
+pub(super) async fn record_if_needed(caller: &mut Caller<'_>, share: &Share, Created { open, stat, .. }: &Created) -> Result<()> {
+    if stat.kind == storage::Kind::File && stat.links > 1 {
+        // The lookup has used a cached number of links.
+        Box::pin(leave_to_table(caller, share, Some(open.id))).await
+    } else if open.options.contains(CreateOptions::DELETE_ON_CLOSE) && caller.waiter.purpose() != Some(Purpose::Close) {
+        // The file has to go even if this node is lost before the close.
+        caller.service.record(caller.session, open.id).await.inspect_err(|_| caller.waiter.disconnect())
+    } else {
+        Ok(())
+    }
+}
+
+/// Waits until the table has all early opens of the share, and has accepted this `early` one.
+async fn leave_to_table(caller: &mut Caller<'_>, share: &Share, early: Option<OpenId>) -> Result<()> {
+    let recalled = caller.service.recall_folders(share.config().volume).await;
+    let confirmed = if let Some(open) = early { caller.service.confirm(caller.session, open).await } else { Ok(()) };
+    // Nobody could close the open if its client does not get it.
+    recalled.map_err(Error::from).and(confirmed).inspect_err(|_| caller.waiter.disconnect())
+}

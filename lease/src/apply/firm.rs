@@ -1,0 +1,82 @@
+//! Lends a folder firmly, and decides which opens its server may answer early (rule level 22).
+
+use std::num::NonZeroU64;
+use std::sync::Arc;
+
+use super::Step;
+use super::open::parent_key;
+use crate::caching::Caching;
+use crate::command::Open;
+use crate::custody::{EarlyCommand, EarlyGrant, EarlyNames, Folder, SEALED_ID_BITS, Sealer};
+use crate::id::{ClientGuid, RequestId, ServerId};
+use crate::levels::FIRM_CUSTODY_SINCE;
+use crate::limits::DURABLE_TIMEOUT_MAX;
+use crate::mutation::FirmMutation;
+use crate::outcome::{Outcome, Rejection};
+use crate::state::{Answer, Firm, HoldId, State};
+
+impl State {
+    /// The request after which a server could answer this open early. None if the server needs no
+    /// such request, or if the log has to decide the open anyway.
+    #[doc(hidden)]
+    pub fn borrow_request_for(&self, open: &Open, server: ServerId) -> Option<EarlyCommand> {
+        let request = self.borrow_request(Folder::beside(&open.file, open.parent?), &open.name, open.may_change(), server)?;
+        self.firm_grant(self.grant_for_only_open(open)?).map(|_| request)
+    }
+
+    /// Adapts a grant to firm custody. None if the open could break a lease on its folder, or if it
+    /// is durable and its client could not reclaim it.
+    pub(super) fn firm_grant(&self, grant: EarlyGrant) -> Option<EarlyGrant> {
+        let EarlyGrant { folder, open, client, .. } = &grant;
+        let spared = parent_key(open).map(|key| HoldId::lease(*client, key));
+        if open.may_change() && !self.is_unleased_except(*folder, spared) && !FirmMutation::IgnoresFolderLeases.is_on() {
+            return None;
+        }
+        let sealer = match grant.durable {
+            // Only an open under RWH may become an orphan. Another client's open ends any orphan,
+            // but ends a recorded open only if that caches writes.
+            Some(_) if grant.lease.is_none_or(|lease| lease.state != Caching::RWH) || open.delete_on_close => return None,
+            Some(durable) if durable.timeout > DURABLE_TIMEOUT_MAX || self.meta().opens >> SEALED_ID_BITS != 0 => return None,
+            Some(_) => Some(self.sealer_of(open, *client)?),
+            None => None,
+        };
+        Some(EarlyGrant { is_firm: true, sealer, ..grant })
+    }
+
+    pub(super) fn sealer_of(&self, open: &Open, client: ClientGuid) -> Option<Sealer> {
+        Some(Sealer::new(open, client, &self.user(open.session)?, self.seed().map_or(0, NonZeroU64::get)))
+    }
+}
+
+impl Step<'_> {
+    pub(super) fn carry_out_early(&mut self, request: RequestId, command: &EarlyCommand) -> Answer {
+        if self.state.rule_level() < FIRM_CUSTODY_SINCE {
+            return Err(Rejection::InvalidParameter);
+        }
+        match command {
+            EarlyCommand::Borrow { folder, path, for_changes } => self.lend_firmly(request, *folder, path, *for_changes),
+            EarlyCommand::Reclaim { id, seal, open } => self.reclaim(request, *id, *seal, open),
+            EarlyCommand::Report(EarlyNames { made, lost }) => {
+                for hash in made {
+                    self.state.note_reported_hash(*hash);
+                }
+                for hash in lost {
+                    self.state.note_lost_hash(*hash);
+                }
+                Ok(Outcome::Noted)
+            }
+        }
+    }
+
+    fn lend_firmly(&mut self, request: RequestId, folder: Folder, path: &Arc<str>, for_changes: bool) -> Answer {
+        self.state.check_names(path, &folder.key())?;
+        if self.state.custody(folder).is_some_and(|custody| custody.is_of(request) && custody.until.is_none()) {
+            self.state.edit_firm(folder, |firm| firm.for_changes |= for_changes);
+            Ok(Outcome::Noted)
+        } else if self.state.would_lend_firmly(folder, request.server) {
+            Ok(self.lend_folder(request, folder, Some(Firm::new(Arc::clone(path), for_changes))))
+        } else {
+            Err(Rejection::FileNotAvailable)
+        }
+    }
+}
