@@ -146,7 +146,7 @@ fn a_certificate_is_renewed_without_a_restart() {
     // What is cut off is put right again by the next that can be read.
     std::fs::write(nodes.folder.path().join("tls2/tls.crt"), "nothing").expect("it is written");
     until("a complaint", || nodes.log(2).contains("the certificates cannot be read again").then_some(()));
-    assert_eq!(certificate(&nodes).as_deref(), Some("expires in 4 days"));
+    assert_eq!(until("an answer of n2", || certificate(&nodes)), "expires in 4 days");
     issue(&self::authority(nodes.folder.path(), "other"), "tls2", &["node/n2"], "90");
     until("another complaint", || nodes.log(2).contains("does not name node/n2 of 'test'").then_some(()));
     issue(&authority, "tls2", &["node/n2"], "30");
