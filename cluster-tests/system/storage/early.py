@@ -23,7 +23,18 @@ from harness.host import equal, until
 from harness.kinds import serving
 from harness.machines import NODES
 from harness.raw import outcome
-from harness.raw_smb import DISPOSITION, MAY_DELETE, MAY_READ, MAY_WRITE, NEW, H, R, Smb, W, durable_lease
+from harness.raw_smb import (
+    DISPOSITION,
+    MAY_DELETE,
+    MAY_READ,
+    MAY_WRITE,
+    NEW,
+    H,
+    R,
+    Smb,
+    W,
+    durable_lease,
+)
 from harness.runner import Checks, checks_in
 
 ALONE = "it times how long early answers make others wait"
