@@ -82,6 +82,7 @@ impl World {
             (Command::Operate { session, open, operation }, _) => {
                 if matches!(operation, Operation::Rename { .. }) {
                     self.mark("early renames");
+                    assert!(!self.orphans.is_unrecorded(open), "a client that misses this answer cannot reclaim {open} by name");
                     self.check_target(&operation);
                 }
                 // The copy is too old to know the target of a rename, which was checked above.
