@@ -20,6 +20,7 @@ from harness.host import PATIENCE, equal, folder, has, run
 from harness.machines import NODES, ROOT
 from harness.options import OPTIONS
 from harness.runner import Checks, checks_in, spoken
+from smbprotocol.connection import SigningAlgorithms
 
 from smb import protocol
 
@@ -30,7 +31,7 @@ FIXED_TEXT, REFUSAL = "nobody changes this\n", "NT_STATUS_"
 # The first dialect has no leases, and is served without.
 DIALECTS = ("SMB2_02", "SMB2_10", "SMB3_00", "SMB3_02", "SMB3_11")
 CIPHERS = ("AES-128-CCM", "AES-128-GCM", "AES-256-CCM", "AES-256-GCM")
-SIGNATURES = ("HMAC-SHA256", "AES-128-CMAC", "AES-128-GMAC")
+SIGNATURES = ("HMAC-SHA256", "AES-128-CMAC")
 ODD_NAMES = (
     "with  spaces/Grüße 日本語 🦀/ελληνικά ß.txt",
     "semi;colon & 'quote' %percent #x.txt",
@@ -123,6 +124,16 @@ def there_and_back(client: Smbclient, *options: str) -> None:
     equal((client.local / "round.back").read_text(), "there and back\n")
 
 
+def signed_with_gmac(cluster: Cluster, node: int) -> None:
+    """Debian's smbclient lacks this algorithm from 4.17.12+dfsg-0+deb12u5 on, so smbprotocol tests it."""
+    client = cluster.client(node)
+    session = client.tree.session
+    equal((session.connection.signing_algorithm_id, session.signing_required, session.encrypt_data), (SigningAlgorithms.AES_GMAC, True, False))
+    client.put("round.txt", b"there and back")
+    equal(client.get("round.txt"), b"there and back")
+    client.delete("round.txt")
+
+
 def speaks(client: Smbclient, dialect: str) -> None:
     only = [f"--option=client {bound} protocol={dialect}" for bound in ("min", "max")]
     there_and_back(client, *only)
@@ -197,6 +208,7 @@ def through(cluster: Cluster, node: int) -> Checks:
         yield f"sealed with {name} on n{node}", partial(there_and_back, client(), "--client-protection=encrypt", f"--option=client smb3 encryption algorithms={name}")
     for name in SIGNATURES:
         yield f"signed with {name} on n{node}", partial(there_and_back, client(), "--client-protection=sign", f"--option=client smb3 signing algorithms={name}")
+    yield f"signed with AES-128-GMAC on n{node}", partial(signed_with_gmac, cluster, node)
     yield f"users, shares and who may not on n{node}", partial(who_gets_in, client())
 
 
