@@ -55,7 +55,8 @@ pub struct Service {
     seed: Option<NonZeroU64>,
     /// The counts of that copy's intents.
     intent_counts: Option<watch::Receiver<IntentCounts>>,
-    /// The number of this service's changes of names that the table's count may lack.
+    /// Counts this node's early renames, early links and moves to a recycle bin. The table does not
+    /// count them, and an open that overlaps one has to check its file's name again.
     pub(crate) early_name_changes: AtomicU64,
     creating: creating::Creating,
     runtime: tokio::runtime::Handle,

@@ -53,7 +53,7 @@ impl Identity {
         FileId { persistent: open.get() ^ self.open_mask, volatile: open.get() }
     }
 
-    /// The same for an open that may have a seal.
+    /// The id of an open on the wire, with its seal if it has one.
     pub(crate) fn sealed_id(self, open: OpenId, seal: Option<Seal>) -> FileId {
         let plain = self.file_id(open);
         let sealed = |Seal(seal)| SEALED | u64::from(seal) << SEALED_ID_BITS | plain.persistent & ID_BELOW_SEAL;

@@ -85,7 +85,8 @@ def check_small_files_need_no_log(nodes: Cluster) -> None:
         client.rename(f"{one}/a", f"{other}/b", replace=True)
         equal(client.get(f"{other}/b"), b"a")
         client.delete(f"{other}/b")
-        # The log alone would take 15 entries. The deletion takes one, and the renewals of three nodes go on.
+        # The log alone would take 15 entries. The deletion takes one, and the renewals of three
+        # nodes go on.
         return nodes.metric(1, "applied_index") - before <= 3
 
     until("a round of small files leaves the log alone", is_quiet)

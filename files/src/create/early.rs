@@ -54,7 +54,8 @@ pub(super) async fn record_if_needed(caller: &mut Caller<'_>, share: &Share, Cre
         // The lookup has used a cached number of links.
         Box::pin(leave_to_table(caller, share, Some(open.id))).await
     } else if open.options.contains(CreateOptions::DELETE_ON_CLOSE) && caller.waiter.purpose() != Some(Purpose::Close) {
-        // The file has to go even if this node is lost before the close.
+        // The table has to know of the deletion, so that another node deletes the file if this one
+        // is lost before the close.
         caller.service.record(caller.session, open.id).await.inspect_err(|_| caller.waiter.disconnect())
     } else {
         Ok(())

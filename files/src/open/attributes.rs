@@ -48,7 +48,8 @@ impl Open {
             return Ok(());
         }
         if self.seal.is_some() && attributes.is_some_and(|attributes| attributes.contains(Attributes::READONLY)) {
-            // The client could not reclaim the right to write to a read-only file.
+            // After a failover, the next node checks the rights of an unrecorded open again. It
+            // would refuse write access to a read-only file.
             caller.service.record(caller.session, self.id).await?;
         }
         let mut filter = CompletionFilter::empty();

@@ -153,7 +153,8 @@ impl Open {
                 return caller.wait_for_storage(service.delete(&self.share, self.key.clone(), &self.handle.table_path())).await;
             }
             Ok(Some(synced)) => {
-                // A file in the recycle bin keeps its link, so an open under way has to check its name.
+                // A file in the recycle bin keeps its link, so an open under way has to check its
+                // name.
                 service.early_name_changes.fetch_add(recycles.into(), Ordering::SeqCst);
                 service.report_gone(self.key.clone()).await;
                 return Ok(synced?);

@@ -90,7 +90,8 @@ impl Service {
         if let Some(share) = self.shares.of_volume(folder.volume).and_then(|slot| slot.served_now()) {
             let is_remote = share.volume.mount().is_remote_for_any();
             self.table.with_custodian(|custodian, _| custodian.set_cached(folder.volume, is_remote));
-            // After a refusal the server may have the folder all the same, for another of its clients.
+            // After a refusal the server may have the folder all the same, for another of its
+            // clients.
             request.await;
         }
     }
@@ -104,8 +105,8 @@ impl Service {
         Some(())
     }
 
-    /// Borrows the folder that contains the path `entry`, for a change that would break any lease on
-    /// that folder. None if the log has to decide the change.
+    /// Borrows the folder that contains the path `entry`, for a change that would break any lease
+    /// on that folder. None if the log has to decide the change.
     async fn borrow_for_change(&self, folder: Folder, entry: Arc<str>) -> Option<()> {
         self.folder_status(folder).filter(|status| *status != FolderStatus::Unavailable)?;
         if self.table.with_custodian(|custodian, _| custodian.allows_any_change(folder))? {

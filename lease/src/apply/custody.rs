@@ -214,7 +214,8 @@ impl Step<'_> {
         own.filter(|(_, custody)| !custody.is_in(FirmStage::Ended)).map(|(folder, _)| folder).collect()
     }
 
-    /// A server's life ends. Unless it is known to be `over`, its process may still answer clients, and keeps its folders for their time.
+    /// Ends the custodies of a server whose incarnation ends. Unless `over` is true, its process
+    /// may still answer clients, so the table recalls the folders and waits for their deadline.
     pub(super) fn end_custodies(&mut self, server: ServerId, over: bool) {
         for folder in self.folders_of(server) {
             if over { self.end_custody(folder) } else { self.recall_folder(folder) }

@@ -139,7 +139,8 @@ impl Step<'_> {
         if !slots.is_empty() {
             self.wake.extend(self.state.index().parked.values().cloned());
         }
-        // Only a long quarantine counts. Otherwise clients that often move would keep orphans for ever.
+        // Only a long quarantine counts. Otherwise clients that often move would keep orphans for
+        // ever.
         let is_long = |record: (FenceSlot, &FenceRecord)| {
             is_ended(&record)
                 && matches!(record.1, FenceRecord::Quarantined(_, since) if self.state.now().since(*since) >= LONG_QUARANTINE)

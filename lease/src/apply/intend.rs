@@ -40,7 +40,8 @@ impl Step<'_> {
             self.keep_intent(Some(id), Arc::clone(intent), Phase::Standing);
             let folder = intent.file.clone().into();
             if self.state.custody(folder).is_some_and(|custody| custody.firm.is_some() && !custody.is_of(id)) {
-                // The open of the new file will need the folder.
+                // The asking server will open its new file next, and would then have to wait for
+                // this recall.
                 self.recall_folder(folder);
             }
             return Some(Ok(Outcome::Clear));

@@ -191,8 +191,8 @@ impl Step<'_> {
         self.add_open(id, open, client, (asked, oplock, delegation), Some(open.session))
     }
 
-    /// Adds an open with as much of this caching as it can have beside the others. The server of the
-    /// session `served_by` may get free use of it.
+    /// Adds an open with as much of this caching as it can have beside the others. The server of
+    /// the session `served_by` may get free use of it.
     pub(super) fn add_open(
         &mut self,
         id: OpenId,

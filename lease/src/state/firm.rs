@@ -25,8 +25,8 @@ pub(crate) struct Firm {
     pub(crate) stage: FirmStage,
     /// True if the custody may have orphans.
     pub(crate) has_orphans: bool,
-    /// The uses of files since `has_orphans` became true, sorted. The high half of each is a hash of
-    /// the file, and the low half a hash of the lease under which it was used.
+    /// The uses of files since `has_orphans` became true, sorted. The high half of each is a hash
+    /// of the file, and the low half a hash of the lease under which it was used.
     pub(crate) used: Vec<u64>,
     /// True if the unrecorded opens may have lost writes.
     pub(crate) has_lost_writes: bool,
@@ -59,13 +59,15 @@ impl Firm {
         Firm { path, for_changes, stage: FirmStage::Lent, has_orphans: false, used: Vec::new(), has_lost_writes: false }
     }
 
-    /// The noted uses of the same file. None if the custody has no orphans, or has had too many uses.
+    /// The noted uses of the same file. None if the custody has no orphans, or has had too many
+    /// uses.
     fn uses_of_file(&self, FileUse(hash): FileUse) -> Option<&[u64]> {
         let [first, end] = [0, 1].map(|next| self.used.partition_point(|known| known >> u32::BITS < (hash >> u32::BITS) + next));
         (self.has_orphans && self.used.len() < USED_FILES_MAX).then(|| &self.used[first..end])
     }
 
-    /// True if the file may have an orphan under this lease, because no request has broken the lease.
+    /// True if the file may have an orphan under this lease, because no request has broken the
+    /// lease.
     pub(crate) fn may_have_orphan(&self, orphan: FileUse) -> bool {
         self.uses_of_file(orphan).is_some_and(|uses| uses.iter().all(|known| *known == orphan.0))
     }

@@ -21,8 +21,8 @@ pub(crate) struct Needs<'a> {
     pub(crate) itself: Option<FileId>,
     /// The request renames the folder with this path, which an open anywhere below would forbid.
     renamed: Option<&'a str>,
-    /// The request opens a file that it has made. Other clients wait for the maker of a new file, so
-    /// no early open is in its way.
+    /// The request opens a file that it has made. Other clients wait for the maker of a new file,
+    /// so no early open is in its way.
     is_for_new_file: bool,
     /// The files whose leases the request would break.
     pub(crate) used: [Option<FileId>; 2],

@@ -150,7 +150,7 @@ impl Custodian {
         self.admit_about(sequence, subjects)
     }
 
-    /// The same for a request about early answers.
+    /// Notes a request about early answers. False if the server has to hold it back.
     #[doc(hidden)]
     pub fn admit_early(&mut self, sequence: Sequence, command: &EarlyCommand) -> bool {
         match command {

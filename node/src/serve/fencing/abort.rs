@@ -54,8 +54,8 @@ pub(in crate::serve) fn start_anew() -> Failure {
     // fallback, because it gives the process the name `exe`.
     let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| PathBuf::from("/proc/self/exe"));
     let to_c = |text: OsString| CString::new(text.into_vec()).expect("the kernel has passed it as a C string");
-    // `Command::exec` would first make SIGPIPE fatal again. Another thread's write to a closed socket
-    // would then end the node, and systemd takes that signal for a clean exit.
+    // `Command::exec` would first make SIGPIPE fatal again. Another thread's write to a closed
+    // socket would then end the node, and systemd takes that signal for a clean exit.
     let Err(error) = nix::unistd::execv(&to_c(program.into()), &std::env::args_os().map(to_c).collect::<Vec<_>>());
     Failure::Refused(format!("the node cannot start anew: {error}; its service manager should restart it"))
 }
