@@ -41,8 +41,8 @@ def check_a_mount_that_ignores_chown_gives_nobody_a_file_of_root() -> None:
 def is_sharded(point: Path) -> bool:
     try:
         return "features/shard" in (point / ".meta/graphs/active/volfile").read_text()
-    except FileNotFoundError:
-        # The mount is between its old graph and the new one.
+    except OSError:
+        # While the mount switches to its new graph, the open or the read fails.
         return False
 
 
