@@ -77,6 +77,13 @@ pub(crate) struct Principal {
     pub(crate) address: IpAddr,
 }
 
+impl Principal {
+    /// The table gives an open only to the user who has made it, so no other machine can take it.
+    pub(crate) fn user_in_table(self) -> String {
+        format!("nfs:{}", self.address)
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Client {
     pub(crate) id: ClientId,
@@ -159,16 +166,23 @@ impl Client {
 
     /// Starts its session in the table, and takes over the opens that it has made through other nodes. Closes those from before its restart.
     ///
-    /// Returns false, and starts nothing, for a client that has not registered here and has no opens.
+    /// Returns false for a client that has not registered here and has no opens. Such a client gets
+    /// no session.
     pub(crate) async fn confirm(&self, service: &Service) -> Result<bool> {
-        let guid = self.id.in_table().guid();
-        let opens = service.holdings(guid, self.id.names_of_opens(), None).await?.opens;
+        let (guid, user) = (self.id.in_table().guid(), self.principal.user_in_table());
+        let mut opens = service.holdings(guid, self.id.names_of_opens(), None).await?.opens;
+        // The new session replaces the one that has the opens, which saves two entries.
+        let with_opens = opens.iter().find_map(|open| open.session);
+        service.end_former_sessions(guid, &user, with_opens).await?;
+        if with_opens.is_none() {
+            // A former session may have got an open just before its end.
+            opens = service.holdings(guid, self.id.names_of_opens(), None).await?.opens;
+        }
         let is_current = |open: &lease::LastingOpen| open.name.to_bytes()[5..7] == self.id.boot();
         if self.verifier.is_none() && !opens.iter().any(is_current) {
             return Ok(false);
         }
-        // The table gives an open only to the user who has made it, so no other machine can take it.
-        let (user, connection) = (format!("nfs:{}", self.principal.address), service.next_connection());
+        let connection = service.next_connection();
         let previous = opens.iter().find_map(|open| open.session);
         let session = service.start_session((guid, connection), &user, previous, None).await?;
         service.note_owner(guid, &Origin::new(files::Protocol::Nfs, self.principal.address), false);

@@ -16,7 +16,7 @@ mod xattrs;
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use files::budget::{Kept, Memory};
@@ -57,9 +57,15 @@ struct Patience {
     request: Option<NfsRequest>,
     /// None once the table has granted it.
     wish: Option<Wish>,
+    /// The table may have an open that the node does not know. A new session reads all opens anew.
+    needs_new_session: AtomicBool,
 }
 
 impl Waiter for Patience {
+    fn disconnect(&self) {
+        self.needs_new_session.store(true, Ordering::Relaxed);
+    }
+
     fn origin(&self) -> Option<&Origin> {
         Some(&self.peer.origin)
     }
@@ -279,8 +285,9 @@ impl Compound {
         self.wish = export.as_ref().and_then(|export| self.begin_wish(&operation, &export.share));
         let (peer, cancel, wish) = (Arc::clone(&self.peer), self.cancel.clone(), self.wish);
         let departure = Departure { of_address: peer.hurry.clone(), of_client: client.has_left.clone() };
+        let (audited, no_room, needs_new_session) = Default::default();
         let mut waiter =
-            Patience { peer, cancel, departure, audited: Vec::new(), no_room: None, client: Arc::clone(&client), request, wish };
+            Patience { peer, cancel, departure, audited, no_room, client: Arc::clone(&client), request, wish, needs_new_session };
         let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
         let mut done = match operation {
             Operation::Sequence(_) => Err(Status::SEQUENCE_POS),
@@ -318,13 +325,11 @@ impl Compound {
             client.repeats.lock().note_answered(request, *sent_as, status, charged);
         }
         export.inspect(|export| self.audit(&export.share, (&asked, waiter.audited), status));
-        if status == Status::BADSESSION {
-            // The client needs a new session. Only SEQUENCE may say that, so the client has to
-            // repeat the request first.
+        if status == Status::BADSESSION || waiter.needs_new_session.into_inner() {
             self.life.detach(&client).await;
-            return Err(Status::DELAY);
         }
-        done
+        // Only SEQUENCE may say BADSESSION, so the client has to repeat the request first.
+        Status::DELAY.when(status == Status::BADSESSION).and(done)
     }
 
     /// The name under which the table is to remember an operation. Notes whether another node has begun or made its change.

@@ -101,7 +101,13 @@ impl Open {
                 caller.service.table.operate(caller.session, id, operation).await.ok();
             }
         }
-        let (delete, early_until) = caller.service.close(caller.session, id).await?;
+        let closed = caller.service.close(caller.session, id).await.map_err(Error::from);
+        if closed == Err(Error::Unavailable) && self.is_kept() {
+            // The node has forgotten the open, so a repeated close would seem to find it closed.
+            // In a new session the client reconnects the open, if the table still has it.
+            caller.waiter.disconnect();
+        }
+        let (delete, early_until) = closed?;
         if self.is_stream() && !delete {
             caller.service.await_deletion(&FileKey { stream: None, ..self.key.clone() }).await;
         }

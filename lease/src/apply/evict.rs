@@ -72,4 +72,10 @@ impl State {
         sessions.sort_unstable();
         sessions
     }
+
+    /// The live sessions that a client has as this user, through any server.
+    #[doc(hidden)]
+    pub fn sessions_of_client_as(&self, client: ClientGuid, user: &str) -> Vec<SessionId> {
+        self.sessions_of_client(client).into_iter().filter(|id| self.user(*id).as_deref() == Some(user)).collect()
+    }
 }

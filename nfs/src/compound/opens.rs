@@ -283,7 +283,10 @@ impl Compound {
             self.life.service.unlock_range(key.0.clone(), client.owner(id.lock_owner()), ByteRange::new(0, u64::MAX)).await?;
         }
         client.waits.lock().cancel_under(&key);
-        let parts = client.states.lock().take_parts(&key, |_| true);
+        let sent = self.meant(id, true)?.other;
+        let mut parts = client.states.lock().take_parts(&key, |_| true);
+        // The sent stateid ends last, so that a repeated CLOSE still finds the other opens by it.
+        parts.sort_by_key(|part| part.other == sent);
         // The descriptor has to be closed before the reply, because a network file system reports failed writes then.
         self.current()?.inode = None;
         close_all(caller, parts).await?;
@@ -351,11 +354,15 @@ async fn prepare(
     }
 }
 
-/// Closes every one of the opens, and returns the first error.
+/// Closes the opens in their order, and returns the first error. If the table does not answer, it
+/// leaves the rest to the client's next session.
 async fn close_all(caller: &mut Caller<'_>, parts: Vec<Part>) -> Result<()> {
     let mut closed = Ok(());
     for part in parts {
-        closed = closed.and(life::close(caller, part).await);
+        match life::close(caller, part).await.map_err(Status::of_failed_close) {
+            Err(Status::BADSESSION) if closed.is_ok() => return Err(Status::BADSESSION),
+            result => closed = closed.and(result),
+        }
     }
-    closed.map_err(Status::of_failed_close)
+    closed
 }

@@ -113,7 +113,9 @@ impl Compound {
         let known = self.life.clients.lock().get(&id).cloned();
         if let Some(client) = known {
             let Some(session) = client.session() else { return Ok(client) };
-            let held = self.life.service.holdings(id.in_table().guid(), id.names_of_opens(), Some(session)).await?;
+            let (service, guid) = (&self.life.service, id.in_table().guid());
+            service.end_former_sessions(guid, &self.principal().user_in_table(), Some(session)).await?;
+            let held = service.holdings(guid, id.names_of_opens(), Some(session)).await?;
             if held.has_session && held.opens.iter().all(|open| open.session == Some(session)) {
                 return Ok(client);
             }

@@ -80,3 +80,28 @@ fn a_close_that_has_missed_the_table_is_repeated_at_the_next_node() {
     rival.open(&open("delegated", WRITE));
     rival.open(&open("unshared", READ));
 }
+
+#[test]
+fn a_waiting_open_is_cancelled_when_its_client_moves_without_other_opens() {
+    for registers_anew in [false, true] {
+        let mut stage = Stage::new();
+        stage.put("f", "");
+        let (mut moving, mut holder) = (stage.client("a"), stage.client_with("b", CALLED_BACK));
+        let held = delegated(&mut holder, "f", READ);
+        let request = moving.in_sequence(&[put(&moving.top), open("f", WRITE).pack()]);
+        let next = stage.add_server(LEASE_TIME);
+        moving.connection.send(&request);
+        await_recall(&mut holder, &held);
+
+        if registers_anew {
+            Client::register(next, "a", 1, TERMS);
+        } else {
+            // The node refuses a client without opens, but still ends its former session.
+            assert_eq!(Connection::to(next).run(&[TERMS.create_session(moving.id, 2)]).status, Status::StaleClientId);
+        }
+        give_back(&mut holder, &held);
+        assert_eq!(moving.connection.receive().status, Status::Delay);
+        // This would fail if the table had an open for writing.
+        holder.open(&open("f", READ).denying(WRITE));
+    }
+}

@@ -75,7 +75,13 @@ impl Drop for Grant {
 fn back(command: &Wire, outcome: &Outcome) -> Option<Wire> {
     match (command, outcome) {
         // A replay may have found an open that its client has, and one with a CreateGuid may be found by a replay.
-        (Wire::Open(pb::Open { replay: true, .. } | pb::Open { durable: Some(pb::DurableContext { v2: Some(_) }), .. }), _) => None,
+        (Wire::Open(pb::Open { replay: true, .. }), _) => None,
+        // NFS has no such replay. Its opens are those that ask for a delegation.
+        (Wire::Open(open @ pb::Open { durable: Some(pb::DurableContext { v2: Some(_) }), .. }), _)
+            if open.delegation() == pb::Delegation::Unspecified =>
+        {
+            None
+        }
         (Wire::Open(pb::Open { session, .. }), Outcome::Opened { open, .. }) => {
             Some(Wire::Close(pb::Close { session: *session, open: open.get() }))
         }
