@@ -145,7 +145,8 @@ pub trait Waiter: Debug + Send + Sync {
     #[doc(hidden)]
     fn note_made(&mut self) {}
 
-    /// The client's session has an open that the client will not learn of. Only the end of the session closes it.
+    /// Ends the client's session, because the table may have an open that the client cannot close
+    /// in this session.
     fn disconnect(&self) {}
 
     /// The table has parked the request behind other clients.

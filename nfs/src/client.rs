@@ -78,7 +78,8 @@ pub(crate) struct Principal {
 }
 
 impl Principal {
-    /// The table gives an open only to the user who has made it, so no other machine can take it.
+    /// The user name of this machine's sessions in the table. The table gives an open only to the
+    /// user who has made it, so no other machine can take it.
     pub(crate) fn user_in_table(self) -> String {
         format!("nfs:{}", self.address)
     }
@@ -171,10 +172,10 @@ impl Client {
     pub(crate) async fn confirm(&self, service: &Service) -> Result<bool> {
         let (guid, user) = (self.id.in_table().guid(), self.principal.user_in_table());
         let mut opens = service.holdings(guid, self.id.names_of_opens(), None).await?.opens;
-        // The new session replaces the one that has the opens, which saves two entries.
-        let with_opens = opens.iter().find_map(|open| open.session);
-        service.end_former_sessions(guid, &user, with_opens).await?;
-        if with_opens.is_none() {
+        // The new session replaces the one that has the opens, which saves two log entries.
+        let session_with_opens = opens.iter().find_map(|open| open.session);
+        service.end_former_sessions(guid, &user, session_with_opens).await?;
+        if session_with_opens.is_none() {
             // A former session may have got an open just before its end.
             opens = service.holdings(guid, self.id.names_of_opens(), None).await?.opens;
         }

@@ -41,7 +41,8 @@ impl Open {
         self.closed.cancel();
         caller.waiter.note_closing(&self);
         let is_deferred = self.may_defer_close() && caller.service.defer_close(caller.session, &self).await;
-        let ended = if is_deferred { Ok(()) } else { self.end(caller).await };
+        let mut may_stay = false;
+        let ended = if is_deferred { Ok(()) } else { self.end(caller, &mut may_stay).await };
         let (share, handle, deletes) = (Arc::clone(&self.share), Arc::clone(&self.handle), self.deletes() || self.has_removed);
         let only_looked = !deletes && (self.look.is_some() || is_deferred);
         drop(self);
@@ -56,6 +57,11 @@ impl Open {
         // A sync in the background may just have taken the error that close(2) would have reported.
         if let Some(syncs) = syncs.as_ref().filter(|_| check) {
             caller.wait_for_storage(syncs.until_idle()).await;
+        }
+        if may_stay {
+            // The node has forgotten the open, so a repeat in this session could not close it.
+            // The disconnect drops the reply, so it comes after the check of close(2).
+            caller.waiter.disconnect();
         }
         let failure = syncs.and_then(|syncs| syncs.failure());
         ended.and(failure.map_or(Ok(()), |error| Err(error.into())))
@@ -79,7 +85,8 @@ impl Open {
         if self.options.contains(CreateOptions::DELETE_ON_CLOSE) { self.linked } else { self.is_deleting() }
     }
 
-    async fn end(&self, caller: &mut Caller<'_>) -> Result<()> {
+    /// Sets `may_stay` if the table has not answered, and would keep the open beyond its session.
+    async fn end(&self, caller: &mut Caller<'_>, may_stay: &mut bool) -> Result<()> {
         let Some(id) = caller.service.end_look(self) else { return Ok(()) };
         if self.deletes() {
             self.follow_rename(caller).await;
@@ -102,11 +109,7 @@ impl Open {
             }
         }
         let closed = caller.service.close(caller.session, id).await.map_err(Error::from);
-        if closed == Err(Error::Unavailable) && self.is_kept() {
-            // The node has forgotten the open, so a repeated close would seem to find it closed.
-            // In a new session the client reconnects the open, if the table still has it.
-            caller.waiter.disconnect();
-        }
+        *may_stay = closed == Err(Error::Unavailable) && self.is_kept();
         let (delete, early_until) = closed?;
         if self.is_stream() && !delete {
             caller.service.await_deletion(&FileKey { stream: None, ..self.key.clone() }).await;

@@ -148,15 +148,15 @@ impl Service {
         .await
     }
 
-    /// Ends the sessions that a client has as this user, through any node, except the `kept` one.
+    /// Ends the sessions that a client has as this user, through any node, but not the `spared` one.
     ///
     /// An OPEN may still be under way in a session that its client has left. If the table granted
     /// it later, the client would never close it.
     #[doc(hidden)]
-    pub async fn end_former_sessions(&self, client: ClientGuid, user: &str, kept: Option<SessionId>) -> Result<()> {
+    pub async fn end_former_sessions(&self, client: ClientGuid, user: &str, spared: Option<SessionId>) -> Result<()> {
         let owned_user = user.to_owned();
         let sessions = self.read_table(move |state| state.sessions_of_client_as(client, &owned_user)).await?;
-        for former in sessions.into_iter().filter(|session| Some(*session) != kept) {
+        for former in sessions.into_iter().filter(|session| Some(*session) != spared) {
             // A node can end another node's session only by starting a replacement. Nobody needs
             // that replacement, so it ends at once.
             let connection = self.next_connection();

@@ -283,10 +283,10 @@ impl Compound {
             self.life.service.unlock_range(key.0.clone(), client.owner(id.lock_owner()), ByteRange::new(0, u64::MAX)).await?;
         }
         client.waits.lock().cancel_under(&key);
-        let sent = self.meant(id, true)?.other;
+        let requested = self.meant(id, true)?.other;
         let mut parts = client.states.lock().take_parts(&key, |_| true);
-        // The sent stateid ends last, so that a repeated CLOSE still finds the other opens by it.
-        parts.sort_by_key(|part| part.other == sent);
+        // The open that the request names closes last, so that a repeat still finds the others.
+        parts.sort_by_key(|part| part.other == requested);
         // The descriptor has to be closed before the reply, because a network file system reports failed writes then.
         self.current()?.inode = None;
         close_all(caller, parts).await?;
@@ -354,8 +354,8 @@ async fn prepare(
     }
 }
 
-/// Closes the opens in their order, and returns the first error. If the table does not answer, it
-/// leaves the rest to the client's next session.
+/// Closes the opens in their order, and returns the first error. If that error is a silent table,
+/// the client closes the rest in its next session.
 async fn close_all(caller: &mut Caller<'_>, parts: Vec<Part>) -> Result<()> {
     let mut closed = Ok(());
     for part in parts {

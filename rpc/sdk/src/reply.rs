@@ -74,9 +74,10 @@ impl Drop for Grant {
 /// The command that gives back what this one has got.
 fn back(command: &Wire, outcome: &Outcome) -> Option<Wire> {
     match (command, outcome) {
-        // A replay may have found an open that its client has, and one with a CreateGuid may be found by a replay.
+        // A replay may have found an open that its client has.
         (Wire::Open(pb::Open { replay: true, .. }), _) => None,
-        // NFS has no such replay. Its opens are those that ask for a delegation.
+        // A later replay may find an SMB open by its CreateGuid. NFS has no such replay, and its
+        // lasting opens always set `delegation`.
         (Wire::Open(open @ pb::Open { durable: Some(pb::DurableContext { v2: Some(_) }), .. }), _)
             if open.delegation() == pb::Delegation::Unspecified =>
         {

@@ -44,3 +44,14 @@ fn an_intent_that_nobody_takes_is_settled_as_not_done() {
     drop(Reply::new(Ok((5, Outcome::Clear)), (9, &IntentWire::Intend(pb::Intend::default()).into()), &returns));
     assert_eq!(returned.try_recv(), Ok(IntentWire::Settle(pb::Settle { intent: 9, done: Some(false) }).into()));
 }
+
+#[test]
+fn an_abandoned_lasting_open_is_closed_but_a_durable_one_waits_for_its_replay() {
+    let lasting = lease::Open::default().lasting(lease::CreateGuid::from_u128(1), std::time::Duration::from_secs(90));
+    let durable = lease::Open { delegation: None, options: 0, ..lasting.clone() };
+    let (open, oplock) = (lease::OpenId::new(3), lease::OplockLevel::None);
+    let opened = Outcome::Opened { open, lease: None, oplock, delegation: None, durable: None, before: None };
+    let back = |open| super::back(&crate::convert::command_to(&lease::Command::Open(open)).unwrap(), &opened);
+    assert!(matches!(back(lasting), Some(Wire::Close(_))));
+    assert_eq!(back(durable), None);
+}
