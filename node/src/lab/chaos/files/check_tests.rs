@@ -223,7 +223,9 @@ fn only_a_node_that_is_cut_off_may_fail_a_close() {
     let close = || vec![answered_to("CLOSE", "UNEXPECTED_IO_ERROR")];
     assert_eq!(broken(close(), &run(true, None, &[("cable", 0, 1)])), []);
     assert_eq!(broken(vec![answered("IO")], &run(true, None, &[("cable", 0, 1)])), [Rule::UnexpectedError]);
-    for happenings in [run(true, None, &[("kill", 0, 1)]), run(false, None, &[("pause", 0, 1)])] {
+    for happenings in
+        [run(true, None, &[("kill", 0, 1)]), run(true, None, &[("kill-all", 0, 1)]), run(false, None, &[("pause", 0, 1)])]
+    {
         assert_eq!(broken(close(), &happenings), [Rule::UnexpectedError]);
     }
     let elsewhere = vec![Event { node: 2, ..answered_to("CLOSE", "UNEXPECTED_IO_ERROR") }];
@@ -231,13 +233,15 @@ fn only_a_node_that_is_cut_off_may_fail_a_close() {
 }
 
 #[test]
-fn a_durable_handle_may_fail_only_if_it_was_open_while_a_node_was_cut_off() {
+fn a_durable_handle_may_fail_only_if_it_was_open_while_a_node_could_be_fenced() {
     let request = |at, request: &'static str, status: &str| {
         let what = What::Request { request: request.into(), status: Some(status.to_owned()), expected: status == "SUCCESS" };
         Event { path: "copies/1".to_owned(), ..event(2, at, at, what) }
     };
     let copy = |opened| vec![request(opened, "CREATE", "SUCCESS"), request(50, "FLUSH", "UNEXPECTED_IO_ERROR")];
-    assert_eq!(broken(copy(1), &run(true, None, &[("cable", 2, 3)])), []);
+    for kind in ["cable", "kill-all"] {
+        assert_eq!(broken(copy(1), &run(true, None, &[(kind, 2, 3)])), []);
+    }
     for (opened, fault) in [(20, ("cable", 2, 3)), (1, ("cable", 60, 61)), (1, ("osd-away", 2, 3)), (1, ("kill", 2, 3))] {
         assert_eq!(broken(copy(opened), &run(true, None, &[fault])), [Rule::UnexpectedError], "{fault:?}");
     }

@@ -19,6 +19,9 @@ enum Effect {
     Outage,
     /// A node can be fenced, or reset its mount's connections. Its clients are then told that writes may be lost.
     CutOff,
+    /// No majority hears the watchers, so a node that restarts late is fenced. That damages its
+    /// durable handles, although the watcher has stored their writes.
+    UnreportedCrash,
     /// No node can serve, so every client waits.
     StopsAll,
     /// A node's disk is full.
@@ -30,7 +33,7 @@ enum Effect {
 /// Each kind of fault, by the first word of its name.
 const KINDS: [(&str, &[Effect]); 24] = [
     ("kill", &[Effect::Outage]),
-    ("kill-all", &[Effect::Outage, Effect::StopsAll]),
+    ("kill-all", &[Effect::Outage, Effect::UnreportedCrash, Effect::StopsAll]),
     ("full", &[Effect::Outage, Effect::NoRoom]),
     ("pause", &[Effect::Outage, Effect::CutOff]),
     ("pause-mount", &[Effect::Outage, Effect::CutOff]),
@@ -188,7 +191,8 @@ impl Circumstances {
         // A damaged handle fails on every node, however late its client comes back.
         let was_open =
             |fault: &Fault| create.is_some_and(|create| fault.begun <= event.ended && create.begun <= fault.ended + AFTERMATH);
-        may_be_damaged && self.faults.iter().any(|fault| was_open(fault) && is_hit(fault, 0))
+        let may_fence = |fault: &Fault| is_hit(fault, 0) || self.is_attached && fault.effects.contains(&Effect::UnreportedCrash);
+        may_be_damaged && self.faults.iter().any(|fault| was_open(fault) && may_fence(fault))
             || ["FLUSH", "CLOSE"].contains(&request) && self.near(event.ended).any(|fault| is_hit(fault, event.node))
     }
 
