@@ -1,5 +1,6 @@
 //! The leader's pen: stamps what was asked with log time, puts it into batches, and enters them in the log.
 
+mod company;
 mod entering;
 
 use std::collections::VecDeque;
@@ -34,8 +35,6 @@ const QUEUED_OFFERS_MAX: usize = 4096;
 /// So much is worth a batch of its own while another is on its way. Less waits for that, and for what joins it meanwhile: each batch costs every node a
 /// write to its disk and several messages.
 const WORTH_A_BATCH: usize = 64;
-/// How often the node's other tasks run before a batch is entered, at most.
-const COMPANY_ROUNDS_MAX: usize = 8;
 
 /// What is to be entered in the log.
 #[derive(Debug)]
@@ -228,6 +227,7 @@ impl Desk {
             }
             self.take_offers();
             if self.is_due(reign.in_flight.len()) {
+                self.wait_for_renewals(reign.ticker.quiet_for()).await;
                 self.wait_for_company().await;
             }
             while self.is_due(reign.in_flight.len()) {
@@ -263,19 +263,6 @@ impl Desk {
     fn is_due(&self, in_flight: usize) -> bool {
         let enough = if in_flight == 0 { 1 } else { WORTH_A_BATCH };
         in_flight < self.terms.batches_in_flight_max && self.backlog.len() >= enough
-    }
-
-    /// Lets others come along who are about to ask: the node's other tasks run once, and again as long as they bring something. That takes no time unless
-    /// they are busy.
-    async fn wait_for_company(&mut self) {
-        for _ in 0..COMPANY_ROUNDS_MAX {
-            let before = self.backlog.len();
-            tokio::task::yield_now().await;
-            self.take_offers();
-            if self.backlog.len() == before || before >= WORTH_A_BATCH {
-                return;
-            }
-        }
     }
 
     /// Takes what is there without waiting, as long as the backlog is small enough to fit in a few batches.

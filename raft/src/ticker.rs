@@ -29,6 +29,11 @@ impl Ticker {
         self.last = Instant::now();
     }
 
+    /// The time since the last entry was stamped.
+    pub(crate) fn quiet_for(&self) -> Duration {
+        self.last.elapsed()
+    }
+
     /// When the next tick is due, given the state's next deadline; never, if it has none.
     pub(crate) fn due(&self, deadline: Option<LogTime>, clock: &LogClock) -> Option<Instant> {
         let deadline = deadline?;

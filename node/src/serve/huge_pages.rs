@@ -8,7 +8,7 @@ use rustix::thread::{disable_transparent_huge_pages, transparent_huge_pages_are_
 
 /// From this resident size on, the node uses huge pages.
 const LARGE_BYTES: usize = 192 << 20;
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 /// Turns them off now. The future turns them on once the node has grown, unless they were off before.
 pub(super) fn off_until_large() -> impl Future<Output = ()> {
@@ -16,7 +16,7 @@ pub(super) fn off_until_large() -> impl Future<Output = ()> {
     async move {
         if were_on {
             while resident_bytes().is_some_and(|bytes| bytes < LARGE_BYTES) {
-                tokio::time::sleep(LOOK_EVERY).await;
+                tenure_sdk::aligned::sleep_until_next(LOOK_EVERY).await;
             }
             // If that fails, the node works with small pages.
             disable_transparent_huge_pages(false).ok();

@@ -145,3 +145,20 @@ async fn a_node_that_is_cut_off_sends_a_server_elsewhere_soon() {
     assert!(matches!(refused, Err(raft::AttachError::Behind { seen: 1_000_000, .. })), "{refused:?}");
     assert!(asked.elapsed() < std::time::Duration::from_secs(2));
 }
+
+#[tokio::test(start_paused = true)]
+async fn renewals_wait_for_each_other_only_in_an_idle_cluster() {
+    let cluster = TestCluster::in_memory_with(3, |config| config.scan_interval = std::time::Duration::from_secs(1)).await;
+    let leader = cluster.node(cluster.leader().await);
+    let (first, second) = (start_server(1, leader).await, start_server(2, leader).await);
+    let renew_after = async |server: &raft::testing::TestServer, millis| {
+        tokio::time::sleep(std::time::Duration::from_millis(millis)).await;
+        leader.submit(server.request(), Command::RenewServer).await.unwrap().index
+    };
+    // A new cluster raises its rule level, which is no idle time.
+    renew_after(&first, 2000).await;
+    for (quiet_millis, share_an_entry) in [(100, false), (800, true)] {
+        let (one, other) = tokio::join!(renew_after(&first, quiet_millis), renew_after(&second, quiet_millis + 5));
+        assert_eq!(one == other, share_an_entry);
+    }
+}

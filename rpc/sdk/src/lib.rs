@@ -10,6 +10,8 @@
 
 mod admin;
 #[doc(hidden)]
+pub mod aligned;
+#[doc(hidden)]
 pub mod codec;
 mod connect;
 #[doc(hidden)]

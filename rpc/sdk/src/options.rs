@@ -19,6 +19,7 @@ pub struct ServerOptions {
     /// tell its client is told through another only when that is over.
     pub ttl: Duration,
     /// How often it renews. At most a third of `ttl`, so that a renewal may get lost.
+    /// An idle server renews when the wall clock reaches a multiple of this time.
     pub renew_every: Duration,
     /// How long a request may go unanswered, except while it is parked.
     pub call_timeout: Duration,

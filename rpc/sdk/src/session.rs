@@ -4,6 +4,7 @@ mod custody;
 mod deliveries;
 mod freely;
 mod requests;
+mod schedule;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,6 +13,7 @@ use lease::Incarnation;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 
+use self::schedule::Schedule;
 use super::connect::{Up, Who};
 use super::custody::SharedCustodian;
 use super::fence::Fence;
@@ -33,8 +35,6 @@ const OPENS_PENDING_MAX: usize = 8192;
 const ORDERS_AT_ONCE: usize = 512;
 /// Requests in one message.
 const REQUESTS_AT_ONCE: usize = 512;
-/// How often things that are not urgent are looked after.
-const TICK: Duration = Duration::from_millis(50);
 /// How long a node may say nothing while an answer is due, before another is tried: longer than most elections.
 const SILENCE_MIN: Duration = Duration::from_secs(1);
 /// The same after several nodes said nothing: then it is the cluster, and moving on only makes work.
@@ -114,8 +114,7 @@ pub(super) struct Session {
     silence: Duration,
     /// Set once the life has begun; the fence holds from then on.
     alive_until: Option<Instant>,
-    renew_at: Instant,
-    tick_at: Instant,
+    schedule: Schedule,
     moving: Option<(String, oneshot::Sender<Result<(), ClientError>>)>,
     ended: Option<Ended>,
 }
@@ -168,8 +167,7 @@ impl Session {
             last_message: now,
             silence: SILENCE_MIN,
             alive_until: None,
-            renew_at: now + options.renew_every,
-            tick_at: now + TICK,
+            schedule: Schedule::new(options.renew_every, now),
             moving: None,
             ended: None,
             options,
@@ -282,8 +280,10 @@ impl Session {
     }
 
     fn next_timer(&self) -> Instant {
-        let timer = self.alive_until.map_or(self.tick_at, |until| until.min(self.tick_at));
-        [self.table.next_retry(), self.custody_at].into_iter().flatten().fold(timer, Instant::min)
+        [self.alive_until, self.table.next_retry(), self.custody_at]
+            .into_iter()
+            .flatten()
+            .fold(self.schedule.tick_at(), Instant::min)
     }
 
     /// Looks after everything that depends on time.
@@ -293,12 +293,13 @@ impl Session {
             return;
         }
         self.table.wake_retries(now);
-        if now < self.tick_at {
+        if now < self.schedule.tick_at() {
             return;
         }
-        self.tick_at = now + TICK.min(self.options.renew_every / 4);
-        if self.alive_until.is_some() && self.renew_at <= now && self.table.renewals() < RENEWALS_PENDING_MAX {
-            self.renew_at = now + self.options.renew_every;
+        if self.table.waiting_since().is_some() {
+            self.schedule.note_busy(now);
+        }
+        if self.schedule.tick(now, self.alive_until.is_some() && self.table.renewals() < RENEWALS_PENDING_MAX) {
             self.ask(Wire::RenewServer(pb::RenewServer {}), Asker::Renewal);
         }
         self.stay_in_contact(now);

@@ -26,7 +26,7 @@ impl CatalogNode {
         let (Some(tls), Some(folder)) = (&self.options.tls, &self.config.tls) else { return };
         let (mut founded, mut logged, mut round, mut seen) = (false, None, 0, lease::Catalog::default());
         loop {
-            tokio::time::sleep(EVERY).await;
+            tenure_sdk::aligned::sleep_until_next(EVERY).await;
             let Some(leader) = self.coordinator.leader().borrow().as_ref().map(|(leader, _)| *leader) else { continue };
             let work = async {
                 if !founded {

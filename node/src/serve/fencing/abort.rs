@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use smb::files::Storage;
-use tokio::time::sleep;
+use tenure_sdk::aligned;
 
 use super::FenceNode;
 use crate::exit::Failure;
@@ -33,7 +33,7 @@ impl FenceNode {
         };
         let mut has_begun = false;
         loop {
-            sleep(LOOK_EVERY).await;
+            aligned::sleep_until_next(LOOK_EVERY).await;
             has_begun |= shares.has_incarnation();
             let may_be_fenced = has_begun && shares.has_lost_incarnation() || shares.is_suspended();
             if may_be_fenced && shares.oldest_work(resends).is_some_and(|begun| begun.elapsed() >= RETURNS_WITHIN) {

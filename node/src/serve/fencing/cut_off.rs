@@ -57,7 +57,9 @@ pub(super) async fn watch(shares: Arc<Shares>) {
     let reset = async {
         let mut lost = LostBricks { peers: BTreeSet::new(), cut_off_at: Instant::now() };
         loop {
-            sleep(LOOK_EVERY).await;
+            // Two looks at the bricks have to be a whole period apart.
+            let has_bricks = !addresses.borrow().is_empty();
+            sleep(if has_bricks { LOOK_EVERY } else { tenure_sdk::aligned::until_next(LOOK_EVERY) }).await;
             lost.look(&shares).await;
             if addresses.borrow().is_empty() || !shares.is_cut_off() || shares.volumes_at_work().is_empty() {
                 before.clear();

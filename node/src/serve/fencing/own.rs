@@ -12,13 +12,14 @@ use lease::{ConnectionId, FenceOrder, FencePhase, Fencing, ServerId, Writes, Wri
 use raft::Consistency;
 use smb::files::{CephMount, Storage};
 use smb::{FenceOrders, Shares};
-use tokio::time::{Instant, sleep};
+use tenure_sdk::aligned;
+use tokio::time::Instant;
 
 use super::FenceNode;
 use super::mounts::{CephSession, Mounts};
 
 /// How often the node looks for new mounts among its shares.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// How soon it looks again for the session of a mount: after a failure, and after a success. A mount that reconnects has another address.
 const FIND_AGAIN_AFTER: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(600));
 
@@ -87,7 +88,7 @@ impl FenceNode {
                     false
                 }
                 // A snapshot can bring another table with the same count of changes.
-                () = sleep(LOOK_EVERY) => own.as_ref().is_some_and(|own| !own.mounts.is_empty()),
+                () = aligned::sleep_until_next(LOOK_EVERY) => own.as_ref().is_some_and(|own| !own.mounts.is_empty()),
             };
         }
     }

@@ -11,14 +11,15 @@ use std::time::Duration;
 use lease::{FenceOrder, ServerId};
 use smb::Shares;
 use smb::files::Storage;
+use tenure_sdk::aligned;
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::FenceNode;
 use super::connections::{self, Connection};
 use super::reach::{greet, may_be_ceph_server};
 
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// How long a connection stays unread before its reader counts as stalled. The share has hung for 10 s before that.
 const UNREAD_MAX: Duration = Duration::from_secs(2);
 
@@ -40,7 +41,7 @@ impl FenceNode {
     pub(super) async fn watch_for_stall(self: Arc<Self>, server: ServerId, shares: Arc<Shares>) {
         let mut unread = Unread::default();
         loop {
-            sleep(LOOK_EVERY).await;
+            aligned::sleep_until_next(LOOK_EVERY).await;
             // A stalled daemon of Ceph on this machine leaves its connections unread too.
             if shares.is_ceph_daemon_away() || !self.has_hung_fuse_mount(server, &shares).await {
                 unread = Unread::default();

@@ -18,7 +18,7 @@ const THREADS_MAX: usize = 16;
 pub(super) async fn watch(shares: Arc<Shares>) {
     let (threads, mut was_near) = (Threads::new(THREADS_MAX), true);
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tenure_sdk::aligned::sleep_until_next(LOOK_EVERY).await;
         let is_near = shares.is_cut_off() || shares.is_suspended();
         if !std::mem::replace(&mut was_near, is_near) && is_near && !threads.are_all_busy() {
             for point in kernel_mounts(&shares) {

@@ -54,6 +54,7 @@ impl Session {
 
     /// Has the life renewed now. That says too which notices have arrived.
     pub(super) fn renew(&mut self) {
+        self.schedule.note_busy(Instant::now());
         self.ask(Wire::RenewServer(pb::RenewServer {}), Asker::Renewal);
     }
 

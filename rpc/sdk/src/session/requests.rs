@@ -22,6 +22,9 @@ pub(super) struct StreamKinds {
 impl Session {
     pub(super) fn take_request(&mut self, sequence: u64, command: Outgoing, asker: Asker) {
         self.highest = self.highest.max(sequence);
+        if !matches!(asker, Asker::Renewal) {
+            self.schedule.note_busy(Instant::now());
+        }
         let command = self.give_up_use(command);
         let refused = matches!(command.command(), Some(Wire::Open(_))) && self.table.owed() >= OPENS_PENDING_MAX;
         let bytes = command.encoded_len();

@@ -31,7 +31,7 @@ impl Witness {
         // A node that does not answer keeps the address that it has last told.
         let mut nodes: BTreeMap<String, (IpAddr, ServerId, bool)> = BTreeMap::new();
         loop {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tenure_sdk::aligned::sleep_until_next(LOOK_EVERY).await;
             let Some((alive, lent)) = near.live_servers_and_addresses().await else { continue };
             let members = shares.members().unwrap_or_default();
             nodes.retain(|name, _| members.iter().any(|member| member.name == *name));
