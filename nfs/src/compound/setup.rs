@@ -67,6 +67,19 @@ impl Compound {
         self.life.clients.lock().range(id.of_same_name()).map(|(_, client)| Arc::clone(client)).collect()
     }
 
+    /// Forgets a client that has no opens, and whose session another node has ended. EXCHANGE_ID
+    /// would otherwise return an id that CREATE_SESSION refuses.
+    async fn forget_if_replaced(&self, id: ClientId) -> Result<()> {
+        for client in self.namesakes(id).iter().filter(|client| client.principal == self.principal()) {
+            let Some(session) = client.session() else { continue };
+            let held = self.life.service.holdings(id.in_table().guid(), id.names_of_opens(), Some(session)).await?;
+            if !held.has_session && held.opens.is_empty() {
+                self.life.detach(client).await;
+            }
+        }
+        Ok(())
+    }
+
     async fn exchange_id(&mut self, verifier: u64, name: &[u8], flags: u32) -> Result<()> {
         Status::INVAL.when(flags & !ASKED_FLAGS != 0)?;
         if !self.life.service.has_lasting_opens() {
@@ -74,6 +87,7 @@ impl Compound {
             return Err(Status::DELAY);
         }
         let (id, principal) = (ClientId::new(name, self.peer.server, verifier), self.principal());
+        self.forget_if_replaced(id).await?;
         let known = self.namesakes(id);
         let confirmed = known.iter().find(|client| client.session().is_some());
         let is_same = |client: &&Arc<Client>| client.principal == principal && client.has_verifier(verifier, id);

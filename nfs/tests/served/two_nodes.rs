@@ -105,3 +105,15 @@ fn a_waiting_open_is_cancelled_when_its_client_moves_without_other_opens() {
         holder.open(&open("f", READ).denying(WRITE));
     }
 }
+
+#[test]
+fn a_client_without_opens_can_register_again_at_a_node_that_it_has_left() {
+    let mut stage = Stage::new();
+    stage.put("f", "data");
+    let (first, second) = (stage.add_server(LEASE_TIME), stage.add_server(LEASE_TIME));
+    for server in [first, second, first] {
+        let mut client = Client::register(server, "a", 1, TERMS).mount();
+        let opened = client.open(&open("f", READ));
+        client.on(&opened.file, close(opened.state)).ok();
+    }
+}
