@@ -328,7 +328,7 @@ impl Compound {
         if status == Status::BADSESSION || waiter.needs_new_session.into_inner() {
             self.life.detach(&client).await;
         }
-        // Only SEQUENCE may say BADSESSION, so the client has to repeat the request first.
+        // Only SEQUENCE may return BADSESSION. After DELAY the client retries, and gets it there.
         Status::DELAY.when(status == Status::BADSESSION).and(done)
     }
 

@@ -60,7 +60,7 @@ impl Open {
         }
         if may_stay {
             // The node has forgotten the open, so a repeat in this session could not close it.
-            // The disconnect drops the reply, so it comes after the check of close(2).
+            // A disconnect discards the reply, so an error of close(2) has to return before it.
             caller.waiter.disconnect();
         }
         let failure = syncs.and_then(|syncs| syncs.failure());

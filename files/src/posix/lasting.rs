@@ -148,7 +148,7 @@ impl Service {
         .await
     }
 
-    /// Ends the sessions that a client has as this user, through any node, but not the `spared` one.
+    /// Ends this client's sessions with this user name on all nodes, except the `spared` one.
     ///
     /// An OPEN may still be under way in a session that its client has left. If the table granted
     /// it later, the client would never close it.

@@ -354,7 +354,7 @@ async fn prepare(
     }
 }
 
-/// Closes the opens in their order, and returns the first error. If that error is a silent table,
+/// Closes the opens in their order, and returns the first error. If the table does not answer,
 /// the client closes the rest in its next session.
 async fn close_all(caller: &mut Caller<'_>, parts: Vec<Part>) -> Result<()> {
     let mut closed = Ok(());

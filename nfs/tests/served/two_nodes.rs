@@ -101,7 +101,7 @@ fn a_waiting_open_is_cancelled_when_its_client_moves_without_other_opens() {
         }
         give_back(&mut holder, &held);
         assert_eq!(moving.connection.receive().status, Status::Delay);
-        // This would fail if the table had an open for writing.
+        // An OPEN that denies writing succeeds only if the cancelled OPEN has left nothing.
         holder.open(&open("f", READ).denying(WRITE));
     }
 }

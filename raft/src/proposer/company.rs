@@ -31,8 +31,8 @@ impl Desk {
         }
     }
 
-    /// Lets others come along who are about to ask: the node's other tasks run once, and again as long as they bring something. That takes no time unless
-    /// they are busy.
+    /// Yields to the node's other tasks for as long as they add proposals to the batch. That takes
+    /// no time unless those tasks are busy.
     pub(super) async fn wait_for_company(&mut self) {
         for _ in 0..COMPANY_ROUNDS_MAX {
             let before = self.backlog.len();

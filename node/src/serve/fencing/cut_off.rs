@@ -57,7 +57,7 @@ pub(super) async fn watch(shares: Arc<Shares>) {
     let reset = async {
         let mut lost = LostBricks { peers: BTreeSet::new(), cut_off_at: Instant::now() };
         loop {
-            // Two looks at the bricks have to be a whole period apart.
+            // An aligned sleep can be very short. A busy GlusterFS brick would then seem stuck.
             let has_bricks = !addresses.borrow().is_empty();
             sleep(if has_bricks { LOOK_EVERY } else { tenure_sdk::aligned::until_next(LOOK_EVERY) }).await;
             lost.look(&shares).await;

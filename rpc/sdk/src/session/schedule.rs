@@ -7,7 +7,8 @@ use crate::aligned;
 
 /// How often a busy session looks after things that are not urgent.
 const TICK: Duration = Duration::from_millis(50);
-/// An idle session has to notice new free use before its last contact with the cluster is too old.
+/// How often an idle session ticks. A server may read and write without asking the table only
+/// shortly after an answer, so the session has to notice such I/O and renew in time.
 const IDLE_TICK: Duration = Duration::from_millis(200);
 /// A session is idle once it has sent only its regular renewals for this time.
 const IDLE_AFTER: Duration = Duration::from_secs(2);
