@@ -112,6 +112,17 @@ impl Notices {
         Notices { queue, fence, fenced: false }
     }
 
+    /// Discards the queued notices, and returns the last attachment among them.
+    pub(super) fn into_last_attached(mut self) -> Option<Attached> {
+        let mut last = None;
+        while let Ok(notice) = self.queue.try_recv() {
+            if let Notice::Attached(attached) = notice {
+                last = Some(attached);
+            }
+        }
+        last
+    }
+
     /// The next notice. Cancel safe.
     pub async fn recv(&mut self) -> Option<Notice> {
         std::future::poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await

@@ -80,10 +80,7 @@ impl Server {
             let mut incarnation = clock();
             for _ in 0..STARTS_MAX {
                 let (server, notices) = Server::spawn(&options, incarnation);
-                let (begun, answered_by) = server.begin_life(options.ttl).await;
-                // If there has to be another life, it begins with the node that works: those before it may take as long to be given up as a life lasts.
-                options.endpoints.sort_by_key(|endpoint| Some(endpoint) != answered_by.as_ref());
-                match begun {
+                match server.call(&Command::StartServer { ttl: options.ttl }).await {
                     Ok((_, Outcome::Alive { .. })) if server.fence().borrow().allows(Instant::now()) => {
                         return Ok((server, notices));
                     }
@@ -99,30 +96,15 @@ impl Server {
                     Err(CallError::Unavailable(why)) => return Err(ClientError::Unavailable(why)),
                     Err(CallError::Invalid(why)) => return Err(ClientError::Options(why)),
                 }
+                // The next incarnation begins with the last attached node, because timeouts on the
+                // earlier endpoints can take a whole TTL. Only the notices still name that node,
+                // since an incarnation clears its attachment when it expires.
+                let last_node = notices.into_last_attached().map(|attached| attached.address);
+                options.endpoints.sort_by_key(|endpoint| Some(endpoint) != last_node.as_ref());
             }
             Err(ClientError::Unavailable(format!("{STARTS_MAX} attempts to register the server expired or were stale")))
         }
         .boxed()
-    }
-
-    /// Has the life entered in the log. Returns the last node too that the server was attached to.
-    async fn begin_life(&self, ttl: Duration) -> (Result<(u64, Outcome), CallError>, Option<String>) {
-        let (mut attachment, mut last) = (self.attachment(), None);
-        let start = Command::StartServer { ttl };
-        let mut begun = std::pin::pin!(self.call(&start));
-        loop {
-            tokio::select! {
-                begun = &mut begun => {
-                    // It may have been attached at the same moment.
-                    let now = attachment.borrow().as_ref().map(|attached| attached.address.clone());
-                    return (begun, now.or(last));
-                }
-                Ok(()) = attachment.changed() => {
-                    let attached = attachment.borrow_and_update();
-                    last = attached.as_ref().map(|attached| attached.address.clone()).or(last);
-                }
-            }
-        }
     }
 
     /// Starts the task of a life.

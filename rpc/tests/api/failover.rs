@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::support::{Cluster, client, connection, key, n, next_break, open, start, until, within};
+use futures::FutureExt as _;
 use lease::{Caching, Rejection, ServerId};
 use rpc::client::{CallError, Fence, Notice, Notices, Server, ServerOptions};
 
@@ -62,7 +63,18 @@ async fn a_server_gets_past_nodes_that_take_it_and_never_answer() {
     // Shorter than it takes to give the first two up.
     let (ttl, renew_every) = (Duration::from_secs(2), Duration::from_millis(500));
     let options = ServerOptions { ttl, renew_every, ..ServerOptions::new(ServerId::new(1), endpoints) };
-    let (server, _notices) = within("a life", Server::start(options)).await.expect("the last node belongs to a cluster");
+    // The test polls rarely, like a busy caller. The first incarnation then attaches to the last
+    // node and expires between two polls.
+    let mut starting = Box::pin(Server::start(options));
+    let started = within("the server's start", async {
+        loop {
+            match (&mut starting).now_or_never() {
+                Some(started) => return started,
+                None => tokio::time::sleep(Duration::from_millis(200)).await,
+            }
+        }
+    });
+    let (server, _notices) = started.await.expect("the last node belongs to a cluster");
     assert_eq!(server.attached_to().map(|attached| attached.node), Some(n(1)));
 }
 
