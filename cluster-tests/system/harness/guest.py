@@ -13,7 +13,7 @@ from multiprocessing.connection import Client
 from pathlib import Path
 
 from harness import guest_calls
-from harness.host import PATIENCE, Result, equal, folder, run, start, until
+from harness.host import Result, equal, folder, run, start, until, warn_if_slow
 from harness.machines import ip
 from harness.options import OPTIONS
 
@@ -33,6 +33,8 @@ ip link set vec0 up
 ip addr add 10.0.0.{number}/24 dev vec0
 """
 GUEST = 120
+# This is shorter than the timeout of a lease break, so that an unanswered break fails its check.
+CALL_SECONDS_MAX = 30
 # With these options Linux asks the server each time.
 UNCACHED = "vers=4.1,actimeo=0,lookupcache=none"
 SCRIPT = f"""
@@ -84,9 +86,9 @@ class Linux:
     def __init__(self) -> None:
         self.points = (Path(f"/run/mount{number}") for number in itertools.count())
 
-    def call(self, function: Callable[..., Result], *arguments: object, seconds: int = PATIENCE // 2) -> Result:
+    def call(self, function: Callable[..., Result], *arguments: object, seconds: int = CALL_SECONDS_MAX) -> Result:
         """Calls a function in the guest, and returns or raises what it does."""
-        with Client((f"10.0.0.{GUEST}", guest_calls.PORT)) as link:
+        with Client((f"10.0.0.{GUEST}", guest_calls.PORT)) as link, warn_if_slow((function, *arguments), seconds):
             link.send((function, arguments))
             assert link.poll(seconds), f"the guest still waits in {function.__name__}{arguments!r:.300}"
             outcome: tuple[Result, Exception | None] = link.recv()
@@ -103,8 +105,8 @@ class Linux:
             return errno.errorcode[refused.errno or 0]
         return ""
 
-    def run(self, command: str, uid: int = 0) -> str:
-        code, printed = self.call(guest_calls.shell, command, uid)
+    def run(self, command: str, uid: int = 0, seconds: int = CALL_SECONDS_MAX) -> str:
+        code, printed = self.call(guest_calls.shell, command, uid, seconds=seconds)
         assert code == 0, f"{command}: {printed}"
         return printed
 

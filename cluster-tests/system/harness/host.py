@@ -1,10 +1,11 @@
 """Programs, folders and waiting, for all checks."""
 
+import contextlib
 import functools
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TypeVar
 
@@ -13,16 +14,27 @@ PATIENCE = 60
 Result = TypeVar("Result")
 
 
+@contextlib.contextmanager
+def warn_if_slow(what: object, limit: int) -> Iterator[None]:
+    """Reports a wait that takes over half of its limit, because it may fail on a slower machine."""
+    begun = time.monotonic()
+    yield
+    if (taken := time.monotonic() - begun) > limit / 2:
+        print(f"slow    {taken:.0f} of {limit} s: {what!r:.200}", flush=True)
+
+
 def run(*command: str | Path) -> str:
     """Runs a program that has to succeed, and returns its output."""
-    ended = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    with warn_if_slow(command, PATIENCE):
+        ended = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
     assert ended.returncode == 0, f"{command}: {ended.stdout}{ended.stderr}"
     return ended.stdout
 
 
 def output(*command: str | Path, typed: str = "", seconds: int = PATIENCE) -> str:
     """All that a program prints, however it ends."""
-    return subprocess.run(command, input=typed, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=seconds, check=False).stdout
+    with warn_if_slow(command, seconds):
+        return subprocess.run(command, input=typed, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=seconds, check=False).stdout
 
 
 def start(log: Path, *command: str | Path) -> subprocess.Popen[bytes]:
@@ -51,9 +63,10 @@ def isolate() -> None:
 def until(what: str, holds: Callable[[], Result | None], seconds: int = PATIENCE) -> Result:
     """Returns the first value of `holds` that is true."""
     deadline = time.monotonic() + seconds
-    while not (result := holds()):
-        assert time.monotonic() < deadline, f"waited in vain until {what}"
-        time.sleep(0.05)
+    with warn_if_slow(what, seconds):
+        while not (result := holds()):
+            assert time.monotonic() < deadline, f"waited in vain until {what}"
+            time.sleep(0.05)
     return result
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from harness.cluster import AS_ROOT
 from harness.guest import booted
-from harness.host import each, equal, folder, has, run
+from harness.host import PATIENCE, each, equal, folder, has, run
 from harness.machines import bridge
 
 MIB = 1 << 20
@@ -62,5 +62,6 @@ def check_quotas_hold_and_show() -> None:
     run("mkfs.ext4", "-q", "-I", "256", "-O", "quota,project", disk, "100M")
     bridge()
     with booted() as linux:
-        linux.run(SET_UP.format(disk=disk, program=program, node=NODE))
+        # Each start of the unoptimised program takes several seconds in the guest.
+        linux.run(SET_UP.format(disk=disk, program=program, node=NODE), seconds=5 * PATIENCE)
         each(streams_count_for_their_user, a_project_limits_its_folder, nfs_names_the_quota, a_size_is_only_shown)
