@@ -179,7 +179,7 @@ impl ClusterReport {
     }
 
     /// A line for each problem that a member has with a share.
-    fn share_problems(&self) -> Vec<String> {
+    pub(crate) fn share_problems(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for MemberReport { node, shares, .. } in &self.members {
             for ShareReport { name, served, problems } in shares {

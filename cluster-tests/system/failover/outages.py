@@ -5,6 +5,7 @@ import json
 import os
 import signal
 import socket
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -61,6 +62,7 @@ def costs_only_its_time(lab: Lab, daemon: str) -> None:
             doctor = lab.tenure("doctor")
             equal(doctor.returncode, 1)
             has(doctor.stdout, "its file system does not answer: a call has waited for")
+            until("the status page shows the hang", lambda: "does not answer: a call has waited for" in lab.page(1, "/"))
             assert max(lab.metric(node, 'share_hang_seconds{share="available"}') for node in NODES) >= 10
             time.sleep(max(0, begun + OUTAGE_SECONDS - time.monotonic()))
         equal([write.result() for write in writes], ["OK"] * 4)
@@ -82,6 +84,47 @@ def the_metadata_server_is_away(lab: Lab) -> None:
             connection.sendall(b"unread")
             costs_only_its_time(lab, "ceph-mds")
         idler.kill()
+
+
+def the_metadata_server_fails_over(lab: Lab) -> None:
+    """Clients go on writing while the daemon is dead, and while a standby replays its journal."""
+
+    def work(file: DurableFile) -> None:
+        while not has_recovered.wait(0.2):
+            equal([file.append(), file.ask(lambda client: client.put(f"{file.name}-{len(file.data)}"))], ["OK"] * 2)
+
+    files = [DurableFile(share, address, f"standby-{address}") for address in POOL for share in ("plain", "available")]
+    before, has_recovered = (holders(lab), blocklist()), threading.Event()
+    start(lab.own / "standby.log", "ceph-mds", "--id", "standby", "-f")
+    until("the standby is ready", lambda: "up:standby" in run("ceph", "mds", "stat"))
+    with ThreadPoolExecutor(len(files)) as clients:
+        working = [clients.submit(work, file) for file in files]
+        try:
+            run("pkill", "-KILL", "-f", "^ceph-mds --id a ")
+            until("the standby is active", lambda: "standby=up:active" in run("ceph", "mds", "stat"))
+        finally:
+            has_recovered.set()
+        equal([client.result() for client in working], [None] * len(files))
+    until("status is healthy again", lambda: lab.status()["summary"].startswith("Healthy"))
+    for file in files:
+        equal((file.finish(), file.reconnects), (["OK"] * 3, 0))
+        equal((lab.points[0] / file.returning.share / file.name).read_bytes(), file.data)
+    equal((holders(lab), blocklist()), before)
+
+
+def a_node_pauses_while_the_monitors_are_away(lab: Lab) -> None:
+    """No fence is possible without the monitors, and none is needed once the node answers again."""
+    files = writing_on_n2(lab, "paused")
+    with lab.without_daemon("ceph-mon"):
+        begun = time.monotonic()
+        with lab.fault("hang", 2):
+            time.sleep(7)
+        equal(files[1].finish(), ["OK"] * 3)
+        waited = time.monotonic() - begun
+        print(f"        the client has waited for {waited:.1f} s", flush=True)
+        assert waited < WAIT_MAX
+    is_whole_or_has_failed(lab, files[0])
+    lab.await_fences("Ceph evicts client.")
 
 
 def goes_on_in_time(copy: DurableFile, available: DurableFile, begun: float) -> None:
@@ -264,9 +307,9 @@ def checks() -> Checks:
         lab.await_fences("Ceph evicts client.")
         for node, address in zip(NODES, POOL, strict=True):
             lab.move(address, node)
-        of_storage = (an_osd_is_away, the_metadata_server_is_away, the_pool_is_full, ceph_evicts_a_mount_by_itself)
+        of_storage = (an_osd_is_away, the_metadata_server_is_away, the_metadata_server_fails_over, the_pool_is_full, ceph_evicts_a_mount_by_itself)
         of_one = (the_leader_loses_its_storage_network, a_rename_hangs_on_a_fenced_machine, a_machine_is_back_at_once, a_machine_goes_off_after_its_node_has_died)
-        of_several = (two_machines_are_away_for_a_minute, all_machines_lose_their_power)
+        of_several = (a_node_pauses_while_the_monitors_are_away, two_machines_are_away_for_a_minute, all_machines_lose_their_power)
         for check in (*of_storage, *of_one, *of_several, a_machine_is_lost_with_two_metadata_servers):
             yield check.__name__, partial(check, lab)
     yield "a_local_disk_stalls", a_local_disk_stalls

@@ -61,6 +61,13 @@ pub(super) async fn page(web: &Web, file: Option<&str>) -> String {
     for fence in surveyed.iter().flat_map(|report| &report.fences) {
         writeln!(page, "<p class=\"bad\">{}</p>", escaped(&fence.to_string())).expect("writing to a string");
     }
+    let (bad, warnings): (Vec<_>, Vec<_>) =
+        surveyed.iter().flat_map(ClusterReport::share_problems).partition(|problem| problem.starts_with("BAD"));
+    for (class, problems) in [("bad", bad), ("warning", warnings)] {
+        for problem in problems.iter().take(ROWS_MAX) {
+            writeln!(page, "<p class=\"{class}\">{}</p>", escaped(problem)).expect("writing to a string");
+        }
+    }
     if let Some(overview) = &overview {
         super::files::file_server(&mut page, overview);
     }
