@@ -90,6 +90,8 @@ pub struct Open {
     pub(crate) delegation: Option<OpenId>,
     has_locked: AtomicBool,
     has_audited_write: AtomicBool,
+    /// The open may have made a change without a sync, also in an earlier session.
+    has_skipped_sync: AtomicBool,
     kept: AtomicBool,
     /// Tracks unstored writes. Only a durable open with the right to write has a value here.
     writes: OnceLock<Arc<TrackedOpen>>,
@@ -135,6 +137,7 @@ impl Open {
             delegation: None,
             has_locked: false.into(),
             has_audited_write: false.into(),
+            has_skipped_sync: false.into(),
             kept,
             writes: OnceLock::new(),
             position,

@@ -116,10 +116,11 @@ impl Share {
         Share { registration, volume, changes, writing, readers, bundles, withdrawn, generation, base, view, descriptors }
     }
 
-    /// A random number that changes whenever the node opens the share's volume anew.
+    /// A random number that changes whenever unsynced writes may have been lost: when the node
+    /// opens the share's volume anew, and when a sync or a close of any of its files fails.
     #[doc(hidden)]
-    pub fn generation(&self) -> u64 {
-        self.generation
+    pub fn write_generation(&self) -> u64 {
+        self.generation.wrapping_add(self.volume.failed_write_backs())
     }
 
     /// Its settings at this moment.

@@ -9,7 +9,7 @@ mod reconnected;
 mod sweep;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
@@ -49,6 +49,8 @@ pub(crate) struct TrackedOpen {
     handle: Arc<Handle>,
     /// Cancelled when the open is closed, or has lost its session.
     closed: CancellationToken,
+    /// A CLOSE waits for the table. If it succeeds, the open needs no sync.
+    pub(crate) is_closing: AtomicBool,
     progress: Mutex<Progress>,
     /// Shared with a CLOSE, which must not keep the descriptor open while it waits for a sync.
     pub(crate) syncs: Arc<BackgroundSyncs>,
@@ -106,7 +108,7 @@ impl TrackedOpen {
     pub(crate) fn new(open: &crate::Open, session: SessionId, is_reconnected: bool) -> Arc<TrackedOpen> {
         let progress = Progress {
             // A reconnected open counts one change, so that the node syncs its file once.
-            changes: (is_reconnected || open.handle.has_written()).into(),
+            changes: (is_reconnected || open.handle.has_written() || open.has_skipped_sync()).into(),
             synced: 0,
             changed_at: Instant::now(),
             in_table: if is_reconnected { InTable::MaybeStored } else { InTable::Unstored },
@@ -118,6 +120,7 @@ impl TrackedOpen {
             share: Arc::clone(&open.share),
             handle: Arc::clone(&open.handle),
             closed: open.closed.clone(),
+            is_closing: false.into(),
             progress: Mutex::new(progress),
             syncs: Arc::default(),
             is_damaged: OnceCell::new_with((!is_reconnected).then_some(false)),
@@ -148,9 +151,7 @@ impl TrackedOpen {
             match self.share.run(Cost::Long, sync).await {
                 // On a file system without fsync(2), no later sync could do more.
                 Ok(()) | Err(storage::Error::InvalidParameter | storage::Error::Unsupported) => self.note_synced(changes),
-                // Another node has deleted the file. CephFS keeps a deleted file while it is open,
-                // so there this error means that the mount has lost its session.
-                Err(storage::Error::NotFound) if !self.share.volume.mount().is_of_ceph() => self.note_synced(changes),
+                Err(error) if self.share.volume.means_deleted(error) => self.note_synced(changes),
                 Err(error) => {
                     let (share, path) = (self.share.config(), self.handle.table_path());
                     tracing::error!(share = share.name, %path, %error, "a file cannot be synced, so answered writes may be lost");

@@ -98,3 +98,6 @@ pub const BUNDLES_SINCE: u32 = 21;
 /// From this rule level on the table knows [`EarlyCommand`](crate::EarlyCommand).
 #[doc(hidden)]
 pub const FIRM_CUSTODY_SINCE: u32 = 22;
+/// From this rule level on an open's writes stay tracked when its share becomes continuously
+/// available.
+pub(crate) const WRITES_STAY_TRACKED_SINCE: u32 = 22;

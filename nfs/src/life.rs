@@ -55,9 +55,8 @@ impl Life {
     }
 
     pub(crate) fn verifier(&self, share: &Share) -> u64 {
-        // An eviction may lose the old mount's writes. The node then opens the share anew, so the
-        // generation changes the verifier, and clients resend their uncommitted writes.
-        *self.verifiers.lock().entry(share.config().volume).or_insert_with(rand::random) ^ share.generation()
+        // The generation also covers losses that no NFS request has seen, such as an eviction.
+        *self.verifiers.lock().entry(share.config().volume).or_insert_with(rand::random) ^ share.write_generation()
     }
 
     pub(crate) fn change_verifier(&self, share: &Share) {

@@ -185,8 +185,8 @@ class Smb(Connection):
         self.ask_to_read(file, length)
         return self.receive()[80:]
 
-    def write(self, file: bytes, data: bytes = b"new", flags: int = 0, offset: int = 0) -> None:
-        request = struct.pack("<HHIQ", 49, 112, len(data), offset) + file + bytes(16) + data
+    def write(self, file: bytes, data: bytes = b"new", flags: int = 0, offset: int = 0, through: bool = False) -> None:
+        request = struct.pack("<HHIQ", 49, 112, len(data), offset) + file + struct.pack("<12xI", through) + data
         self.receive(self.send(WRITE, request, max(1, -(-len(data) // CREDIT_BYTES)), flags))
 
     def flush(self, file: bytes) -> None:

@@ -83,7 +83,7 @@ impl Open {
     }
 
     /// Replaces the Finder info. A short write sets the rest to zeroes, and Finder info of only zeroes removes the stream.
-    pub(super) async fn write_info(&self, caller: &mut Caller<'_>, at: WriteAt, data: &[u8], through: bool) -> Result<()> {
+    pub(super) async fn write_info(&self, caller: &mut Caller<'_>, at: WriteAt, data: &[u8]) -> Result<()> {
         if !data.starts_with(b"AFP") || at != WriteAt::Offset(0) && data.len() < INFO_BYTES {
             return Err(FileError::InvalidParameter.into());
         }
@@ -92,7 +92,7 @@ impl Open {
         if info[FINDER_INFO].iter().all(|byte| *byte == 0) {
             return self.resize(caller, 0, Handle::set_len).await;
         }
-        self.write_data(caller, WriteAt::Offset(0), Bytes::copy_from_slice(&info), through).await?;
+        self.write_data(caller, WriteAt::Offset(0), Bytes::copy_from_slice(&info), false).await?;
         // Another program may have left a longer stream.
         if self.run(caller, Cost::Short, Handle::size).await? > INFO_BYTES as u64 {
             self.resize(caller, INFO_BYTES as u64, Handle::set_len).await?;

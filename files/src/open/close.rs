@@ -36,13 +36,19 @@ impl Open {
             // If the table cannot be told, the close fails too.
             self.set_deleting(Box::pin(self.ask(caller, &Operation::Dispose { delete: false })).await.is_err());
         }
-        self.tracked().inspect(|tracked| caller.service.shares.fencing.unstored.remove(tracked));
+        self.tracked().inspect(|tracked| tracked.is_closing.store(true, Ordering::SeqCst));
         let syncs = self.tracked().filter(|_| !self.deletes()).map(|tracked| Arc::clone(&tracked.syncs));
         self.closed.cancel();
         caller.waiter.note_closing(&self);
         let is_deferred = self.may_defer_close() && caller.service.defer_close(caller.session, &self).await;
         let mut may_stay = false;
         let ended = if is_deferred { Ok(()) } else { self.end(caller, &mut may_stay).await };
+        match self.tracked() {
+            // The client can reconnect the open through another node, so the sweep has to sync it.
+            Some(tracked) if may_stay => tracked.is_closing.store(false, Ordering::SeqCst),
+            Some(tracked) => caller.service.shares.fencing.unstored.remove(tracked),
+            None => {}
+        }
         let (share, handle, deletes) = (Arc::clone(&self.share), Arc::clone(&self.handle), self.deletes() || self.has_removed);
         let only_looked = !deletes && (self.look.is_some() || is_deferred);
         drop(self);

@@ -76,7 +76,7 @@ impl Open {
         for name in source.details(caller, true, false).await?.streams.into_iter().filter_map(|stream| stream.name) {
             let from = source.open_stream(caller, &name, AccessMask::READ_DATA, CreateDisposition::Open).await?;
             let copied = match self.open_stream(caller, &name, AccessMask::WRITE_DATA, CreateDisposition::OverwriteIf).await {
-                Ok(to) => to.copy_data(caller, &from).await.and(to.release(caller).await),
+                Ok(to) => to.copy_stream(caller, &from).await.and(to.release(caller).await),
                 Err(error) => Err(error),
             };
             copied.and(from.release(caller).await)?;
@@ -90,6 +90,16 @@ impl Open {
             self.set_mac_mode(caller, mode).await?;
         }
         Ok(bytes)
+    }
+
+    /// Copies a named stream and syncs it. No flush of the client's own open would reach it.
+    async fn copy_stream(&self, caller: &mut Caller<'_>, source: &Open) -> Result<()> {
+        self.copy_data(caller, source).await?;
+        match self.sync_with(caller, true).await {
+            // The file system has no sync.
+            Err(Error::File(storage::Error::InvalidParameter | storage::Error::Unsupported)) => Ok(()),
+            synced => synced,
+        }
     }
 
     async fn copy_data(&self, caller: &mut Caller<'_>, source: &Open) -> Result<u64> {

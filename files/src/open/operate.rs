@@ -97,22 +97,33 @@ impl Open {
     }
 
     /// The second half of [`change`](Open::change), for a caller that has asked the table at this time.
-    pub(crate) async fn make<T: Send + 'static>(
+    pub(crate) fn make<T: Send + 'static>(
         &self,
         caller: &mut Caller<'_>,
         (operation, cost): (&Operation, Cost),
         asked: Instant,
         change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
+    ) -> impl Future<Output = Result<T>> {
+        self.make_with(caller, (operation, cost, false), asked, change)
+    }
+
+    /// Like [`make`](Open::make). With `through`, the change is synced whatever the open's options.
+    pub(super) async fn make_with<T: Send + 'static>(
+        &self,
+        caller: &mut Caller<'_>,
+        (operation, cost, through): (&Operation, Cost, bool),
+        asked: Instant,
+        change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
         let _underway = caller.service.changes.token();
-        let changed = self.attempt(caller, (operation, cost), asked, change).await?;
+        let changed = self.attempt(caller, (operation, cost, through), asked, change).await?;
         // A change that failed may have been made in part.
         let settled = self.settle(caller, operation).await;
         let changed = changed?;
         settled.map(|()| changed)
     }
 
-    /// The same without the second question, for the only client that caches the file.
+    /// Like [`make`](Open::make) without the second question, for the only client that caches the file.
     pub(crate) async fn make_alone<T: Send + 'static>(
         &self,
         caller: &mut Caller<'_>,
@@ -121,14 +132,14 @@ impl Open {
         change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
         let _underway = caller.service.changes.token();
-        self.attempt(caller, (operation, cost), asked, change).await?
+        self.attempt(caller, (operation, cost, false), asked, change).await?
     }
 
     /// Changes the file, and first asks again if the table's answer is too old. The outer error means that the file was not touched.
     async fn attempt<T: Send + 'static>(
         &self,
         caller: &mut Caller<'_>,
-        (operation, cost): (&Operation, Cost),
+        (operation, cost, through): (&Operation, Cost, bool),
         mut asked: Instant,
         mut change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<Result<T>> {
@@ -141,7 +152,8 @@ impl Open {
         }
         let archive = Archive::after(operation, self.handle.file_kind());
         let (needed_sync, with_names, mark) =
-            (self.needed_sync(operation), self.share.config().continuously_available, self.handle.sync_mark());
+            (self.needed_sync(operation, through), self.share.config().continuously_available, self.mark_for_write_through());
+        self.has_skipped_sync.fetch_or(needed_sync == NeededSync::None, Ordering::SeqCst);
         let cost = if needed_sync == NeededSync::None { cost } else { Cost::Long };
         let (mut holds, range) = (ANSWER_HOLDS, if let Operation::Write { range } = operation { *range } else { None });
         loop {

@@ -4,6 +4,7 @@
 //! a failover.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use lease::{Operation, Rejection};
 use rustix::io::Errno;
@@ -46,8 +47,26 @@ impl Open {
         self.options.contains(CreateOptions::WRITE_THROUGH) || self.share.config().continuously_available
     }
 
-    pub(super) fn needed_sync(&self, operation: &Operation) -> NeededSync {
-        if self.writes_through() {
+    pub(crate) fn has_skipped_sync(&self) -> bool {
+        self.has_skipped_sync.load(Ordering::SeqCst)
+    }
+
+    /// The point since which a flush has to report failed syncs. At any of them the host may have
+    /// discarded answered changes, unless each change was synced before its answer.
+    pub(super) fn mark_for_flush(&self) -> SyncMark {
+        // The share may have become continuously available after the open's first changes.
+        if self.writes_through() && !self.has_skipped_sync() { self.handle.sync_mark() } else { SyncMark::default() }
+    }
+
+    /// The point since which a write-through has to report failed syncs. For SMB it covers the
+    /// earlier writes too. An NFS client learns of their loss from the write verifier.
+    pub(super) fn mark_for_write_through(&self) -> SyncMark {
+        if self.is_posix || !self.has_skipped_sync() { self.handle.sync_mark() } else { SyncMark::default() }
+    }
+
+    /// `through` says that the request itself asks for a sync.
+    pub(super) fn needed_sync(&self, operation: &Operation, through: bool) -> NeededSync {
+        if through || self.writes_through() {
             return if matches!(operation, Operation::Write { .. }) { NeededSync::Data } else { NeededSync::Attributes };
         }
         // After a failover, an NFS client resends its writes, but not a change of the size.
@@ -68,6 +87,7 @@ impl Open {
         let writes = self.kind() == Kind::File && self.access.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA);
         if writes && !self.is_posix && unstored.orders.get().is_some() {
             let tracked = self.writes.get_or_init(|| TrackedOpen::new(self, caller.session, is_reconnected));
+            self.has_skipped_sync.fetch_or(is_reconnected && !self.writes_through(), Ordering::SeqCst);
             match (self.writes_through(), is_reconnected) {
                 (true, _) => {}
                 (false, true) => drop(tokio::spawn(Arc::clone(tracked).queue_after_verdict(Arc::clone(&caller.service)))),

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use lease::{ByteRange, Operation};
-use storage::{Attributes, Handle, Kind, Stat, SyncMark};
+use storage::{Attributes, Handle, Kind, Stat};
 
 use super::{Open, SHORT_BYTES_MAX};
 use crate::caller::Caller;
@@ -32,7 +32,8 @@ impl Open {
         }
         let _writing = self.share.writing.read().await;
         if self.is_finder_info() && !data.is_empty() {
-            return Box::pin(self.write_info(caller, at, &data, through)).await;
+            Box::pin(self.write_info(caller, at, &data)).await?;
+            return if through { Box::pin(self.sync(caller)).await } else { Ok(()) };
         }
         self.write_data(caller, at, data, through).await
     }
@@ -43,9 +44,7 @@ impl Open {
         if data.is_empty() {
             return Ok(());
         }
-        // `Open::change` already syncs every change of an open that writes through.
-        let through = through && !self.writes_through();
-        let cost = Cost::short_if(!through && data.len() <= SHORT_BYTES_MAX);
+        let cost = Cost::short_if(data.len() <= SHORT_BYTES_MAX);
         // Where the end is shows when it is written: until then it may be anywhere.
         let range = if let WriteAt::Offset(offset) = at { Some(ByteRange::new(offset, length)) } else { None };
         let is_posix = self.is_posix;
@@ -61,14 +60,13 @@ impl Open {
                     offset
                 }
             };
-            if through {
-                handle.flush()?;
-            }
             // The sync of another request may have received the error of this write.
             handle.check_syncs_since(mark)?;
             Ok(offset.saturating_add(length))
         };
-        self.note_position(self.change(caller, (&Operation::Write { range }, cost), write).await?);
+        let operation = Operation::Write { range };
+        let asked = self.ask(caller, &operation).await?;
+        self.note_position(self.make_with(caller, (&operation, cost, through), asked, write).await?);
         caller.count_written(&self.share, length);
         self.share.changes.tell(&[Event::written(&self.handle)]);
         Ok(())
@@ -137,7 +135,7 @@ impl Open {
         self.sync_with(caller, false).await
     }
 
-    async fn sync_with(&self, caller: &mut Caller<'_>, with_names: bool) -> Result<()> {
+    pub(super) async fn sync_with(&self, caller: &mut Caller<'_>, with_names: bool) -> Result<()> {
         if self.is_version() {
             return Ok(());
         }
@@ -146,8 +144,7 @@ impl Open {
         if with_names {
             self.follow_rename(caller).await;
         }
-        // After a failed sync the host may have discarded answered writes, unless each of them was synced before its answer.
-        let mark = if self.writes_through() { self.handle.sync_mark() } else { SyncMark::default() };
+        let mark = self.mark_for_flush();
         let (is_posix, covered) = (self.is_posix, self.tracked().map(|tracked| (tracked, tracked.changes())));
         let flush = move |handle: &Handle| {
             if with_names {

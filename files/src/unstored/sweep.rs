@@ -3,12 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use lease::{SessionId, VolumeId, Writes, WrittenOpen};
+use storage::SyncMark;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout, timeout_at};
 
 use super::{TrackedOpen, Unstored};
@@ -28,11 +30,19 @@ const LAST_SYNCS_WITHIN: Duration = Duration::from_secs(7);
 pub(crate) const STORES_WITHIN: Duration = Duration::from_secs(9);
 
 impl TrackedOpen {
-    /// True if the open is idle, or if its client has flushed all its changes.
+    /// True if the node has given the open up, and the table may still have it.
+    fn is_dropped(&self) -> bool {
+        self.closed.is_cancelled() && !self.is_closing.load(Ordering::SeqCst)
+    }
+
+    /// True if the open is idle, if its client has flushed all its changes, or if a sync has
+    /// failed. A crash would erase that failure, so the table has to hear of it soon.
     fn is_due(&self) -> bool {
+        let has_failed = self.handle.check_syncs_since(SyncMark::default()).is_err();
         let progress = self.progress.lock();
         let is_flushed = progress.changes > 0 && progress.synced == progress.changes;
-        !progress.is_leaving && progress.changed_at.elapsed() >= if is_flushed { SWEEP_EVERY } else { IDLE_AFTER }
+        let is_idle = progress.changed_at.elapsed() >= if is_flushed { SWEEP_EVERY } else { IDLE_AFTER };
+        !progress.is_leaving && (is_idle || has_failed)
     }
 }
 
@@ -95,8 +105,7 @@ impl Unstored {
     /// the sync has succeeded, or the table knows of its failure.
     pub(crate) fn sync_orphaned(self: &Arc<Self>, calls: &Arc<Calls>, has_ended: impl Fn(SessionId) -> bool) {
         let is_active = self.active_orders().is_some();
-        for tracked in self.all_pending().into_iter().filter(|tracked| tracked.closed.is_cancelled() || has_ended(tracked.session))
-        {
+        for tracked in self.all_pending().into_iter().filter(|tracked| tracked.is_dropped() || has_ended(tracked.session)) {
             if !is_active {
                 self.remove(&tracked);
                 continue;

@@ -224,7 +224,12 @@ impl Volume {
     /// The attributes of an open file past the mount's caches, down to this one. One refresh is enough for an item.
     pub(super) fn refresh(&self, file: impl AsFd, item: Option<&Item>, cache: Cache, late_errors: &LateErrors) -> Result<Statx> {
         let is_refreshed = item.is_some_and(|item| item.facts().refreshed >= cache);
-        let facts = self.mount().refresh_recording(if is_refreshed { Cache::Coherent } else { cache }, file, late_errors)?;
+        let mark = late_errors.mark();
+        let facts = self.mount().refresh_recording(if is_refreshed { Cache::Coherent } else { cache }, file, late_errors);
+        if let (Err(_), Err(error)) = (&facts, late_errors.none_since(mark)) {
+            self.count_failed_write_back(error);
+        }
+        let facts = facts?;
         if let Some(mut known) = item.map(Item::facts) {
             known.refreshed = known.refreshed.max(cache);
         }

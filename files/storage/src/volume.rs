@@ -5,6 +5,7 @@ mod walk;
 
 use std::os::fd::{AsFd, OwnedFd};
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use lease::{FileId, VolumeId};
@@ -72,6 +73,7 @@ struct Inner {
     host_view: HostView,
     /// The attribute with Samba's ACLs, if an operator has named it.
     acl_attribute: OnceLock<String>,
+    failed_write_backs: AtomicU64,
 }
 
 /// How a node serves a volume.
@@ -189,7 +191,29 @@ impl Volume {
             setting,
             host_view,
             acl_attribute: OnceLock::new(),
+            failed_write_backs: AtomicU64::new(0),
         })))
+    }
+
+    /// How often a sync or a close has reported that accepted writes may be lost.
+    #[doc(hidden)]
+    pub fn failed_write_backs(&self) -> u64 {
+        self.0.failed_write_backs.load(Ordering::SeqCst)
+    }
+
+    /// Counts the error of a sync or a close, unless the file is only deleted, or the file system
+    /// has no sync.
+    pub(crate) fn count_failed_write_back(&self, error: Error) {
+        if !self.means_deleted(error) && !matches!(error, Error::InvalidParameter | Error::Unsupported) {
+            self.0.failed_write_backs.fetch_add(1, Ordering::SeqCst);
+        }
+    }
+
+    /// True if this error of an open file says that another node has deleted the file. CephFS keeps
+    /// a deleted file while it is open, so there the same error means a lost session.
+    #[doc(hidden)]
+    pub fn means_deleted(&self, error: Error) -> bool {
+        error == Error::NotFound && !self.mount().is_of_ceph()
     }
 
     /// False if the path leads to another folder by now: something was mounted on it or unmounted, or its contents were replaced.

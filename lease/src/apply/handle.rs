@@ -96,6 +96,7 @@ impl State {
             position: 0,
             former_path: (survival.is_some() && lease.is_some() && is_known_otherwise()).then(|| Arc::clone(&open.name)),
             writes: Writes::Unstored,
+            stays_tracked: false,
         })
     }
 
@@ -180,6 +181,7 @@ impl Step<'_> {
             position: 0,
             former_path: None,
             writes: Writes::Unstored,
+            stays_tracked: false,
         });
         let survival = if handle.is_persistent() { Survival::Persistent } else { Survival::Resilient };
         self.state.edit_file(&file).put_handle(open, Handle { survival: Some(survival), timeout, replayable: false, ..handle });

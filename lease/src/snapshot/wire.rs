@@ -316,6 +316,8 @@ pub(super) struct Handle {
     pub(super) writes: u32,
     #[prost(uint64, tag = "14")]
     pub(super) doubted_server: u64,
+    #[prost(bool, tag = "15")]
+    pub(super) stays_tracked: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

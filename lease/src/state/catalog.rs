@@ -68,6 +68,7 @@ impl State {
             let (mut settings, before) = (self.settings().clone(), self.catalog.shares());
             settings.shares.retain(|id, _| !before.settings.contains_key(id));
             self.put_in_catalog(CatalogKey::SHARES, shares);
+            self.keep_tracking_writes(&self.catalog.shares().settings);
             self.configure_below_catalog(settings);
         }
     }

@@ -51,6 +51,9 @@ pub(crate) struct Handle {
     pub(crate) former_path: Option<Arc<str>>,
     /// The state of this handle's answered changes on the storage (rule level 19).
     pub(crate) writes: Writes,
+    /// The table tracked `writes` when the share became continuously available, and goes on
+    /// tracking them (rule level 22).
+    pub(crate) stays_tracked: bool,
 }
 
 impl Handle {

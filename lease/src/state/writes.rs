@@ -1,10 +1,12 @@
 //! The [`Writes`] of durable opens.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::fencing::{Writes, WrittenOpen};
-use crate::id::{FileKey, OpenId, VolumeId};
-use crate::levels::OUTAGES_SINCE;
+use crate::id::{FileKey, OpenId, ShareId, VolumeId};
+use crate::levels::{OUTAGES_SINCE, WRITES_STAY_TRACKED_SINCE};
+use crate::settings::ShareSettings;
 use crate::state::{File, Keyed, State};
 
 /// FILE_WRITE_THROUGH (MS-SMB2 2.2.13).
@@ -12,17 +14,41 @@ const WRITE_THROUGH: u32 = 0x2;
 
 impl State {
     /// The state of an open's writes. None if the table does not track them: the open is not
-    /// durable, cannot write, writes through, or belongs to an NFS client.
+    /// durable, cannot write, has always written through, or belongs to an NFS client.
     #[doc(hidden)]
     pub fn writes_of(&self, file: &FileKey, open: OpenId) -> Option<Writes> {
         let file = self.file(file).filter(|file| !file.directory() && self.rule_level() >= OUTAGES_SINCE)?;
         let (record, handle) = (file.open(open)?, file.handle(open)?);
         let is_available = self.share(record.share_id).is_some_and(|share| share.continuously_available);
-        let writes_through = is_available || handle.options & WRITE_THROUGH != 0;
+        let writes_through = (is_available && !handle.stays_tracked) || handle.options & WRITE_THROUGH != 0;
         // An NFS client keeps its writes until a COMMIT, and sends them again to the next node.
         let is_at_risk = handle.survival.is_some() && record.access.writes_data() && !writes_through && !handle.features().lasting;
-        // An operator can make a share continuously available after its opens have lost writes.
+        // A node's file can make a share continuously available after its opens have lost writes.
         (is_at_risk || matches!(handle.writes, Writes::Doubted(_) | Writes::Lost)).then_some(handle.writes)
+    }
+
+    /// Keeps tracking the opens of each share that the `next` settings make continuously available,
+    /// because their earlier writes may be unstored. Such a change scans every file of the table.
+    ///
+    /// Only the catalog calls this. The settings from the nodes' files can flip with each leader,
+    /// and persistent handles that sync each write would then be damaged by the next fence.
+    pub(super) fn keep_tracking_writes(&mut self, next: &BTreeMap<ShareId, ShareSettings>) {
+        let available = next.iter().filter(|(_, share)| share.continuously_available).map(|(id, _)| *id);
+        let shares: BTreeSet<ShareId> =
+            available.filter(|id| self.share(*id).is_none_or(|share| !share.continuously_available)).collect();
+        if shares.is_empty() || self.rule_level() < WRITES_STAY_TRACKED_SINCE {
+            return;
+        }
+        let mut tracked = Vec::new();
+        for file in self.files.iter() {
+            let is_of_shares = |open| file.open(open).is_some_and(|record| shares.contains(&record.share_id));
+            let opens = file.handles().filter(|(open, _)| is_of_shares(*open) && self.writes_of(file.key(), *open).is_some());
+            tracked.extend(opens.map(|(open, _)| (file.key().clone(), open)));
+        }
+        tracked.sort();
+        for (file, open) in tracked {
+            self.edit_file(&file).edit_handle(open, |handle| handle.stays_tracked = true);
+        }
     }
 
     pub(crate) fn set_writes(&mut self, file: &FileKey, open: OpenId, writes: Writes) {

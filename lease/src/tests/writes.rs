@@ -1,15 +1,18 @@
 //! Tests which durable opens lose writes with their machine, and how long opens wait for clients.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::fencing::{LOST, declaration};
 use super::world::{TTL, World, file, leased};
+use crate::levels::WRITES_STAY_TRACKED_SINCE;
 use crate::{
-    Caching, Command, ConnectionId, CreateGuid, DurableRequest, FenceOrder, OUTAGES_SINCE, Open, OpenId, SessionId, VolumeId,
-    Writes, WrittenOpen,
+    Caching, CatalogChange, CatalogShares, Command, ConnectionId, CreateGuid, DurableRequest, FenceOrder, OUTAGES_SINCE, Open,
+    OpenId, SessionId, Settings, ShareId, ShareSettings, VolumeId, Writes, WrittenOpen,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(60);
+const SHARE: ShareId = ShareId::new(1);
 
 /// A client with a durable open of file 1 for writing. Its server, number 1, has a remote mount.
 struct Writing {
@@ -24,7 +27,7 @@ impl Writing {
         let session = world.session_of_user(1, None);
         world.fence(declaration());
         let durable = Some(DurableRequest::V2 { create_guid: CreateGuid::from_u128(1), timeout: TIMEOUT, persistent: false });
-        let open = world.open_id(1, Open { durable, ..leased(session, 1, Caching::RWH) });
+        let open = world.open_id(1, Open { durable, share_id: SHARE, ..leased(session, 1, Caching::RWH) });
         Writing { world, session, open }
     }
 
@@ -87,6 +90,38 @@ fn a_report_of_another_session_does_not_make_writes_stored() {
     writing.session = SessionId::new(writing.session.get() + 1);
     writing.report(Writes::Stored);
     assert_eq!(writing.writes(), Some(Writes::Unstored));
+}
+
+fn available_share() -> BTreeMap<ShareId, ShareSettings> {
+    [(SHARE, ShareSettings { continuously_available: true, ..ShareSettings::default() })].into()
+}
+
+#[test]
+fn a_leader_whose_file_has_lacked_the_share_leaves_no_open_at_risk() {
+    let mut writing = Writing::under(WRITES_STAY_TRACKED_SINCE);
+    writing.world.apply(None, Command::Configure(Settings { shares: available_share(), ..Settings::default() }));
+    writing.fence();
+    assert_eq!(writing.writes(), None);
+}
+
+#[test]
+fn writes_from_before_a_share_became_continuously_available_stay_at_risk_until_their_sync() {
+    let since = WRITES_STAY_TRACKED_SINCE;
+    for (level, is_synced, expected) in
+        [(since - 1, false, None), (since, false, Some(Writes::Lost)), (since, true, Some(Writes::Stored))]
+    {
+        let mut writing = Writing::under(level);
+        let shares = Some(CatalogShares::new(available_share(), false));
+        for order in (CatalogChange { id: 1, base: 0, edits: [].into(), shares }).into_orders().expect("it is small") {
+            assert_eq!(writing.world.state.apply_order(&order), []);
+        }
+        if is_synced {
+            writing.report(Writes::Stored);
+        }
+        writing.world.lose_server();
+        writing.fence();
+        assert_eq!(writing.writes(), expected, "level {level}");
+    }
 }
 
 #[test]

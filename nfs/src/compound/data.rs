@@ -100,9 +100,10 @@ impl Compound {
         let inode = self.regular(caller).await?;
         Status::INVAL.when(offset.checked_add(count.into()).is_none())?;
         let keys: Vec<OpenKey> = self.client()?.states.lock().of_file(&inode.key()).map(|(key, _)| key.clone()).collect();
-        let open = keys.iter().find_map(|key| self.open_of(&inode, key, WRITE).ok().flatten());
+        // Each owner has a descriptor of its own, and only that one may know of a failed write.
+        let mut opens: Vec<_> = keys.iter().filter_map(|key| self.open_of(&inode, key, WRITE).ok().flatten()).collect();
         let delegated = self.client()?.states.lock().delegations.of_file(&inode.key()).and_then(|held| held.part.open.clone());
-        let mut opens: Vec<Arc<Open>> = open.into_iter().chain(delegated.filter(|open| open.share.is_current())).collect();
+        opens.extend(delegated.filter(|open| open.share.is_current()));
         if opens.is_empty() {
             opens.push(Arc::new(inode.without_open(caller, AccessMask::FILE_ALL).await.map_err(stale)?));
         }

@@ -195,7 +195,6 @@ impl Compound {
         if stage == Stage::Held && part.open.is_none() && caller.service.close_unused_later(caller.session, part.id) {
             return Ok(());
         }
-        let (share, closed) = (part.open.as_ref().map(|open| Arc::clone(&open.share)), life::close(caller, part).await);
-        share.map_or(closed, |share| self.note_sync(&share, closed)).map_err(Status::of_failed_close)
+        life::close(caller, part).await.map_err(Status::of_failed_close)
     }
 }

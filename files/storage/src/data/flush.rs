@@ -19,7 +19,7 @@ impl Handle {
     pub fn flush(&self) -> Result<()> {
         let file = self.stream.as_ref().map_or(&*self.file, |stream| &stream.file);
         let sync = || self.check_write_back(file, sys::sync_data(file));
-        self.late_errors.sync_data(sync).inspect_err(|_| self.volume.forget_data(self.id))
+        self.late_errors.sync_data(sync).inspect_err(|error| self.note_failed_write_back(*error))
     }
 
     /// Returns once the data and the attributes are on the disk.
@@ -32,7 +32,14 @@ impl Handle {
     }
 
     fn sync_all(&self, file: &File) -> Result<()> {
-        self.late_errors.sync(|| self.check_write_back(file, sys::sync_all(file))).inspect_err(|_| self.volume.forget_data(self.id))
+        self.late_errors
+            .sync(|| self.check_write_back(file, sys::sync_all(file)))
+            .inspect_err(|error| self.note_failed_write_back(*error))
+    }
+
+    fn note_failed_write_back(&self, error: Error) {
+        self.volume.count_failed_write_back(error);
+        self.volume.forget_data(self.id);
     }
 
     /// Adds the errors that a sync leaves out. `ceph-fuse` reports the failure of an earlier
@@ -69,12 +76,14 @@ impl Handle {
 
     /// Returns the error that close(2) would report now.
     pub fn check_close(&self) -> Result<()> {
-        match mount::close(self.data()?.try_clone()?) {
-            // Another node has deleted the file.
-            Err(Error::NotFound) => Ok(()),
+        let file = self.data()?.try_clone()?;
+        let close = || match mount::close(file) {
+            Err(error) if self.volume.means_deleted(error) => Ok(()),
             _ if Mutation::DropsErrorAtClose.is_on() => Ok(()),
-            closed => closed.inspect_err(|_| self.volume.forget_data(self.id)),
-        }
+            closed => closed,
+        };
+        // The close consumes the error as a sync does, so it is recorded like one.
+        self.late_errors.sync(close).inspect_err(|error| self.note_failed_write_back(*error))
     }
 
     /// Returns once the data, the attributes and every name on the way to the file are on the disk. The sync of a file does not cover its name (fsync(2)).

@@ -109,6 +109,7 @@ impl Handle {
                 // The close(2) in `publish` may have consumed the error of an earlier write-back. A
                 // later sync would no longer report that error.
                 self.late_errors.note(*error);
+                self.volume.count_failed_write_back(*error);
             }
         })
     }

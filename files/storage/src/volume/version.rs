@@ -54,6 +54,7 @@ impl Volume {
             setting: Setting { mount, cluster: None, follow_symlinks: self.follows_symlinks() },
             host_view: self.host_view(),
             acl_attribute: self.0.acl_attribute.clone(),
+            failed_write_backs: 0.into(),
         })))
     }
 

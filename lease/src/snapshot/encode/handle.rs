@@ -118,6 +118,7 @@ pub(super) fn handle(part: &Handle) -> wire::Handle {
         position,
         former_path,
         writes,
+        stays_tracked,
     } = part;
     let (writes, doubted_server) = writes.to_numbers();
     wire::Handle {
@@ -140,6 +141,7 @@ pub(super) fn handle(part: &Handle) -> wire::Handle {
         former_path: former_path.as_deref().map(str::to_owned),
         writes,
         doubted_server,
+        stays_tracked: *stays_tracked,
     }
 }
 
@@ -159,6 +161,7 @@ pub(in crate::snapshot) fn handle_from(message: wire::Handle) -> Option<Handle> 
         former_path,
         writes,
         doubted_server,
+        stays_tracked,
     } = message;
     Some(Handle {
         survival: match survival {
@@ -182,5 +185,6 @@ pub(in crate::snapshot) fn handle_from(message: wire::Handle) -> Option<Handle> 
         position,
         former_path: former_path.map(Arc::from),
         writes: Writes::from_numbers(writes, doubted_server)?,
+        stays_tracked,
     })
 }
