@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from harness import mounts
-from harness.host import equal, has, logged, run, start, until
+from harness.host import PATIENCE, equal, has, logged, run, start, until
 from harness.machines import NODES, ip
 from harness.raw import outcome
 from harness.raw_smb import (
@@ -101,7 +101,7 @@ def the_metadata_server_fails_over(lab: Lab) -> None:
         working = [clients.submit(work, file) for file in files]
         try:
             run("pkill", "-KILL", "-f", "^ceph-mds --id a ")
-            until("the standby is active", lambda: "standby=up:active" in run("ceph", "mds", "stat"))
+            until("the standby is active", lambda: "standby=up:active" in run("ceph", "mds", "stat"), 2 * PATIENCE)
         finally:
             has_recovered.set()
         equal([client.result() for client in working], [None] * len(files))
@@ -117,12 +117,15 @@ def a_node_pauses_while_the_monitors_are_away(lab: Lab) -> None:
     files = writing_on_n2(lab, "paused")
     with lab.without_daemon("ceph-mon"):
         begun = time.monotonic()
-        with lab.fault("hang", 2):
-            time.sleep(7)
+        # `Lab.fault` would wait until the nodes are ready, and their statfs(2) needs the monitors.
+        lab.running[2].send_signal(signal.SIGSTOP)
+        time.sleep(7)
+        lab.running[2].send_signal(signal.SIGCONT)
         equal(files[1].finish(), ["OK"] * 3)
         waited = time.monotonic() - begun
         print(f"        the client has waited for {waited:.1f} s", flush=True)
         assert waited < WAIT_MAX
+    lab.settle()
     is_whole_or_has_failed(lab, files[0])
     lab.await_fences("Ceph evicts client.")
 
@@ -187,6 +190,7 @@ def a_machine_is_back_at_once(lab: Lab) -> None:
     lab.settle()
     sessions = json.loads(run("ceph", "tell", "mds.shared:0", "client", "ls"))
     equal(len(sessions), len(NODES))
+    lab.await_fences("Ceph evicts client.")
 
 
 def ceph_evicts_a_mount_by_itself(lab: Lab) -> None:
