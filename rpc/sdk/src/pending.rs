@@ -58,6 +58,8 @@ pub(super) struct Pending {
     /// When it was last cancelled.
     cancelled: Option<Instant>,
     failures: u32,
+    /// The request may have reached the log before an earlier, deferred one.
+    pub(super) may_have_overtaken: bool,
 }
 
 /// All requests without an answer.
@@ -93,7 +95,16 @@ impl Table {
     /// Adds a request, to be sent.
     pub(super) fn add(&mut self, sequence: u64, command: impl Into<Outgoing>, asker: Asker) {
         let command = command.into();
-        let pending = Pending { command, asker, first_sent: None, last_heard: None, parked: false, cancelled: None, failures: 0 };
+        let pending = Pending {
+            command,
+            asker,
+            first_sent: None,
+            last_heard: None,
+            parked: false,
+            cancelled: None,
+            failures: 0,
+            may_have_overtaken: false,
+        };
         self.requests.insert(sequence, pending);
         self.owed.insert(sequence);
         self.unsent.insert(sequence);
@@ -181,6 +192,14 @@ impl Table {
             } else if self.owed.contains(sequence) {
                 self.unsent.insert(*sequence);
             }
+        }
+    }
+
+    /// Marks the sent requests that follow a deferred one. After a new attachment their answers
+    /// arrive in the order of the repeats, which hides the order that the log had.
+    pub(super) fn doubt_order(&mut self, follows_deferred: impl Fn(Sequence) -> bool) {
+        for (sequence, pending) in self.requests.iter_mut().filter(|(_, pending)| pending.first_sent.is_some() && !pending.parked) {
+            pending.may_have_overtaken |= follows_deferred(Sequence::new(*sequence));
         }
     }
 

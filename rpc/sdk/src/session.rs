@@ -5,6 +5,8 @@ mod deliveries;
 mod freely;
 mod requests;
 mod schedule;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -359,6 +361,7 @@ impl Session {
         self.outbound = Some(outbound);
         self.link = Link::Up(inbound);
         self.last_message = now;
+        self.table.doubt_order(|sequence| self.free.lock().promises.has_overtaken(sequence));
         self.table.resend_all(now);
         self.attached.send_replace(Some(attached.clone()));
         if let Some((target, done)) = self.moving.take() {

@@ -98,13 +98,13 @@ impl Session {
             Ok(Outcome::Deleted) => self.on_deleted(&pending),
             Ok(_) | Err(_) => {}
         }
-        let Pending { asker, command, .. } = pending;
+        let Pending { asker, command, may_have_overtaken, .. } = pending;
         match asker {
             Asker::Caller { answer, .. } => {
                 let is_in_doubt = matches!(outcome, Err(Rejection::SharingViolation | Rejection::AccessDenied))
-                    && self.free.lock().promises.has_overtaken(Sequence::new(sequence));
+                    && (may_have_overtaken || self.free.lock().promises.has_overtaken(Sequence::new(sequence)));
                 let result = if is_in_doubt {
-                    Err(CallError::Unavailable("the request has overtaken a close, which may be why it was refused".to_owned()))
+                    Err(CallError::Unavailable("the request was refused, but it may have overtaken a close".to_owned()))
                 } else {
                     as_answer(index, outcome)
                 };

@@ -1,0 +1,55 @@
+//! Drives a session by hand, for orders of events that a real node shows only under load.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use futures::StreamExt as _;
+use lease::{Incarnation, NodeId, Outcome, Rejection, Sequence, ServerId};
+use tokio::sync::{mpsc, oneshot, watch};
+
+use super::{Asker, Attached, CallError, Ends, Fence, ServerOptions, Session, SharedCustodian, StreamKind, Trouble, Up, Wire, pb};
+use crate::convert::reply_to;
+
+fn session() -> Session {
+    let ends = Ends {
+        orders: mpsc::channel(1).1,
+        notices: mpsc::channel(1).0,
+        fence: watch::channel(Fence::Fenced).0,
+        attached: watch::channel(None).0,
+        sequences: Arc::default(),
+        free: Arc::default(),
+        custodian: SharedCustodian::default(),
+        trouble: Trouble::default(),
+    };
+    Session::new(ServerOptions::new(ServerId::new(1), Vec::<String>::new()), Incarnation::new(1), ends)
+}
+
+fn attach(session: &mut Session) {
+    let (attached, inbound) = (Attached { node: NodeId::new(2), address: String::new() }, futures::stream::pending().boxed());
+    session.on_up(Up { outbound: mpsc::channel(1).0, kind: StreamKind::Commands, inbound, attached });
+}
+
+fn reply(sequence: u64, outcome: &Result<Outcome, Rejection>) -> pb::Delivery {
+    pb::Delivery { index: 1, what: Some(pb::delivery::What::Reply(reply_to(Sequence::new(sequence), outcome))) }
+}
+
+#[tokio::test]
+async fn a_refusal_is_final_only_if_the_log_is_known_to_have_had_the_deferred_close_first() {
+    for (reattaches, is_refused_first, is_final) in [(false, false, true), (false, true, false), (true, false, false)] {
+        let (mut session, (answer, mut answered)) = (session(), oneshot::channel());
+        session.free.lock().promises.defer(Sequence::new(1));
+        session.table.add(1, Wire::Close(pb::Close::default()), Asker::Nobody);
+        session.table.add(2, Wire::Open(pb::Open::default()), Asker::Caller { answer, parked: None });
+        session.table.take_unsent(2, Instant::now());
+        if reattaches {
+            attach(&mut session);
+        }
+        let mut deliveries = vec![reply(1, &Ok(Outcome::Closed { delete: false })), reply(2, &Err(Rejection::SharingViolation))];
+        if is_refused_first {
+            deliveries.reverse();
+        }
+        session.on_message(pb::AttachResponse { deliveries, ..pb::AttachResponse::default() });
+        let error = answered.try_recv().expect("it is answered").take().expect_err("it is refused");
+        assert_eq!(matches!(error, CallError::Rejected(_)), is_final, "{reattaches} {is_refused_first}: {error}");
+    }
+}
