@@ -43,11 +43,12 @@ impl Open {
         let is_deferred = self.may_defer_close() && caller.service.defer_close(caller.session, &self).await;
         let mut may_stay = false;
         let ended = if is_deferred { Ok(()) } else { self.end(caller, &mut may_stay).await };
-        match self.tracked() {
-            // The client can reconnect the open through another node, so the sweep has to sync it.
-            Some(tracked) if may_stay => tracked.is_closing.store(false, Ordering::SeqCst),
-            Some(tracked) => caller.service.shares.fencing.unstored.remove(tracked),
-            None => {}
+        if let Some(tracked) = self.tracked() {
+            // The sweep has to sync an open that its client can reconnect through another node.
+            if !may_stay {
+                caller.service.shares.fencing.unstored.remove(tracked);
+            }
+            tracked.is_closing.store(false, Ordering::SeqCst);
         }
         let (share, handle, deletes) = (Arc::clone(&self.share), Arc::clone(&self.handle), self.deletes() || self.has_removed);
         let only_looked = !deletes && (self.look.is_some() || is_deferred);

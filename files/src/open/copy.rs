@@ -95,10 +95,10 @@ impl Open {
     /// Copies a named stream and syncs it. No flush of the client's own open would reach it.
     async fn copy_stream(&self, caller: &mut Caller<'_>, source: &Open) -> Result<()> {
         self.copy_data(caller, source).await?;
-        match self.sync_with(caller, true).await {
+        match self.run(caller, Cost::Long, Handle::flush_stream).await {
             // The file system has no sync.
-            Err(Error::File(storage::Error::InvalidParameter | storage::Error::Unsupported)) => Ok(()),
-            synced => synced,
+            Err(storage::Error::InvalidParameter | storage::Error::Unsupported) => Ok(()),
+            synced => Ok(synced?),
         }
     }
 

@@ -135,7 +135,7 @@ impl Open {
         self.sync_with(caller, false).await
     }
 
-    pub(super) async fn sync_with(&self, caller: &mut Caller<'_>, with_names: bool) -> Result<()> {
+    async fn sync_with(&self, caller: &mut Caller<'_>, with_names: bool) -> Result<()> {
         if self.is_version() {
             return Ok(());
         }

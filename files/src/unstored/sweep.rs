@@ -38,11 +38,13 @@ impl TrackedOpen {
     /// True if the open is idle, if its client has flushed all its changes, or if a sync has
     /// failed. A crash would erase that failure, so the table has to hear of it soon.
     fn is_due(&self) -> bool {
-        let has_failed = self.handle.check_syncs_since(SyncMark::default()).is_err();
+        let has_failed =
+            matches!(self.handle.check_syncs_since(SyncMark::default()), Err(storage::Error::Io(_) | storage::Error::DiskFull));
+        let has_unreported_failure = has_failed && self.syncs.failure().is_none();
         let progress = self.progress.lock();
         let is_flushed = progress.changes > 0 && progress.synced == progress.changes;
         let is_idle = progress.changed_at.elapsed() >= if is_flushed { SWEEP_EVERY } else { IDLE_AFTER };
-        !progress.is_leaving && (is_idle || has_failed)
+        !progress.is_leaving && !self.is_closing.load(Ordering::SeqCst) && (is_idle || has_unreported_failure)
     }
 }
 

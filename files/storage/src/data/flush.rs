@@ -88,11 +88,7 @@ impl Handle {
 
     /// Returns once the data, the attributes and every name on the way to the file are on the disk. The sync of a file does not cover its name (fsync(2)).
     pub fn flush_with_names(&self) -> Result<()> {
-        if let Some(stream) = &self.stream {
-            self.sync_all(&stream.file)?;
-            self.volume.stream_directory(self.id)?.map_or(Ok(()), sync_folder)?;
-            sync_folder(self.volume.streams())?;
-        }
+        self.flush_stream()?;
         self.sync_all(&self.file)?;
         match self.locate() {
             // The root has no folder. For a file that is not found, the folders in which it was last are synced.
@@ -107,6 +103,15 @@ impl Handle {
         }
         self.new_name.store(false, Ordering::Relaxed);
         Ok(())
+    }
+
+    /// Returns once this named stream and its name are on the disk. Its file is not synced.
+    #[doc(hidden)]
+    pub fn flush_stream(&self) -> Result<()> {
+        let Some(stream) = &self.stream else { return Ok(()) };
+        self.sync_all(&stream.file)?;
+        self.volume.stream_directory(self.id)?.map_or(Ok(()), sync_folder)?;
+        sync_folder(self.volume.streams())
     }
 
     /// Returns once a new file and its name are on the disk. Unlike [`flush_with_names`](Handle::flush_with_names) it leaves the folders above alone.
