@@ -99,7 +99,7 @@ pub async fn run(plan: &Plan, seen: impl FnMut(&Outcome)) -> Result<Vec<Outcome>
     let between = plan.between.then(|| runner.clone());
     let smb = Smb { addresses: addresses.clone(), users, shares, runner: Some(runner) };
     let options = Options { nodes: NODES.into(), name: "conformance".to_owned(), smb: Some(smb), ..Options::default() };
-    let early = plan.share.contains("early_answers");
+    let early = !plan.share.replace(' ', "").contains("early_answers=false");
     let log = if early { "info,tenure_sdk::session::deliveries=debug" } else { "info" }.to_owned();
     let mut cluster = Cluster::start(Options { mounts: plan.mounts.clone(), log, ..options }).await?;
     ready(&addresses).await?;

@@ -29,7 +29,8 @@ pub struct ShareConfig {
     pub follow_symlinks: bool,
     /// The list of shares shows it only to users who may list its top folder.
     pub hide_if_denied: bool,
-    /// The server may answer in folders that it alone uses before the log has the request. Clients then get no leases on folders.
+    /// The server may answer in folders that it alone uses before the log has the request.
+    /// A node sets this only for `early_answers = true`, and not for a share that lacks the key.
     pub early_answers: bool,
     /// SMB2_SHARE_CAP_CONTINUOUS_AVAILABILITY (MS-SMB2 2.2.10): persistent handles are granted on it.
     pub continuously_available: bool,

@@ -181,7 +181,7 @@ impl Share {
             // the present number of links before it empties the file.
             let needs_check =
                 if target.made { caller.service.may_have_changed_names(mark) } else { early_id.is_some() && wanted.overwrites() };
-            let needs_check = has_expiring_custody || needs_check && self.config().early_answers;
+            let needs_check = has_expiring_custody || needs_check && caller.service.may_have_lent_folders(&self.config());
             let has_moved = needs_check && Box::pin(early::check_folder(caller, self, &target, parent, early_id)).await?;
             Ok(ControlFlow::Continue((opened, has_moved)))
         };

@@ -94,6 +94,10 @@ pub struct ShareSpec {
     pub comment: String,
     /// The node logs who changes which file, and each refusal.
     pub audit: bool,
+    /// The share lacks the key `early_answers`, and is not continuously available. So it gets early
+    /// answers from rule level 22 on.
+    #[doc(hidden)]
+    pub early_by_default: bool,
     /// It is a record of the cluster's catalog, so every node with a file service has it, or is about to.
     pub of_catalog: bool,
     /// Keys and values that only the lease table uses. `tenure doctor` compares them too.
@@ -162,6 +166,7 @@ impl From<ShareConfig> for ShareSpec {
             browseable: true,
             comment,
             audit: false,
+            early_by_default: false,
             of_catalog: false,
             further_settings,
         }
@@ -244,6 +249,11 @@ impl ShareSpec {
         } else {
             AccessMask::FILE_ALL
         }
+    }
+
+    /// True if the share has early answers once the rule level allows them.
+    pub(crate) fn allows_early_answers(&self) -> bool {
+        self.early_answers || self.early_by_default
     }
 
     /// True if a share that is served with these settings can go on with the others, without closing its opens.

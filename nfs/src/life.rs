@@ -55,7 +55,8 @@ impl Life {
     }
 
     pub(crate) fn verifier(&self, share: &Share) -> u64 {
-        // The generation also covers losses that no NFS request has seen, such as an eviction.
+        // `verifiers` changes when an NFS request fails. `write_generation` also changes after
+        // losses that no NFS request has seen, such as an eviction of the mount.
         *self.verifiers.lock().entry(share.config().volume).or_insert_with(rand::random) ^ share.write_generation()
     }
 

@@ -122,7 +122,10 @@ impl Bench<'_> {
         let smb = Smb {
             addresses: addresses.clone(),
             users: users(folder)?,
-            shares: vec![(SHARE.to_owned(), ours, String::new()), (EARLY.to_owned(), early, "early_answers = true".to_owned())],
+            shares: vec![
+                (SHARE.to_owned(), ours, "early_answers = false".to_owned()),
+                (EARLY.to_owned(), early, "early_answers = true".to_owned()),
+            ],
             runner: None,
         };
         let cluster = Cluster::start(Options { smb: Some(smb), ..plan.options.clone() }).await?;

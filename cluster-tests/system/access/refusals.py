@@ -9,7 +9,7 @@ from functools import partial
 
 from harness.client import ALL, READ
 from harness.cluster import EXPORTED, UIDS, Cluster, put
-from harness.host import PATIENCE, equal, logged, run
+from harness.host import PATIENCE, equal, logged, run, until
 from harness.raw import outcome
 from harness.raw_nfs import Nfs
 from harness.raw_smb import (
@@ -136,6 +136,7 @@ def check_the_page_the_terminal_and_the_state_are_out_of_reach() -> None:
         file = put(cluster.open_share("data", "permissions=unix") / "a\x9b2Jb")
         client = Smb("bob", "data")
         with client.opened(file.name):
+            until("the table has the open", lambda: "bob" in cluster.do("file", "who", file))
             shown = cluster.do("file", "who", file)
         assert "bob" in shown and "\x9b" not in shown, shown
         run("mount", "--bind", cluster.state(1), door := put(cluster.root / "door", None))

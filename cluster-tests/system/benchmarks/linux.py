@@ -4,6 +4,7 @@ import re
 import statistics
 from collections import defaultdict
 
+from harness.cluster import STRICT
 from harness.guest import guest
 from harness.host import folder, start, until
 from harness.kinds import on_machines
@@ -70,7 +71,7 @@ def compare(label: str, share_keys: str, bar: float | None) -> None:
             missed.append(work)
         name = f"| {label}: {work} |"
         # The page has smbd's time once, in the rows without early answers.
-        peer = "" if share_keys else f" {smbd:.2f} s |"
+        peer = f" {smbd:.2f} s |" if share_keys == STRICT else ""
         row = f"{name} {ours:.2f} s |{peer} {ours / smbd:.2f} |"
         print(f"        {row}")
         if OPTIONS.page:
@@ -81,8 +82,8 @@ def compare(label: str, share_keys: str, bar: float | None) -> None:
 
 
 def check_small_files_with_early_answers() -> None:
-    compare("Linux, early answers", "early_answers = true", TIMES_SMBD_MAX)
+    compare("Linux, early answers", "", TIMES_SMBD_MAX)
 
 
 def check_small_files_through_the_log() -> None:
-    compare("Linux", "", None)
+    compare("Linux", STRICT, None)

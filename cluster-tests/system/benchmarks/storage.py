@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 
 from harness import mounts
-from harness.cluster import NOBODY, UNIX, Cluster
+from harness.cluster import NOBODY, STRICT, UNIX, Cluster
 from harness.ctdb import samba
 from harness.host import folder, run, start, until
 from harness.kinds import serving
@@ -26,6 +26,8 @@ FILE_SYSTEMS = {"ceph": "CephFS", "gluster": "GlusterFS", "local": "ext4"}
 # The limits of the geometric mean and of the worst row, as multiples of the peer's time. A large file may take as long as on the peer.
 LIBSMBCLIENT_BARS = {"ceph": (0.5, 1.0), "gluster": (0.6, 1.3), "local": (0.8, 1.6)}
 LINUX_BARS = {"ceph": (0.65, 1.1), "gluster": (0.8, 1.2), "local": (1.0, 1.6)}
+WINDOWS_BARS = {"ceph": (0.5, 1.0), "gluster": (0.6, 1.1), "local": (0.8, 1.3)}
+WINDOWS = 'permissions = "windows"'
 SWITCHES_MAX, EARLY_ANSWERS_MAX = 22, 1.1
 # The name of each row, the operation of the client program, its folder, and how often one client alone carries it out.
 OPERATIONS = [
@@ -139,7 +141,7 @@ def add_rows(figures: Figures, label: str, times: real_clients.Times, bars: tupl
 
 
 def count_switches(figures: Figures, nodes: Cluster, host: str) -> None:
-    """The context switches of all nodes for one `get` of a small file, which takes one log entry."""
+    """The context switches of all nodes for one `get` of a small file."""
 
     def switches() -> int:
         threads = (file for process in nodes.running.values() for file in Path(f"/proc/{process.pid}/task").glob("*/status"))
@@ -158,7 +160,7 @@ def one_client(figures: Figures, kind: str, points: list[Path]) -> None:
     with both(points, "plain") as (nodes, clusters):
         hosts = [cluster[0] for cluster in clusters]
         add_rows(figures, f"{label}, Linux", real_clients.linux(hosts, figures.rounds), LINUX_BARS[kind] if has_bars else None)
-        add_rows(figures, f"{label}, as Windows", real_clients.windows(hosts, figures.rounds))
+        add_rows(figures, f"{label}, as Windows", real_clients.windows(hosts, figures.rounds), WINDOWS_BARS[kind] if has_bars else None)
         mean_max, worst = LIBSMBCLIENT_BARS[kind]
         mean = statistics.geometric_mean(rows(figures, label, clusters, 1, worst if has_bars else None))
         figures.add(f"{label}: geometric mean", "times", mean, bar={"at_most": mean_max} if has_bars else None)
@@ -189,11 +191,11 @@ def continuously_available(figures: Figures, kind: str, points: list[Path]) -> N
         figures.add(f"{label}: geometric mean", "times", statistics.geometric_mean(rows(figures, label, clusters, 1)))
 
 
-def beside_defaults(figures: Figures, label: str, points: list[Path], name: str, keys: str) -> list[float]:
-    """The ratios of a cluster with these keys to a second one with the defaults."""
+def beside_other_keys(figures: Figures, label: str, points: list[Path], name: str, keys: str, other_keys: str) -> list[float]:
+    """The ratios of a cluster whose share has `keys` to one whose share has `other_keys`."""
     with contextlib.ExitStack() as stack:
         clusters = []
-        for own, line in ((name, keys), (f"not-{name}", 'permissions = "windows"')):
+        for own, line in ((name, keys), (f"not-{name}", other_keys)):
             loads.prepare(points[0] / own, 1)
             run("chown", "-R", f"{NOBODY}:{NOBODY}", points[0] / own)
             clusters.append(from_a_follower(stack.enter_context(tenure(points, own, line))))
@@ -202,12 +204,12 @@ def beside_defaults(figures: Figures, label: str, points: list[Path], name: str,
 
 def unix_permissions(figures: Figures, kind: str, points: list[Path]) -> None:
     label = f"{label_of(kind)}, Unix permissions beside Windows permissions"
-    figures.add(f"{label}: geometric mean", "times", statistics.geometric_mean(beside_defaults(figures, label, points, "unix", UNIX)), bar={"at_most": 1.1})
+    figures.add(f"{label}: geometric mean", "times", statistics.geometric_mean(beside_other_keys(figures, label, points, "unix", UNIX, WINDOWS)), bar={"at_most": 1.1})
 
 
 def early_answers(figures: Figures, kind: str, points: list[Path]) -> None:
     label = f"{label_of(kind)}, early answers beside none"
-    ratios = beside_defaults(figures, label, points, "early", "early_answers = true")
+    ratios = beside_other_keys(figures, label, points, "early", WINDOWS, f"{WINDOWS}\n{STRICT}")
     figures.add(f"{label}: geometric mean", "times", statistics.geometric_mean(ratios))
     figures.add(f"{label}: worst row", "times", max(ratios), bar={"at_most": EARLY_ANSWERS_MAX})
 

@@ -223,6 +223,7 @@ def check_administrators_see_and_close_the_files_of_all_nodes() -> None:
         alice, bob = connected(node=2), connected(r"EXAMPLE\bob", node=3)
         plan, budget = alice.open("plan", CREATE, shared=0), bob.open("budget", CREATE, shared=0)
         plan.lock(True)
+        until("the table has both opens", lambda: "budget" in files())
         equal((set(files()), set(files("user", "bob"))), ({"plan", "budget"}, {"budget"}))
         has(rpc("netfileenum 3"), r"C:\projects\plan", r"C:\projects\budget")
         has(rpc(r"netsessenum \\\\127.0.0.1 bob 502"), "Received 1 entries")

@@ -25,6 +25,7 @@ AS_ROOT = ("setpriv", "--bounding-set=-all,+net_bind_service,+chown,+dac_overrid
 UIDS, SECRET = {"alice": 1001, "bob": 1002}, "878d8014606cda29677a44efa1353fc7"
 # The line of a share with Unix permissions. On such a share alice has the uid and gid of a guest.
 UNIX, NOBODY = 'permissions = "unix"', 65534
+STRICT = "early_answers = false"
 UNIX_IDS = f":S-1-5-21-1-2-3-1000:S-1-22-1-{NOBODY},S-1-22-2-{NOBODY}"
 # What smbclient says.
 WORKS, DENIED, NO_SHARE, NO_LOGON = "blocks of size", "NT_STATUS_ACCESS_DENIED", "NT_STATUS_BAD_NETWORK_NAME", "NT_STATUS_LOGON_FAILURE"

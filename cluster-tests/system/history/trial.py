@@ -50,6 +50,12 @@ def problems_of_nodes(lab: Lab) -> list[str]:
     return panics + [f"the nodes' tables differ: {hashed.stdout}"] * ("differ" in hashed.stdout + hashed.stderr)
 
 
+def make_plain_share_strict(lab: Lab, shares: list[str]) -> None:
+    """The check allows a plain share none of the known gaps of early answers."""
+    if "plain" in shares:
+        lab.insist("share", "set", "plain", "early_answers=false")
+
+
 def trial(storage: str) -> None:
     random.seed(OPTIONS.seed)
     print(f"        seed {OPTIONS.seed}", flush=True)
@@ -60,6 +66,7 @@ def trial(storage: str) -> None:
     flags += ["--flush"] * storage.startswith("ceph")
     with KernelLab(older) if storage == KERNEL else Lab(STORAGES[storage], older) as lab:
         lab.serve(shares)
+        make_plain_share_strict(lab, shares)
         if older:
             flags += ["--old-rule-level", str(upgrade.newest_level(lab, older))]
         elif storage.startswith("ceph"):
@@ -68,6 +75,8 @@ def trial(storage: str) -> None:
             with Check(lab.program, lab.own / "history.html", flags, partial(lab.ask, "file", "who")) as check:
                 if older:
                     upgrade.carry_out(lab, check, older)
+                    # An older build does not store the key.
+                    make_plain_share_strict(lab, shares)
                 strike(lab, check, faults.usual(storage) if OPTIONS.faults is None else OPTIONS.faults)
         finally:
             for problem in (problems := problems_of_nodes(lab)):

@@ -110,7 +110,7 @@ def check_previous_versions() -> None:
     def the_live_lease_stays() -> None:
         with create(client, "foo", lease())[0]:
             equal(old(cluster.connect(2, "dated"), "foo"), b"old")
-            has(cluster.do("file", "who", host / "foo"), "RWH")
+            until("the table has the whole lease", lambda: "RWH" in cluster.do("file", "who", host / "foo"))
 
     def their_folder_is_hidden() -> None:
         assert ".snapshots" not in client.listing("")

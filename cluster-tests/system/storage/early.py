@@ -1,5 +1,6 @@
-"""A share with early answers: what the log is spared, what other nodes see, and what a failure costs."""
+"""Early answers, which are the default: what the log is spared, what other nodes see, and what a failure costs."""
 
+import json
 import signal
 import struct
 import sys
@@ -18,7 +19,7 @@ from harness.client import (
     Client,
     status,
 )
-from harness.cluster import Cluster
+from harness.cluster import STRICT, Cluster
 from harness.host import equal, until
 from harness.kinds import serving
 from harness.machines import NODES
@@ -38,7 +39,6 @@ from harness.raw_smb import (
 from harness.runner import Checks, checks_in
 
 ALONE = "it times how long early answers make others wait"
-SHARE = "early_answers = true"
 PARENT_KEY_SET, DIRECTORY_LEASING, DELETE_PENDING = 0x4, 0x20, 0xC0000056
 
 
@@ -245,14 +245,40 @@ def use_leased_folder(nodes: Cluster) -> None:
 
 
 def check_folders_have_leases_unless_the_configuration_has_only_early_shares(nodes: Cluster) -> None:
-    assert not announces_directory_leases(nodes)
-    plain = mounts.local()[0]
-    with serving(mounts.local()[:1], f'{SHARE}\n[[share]]\nid = 2\nname = "plain"\npath = "{plain}"') as mixed:
-        assert announces_directory_leases(mixed)
-        mixed.settle()
-        use_leased_folder(mixed)
+    with serving(mounts.local()[:1], "early_answers = true") as explicit:
+        assert not announces_directory_leases(explicit)
+    assert announces_directory_leases(nodes)
+    with serving(mounts.local()[:1]) as unused:
+        unused.settle()
+        use_leased_folder(unused)
+
+
+def early_opens(nodes: Cluster, client: Smb) -> float:
+    """How many of 20 new files the first node opens early."""
+    before = nodes.metric(1, "early_opens_total")
+    for _ in range(20):
+        client.put(str(uuid.uuid4()))
+    return nodes.metric(1, "early_opens_total") - before
+
+
+def check_a_key_ends_early_answers_and_keeps_the_clients(_: Cluster) -> None:
+    root = mounts.local()[0]
+    with serving(mounts.local()[:1], STRICT, f'share_roots = ["{root}"]') as node:
+        node.settle()
+        node.insist("share", "add", "added", "--path", str(root), "permissions=windows")
+        client = Smb("alice", "added", node.host(1))
+        for key, value in (("early_answers", "false"), ("continuously_available", "true")):
+            until("the node answers early", lambda: early_opens(node, client) > 0)
+            handle = Handle(client, key)
+            node.do("share", "set", "added", f"{key}={value}")
+            equal(early_opens(node, client), 0)
+            equal(json.loads(node.ask("share", "show", "added", "-o", "json"))["early_answers"], False)
+            client.write(handle.file, b"kept")
+            client.close(handle.file)
+            node.do("share", "set", "added", f"{key}=")
+        equal(early_opens(node, raw_client(node, 1)), 0)
 
 
 def checks() -> Checks:
-    with serving(mounts.local(), SHARE) as nodes:
+    with serving(mounts.local()) as nodes:
         yield from ((name, partial(check, nodes)) for name, check in checks_in(sys.modules[__name__]))

@@ -171,6 +171,7 @@ def check_a_close_that_waits_for_the_mount_does_not_stop_the_node() -> None:
         # Only the close of a written file waits for the mount.
         for file in files:
             file.write(b"x")
+        until("the table has all files", lambda: nodes.metric(1, "opens") == count)
         run("pkill", "-STOP", "-f", point)
         try:
             closes = [pool.submit(file.open.close) for file in files]

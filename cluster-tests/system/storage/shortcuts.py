@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 
 from harness import mounts
-from harness.cluster import Cluster
+from harness.cluster import STRICT, Cluster
 from harness.host import PATIENCE, equal, folder, start, until
 from harness.kinds import serving
 from harness.options import OPTIONS, require_known
@@ -181,7 +181,8 @@ def validate() -> None:
 
 def checks() -> Checks:
     for kind in OPTIONS.storage:
-        with serving(mounts.below(mounts.KINDS[kind](), "shortcuts")) as nodes:
+        # Early answers would take the place of the shortcuts.
+        with serving(mounts.below(mounts.KINDS[kind](), "shortcuts"), STRICT) as nodes:
             nodes.settle()
             for check in CHECKS:
                 yield f"{spoken(check.__name__)}, on {kind}", partial(with_clients, nodes, check)

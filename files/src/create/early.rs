@@ -1,4 +1,4 @@
-//! The steps of an open that only a share with early answers has (docs/custody.md).
+//! The steps of an open that early answers need (docs/custody.md).
 
 use std::sync::Arc;
 
@@ -18,9 +18,9 @@ pub(super) async fn open(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted
     // The maker of a file gets rights that a later check may refuse, so it could not reclaim them.
     let could_reclaim_rights =
         target.rights.maximal.contains(target.rights.granted) && !wanted.attributes.contains(Attributes::READONLY);
+    let answers_early = caller.service.answers_early(&share.config());
     // Another name of a linked file may lie in a folder that this node does not have.
-    if !share.config().early_answers || target.linked || wanted.posix.is_some() || wanted.durable.is_some() && !could_reclaim_rights
-    {
+    if !answers_early || target.linked || wanted.posix.is_some() || wanted.durable.is_some() && !could_reclaim_rights {
         return None;
     }
     caller.waiter.note_granted(None);

@@ -89,7 +89,8 @@ async fn take_back(caller: &mut Caller<'_>, share: &Arc<Share>, handle: Arc<Hand
     let mut pending = caller.service.table.begin_open(alone);
     let id = if pending.parked().await {
         // Unless it waits for a lent folder or a promise, somebody has the file open. Dropping the request takes it back.
-        let patience = 2 * if share.config().early_answers { lease::limits::CUSTODY } else { lease::limits::FREE_USE };
+        let may_be_lent = caller.service.may_have_lent_folders(&share.config());
+        let patience = 2 * if may_be_lent { lease::limits::CUSTODY } else { lease::limits::FREE_USE };
         let Ok(opened) = tokio::time::timeout(patience, pending.answer()).await else { return Ok(()) };
         opened?.open
     } else {

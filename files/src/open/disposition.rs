@@ -33,7 +33,7 @@ impl Open {
         }
         self.ask(caller, &Operation::Dispose { delete }).await?;
         self.set_deleting(delete);
-        if delete && self.share.config().early_answers {
+        if delete {
             // The table has to know of the deletion, so that another node deletes the file if this
             // one is lost before the close.
             caller.service.record(caller.session, self.id).await.inspect_err(|_| caller.waiter.disconnect())?;

@@ -21,6 +21,15 @@ use crate::terms::AccessMask;
 /// meanwhile its client may have gone on through another node, and others may have written. No client gives a node up that soon.
 const ANSWER_HOLDS: Duration = Duration::from_millis(500);
 
+/// How the service makes one change of a file.
+#[derive(Clone, Copy)]
+pub(super) struct ChangePlan<'a> {
+    pub(super) operation: &'a Operation,
+    pub(super) cost: Cost,
+    /// The request asks for a sync, whatever the open's options are.
+    pub(super) write_through: bool,
+}
+
 impl Open {
     /// Waits until no other client is in the way of an operation. Returns since when that answer holds.
     ///
@@ -104,26 +113,27 @@ impl Open {
         asked: Instant,
         change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> impl Future<Output = Result<T>> {
-        self.make_with(caller, (operation, cost, false), asked, change)
+        self.make_with(caller, ChangePlan { operation, cost, write_through: false }, asked, change)
     }
 
-    /// Like [`make`](Open::make). With `through`, the change is synced whatever the open's options.
+    /// Like [`make`](Open::make), for a request that may ask for a write-through.
     pub(super) async fn make_with<T: Send + 'static>(
         &self,
         caller: &mut Caller<'_>,
-        (operation, cost, through): (&Operation, Cost, bool),
+        plan: ChangePlan<'_>,
         asked: Instant,
         change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
         let _underway = caller.service.changes.token();
-        let changed = self.attempt(caller, (operation, cost, through), asked, change).await?;
+        let changed = self.attempt(caller, plan, asked, change).await?;
         // A change that failed may have been made in part.
-        let settled = self.settle(caller, operation).await;
+        let settled = self.settle(caller, plan.operation).await;
         let changed = changed?;
         settled.map(|()| changed)
     }
 
-    /// Like [`make`](Open::make) without the second question, for the only client that caches the file.
+    /// Like [`make`](Open::make), but sends no request to the table after the change. The caller
+    /// knows that no other client caches the file.
     pub(crate) async fn make_alone<T: Send + 'static>(
         &self,
         caller: &mut Caller<'_>,
@@ -132,14 +142,14 @@ impl Open {
         change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
         let _underway = caller.service.changes.token();
-        self.attempt(caller, (operation, cost, false), asked, change).await?
+        self.attempt(caller, ChangePlan { operation, cost, write_through: false }, asked, change).await?
     }
 
     /// Changes the file, and first asks again if the table's answer is too old. The outer error means that the file was not touched.
     async fn attempt<T: Send + 'static>(
         &self,
         caller: &mut Caller<'_>,
-        (operation, cost, through): (&Operation, Cost, bool),
+        ChangePlan { operation, cost, write_through }: ChangePlan<'_>,
         mut asked: Instant,
         mut change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<Result<T>> {
@@ -152,7 +162,7 @@ impl Open {
         }
         let archive = Archive::after(operation, self.handle.file_kind());
         let (needed_sync, with_names, mark) =
-            (self.needed_sync(operation, through), self.share.config().continuously_available, self.mark_for_write_through());
+            (self.needed_sync(operation, write_through), self.share.config().continuously_available, self.mark_for_write_through());
         self.has_skipped_sync.fetch_or(needed_sync == NeededSync::None, Ordering::SeqCst);
         let cost = if needed_sync == NeededSync::None { cost } else { Cost::Long };
         let (mut holds, range) = (ANSWER_HOLDS, if let Operation::Write { range } = operation { *range } else { None });
@@ -268,7 +278,7 @@ impl Open {
             return answer;
         }
         let parent = self.handle.parent();
-        if self.share.config().early_answers && *operation == Operation::SetAttributes {
+        if caller.service.answers_early(&self.share.config()) && *operation == Operation::SetAttributes {
             caller.service.prepare_attributes(self).await;
         }
         let access = ForeignAccess { file: self.key.clone(), parent: Some(parent), operation: operation.clone() };

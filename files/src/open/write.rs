@@ -4,6 +4,7 @@ use bytes::Bytes;
 use lease::{ByteRange, Operation};
 use storage::{Attributes, Handle, Kind, Stat};
 
+use super::operate::ChangePlan;
 use super::{Open, SHORT_BYTES_MAX};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
@@ -66,7 +67,8 @@ impl Open {
         };
         let operation = Operation::Write { range };
         let asked = self.ask(caller, &operation).await?;
-        self.note_position(self.make_with(caller, (&operation, cost, through), asked, write).await?);
+        let plan = ChangePlan { operation: &operation, cost, write_through: through };
+        self.note_position(self.make_with(caller, plan, asked, write).await?);
         caller.count_written(&self.share, length);
         self.share.changes.tell(&[Event::written(&self.handle)]);
         Ok(())

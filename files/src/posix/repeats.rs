@@ -86,8 +86,7 @@ impl Inode {
         }
         let (file, folder) = (self.key(), self.entry.named().link().folder);
         let folder = Folder::beside(&file, folder);
-        if self.share.config().early_answers && caller.service.read_table(move |state| state.custodian_of(folder)).await?.is_some()
-        {
+        if caller.service.read_table(move |state| state.custodian_of(folder)).await?.is_some() {
             // A node reports its new files when it returns the folder.
             caller.service.recall_folders(folder.volume).await?;
         }

@@ -70,7 +70,7 @@ impl Service {
         let (file, id, written) = (open.key.clone(), open.id, open.handle.has_written());
         let mut under = vec![Subject::file(&file)];
         // The custodian answers the close of an early open, mostly without any entry.
-        let is_early = open.share.config().early_answers && self.table.with_custodian(|custodian, _| custodian.has_open(id))?;
+        let is_early = self.table.with_custodian(|custodian, _| custodian.has_open(id))?;
         if is_early || self.promise(under[0]).is_none() || self.deletes(&file).await != Some(false) {
             return None;
         }

@@ -33,6 +33,18 @@ impl Service {
         self.near.as_ref().is_some_and(|near| near.rule_level() >= FIRM_CUSTODY_SINCE)
     }
 
+    /// True if the service gives early answers on a share. The default needs firm custody, because
+    /// expiring custody can lose a handle.
+    pub(crate) fn answers_early(&self, share: &ShareSpec) -> bool {
+        share.early_answers || share.early_by_default && self.has_firm_custody()
+    }
+
+    /// True if a folder of the share may be in custody. From rule level 22 on that holds for every
+    /// share: it may lie inside a share with early answers, or may have had them a moment ago.
+    pub(crate) fn may_have_lent_folders(&self, share: &ShareSpec) -> bool {
+        share.early_answers || self.has_firm_custody()
+    }
+
     /// True if a share has early answers below rule level 22. The share then goes without leases on
     /// folders, delegations and other features that need firm custody.
     #[doc(hidden)]

@@ -118,7 +118,7 @@ impl Service {
         let Some(look) = &open.look else { return Ok(open.id) };
         let (handle, parent) = (Arc::clone(&open.handle), Some(open.handle.parent()));
         // The file may have moved into a lent folder. An open that names no folder has all of them recalled.
-        let moved = open.share.config().early_answers
+        let moved = self.may_have_lent_folders(&open.share.config())
             && !look.initialized()
             && open.share.run(Cost::Short, move || Ok(handle.stays_in(parent, false))).await != Ok(true);
         let wanted = lease::Open {

@@ -38,7 +38,7 @@ impl Service {
 
     /// Gives another node the time to record its early answers. A client that leaves that node may want to reconnect those opens.
     pub async fn await_early_answers_elsewhere(&self) {
-        if self.shares.have_early_answers() {
+        if self.shares.iter().any(|slot| self.answers_early(&slot.config())) {
             tokio::time::sleep(UNRECORDED_MAX * 2).await;
         }
     }

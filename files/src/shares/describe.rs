@@ -6,10 +6,12 @@ use rpc::proto::v1 as pb;
 use super::users::UserBuckets;
 use super::{Running, Shares, Slot};
 use crate::config::ShareConfig;
+use crate::service::Service;
 
 impl Shares {
     pub(super) async fn description(&self) -> pb::DescribeSharesResponse {
-        let shares = self.iter().map(|slot| slot.description()).collect();
+        let service = self.running.get().and_then(|running| running.service.borrow().clone());
+        let shares = self.iter().map(|slot| slot.description(service.as_deref())).collect();
         pb::DescribeSharesResponse { serves_smb: true, shares, user_differences: self.user_differences().await.unwrap_or_default() }
     }
 
@@ -30,7 +32,7 @@ impl Shares {
 }
 
 impl Slot {
-    fn description(&self) -> pb::ShareDescription {
+    fn description(&self, service: Option<&Service>) -> pb::ShareDescription {
         let spec = self.config();
         let ShareConfig {
             name,
@@ -41,10 +43,13 @@ impl Slot {
             read_only,
             follow_symlinks,
             hide_if_denied,
-            early_answers,
+            early_answers: _,
             continuously_available,
             scale_out,
         } = &spec.config;
+        // `tenure doctor` compares the value that is in effect, because older nodes have another
+        // default.
+        let early_answers = service.map_or(spec.allows_early_answers(), |service| service.answers_early(&spec));
         let settings = [
             ("id", share.get().to_string()),
             ("path", path.display().to_string()),

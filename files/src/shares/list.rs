@@ -58,7 +58,7 @@ impl List {
             list.homes = config.homes.map(|_| position).or(list.homes);
             list.exported.extend((!config.nfs.is_empty()).then_some(config.volume));
             list.recycling.extend(config.recycle.as_ref().map(|_| config.volume));
-            list.have_early_answers |= config.early_answers;
+            list.have_early_answers |= config.allows_early_answers();
         }
         List { slots, ..list }
     }

@@ -52,7 +52,7 @@ impl Snapshotting {
     /// Has the clients of all nodes write back what they have cached. They keep their other caching, and their durable handles.
     pub async fn write_back(&self) -> Result<Vec<LateClient>, String> {
         let (config, unavailable) = (self.share.config(), || "the node has no contact with a majority of its cluster".to_owned());
-        if config.early_answers {
+        if self.service.may_have_lent_folders(&config) {
             self.service.recall_folders(config.volume).await.map_err(|_| unavailable())?;
         }
         let read = move |state: &lease::State| (state.cached_writes(config.volume), state.break_timeout_of(config.share));

@@ -33,17 +33,17 @@ fn difference(before: Option<&Record>, after: Option<&Record>) -> Option<(usize,
         let [old, new] = [before, after].map(|record| record.map_or(&[][..], |record| record.list(key)));
         (old != new).then(|| match (of_type.is_secret(), change) {
             (true, _) => format!("{key}: {}", if new.is_empty() { "removed" } else { "set" }),
-            (false, "added") => format!("{key}: {}", shown(*of_type, new)),
-            (false, _) => format!("{key}: {} -> {}", shown(*of_type, old), shown(*of_type, new)),
+            (false, "added") => format!("{key}: {}", shown(key, *of_type, new)),
+            (false, _) => format!("{key}: {} -> {}", shown(key, *of_type, old), shown(key, *of_type, new)),
         })
     };
     let keys = kind.keys().iter().filter(|_| change != "removed").filter_map(line).collect();
     Some((order, pb::CatalogDifference { change: change.to_owned(), kind: kind.name().to_owned(), name: name.clone(), keys }))
 }
 
-fn shown(of_type: Type, values: &[String]) -> String {
+fn shown(key: &str, of_type: Type, values: &[String]) -> String {
     match (values.join(", "), of_type) {
-        (text, Type::Flag(default)) if text.is_empty() => default.to_string(),
+        (text, Type::Flag(default)) if text.is_empty() && key != super::keys::EARLY_ANSWERS => default.to_string(),
         (text, _) if text.is_empty() => "(not set)".to_owned(),
         (text, _) if text.chars().nth(VALUE_CHARS_MAX).is_some() => text.chars().take(VALUE_CHARS_MAX).chain(['…']).collect(),
         (text, _) => text,

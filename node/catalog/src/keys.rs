@@ -105,6 +105,9 @@ impl Type {
     }
 }
 
+/// A record keeps this flag even if it is `true`. A missing key means something else: the flag is
+/// then off on a continuously available share, and below rule level 22.
+pub(super) const EARLY_ANSWERS: &str = "early_answers";
 const OFF: Type = Type::Flag(false);
 
 const OF_SHARE: &[(&str, Type)] = &[
@@ -159,7 +162,7 @@ const OF_SHARE: &[(&str, Type)] = &[
     ("audit", OFF),
     ("follow_symlinks", OFF),
     ("hide_if_denied", OFF),
-    ("early_answers", OFF),
+    ("early_answers", Type::Flag(true)),
     ("continuously_available", OFF),
     ("scale_out", OFF),
     ("force_level2_oplock", OFF),

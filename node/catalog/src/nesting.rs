@@ -8,10 +8,11 @@ use lease::ShareId;
 use smb::ShareSpec;
 use smb::files::Name;
 
+use super::keys::EARLY_ANSWERS;
 use super::{Draft, Kind, Record, Refusal};
 
 /// The keys that a volume has only once.
-const OF_VOLUME: [&str; 6] = ["permissions", "acl_attribute", "follow_symlinks", "early_answers", "scale_out", "show_dot_files"];
+const OF_VOLUME: [&str; 5] = ["permissions", "acl_attribute", "follow_symlinks", "scale_out", "show_dot_files"];
 
 /// The part of a share's path that is the same for all users.
 pub fn folder_of(share: &Record) -> Option<PathBuf> {
@@ -69,7 +70,10 @@ impl Draft {
 }
 
 fn check_inside(share: &Record, below: &Path, outer: &Record) -> Result<(), Refusal> {
-    if let Some(key) = OF_VOLUME.iter().find(|key| share.list(key) != outer.list(key)) {
+    // Below rule level 22, all shares of a volume have to agree on early answers. Only an explicit
+    // `true` switches them on there.
+    let early_conflict = (share.demands_early_answers() != outer.demands_early_answers()).then_some(EARLY_ANSWERS);
+    if let Some(key) = OF_VOLUME.into_iter().find(|key| share.list(key) != outer.list(key)).or(early_conflict) {
         return Err(Refusal::Conflict(format!("{share} lies in the folder of {outer}, so both need the same {key}")));
     }
     let is_usable = |name: &std::ffi::OsStr| name.to_str().is_some_and(|name| Name::file(name).is_ok() && name != ".tenure");

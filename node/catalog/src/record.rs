@@ -6,9 +6,10 @@ use lease::{Catalog, CatalogKey};
 use prost::Message as _;
 use rpc::proto::v1 as pb;
 
+use super::keys::EARLY_ANSWERS;
 use super::{Kind, Type, quoted};
 
-/// A record with checked values in their usual spelling. It lacks the keys that have their default.
+/// A record with checked values in their usual spelling. It lacks the keys that have their default, except for `early_answers`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Record {
     pub kind: Kind,
@@ -103,7 +104,15 @@ impl Record {
     }
 
     pub fn flag(&self, key: &str) -> bool {
-        self.parsed(key).unwrap_or_else(|| self.kind.keys().contains(&(key, Type::Flag(true))))
+        self.parsed(key).unwrap_or_else(|| match key {
+            EARLY_ANSWERS => !self.flag("continuously_available"),
+            _ => self.kind.keys().contains(&(key, Type::Flag(true))),
+        })
+    }
+
+    /// True if an operator has switched a share's early answers on, whatever the default.
+    pub(super) fn demands_early_answers(&self) -> bool {
+        self.parsed(EARLY_ANSWERS) == Some(true)
     }
 
     /// Sets a key. No values set its default.

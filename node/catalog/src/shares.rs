@@ -7,6 +7,7 @@ use lease::{Catalog, ShareId, ShareSettings, VolumeId, case};
 use smb::pool::PoolAddress;
 use smb::{DIALECT_NAMES, ServerRules, ShareConfig, ShareSpec, Sid};
 
+use super::keys::EARLY_ANSWERS;
 use super::nesting::{folder_of, place};
 use super::{Capacity, Draft, Kind, Period, Record, Refusal, quoted, values};
 
@@ -94,7 +95,7 @@ impl Draft {
         let mut written: Vec<Record> = self.written(Kind::Share).cloned().collect();
         written.sort_by(|one, other| one.name.cmp(&other.name));
         for share in written {
-            if share.flag("early_answers") && share.flag("continuously_available") {
+            if share.demands_early_answers() && share.flag("continuously_available") {
                 return Err(Refusal::Invalid(format!(
                     "{share} has both early_answers and continuously_available, but a persistent handle always waits for the log"
                 )));
@@ -174,7 +175,7 @@ pub fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
         read_only: share.flag("read_only"),
         follow_symlinks: share.flag("follow_symlinks"),
         hide_if_denied: share.flag("hide_if_denied"),
-        early_answers: share.flag("early_answers"),
+        early_answers: share.demands_early_answers(),
         continuously_available: share.flag("continuously_available"),
         scale_out: share.flag("scale_out"),
     });
@@ -190,6 +191,7 @@ pub fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
     super::permissions::read(share, catalog, &mut spec);
     place(share, &mut spec);
     super::snapshots::read(share, catalog, &mut spec);
+    spec.early_by_default = share.flag(EARLY_ANSWERS) && !spec.early_answers;
     spec.prefer_encryption = share.flag("prefer_encryption");
     spec.hosts = share.list("hosts").iter().filter_map(|network| network.parse().ok()).collect();
     spec.nfs = share.list("nfs").iter().filter_map(|network| network.parse().ok()).collect();

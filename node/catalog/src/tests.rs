@@ -148,6 +148,24 @@ fn a_file_decides_only_on_the_kinds_that_it_describes() {
 }
 
 #[test]
+fn early_answers_are_the_default_unless_a_share_is_strict_or_continuously_available() {
+    let mut table = Table::after(&[
+        "share add default path=/srv/a",
+        "share add strict path=/srv/a/b early_answers=off",
+        "share add available path=/srv/a/c continuously_available=true",
+        "share add early path=/srv/d early_answers=true",
+    ]);
+    assert_eq!(table.apply(&table.export(false)), Ok(0));
+    for name in ["default", "strict", "available", "early"] {
+        let record = Record::find(table.0.catalog(), Kind::Share, name).unwrap();
+        let spec = share_spec(&record, table.0.catalog()).unwrap();
+        assert_eq!((spec.early_by_default, spec.early_answers), (name == "default", name == "early"), "{name}");
+        assert_eq!(record.flag("early_answers"), matches!(name, "default" | "early"), "{name}");
+    }
+    assert!(table.run("share add inner path=/srv/d/e").unwrap_err().contains("the same early_answers"));
+}
+
+#[test]
 fn a_share_inside_another_has_its_volume_for_as_long_as_it_stays() {
     let mut table =
         Table::after(&["share add outer path=/srv/a", "share add inner path=/srv/a/b/%U", "share add twin path=/srv/a"]);

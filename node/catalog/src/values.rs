@@ -82,9 +82,8 @@ pub(super) fn read((key, of_type): (&str, Type), written: &[String]) -> Result<V
             [] => Ok(Vec::new()),
             [text] if text.trim().is_empty() => Ok(Vec::new()),
             [text] if of_type == Type::Password => one(key, of_type, text).map(|hash| vec![hash]),
-            [text] => {
-                one(key, of_type, text.trim()).map(|value| if is_default(of_type, &value) { Vec::new() } else { vec![value] })
-            }
+            [text] => one(key, of_type, text.trim())
+                .map(|value| if equals_unset(key, of_type, &value) { Vec::new() } else { vec![value] }),
             _ => Err("takes one value, and no list".to_owned()),
         };
     }
@@ -108,8 +107,9 @@ pub(super) fn read((key, of_type): (&str, Type), written: &[String]) -> Result<V
     Ok(values)
 }
 
-fn is_default(of_type: Type, value: &str) -> bool {
-    value.parse().is_ok_and(|flag| of_type == Type::Flag(flag) || of_type == Type::Age && !flag)
+fn equals_unset(key: &str, of_type: Type, value: &str) -> bool {
+    key != super::keys::EARLY_ANSWERS
+        && value.parse().is_ok_and(|flag| of_type == Type::Flag(flag) || of_type == Type::Age && !flag)
 }
 
 /// One value, or one item of a list. The error follows the key in a sentence, and shows no secret.

@@ -47,8 +47,8 @@ pub(crate) struct Share {
     follow_symlinks: bool,
     #[serde(default)]
     hide_if_denied: bool,
-    #[serde(default)]
-    early_answers: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    early_answers: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     permissions: Option<Permissions>,
 }
@@ -95,7 +95,8 @@ pub(crate) struct Served {
     /// The list of shares shows it only to users who may list its top folder.
     pub(crate) hide_if_denied: bool,
     /// The node may answer in folders that it alone uses before the log has the request.
-    pub(crate) early_answers: bool,
+    /// None leaves that to the default.
+    pub(crate) early_answers: Option<bool>,
     /// None acts as Windows, unless the folder has permissions that this would ignore.
     pub(crate) permissions: Option<Permissions>,
 }
@@ -121,7 +122,7 @@ impl Share {
             read_only: false,
             follow_symlinks: false,
             hide_if_denied: false,
-            early_answers: false,
+            early_answers: Some(false),
             permissions: Some(Permissions::Windows),
         };
         (ShareId::new(1), NamedShare { name: "projects".to_owned(), settings, served: Some(served) })
@@ -160,7 +161,7 @@ impl Share {
             read_only: served.as_ref().is_some_and(|served| served.read_only),
             follow_symlinks: served.as_ref().is_some_and(|served| served.follow_symlinks),
             hide_if_denied: served.as_ref().is_some_and(|served| served.hide_if_denied),
-            early_answers: served.as_ref().is_some_and(|served| served.early_answers),
+            early_answers: served.as_ref().and_then(|served| served.early_answers),
             permissions: served.as_ref().and_then(|served| served.permissions),
         }
     }
@@ -229,7 +230,7 @@ pub(super) fn shares(written: Vec<Share>) -> Result<BTreeMap<ShareId, NamedShare
         {
             return refuse(format!("share.path of '{name}' ({}) must be an absolute path", served.path.display()));
         }
-        if share.settings.continuously_available && share.served.as_ref().is_some_and(|served| served.early_answers) {
+        if share.settings.continuously_available && share.served.as_ref().is_some_and(|served| served.early_answers == Some(true)) {
             return refuse(format!(
                 "share '{name}' has both early_answers and continuously_available, but a persistent handle always waits for the log: \
                  set early_answers = false"
@@ -272,12 +273,12 @@ pub(crate) fn share_record(id: ShareId, share: &NamedShare) -> Record {
             record = record.with("literal_path", true);
         }
         record.set_list("permissions", served.permissions.iter().map(ToString::to_string).collect());
+        record.set_list("early_answers", served.early_answers.iter().map(ToString::to_string).collect());
         flags.extend([
             ("anonymous", served.anonymous),
             ("read_only", served.read_only),
             ("follow_symlinks", served.follow_symlinks),
             ("hide_if_denied", served.hide_if_denied),
-            ("early_answers", served.early_answers),
         ]);
     }
     let times = [

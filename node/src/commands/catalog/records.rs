@@ -39,8 +39,12 @@ impl Serialize for Shown {
         }
         // Only `group show` looks for the members.
         for (key, of_type, values) in self.keys().filter(|(key, _, values)| *key != "members" || !values.is_empty()) {
-            let is_unset = values.is_empty() && !of_type.is_list() && !matches!(of_type, Type::Flag(_));
-            map.serialize_entry(key, &(!is_unset).then(|| document::value(of_type, values)))?;
+            if let Type::Flag(_) = of_type {
+                map.serialize_entry(key, &self.record.flag(key))?;
+            } else {
+                let is_unset = values.is_empty() && !of_type.is_list();
+                map.serialize_entry(key, &(!is_unset).then(|| document::value(of_type, values)))?;
+            }
         }
         if matches!(self.record.kind, Kind::Share | Kind::Address) {
             map.serialize_entry("from_file", &self.from_file)?;

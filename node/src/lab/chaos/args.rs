@@ -105,7 +105,7 @@ impl Chaos {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ShareKind {
-    /// A share with the default keys; clients have durable handles
+    /// A share without early answers; clients have durable handles
     Plain,
     /// A continuously available share; clients have persistent handles
     #[value(alias = "continuously-available", alias = "continuously_available")]

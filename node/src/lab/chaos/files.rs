@@ -152,7 +152,7 @@ async fn on_own_cluster(
 
 fn key_of(share: ShareKind) -> &'static str {
     match share {
-        ShareKind::Plain => "continuously_available=false",
+        ShareKind::Plain => "early_answers=false",
         ShareKind::Available => "continuously_available=true",
         ShareKind::Early => "early_answers=true",
     }

@@ -303,6 +303,11 @@ fn merge(files: Vec<(String, pb::ReadNodeFilesResponse)>) -> Result<BTreeMap<Cat
                 known.set_list("interface", Vec::new());
                 record.set_list("interface", Vec::new());
             }
+            // An older node omits `early_answers = false`, which is its default.
+            if let (Some("false"), None) | (None, Some("false")) = (known.text("early_answers"), record.text("early_answers")) {
+                known.set_list("early_answers", vec!["false".to_owned()]);
+                record = record.with("early_answers", false);
+            }
             if record.kind != Kind::Address {
                 record.name.clone_from(&known.name);
             }
