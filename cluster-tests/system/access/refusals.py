@@ -1,5 +1,6 @@
 """Rules of access that hold for one kind of request, and what operators see of refusals."""
 
+import json
 import os
 import pty
 import pwd
@@ -134,10 +135,13 @@ def check_the_page_the_terminal_and_the_state_are_out_of_reach() -> None:
         equal([cluster.web(1, "/", host=host)[0] for host in ("127.0.0.1:7102", "[::1]", "other.example:7102")], [200, 200, 421])
         # U+009B begins a terminal's escape sequence, and Windows allows it in a name.
         file = put(cluster.open_share("data", "permissions=unix") / "a\x9b2Jb")
+        cluster.do("share", "add", "inner", "--path", put(file.parent / "inner", None), "permissions=unix")
         client = Smb("bob", "data")
         with client.opened(file.name):
             until("the table has the open", lambda: "bob" in cluster.do("file", "who", file))
             shown = cluster.do("file", "who", file)
+            # Both shares have the file's volume.
+            equal(len(json.loads(cluster.ask("file", "who", str(file), "-o", "json"))["files"]), 1)
         assert "bob" in shown and "\x9b" not in shown, shown
         run("mount", "--bind", cluster.state(1), door := put(cluster.root / "door", None))
         cluster.callback(run, "umount", "--lazy", door)

@@ -46,9 +46,10 @@ pub(crate) fn is_relative(asked: &pb::FindFileRequest) -> bool {
     asked.share.is_empty() && !asked.path.starts_with('/')
 }
 
-/// The files or streams that a node has found.
+/// The files or streams that a node has found. Nested shares find the same file, which counts once.
 pub(crate) fn existing(found: &pb::FindFileResponse) -> Vec<FileKey> {
-    found.places.iter().filter_map(|place| place.file.as_ref()).map(file_key).collect()
+    let (files, mut seen) = (found.places.iter().filter_map(|place| place.file.as_ref()), std::collections::BTreeSet::new());
+    files.map(file_key).filter(|file| seen.insert(file.clone())).collect()
 }
 
 /// Says why no file was found, or why a node may have missed one. None if a file exists, and for a bare path where no node has shares.
