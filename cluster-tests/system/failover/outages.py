@@ -256,10 +256,11 @@ def the_pool_is_full(lab: Lab) -> None:
 
 def two_machines_are_away_for_a_minute(lab: Lab) -> None:
     copy, available = writing_on_n2(lab, "minority")
-    with lab.fault("network", 2):
-        ip("link set port3 nomaster")
-        time.sleep(MINUTE_AND_MORE)
-        ip("link set port3 master lan")
+    ip("link set port2 nomaster", "link set port3 nomaster")
+    time.sleep(MINUTE_AND_MORE)
+    ip("link set port3 master lan", "link set port2 master lan")
+    # After so long a cut, an evicted mount can take over a minute to work again.
+    lab.settle(seconds=3 * PATIENCE)
     equal(available.finish(), ["OK"] * 3)
     equal((lab.points[0] / "available" / available.name).read_bytes(), available.data)
     is_whole_or_has_failed(lab, copy)

@@ -192,7 +192,7 @@ class Cluster(contextlib.ExitStack):
     def kill_all(self) -> None:
         self.kill(*self.running)
 
-    def settle(self, *nodes: int) -> None:
+    def settle(self, *nodes: int, seconds: int = PATIENCE) -> None:
         """Starts these nodes unless they run, and waits until they serve.
 
         Without a node it means all, and waits for the rules and the pool too.
@@ -205,7 +205,7 @@ class Cluster(contextlib.ExitStack):
         for node in stopped:
             self.start(node)
         try:
-            until("the nodes serve", lambda: all(map(serves, nodes or self.nodes)))
+            until("the nodes serve", lambda: all(map(serves, nodes or self.nodes)), seconds=seconds)
         except AssertionError as error:
             for node, process in self.running.items():
                 error.add_note(f"n{node} has the exit code {process.poll()}, and its log ends with: {self.log(node)[-600:]}")

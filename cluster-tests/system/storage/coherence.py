@@ -5,7 +5,7 @@ from functools import partial
 from pathlib import Path
 
 from harness import mounts
-from harness.cluster import UNIX
+from harness.cluster import STRICT, UNIX
 from harness.host import folder, until
 from harness.kinds import serving
 from harness.machines import NODES, ROOT
@@ -27,7 +27,7 @@ def shows_reserved_room(point: Path) -> bool:
 
 def checks_on(points: list[Path]) -> Checks:
     share = partial(mounts.below, points)
-    with serving(share("coherence")) as nodes:
+    with serving(share("coherence"), STRICT) as nodes:
         clients = [nodes.client(node) for node in NODES]
         # A node assumes the worst of a remote mount until its probes are through, which happens during the first pass.
         for stage in ("started", "probed") if "probing" in nodes.ask("doctor") else ("probed",):
@@ -43,7 +43,7 @@ def checks_on(points: list[Path]) -> Checks:
     paths[0].chmod(0o1777)
     with serving(paths, UNIX) as nodes:
         yield "Unix permissions", partial(three_clients.unix_permissions_bind_all_nodes, [nodes.client(node) for node in NODES], paths)
-    with serving(share("early"), early.SHARE) as nodes:
+    with serving(share("early")) as nodes:
         until("the probes are through", lambda: "probing" not in nodes.ask("doctor"))
         clients = [nodes.client(node) for node in NODES]
         for name, check in checks_in(three_clients, "case_"):
@@ -52,7 +52,7 @@ def checks_on(points: list[Path]) -> Checks:
             yield f"early answers: {name}", partial(check, *clients, lent)
     if OPTIONS.kills:
         yield "kills", partial(trouble.kills, share("kills"), "continuously_available = true", OPTIONS.kills)
-        yield "kills with early answers", partial(trouble.kills, share("early-kills"), early.SHARE, OPTIONS.kills)
+        yield "kills with early answers", partial(trouble.kills, share("early-kills"), "", OPTIONS.kills)
     if OPTIONS.old:
         yield "upgrade", partial(trouble.upgrade, share("upgrade"), str(OPTIONS.old))
     if OPTIONS.torture:

@@ -39,6 +39,7 @@ from harness.raw_smb import (
 from harness.runner import Checks, checks_in
 
 ALONE = "it times how long early answers make others wait"
+EXPLICIT = "early_answers = true"
 PARENT_KEY_SET, DIRECTORY_LEASING, DELETE_PENDING = 0x4, 0x20, 0xC0000056
 
 
@@ -245,7 +246,7 @@ def use_leased_folder(nodes: Cluster) -> None:
 
 
 def check_folders_have_leases_unless_the_configuration_has_only_early_shares(nodes: Cluster) -> None:
-    with serving(mounts.local()[:1], "early_answers = true") as explicit:
+    with serving(mounts.local()[:1], EXPLICIT) as explicit:
         assert not announces_directory_leases(explicit)
     assert announces_directory_leases(nodes)
     with serving(mounts.local()[:1]) as unused:

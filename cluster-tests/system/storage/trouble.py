@@ -79,8 +79,8 @@ def upgrade(paths: list[Path], older: str) -> None:
                 if turn == 2:
                     nodes.edit(node, held, "")
                 # The older build does not know the key.
-                plain = nodes.config(node).read_text().replace(early.SHARE, "")
-                nodes.config(node).write_text(plain if program else plain + early.SHARE)
+                plain = nodes.config(node).read_text().replace(early.EXPLICIT, "")
+                nodes.config(node).write_text(plain if program else plain + early.EXPLICIT)
                 with nodes.client(node % 3 + 1).open(f"new-{turn}-{node}", CREATE, shared=0):
                     nodes.kill(node)
                     nodes.programs[node] = program or nodes.program
