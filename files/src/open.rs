@@ -89,6 +89,8 @@ pub struct Open {
     /// Of such an open: that of its client's delegation.
     pub(crate) delegation: Option<OpenId>,
     has_locked: AtomicBool,
+    /// The file had no other hard link when this open marked it for deletion.
+    marked_only_name: AtomicBool,
     has_audited_write: AtomicBool,
     /// The open may have made a change without a sync, also in an earlier session.
     has_skipped_sync: AtomicBool,
@@ -136,6 +138,7 @@ impl Open {
             writer: None,
             delegation: None,
             has_locked: false.into(),
+            marked_only_name: false.into(),
             has_audited_write: false.into(),
             has_skipped_sync: false.into(),
             kept,

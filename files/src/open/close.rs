@@ -92,6 +92,13 @@ impl Open {
         if self.options.contains(CreateOptions::DELETE_ON_CLOSE) { self.linked } else { self.is_deleting() }
     }
 
+    /// True if the marked file still has one name. The custodian gives an open up as soon as another
+    /// request is about its file, so no client has added a hard link since the mark.
+    fn has_one_name(&self, caller: &Caller<'_>) -> bool {
+        let is_in_custody = || caller.service.table.with_custodian(|custodian, _| custodian.is_firm(self.id)) == Some(true);
+        !self.linked && self.marked_only_name.load(Ordering::Relaxed) && is_in_custody()
+    }
+
     /// Sets `may_stay` if the table has not answered, and would keep the open beyond its session.
     async fn end(&self, caller: &mut Caller<'_>, may_stay: &mut bool) -> Result<()> {
         let Some(id) = caller.service.end_look(self) else { return Ok(()) };
@@ -101,7 +108,7 @@ impl Open {
             caller.service.tell_looks_at(&self.key).await;
         }
         let mut unlinked = Ok(false);
-        if self.deletes_one_name() && !self.share.is_read_only_for(&caller.token) {
+        if self.deletes_one_name() && !self.has_one_name(caller) && !self.share.is_read_only_for(&caller.token) {
             unlinked = Box::pin(self.delete_one_name(caller)).await;
             let told: &[Operation] = match (unlinked == Ok(true), self.linked) {
                 // The file stays.

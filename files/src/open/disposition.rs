@@ -1,6 +1,7 @@
 //! Marks a file for deletion at its last close, or takes that back (MS-FSA 2.1.5.15.3).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use lease::Operation;
 use storage::{Attributes, Kind};
@@ -52,10 +53,11 @@ impl Open {
             let stat = handle.stat()?;
             let empty =
                 handle.kind() == Kind::File || handle.is_empty()? || super::hidden::clear_vetoed(&share, &token, handle, false)?;
-            Ok((stat.attributes.contains(Attributes::READONLY), empty, handle.path().is_root() && handle.stream_name().is_none()))
+            Ok((stat, empty, handle.path().is_root() && handle.stream_name().is_none()))
         });
-        let (read_only, empty, root) = known.await?;
-        if root || read_only && !even_read_only {
+        let (stat, empty, root) = known.await?;
+        self.marked_only_name.store(stat.links == 1, Ordering::Relaxed);
+        if root || stat.attributes.contains(Attributes::READONLY) && !even_read_only {
             return Err(Error::CannotDelete);
         }
         if empty { Ok(()) } else { Err(FileError::NotEmpty.into()) }

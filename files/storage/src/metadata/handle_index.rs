@@ -361,7 +361,11 @@ impl Handle {
     pub fn note_place(&self) -> Result<()> {
         let Location { parent, mut names } = self.location();
         let Some(name) = names.pop() else { return Ok(()) };
-        let indexed = IndexEntry { folder: parent, inode: identity::facts(&self.file)?.stx_ino, name };
-        self.volume.note_place((self.id, self.kind), indexed)
+        // On overlayfs and mergerfs an open file can get another inode number.
+        let inode = match self.inode.filter(|_| self.volume.mount().is_only_ceph()) {
+            Some(inode) => inode,
+            None => identity::facts(&self.file)?.stx_ino,
+        };
+        self.volume.note_place((self.id, self.kind), IndexEntry { folder: parent, inode, name })
     }
 }

@@ -77,10 +77,16 @@ impl Custodian {
     }
 
     /// Sends an early open to the log at once. The server can still answer its close early.
+    ///
+    /// The closes of deleted files share that entry, so a run of deletions takes one entry each.
     #[doc(hidden)]
     pub fn record_now(&mut self, open: OpenId) {
-        if self.is_unsent(open) {
-            self.advance(open);
+        if !self.is_unsent(open) {
+            return;
+        }
+        let deleted: Vec<OpenId> = self.unsent().map(|(_, id)| id).filter(|id| self.opens[id].deleted).collect();
+        for id in deleted.into_iter().chain([open]) {
+            self.advance(id);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use lease::{Action, CustodyAction, Outcome, Rejection, Sequence};
+use lease::{Action, Command, CustodyAction, Outcome, Rejection, Sequence};
 
 use super::{Asker, Ended, Session};
 use crate::convert::{action_from, command_from, command_to, early_command_from, early_command_to};
@@ -61,7 +61,13 @@ impl Session {
 
     fn carry_out(&mut self, action: CustodyAction) {
         match action {
-            CustodyAction::Ask(command) => self.ask(command_to(&command).expect("a custodian asks as a server"), Asker::Nobody),
+            CustodyAction::Ask(command) => {
+                self.ask(command_to(&command).expect("a custodian asks as a server"), Asker::Nobody);
+                // An entry of its own for this report would delay the client's next deletion.
+                if matches!(*command, Command::Deleted { .. }) {
+                    self.table.linger(self.highest, Instant::now());
+                }
+            }
             CustodyAction::Release(sequence) => {
                 // The record that it has waited for may have brought free use of the open that it ends.
                 if let Some(command) = self.table.command(sequence.get()) {
