@@ -25,7 +25,7 @@ MANY_CLIENTS = 32
 FILE_SYSTEMS = {"ceph": "CephFS", "gluster": "GlusterFS", "local": "ext4"}
 # The limits of the geometric mean and of the worst row, as multiples of the peer's time. A large file may take as long as on the peer.
 LIBSMBCLIENT_BARS = {"ceph": (0.5, 1.0), "gluster": (0.6, 1.3), "local": (0.8, 1.6)}
-LINUX_BARS = {"ceph": (0.65, 1.1), "gluster": (0.8, 1.2), "local": (1.0, 1.6)}
+LINUX_BARS = {"ceph": (0.6, 1.1), "gluster": (0.75, 1.1), "local": (0.85, 1.1)}
 WINDOWS_BARS = {"ceph": (0.5, 1.0), "gluster": (0.6, 1.1), "local": (0.8, 1.3)}
 WINDOWS = 'permissions = "windows"'
 SWITCHES_MAX, EARLY_ANSWERS_MAX = 22, 1.1
@@ -155,17 +155,26 @@ def count_switches(figures: Figures, nodes: Cluster, host: str) -> None:
     figures.add("context switches of three nodes for one `get` of a small file", "switches", (switches() - before) / count, bar={"at_most": SWITCHES_MAX})
 
 
+def as_linux(figures: Figures, kind: str, points: list[Path]) -> None:
+    with both(points, "linux") as (_, clusters):
+        times = real_clients.linux([cluster[0] for cluster in clusters], figures.rounds)
+        add_rows(figures, f"{label_of(kind)}, Linux", times, None if OPTIONS.delay else LINUX_BARS[kind])
+
+
+def as_windows(figures: Figures, kind: str, points: list[Path]) -> None:
+    with both(points, "windows") as (_, clusters):
+        times = real_clients.windows([cluster[0] for cluster in clusters], figures.rounds)
+        add_rows(figures, f"{label_of(kind)}, as Windows", times, None if OPTIONS.delay else WINDOWS_BARS[kind])
+
+
 def one_client(figures: Figures, kind: str, points: list[Path]) -> None:
     label, has_bars = label_of(kind), not OPTIONS.delay
     with both(points, "plain") as (nodes, clusters):
-        hosts = [cluster[0] for cluster in clusters]
-        add_rows(figures, f"{label}, Linux", real_clients.linux(hosts, figures.rounds), LINUX_BARS[kind] if has_bars else None)
-        add_rows(figures, f"{label}, as Windows", real_clients.windows(hosts, figures.rounds), WINDOWS_BARS[kind] if has_bars else None)
         mean_max, worst = LIBSMBCLIENT_BARS[kind]
         mean = statistics.geometric_mean(rows(figures, label, clusters, 1, worst if has_bars else None))
         figures.add(f"{label}: geometric mean", "times", mean, bar={"at_most": mean_max} if has_bars else None)
         if kind == "local" and has_bars:
-            count_switches(figures, nodes, hosts[0])
+            count_switches(figures, nodes, clusters[0][0])
 
 
 def several_clients(figures: Figures, kind: str, points: list[Path]) -> None:
@@ -245,7 +254,9 @@ def validate() -> None:
 
 def checks() -> Checks:
     figures, machines = Figures(OPTIONS.rounds), site.machines()
-    parts = [one_client] if OPTIONS.delay else [one_client, several_clients, continuously_available, unix_permissions, early_answers]
+    parts = [as_linux, as_windows, one_client]
+    if not OPTIONS.delay:
+        parts += [several_clients, continuously_available, unix_permissions, early_answers]
     storages: dict[str, Callable[[], list[Path]]] = {"local": mounts.local, "gluster": partial(mounts.gluster, machines), "ceph": partial(mounts.ceph, machines)}
     # A file system's daemons run until the end, and take processor time from what follows.
     if not OPTIONS.delay:
