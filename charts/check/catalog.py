@@ -56,9 +56,10 @@ def check_document(chart: Chart) -> list[str]:
 def check_keys() -> list[str]:
     """The schema takes each key that the nodes know, except for secrets."""
     source, schema = (ROOT / "node/catalog/src/keys.rs").read_text(), json.loads((CHARTS / "tenure/values.schema.json").read_text())
-    found = []
+    of_share, found = (ROOT / "node/catalog/src/key.rs").read_text().split("share_keys! {")[1].split("}")[0], []
     for kind in ("share", "user", "group", "address", "server"):
-        keys = re.findall(r'\("(\w+)", ', re.findall(rf"const OF_{kind.upper()}:.*?\];", source, re.DOTALL)[0])
+        listed = of_share if kind == "share" else re.findall(rf"const OF_{kind.upper()}:.*?\];", source, re.DOTALL)[0]
+        keys = [key.lower() for key in re.findall(r'(?:\("|key::)(\w+)', listed)]
         known = schema["definitions"][kind]["properties"]
         found += [f"the schema lacks the key {key} of a {kind}" for key in keys if key not in known and not key.startswith("password")]
     return found

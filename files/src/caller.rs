@@ -198,6 +198,12 @@ impl Caller<'_> {
         if is_let_in { Ok(()) } else { Err(storage::Error::AccessDenied.into()) }
     }
 
+    /// Fails unless the share is exported to this NFS client's machine, whoever its user is.
+    pub(crate) fn enter_as_machine(&self, share: &Share) -> Result<()> {
+        let is_exported = |origin: &Origin| origin.protocol == Protocol::Nfs && share.config().exports_to(origin.address);
+        if self.waiter.origin().is_some_and(is_exported) { Ok(()) } else { self.enter(share) }
+    }
+
     /// The machine whose part of the budgets the request uses.
     pub(crate) fn client(&self) -> Option<&Arc<Client>> {
         self.waiter.origin().map(|origin| &origin.client)

@@ -48,6 +48,8 @@ pub use notify::{Notification, Watch};
 pub use open::{Copied, Details, Extent, FILE_BYTES_MAX, ListRequest, Open, WriteAt};
 pub use rate::Rates;
 pub use recycle::Recycling;
+#[doc(hidden)]
+pub use rules::ExportOptions;
 pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, UnixRules};
 pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
 pub use share::{Connecting, NotConnected, Share};

@@ -102,10 +102,16 @@ impl Share {
         if kind == Kind::Directory {
             caller.service.tell_looks_in(self.volume.id()).await;
         }
+        let mut replaced = None;
+        if caller.service.shares.recycles(self.volume.id()) {
+            Box::pin(self.prepare_rename_for_bins(caller, &entry, &planned)).await?;
+            replaced = Box::pin(self.mark_replaced(caller, &planned)).await?;
+        }
         let change = NameChange::Rename(self.prepare_name(caller, by, &planned).await);
         let intent = self.intent(&entry, &planned.from, change);
         let rename = move |share: &Share, permit: Permit<'_>| {
-            let changed = relocate(&entry, &planned, |entry| share.volume.rename_exactly(entry, &planned, permit))?;
+            let change = || relocate(&entry, &planned, |entry| share.volume.rename_exactly(entry, &planned, permit));
+            let changed = share.keeping_replaced(replaced.as_deref(), permit, change)?;
             let Relocation { from, to, .. } = planned;
             if kind == Kind::Directory {
                 share.changes.moved(from.path.clone(), to.path.clone());
@@ -127,10 +133,13 @@ impl Share {
         entry: Entry,
         planned: Relocation,
     ) -> Result<()> {
+        let recycles = caller.service.shares.recycles(self.volume.id()) && planned.replaces != Some(entry.named().id());
+        let replaced = if recycles { Box::pin(self.mark_replaced(caller, &planned)).await? } else { None };
         let change = NameChange::Link(self.prepare_name(caller, by, &planned).await);
         let intent = self.intent(&entry, &planned.from, change);
         let link = move |share: &Share, permit: Permit<'_>| {
-            let changed = relocate(&entry, &planned, |entry| share.volume.link_exactly(entry, &planned, permit))?;
+            let change = || relocate(&entry, &planned, |entry| share.volume.link_exactly(entry, &planned, permit));
+            let changed = share.keeping_replaced(replaced.as_deref(), permit, change)?;
             share.changes.tell(&[Event::linked(planned.to.path)]);
             Ok(changed)
         };

@@ -90,7 +90,7 @@ pub struct Open {
     pub(crate) delegation: Option<OpenId>,
     has_locked: AtomicBool,
     /// The file had no other hard link when this open marked it for deletion.
-    marked_only_name: AtomicBool,
+    had_one_link_when_marked: AtomicBool,
     has_audited_write: AtomicBool,
     /// The open may have made a change without a sync, also in an earlier session.
     has_skipped_sync: AtomicBool,
@@ -138,7 +138,7 @@ impl Open {
             writer: None,
             delegation: None,
             has_locked: false.into(),
-            marked_only_name: false.into(),
+            had_one_link_when_marked: false.into(),
             has_audited_write: false.into(),
             has_skipped_sync: false.into(),
             kept,

@@ -34,6 +34,7 @@ use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::names::Entry;
 use crate::open::Open;
+use crate::recycle::{has_bins_in, may_be_parent_of_bins};
 pub use crate::security::Ace;
 use crate::service::Service;
 use crate::share::{Cost, Share};
@@ -87,11 +88,12 @@ impl Share {
         caller: &mut Caller<'_>,
         find: impl FnOnce(&Share) -> storage::Result<Object> + Send + 'static,
     ) -> Result<Inode> {
-        caller.enter(self)?;
+        caller.enter_as_machine(self)?;
         self.follow_exports(&caller.service);
         let share = Arc::clone(self);
         // A search can take seconds, so it must not run on a thread of the runtime.
-        Ok(caller.run_opening(self, Cost::Long, move || Ok(Inode::of(&share, find(&share)?)?)).await?.0)
+        let inode = caller.run_opening(self, Cost::Long, move || Ok(Inode::of(&share, find(&share)?)?)).await?.0;
+        if self.is_top(&inode.path()) { Ok(inode) } else { caller.enter(self).map(|()| inode) }
     }
 }
 
@@ -210,16 +212,21 @@ impl Inode {
     /// The inodes of its file system that users may still take, that are free, and all.
     #[doc(hidden)]
     pub async fn inode_counts(&self, caller: &mut Caller<'_>) -> Result<[u64; 3]> {
-        self.run(caller, Cost::Long, |inode, _| Ok(inode.share.volume.inode_counts()?)).await
+        caller.enter_as_machine(&self.share)?;
+        let volume = self.share.volume.clone();
+        Ok(caller.run(&self.share, Cost::Long, move || volume.inode_counts()).await?)
     }
 
     /// All that the caller may do with it. EXECUTE on a folder allows lookups.
     pub async fn rights(&self, caller: &mut Caller<'_>) -> Result<AccessMask> {
+        if !self.share.config().lists_admit(&caller.token) {
+            return Ok(AccessMask::empty());
+        }
         self.run(caller, Cost::Short, |inode, token| {
             let mut allowed = inode.allowed(token)?;
             if inode.file_type() == FileType::Folder && !inode.share.volume.is_unix() {
-                // Windows lets everybody pass a folder, and a file's own list may allow its deletion.
-                allowed |= AccessMask::EXECUTE;
+                allowed.set(AccessMask::EXECUTE, inode.may_look_up(token)?);
+                // A file's own ACL may allow its deletion.
                 allowed.set(AccessMask::DELETE_CHILD, allowed.intersects(AccessMask::DELETE_CHILD | AccessMask::WRITE_DATA));
             }
             Ok(allowed)
@@ -227,12 +234,35 @@ impl Inode {
         .await
     }
 
+    /// True if a user may look names up in this folder. It blocks.
+    fn may_look_up(&self, token: &Token) -> storage::Result<bool> {
+        if self.share.volume.is_unix() {
+            return Ok(self.allowed(token)?.contains(AccessMask::EXECUTE));
+        }
+        self.share.may_look_up(token, &self.handle()?.with_above()?)
+    }
+
+    /// True if it is another user's recycle bin, or lies in one. It blocks.
+    fn is_hidden_in_bin(&self, token: &Token) -> storage::Result<bool> {
+        if !has_bins_in(&self.path_in_share()) {
+            return Ok(false);
+        }
+        self.share.is_in_others_bin(token, &self.handle().map_or_else(|_| self.above(), |handle| handle.with_above())?)
+    }
+
+    /// True if the users of one client get different listings of this folder.
+    #[doc(hidden)]
+    pub fn is_listed_per_user(&self) -> bool {
+        self.share.config().hide_unreadable || may_be_parent_of_bins(&self.path())
+    }
+
     /// The entry of this folder with exactly this name. It blocks.
     fn child(&self, token: &Token, name: &Name) -> storage::Result<Inode> {
-        if self.share.volume.is_unix() && !self.allowed(token)?.contains(AccessMask::EXECUTE) {
+        if !self.may_look_up(token)? {
             return Err(FileError::AccessDenied);
         }
-        Inode::of(&self.share, self.handle()?.entry(name)?)
+        let child = Inode::of(&self.share, self.handle()?.entry(name)?)?;
+        if child.is_hidden_in_bin(token)? { Err(FileError::AccessDenied) } else { Ok(child) }
     }
 
     /// Records its place, so that every node can find it by its id. It blocks.
@@ -294,7 +324,7 @@ impl Inode {
             let hides_unreadable = folder.share.config().hide_unreadable;
             let look = |name: &Name| {
                 let entry = Inode::of(&folder.share, folder.handle()?.entry(name)?)?;
-                if hides_unreadable && !entry.allowed(token)?.contains(AccessMask::READ_DATA) {
+                if entry.is_hidden_in_bin(token)? || hides_unreadable && !entry.allowed(token)?.contains(AccessMask::READ_DATA) {
                     return Err(FileError::NotFound);
                 }
                 match &entry.entry {

@@ -1,12 +1,13 @@
 //! Recycle bins: a deletion moves a file to `.recycle/USER` at the top of its share (docs/recycle.md).
 
 mod expiry;
+mod renames;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use identity::Token;
-use storage::{ChangedFolders, Handle, Kind, Link, Name, Pattern, Permit, SmbPath, numbered};
+use storage::{ChangedFolders, Handle, Kind, Link, Name, Pattern, Permit, SmbPath, ToBin, numbered};
 
 use crate::caller::Caller;
 use crate::error::{Error, Result};
@@ -16,7 +17,7 @@ use crate::share::{Cost, Share};
 use crate::terms::AccessMask;
 
 /// The folder that has the bins of a share.
-pub(crate) const BINS: &str = ".recycle";
+const BINS: &str = ".recycle";
 /// If other entries have the name of that folder or of a bin, the node tries this many numbered names.
 const NAMES_MAX: u32 = 20;
 
@@ -33,6 +34,11 @@ pub struct Recycling {
 /// True if this path may lead into a bin.
 pub(crate) fn has_bins_in(path: &SmbPath) -> bool {
     path.names().iter().any(is_of_bins)
+}
+
+/// True if the entries of the folder at this path may be bins.
+pub(crate) fn may_be_parent_of_bins(path: &SmbPath) -> bool {
+    path.file_name().is_some_and(is_of_bins)
 }
 
 fn is_of_bins(name: &Name) -> bool {
@@ -77,12 +83,16 @@ impl Share {
     async fn mark_for_bin(self: &Arc<Self>, caller: &mut Caller<'_>, handle: &Arc<Handle>) -> Result<()> {
         let (config, looked, marked) = (self.config(), Arc::clone(handle), Arc::clone(handle));
         // The bin of the user who has asked first counts.
-        if caller.service.deletes(&handle.key()).await == Some(true)
-            || caller.run(self, Cost::Long, move || looked.is_in_bin()).await?
-        {
+        if caller.service.deletes(&handle.key()).await == Some(true) {
             return Ok(());
         }
         let path = handle.path().seen_from(&self.view.top).unwrap_or_default();
+        let as_known = move || {
+            let name = path.file_name().map(|name| looked.name_for_bin(name)).transpose()?;
+            let known = path.parent().zip(name).map(|(folder, name)| folder.join(&name)).unwrap_or_default();
+            Ok((!looked.is_in_bin()?).then_some(known))
+        };
+        let Some(path) = caller.run(self, Cost::Long, as_known).await? else { return Ok(()) };
         let is_exception = |pattern: &Pattern| path.names().iter().any(|name| pattern.matches(&name.host_text()));
         let recycles = config.recycle.as_ref().is_some_and(|recycling| !recycling.except.iter().any(is_exception));
         let bin = if recycles { Some(self.bin_of(caller).await?) } else { None };
@@ -142,7 +152,7 @@ pub(crate) fn move_to_bin(
 ) -> storage::Result<Option<ChangedFolders>> {
     let Some(bin) = handle.marked_bin()? else { return Ok(None) };
     let from = link.map_or_else(|| handle.present_link(), |link| Ok(link.clone()))?;
-    let (folders, to) = match security::take_along(handle).and_then(|()| handle.move_to_bin(&from, &bin, permit)) {
+    let (folders, to) = match put_into(&bin, handle, &from, false, permit) {
         Err(storage::Error::DiskFull) => {
             tracing::warn!(path = %from.path, "a deletion is final, because there is no room for the recycle bin");
             return Ok(None);
@@ -150,6 +160,20 @@ pub(crate) fn move_to_bin(
         moved => moved?,
     };
     let left = link.is_none().then(|| Event::unlinked(from.path, Kind::File));
-    changes.tell(&left.into_iter().chain([Event::linked(to)]).collect::<Vec<_>>());
+    changes.tell(&left.into_iter().chain([Event::linked(to.path)]).collect::<Vec<_>>());
     Ok(Some(folders))
+}
+
+/// Moves or links a file into a bin, with the permissions that it and its folders have. It blocks.
+fn put_into(
+    bin: &Handle,
+    file: &Handle,
+    from: &Link,
+    as_link: bool,
+    permit: Permit<'_>,
+) -> storage::Result<(ChangedFolders, Link)> {
+    security::take_along(file)?;
+    let above = file.above_now()?;
+    let folders = if file.volume().is_unix() { above } else { security::with_inherited_acls(&above) };
+    file.move_to_bin(ToBin { bin, from, folders: &folders, as_link }, permit)
 }

@@ -1,8 +1,10 @@
 //! The settings that can change while a share is served, and who may use it.
 
+mod export;
 mod origin;
 mod unix;
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::Deref;
 
@@ -11,6 +13,7 @@ use ipnet::IpNet;
 use lease::ShareId;
 use storage::{HostView, Name, Pattern, SnapshotFolder};
 
+pub use self::export::ExportOptions;
 pub use self::origin::{Origin, Protocol};
 pub use self::unix::{Permissions, UnixRules};
 use crate::config::ShareConfig;
@@ -54,6 +57,9 @@ pub struct ShareSpec {
     pub hosts: Vec<IpNet>,
     /// The networks whose clients may mount it with NFS. An empty list lets none in.
     pub nfs: Vec<IpNet>,
+    /// The options of the networks in `nfs`.
+    #[doc(hidden)]
+    pub nfs_options: BTreeMap<IpNet, ExportOptions>,
     /// Root of an NFS client acts as `nobody`.
     pub nfs_root_squash: bool,
     /// NFS clients get delegations.
@@ -147,6 +153,7 @@ impl From<ShareConfig> for ShareSpec {
             deny,
             hosts,
             nfs: Vec::new(),
+            nfs_options: BTreeMap::new(),
             nfs_root_squash: true,
             nfs_delegations: true,
             snapshots: None,
@@ -239,7 +246,7 @@ impl ShareSpec {
                 || names(&self.deny_write, token)
                 || self.write.as_ref().is_some_and(|write| !names(write, token))
         };
-        self.read_only || !self.lists_admit(token) || token.with_logon().any(is_listed)
+        self.read_only || token.only_reads() || !self.lists_admit(token) || token.with_logon().any(is_listed)
     }
 
     /// The most that this user may do on the share (MS-SMB2 2.2.10, MaximalAccess).

@@ -5,6 +5,7 @@
 //! that the share allows. So a list on an old folder holds for all that lies in it, and a new file is never open for longer than its folder.
 //!
 //! That holds with Windows permissions. `unix` and `posix` have the rules for Unix permissions, and `check` chooses between the two.
+//! `model` translates between modes and ACLs.
 
 mod access;
 mod check;
@@ -16,6 +17,8 @@ mod inherit;
 mod list;
 mod mac;
 mod mode;
+mod model;
+mod new;
 mod nfs_acl;
 mod nfs_user;
 mod posix;
@@ -26,9 +29,9 @@ mod unix;
 
 pub(crate) use check::for_samba;
 pub(crate) use descriptor::Descriptor;
-pub(crate) use file::take_along;
 #[cfg(test)]
 use file::{allowed, keeps, of_new};
+pub(crate) use file::{take_along, with_inherited_acls};
 pub(crate) use identity::Token;
 pub(crate) use ids::{Ids, OfHost};
 pub(crate) use mode::OwnerChange;

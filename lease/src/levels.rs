@@ -27,8 +27,9 @@
 /// | 19 | the table knows which durable opens have unstored writes; an open does not time out in quarantine; NFS cannot remove a file that a server is deleting |
 /// | 20 | an open, a file and a client can have more byte-range locks; nodes tell each other their room for the table |
 /// | 21 | every node reads a file's id, attributes and ACL from one extended attribute |
-/// | 22 | custody is firm: it ends only with its return or with its server, and clients reclaim the durable opens that it has not recorded |
-pub const RULE_LEVEL: u32 = 22;
+/// | 22 | custody is firm: it ends only with its return or with its server, and clients reclaim the durable opens that it has not recorded; writes stay tracked when a share becomes continuously available |
+/// | 23 | every node knows the options of an exported network, an NFS client's umask, and folders that a mode has closed |
+pub const RULE_LEVEL: u32 = 23;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -101,3 +102,11 @@ pub const FIRM_CUSTODY_SINCE: u32 = 22;
 /// From this rule level on an open's writes stay tracked when its share becomes continuously
 /// available.
 pub(crate) const WRITES_STAY_TRACKED_SINCE: u32 = 22;
+/// From this rule level on every node knows the options of an exported network, and applies `allow`,
+/// `read` and `deny` to NFS.
+#[doc(hidden)]
+pub const EXPORT_RULES_SINCE: u32 = 23;
+/// From this rule level on every node takes an NFS client's umask, and keeps users out of a folder
+/// that a mode has closed on a share with Windows permissions.
+#[doc(hidden)]
+pub const MODES_SINCE: u32 = 23;

@@ -26,8 +26,10 @@ pub(crate) const ACL: u128 = 1 << 12;
 pub(crate) const FILE_HANDLE: u128 = 1 << 19;
 pub(crate) const INODES: u128 = bits(&[21, 22, 23]);
 pub(crate) const SPACE: u128 = bits(&[42, 43, 44]);
-/// time_access_set and time_modify_set.
-pub(crate) const WRITE_ONLY: u128 = bits(&[48, 54]);
+/// The mode and the umask of a new file (RFC 8275).
+pub(crate) const MODE_UMASK: u128 = 1 << 81;
+/// With time_access_set and time_modify_set.
+pub(crate) const WRITE_ONLY: u128 = MODE_UMASK | bits(&[48, 54]);
 const SETTABLE: u128 = SIZE | ACL | WRITE_ONLY | bits(&[33, 36, 37]);
 const SUPPORTED: u128 = SETTABLE
     | SPACE
@@ -66,17 +68,26 @@ impl Fattr {
         let (from, has) = (&mut Reader::new(self.values.clone()), |number: u32| self.mask & 1 << number != 0);
         let size = has(4).then(|| from.u64()).transpose()?;
         has(12).then(|| from.list(ACES_MAX, ace)).transpose()?;
-        let new = NewAttributes {
+        let mut new = NewAttributes {
             mode: has(33).then(|| from.u32()).transpose()?,
             uid: has(36).then(|| owner_id(from, |name| id_of(name, true))).transpose()?,
             gid: has(37).then(|| owner_id(from, |name| id_of(name, false))).transpose()?,
             accessed: has(48).then(|| new_time(from)).transpose()?,
             written: has(54).then(|| new_time(from)).transpose()?,
         };
+        if self.mask & MODE_UMASK != 0 {
+            let (mode, umask) = (from.u32()?, from.u32()?);
+            Status::INVAL.when(new.mode.replace(mode).is_some() || umask > 0o777)?;
+        }
         Status::BADXDR.when(!from.is_empty())?;
         Status::INVAL.when(new.mode.is_some_and(|mode| mode > 0o7777))?;
         Status::FBIG.when(size.is_some_and(|size| size > FILE_BYTES_MAX))?;
         Ok((size, new))
+    }
+
+    /// The umask for a new file, or 0. No attribute that a client may set comes after it.
+    pub(crate) fn umask(&self) -> u32 {
+        self.values.last_chunk().filter(|_| self.mask & MODE_UMASK != 0).map_or(0, |bytes| u32::from_be_bytes(*bytes))
     }
 
     /// The ACL to set. Of the attributes that a client may set, only the size comes before it.
@@ -146,12 +157,13 @@ pub(crate) struct Source {
     pub(crate) acl: Option<Vec<Ace>>,
     /// The client must not keep it in its cache.
     pub(crate) is_volatile: bool,
+    pub(crate) offers_umask: bool,
     pub(crate) lease_time: Duration,
 }
 
 impl Source {
     pub(crate) fn new(handle: FileHandle, file: InodeAttributes, lease_time: Duration) -> Source {
-        Source { handle, file, space: None, inodes: [0; 3], acl: None, is_volatile: false, lease_time }
+        Source { handle, file, space: None, inodes: [0; 3], acl: None, is_volatile: false, offers_umask: false, lease_time }
     }
 
     /// Appends an fattr4 with the wanted attributes that the server has.
@@ -165,9 +177,10 @@ impl Source {
     pub(crate) fn values(&self, wanted: u128, out: &mut Vec<u8>) {
         let InodeAttributes { id, file_type, uid, gid, mode, stat } = self.file;
         let space = |units: fn(Space) -> u64| self.space.map_or(0, |space| units(space).saturating_mul(space.unit_bytes));
+        let offered = if self.offers_umask { SUPPORTED } else { SUPPORTED & !MODE_UMASK };
         for number in (0..128).filter(|number| wanted & SUPPORTED & 1 << number != 0) {
             match number {
-                0 => out.bitmap(SUPPORTED),
+                0 => out.bitmap(offered),
                 1 => out.u32(match file_type {
                     FileType::File => 1,
                     FileType::Folder => 2,
@@ -216,7 +229,7 @@ impl Source {
                 51 => out.u64(0).u32(1),
                 52 => out.time(stat.changed),
                 53 => out.time(stat.written),
-                75 => out.bitmap(SETTABLE),
+                75 => out.bitmap(SETTABLE & offered),
                 _ => out,
             };
         }

@@ -291,6 +291,7 @@ impl Compound {
         let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
         let mut done = match operation {
             Operation::Sequence(_) => Err(Status::SEQUENCE_POS),
+            _ if export.as_ref().is_some_and(|export| !export.admits(op)) => Err(Status::ACCESS),
             Operation::Place(place) => Box::pin(self.at_place(caller, place)).await,
             Operation::File(operation) => Box::pin(self.on_file(caller, op, operation)).await,
             Operation::FreeStateId(id) => self.free_state(id).await,
@@ -306,6 +307,9 @@ impl Compound {
         };
         if self.wish.is_some() {
             Box::pin(self.end_wish()).await?;
+        }
+        if let Some(export) = export.as_ref().filter(|_| matches!(op, Op::Open | Op::Access)) {
+            client.states.lock().delegations.note_user(export.share.config().share.get(), &self.credential, &export.token);
         }
         // A fence has caused the error, so the client can repeat the request. A failed COMMIT has changed the write verifier.
         let is_of_fence = |share| match done {

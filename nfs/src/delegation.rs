@@ -1,17 +1,32 @@
 //! The delegations of one client (RFC 8881, 10.4). Each has an open of its own in the table, whose name has the delegation's stateid.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Instant;
 
 use files::posix::InodeAttributes;
+use identity::Token;
 use lease::{Delegation, FileKey, OpenId};
 
 use crate::decode::Sequence;
+use crate::onc::Credential;
 use crate::state::{Other, Part, StateId};
 use crate::status::{Result, Status};
 
 /// Linux returns the delegations of closed files once it has 5,000.
 const DELEGATIONS_MAX: usize = 8192;
+/// The users of one client that the node remembers. With so many, each change of the catalog recalls
+/// all of its delegations.
+pub(crate) const USERS_MAX: usize = 16;
+
+/// A user whose rights the client may have cached under a delegation.
+#[derive(Debug, Clone)]
+pub(crate) struct CachedUser {
+    pub(crate) share: u64,
+    pub(crate) credential: Credential,
+    /// The accounts and groups that the credential stood for then.
+    pub(crate) token: Arc<Token>,
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
@@ -58,11 +73,19 @@ pub(crate) struct Delegations {
     attributes: BTreeMap<Other, InodeAttributes>,
     /// The numbers of the client's changes that have begun, and that have ended.
     changes: (u64, u64),
+    pub(crate) users: Vec<CachedUser>,
 }
 
 impl Delegations {
     pub(crate) fn is_empty(&self) -> bool {
         self.all.is_empty()
+    }
+
+    pub(crate) fn note_user(&mut self, share: u64, credential: &Credential, token: &Arc<Token>) {
+        let is_known = |user: &CachedUser| user.share == share && user.credential == *credential;
+        if !self.is_empty() && self.users.len() < USERS_MAX && !self.users.iter().any(is_known) {
+            self.users.push(CachedUser { share, credential: credential.clone(), token: Arc::clone(token) });
+        }
     }
 
     pub(crate) fn has_room(&self) -> bool {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use files::{Caller, Error, Service, Share, ShareSpec, SilentWaiter, Waiter};
 use futures::{StreamExt, stream};
-use identity::Token;
+use identity::{Accounts, Token};
 use lease::{OpenId, Rejection, VolumeId};
 use parking_lot::Mutex;
 use tokio::time::timeout;
@@ -62,6 +62,10 @@ impl Life {
 
     pub(crate) fn change_verifier(&self, share: &Share) {
         self.verifiers.lock().remove(&share.config().volume);
+    }
+
+    pub(crate) fn accounts(&self) -> Accounts<'_> {
+        Accounts { names: &self.config.names, users: &self.config.users, domain: None }
     }
 
     pub(crate) fn all_clients(&self) -> Vec<Arc<Client>> {
@@ -201,6 +205,8 @@ impl Life {
             for other in outdated {
                 self.recall(&client, other, true);
             }
+            // The host's name service may be slow, and the change must not wait for it.
+            tokio::spawn(self.ended.clone().run_until_cancelled_owned(Arc::clone(self).recall_if_users_changed(client)));
         }
     }
 

@@ -59,6 +59,18 @@ impl Op {
         self as u32
     }
 
+    /// True if a user whom a share's keys keep out may send it: root has to mount the share, and a
+    /// client has to give up its state. The file service shows such a user only the top folder.
+    #[rustfmt::skip]
+    pub(crate) fn is_for_any_user(self) -> bool {
+        matches!(
+            self,
+            Op::PutFh | Op::PutPubFh | Op::PutRootFh | Op::GetFh | Op::SaveFh | Op::RestoreFh | Op::SecInfoNoName
+            | Op::GetAttr | Op::Access | Op::Close | Op::OpenDowngrade | Op::LockU | Op::DelegReturn
+            | Op::TestStateId | Op::FreeStateId | Op::ReclaimComplete
+        )
+    }
+
     #[rustfmt::skip]
     pub(crate) fn effect(self) -> Effect {
         let changes = |action| Effect { action, may_change: true };

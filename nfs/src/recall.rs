@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use crate::callback::Callback;
 use crate::client::Client;
-use crate::delegation::{Delegated, Stage};
+use crate::delegation::{CachedUser, Delegated, Stage, USERS_MAX};
 use crate::handle::FileHandle;
 use crate::life::Life;
 use crate::state::{Other, Part};
@@ -99,6 +99,31 @@ impl Life {
             }
             Stage::Recalled | Stage::Revoked(_) => {}
         }
+    }
+
+    /// Recalls a client's delegations if the catalog may now give one of its users other groups.
+    pub(crate) async fn recall_if_users_changed(self: Arc<Self>, client: Arc<Client>) {
+        let users = client.states.lock().delegations.users.clone();
+        let mut has_changed = users.len() >= USERS_MAX;
+        for user in &users {
+            has_changed = has_changed || !self.is_unchanged(&client, user).await;
+        }
+        let outdated: Vec<Other> = {
+            let delegations = &mut client.states.lock().delegations;
+            delegations.users.retain(|_| !has_changed);
+            // The node does not know the users of a delegation that another node has granted.
+            delegations.iter().filter(|held| has_changed || held.told_by.is_none()).map(|held| held.part.other).collect()
+        };
+        for other in outdated {
+            self.recall(&client, other, true);
+        }
+    }
+
+    async fn is_unchanged(&self, client: &Client, user: &CachedUser) -> bool {
+        let share = self.service.shares.with_id(user.share).and_then(|slot| slot.served_now()?.for_posix(self.accounts()));
+        let Some(share) = share else { return false };
+        let now = share.nfs_user_at(Some(client.principal.address), user.credential.uid, &user.credential.gids).await;
+        now.is_ok_and(|now| now == *user.token)
     }
 
     async fn ask_back(&self, client: &Arc<Client>, held: &Delegated, deadline: Option<tokio::time::Instant>) {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use prost::Message as _;
 use smb::domain::{DomainConfig, Keytab};
-use tenure_catalog::{Kind, Record};
+use tenure_catalog::{Kind, Record, key};
 
 use crate::config::Config;
 use crate::credentials::replace;
@@ -38,9 +38,9 @@ pub(crate) fn domain(config: &Config) -> Option<DomainConfig> {
     let record = Record::decode(Kind::Domain, &std::fs::read(config.data.join(DOMAIN)).ok()?)?;
     Some(DomainConfig {
         keytab: config.data.join(KEYTAB),
-        ntlm: record.flag("ntlm"),
+        ntlm: record.flag(key::NTLM),
         sid_map: config.smb.as_ref().and_then(|smb| smb.domain.as_ref()?.sid_map.clone()),
         controllers: record.list("controllers").to_vec(),
-        winbind: record.flag("winbind"),
+        winbind: record.flag(key::WINBIND),
     })
 }

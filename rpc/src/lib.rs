@@ -25,6 +25,8 @@ pub use near::HANGS;
 pub use near::{ENDANGERS_DATA, NearNames, NearPool, NearShares, NearTable, near_dialer};
 pub use peers::{PeerOptions, PeerTransport};
 pub use readiness::{Readiness, Ready};
+#[doc(hidden)]
+pub use server::operator_keys::operator_key;
 pub use server::{
     Activity, Incoming, Listener, ServeError, ServeOptions, caller, for_caller, incoming, serve, serve_connections, serve_with,
 };

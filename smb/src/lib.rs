@@ -43,8 +43,9 @@ pub use ::files::{
 };
 #[doc(hidden)]
 pub use ::files::{
-    Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Outage, Rates, Round, budget::budget_refusals,
-    budget::host, budget::memory_in_use, budget::memory_waits, budget::state_in_use, budget::table_room, is_wanted,
+    Busy, ClusterOpen, ClusterSession, Console, ExportOptions, FenceOrders, LateChange, Outage, Rates, Round,
+    budget::budget_refusals, budget::host, budget::memory_in_use, budget::memory_waits, budget::state_in_use, budget::table_room,
+    is_wanted,
 };
 pub use clients::{Clients, DIALECT_NAMES};
 pub use config::Config;

@@ -18,6 +18,7 @@ pub struct Token {
     /// The user who has logged the session on, if its client has made it anonymous since.
     logon: Option<Box<Token>>,
     member: OfDomain,
+    only_reads: bool,
 }
 
 /// The user and the groups that a controller has named, and a version of the domain's settings. The server rebuilds the token when those change.
@@ -43,6 +44,7 @@ impl Token {
             gids: Vec::new(),
             logon: None,
             member: OfDomain::default(),
+            only_reads: false,
         }
     }
 
@@ -51,7 +53,8 @@ impl Token {
         let known = [&EVERYONE[..], &AUTHENTICATED_USERS, &NETWORK, &USERS];
         let ids: Vec<UnixId> = [&user].into_iter().chain(groups).filter_map(|sid| UnixId::of(sid.as_bytes())).collect();
         let groups = known.into_iter().chain(groups.iter().map(Sid::as_bytes)).map(<[u8]>::to_vec).collect();
-        Token { user, groups, uid: None, gids: Vec::new(), logon: None, member: OfDomain::default() }.with_ids(&ids)
+        Token { user, groups, uid: None, gids: Vec::new(), logon: None, member: OfDomain::default(), only_reads: false }
+            .with_ids(&ids)
     }
 
     /// A guest on a share with Unix permissions: `nobody`, who is part of "everyone", as under smbd.
@@ -70,6 +73,19 @@ impl Token {
     #[doc(hidden)]
     pub fn with_logon(&self) -> impl Iterator<Item = &Token> {
         std::iter::once(self).chain(self.logon.as_deref())
+    }
+
+    /// The token of a user whose machine may change nothing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_reading(self) -> Token {
+        Token { only_reads: true, ..self }
+    }
+
+    /// True for a token from [`for_reading`](Token::for_reading).
+    #[doc(hidden)]
+    pub fn only_reads(&self) -> bool {
+        self.only_reads
     }
 
     pub(crate) fn of_member(self, member: Arc<Member>, version: u64) -> Token {

@@ -124,10 +124,10 @@ impl Wanted {
         }
         if let Some(bytes) = &self.security {
             let asked = Descriptor::asked(bytes).ok_or(Error::InvalidDescriptor)?;
-            if asked.owner().is_some_and(|owner| !token.may_assign(owner)) {
+            if asked.linux_creation().is_none() && asked.owner().is_some_and(|owner| !token.may_assign(owner)) {
                 return Err(Error::InvalidOwner);
             }
-            if asked.logs() && !token.is_administrator() {
+            if (asked.logs() || asked.is_of_bin()) && !token.is_administrator() {
                 return Err(Error::NotPrivileged);
             }
         }

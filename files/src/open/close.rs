@@ -96,7 +96,7 @@ impl Open {
     /// request is about its file, so no client has added a hard link since the mark.
     fn has_one_name(&self, caller: &Caller<'_>) -> bool {
         let is_in_custody = || caller.service.table.with_custodian(|custodian, _| custodian.is_firm(self.id)) == Some(true);
-        !self.linked && self.marked_only_name.load(Ordering::Relaxed) && is_in_custody()
+        !self.linked && self.had_one_link_when_marked.load(Ordering::Relaxed) && is_in_custody()
     }
 
     /// Sets `may_stay` if the table has not answered, and would keep the open beyond its session.

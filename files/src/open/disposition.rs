@@ -56,7 +56,7 @@ impl Open {
             Ok((stat, empty, handle.path().is_root() && handle.stream_name().is_none()))
         });
         let (stat, empty, root) = known.await?;
-        self.marked_only_name.store(stat.links == 1, Ordering::Relaxed);
+        self.had_one_link_when_marked.store(stat.links == 1, Ordering::Relaxed);
         if root || stat.attributes.contains(Attributes::READONLY) && !even_read_only {
             return Err(Error::CannotDelete);
         }

@@ -11,7 +11,7 @@ use crate::caller::Caller;
 use crate::error::Result;
 use crate::names::{By, Entry};
 use crate::notify::Notification;
-use crate::recycle::{BINS, has_bins_in};
+use crate::recycle::{has_bins_in, may_be_parent_of_bins};
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, ChangeAction};
 
@@ -28,13 +28,14 @@ fn on_host<'a>(share: &Share, folder: &Handle, name: &'a str) -> storage::Result
 pub(super) fn is_listed(share: &Share, token: &Token, folder: &Handle, name: &str) -> storage::Result<bool> {
     let config = share.config();
     let checks_links = config.follow_symlinks && (share.volume.is_unix() || !config.top.is_empty());
-    if matches!(name, "." | "..") || !config.hide_unreadable && !checks_links && config.veto.is_empty() {
+    let checks_each = config.hide_unreadable || may_be_parent_of_bins(&folder.path());
+    if matches!(name, "." | "..") || !checks_each && !checks_links && config.veto.is_empty() {
         return Ok(true);
     }
     if share.vetoes(&on_host(share, folder, name)?) {
         return Ok(false);
     }
-    if !config.hide_unreadable && (!checks_links || !folder.has_symlink(&Name::file(name)?)?) {
+    if !checks_each && (!checks_links || !folder.has_symlink(&Name::file(name)?)?) {
         return Ok(true);
     }
     share.shows(token, &SmbPath::parse(name)?.below(folder.path().names()), config.hide_unreadable)
@@ -69,9 +70,8 @@ impl Open {
         caller.enter(&self.share)?;
         let (config, share, token) = (self.share.config(), Arc::clone(&self.share), Arc::clone(&caller.token));
         let Notification::Changes(changes) = told else { return Ok(Some(told)) };
-        let is_deep =
-            |name: &str| name.contains('\\') && (share.volume.is_unix() || name.contains(BINS) || has_bins_in(&self.path()));
-        let is_deep = changes.iter().any(|change| is_deep(&change.name));
+        // The user may not be allowed into a subfolder, or may see only one of the recycle bins.
+        let is_deep = may_be_parent_of_bins(&self.path()) || changes.iter().any(|change| change.name.contains('\\'));
         if !config.hide_unreadable && config.veto.is_empty() && !is_deep {
             return Ok(Some(Notification::Changes(changes)));
         }
@@ -79,6 +79,16 @@ impl Open {
             let mut shown = Vec::new();
             for change in changes {
                 let path = SmbPath::parse(&change.name)?.below(watched.path().names());
+                let only_modes_hide =
+                    !config.hide_unreadable && config.veto.is_empty() && !share.volume.is_unix() && !has_bins_in(&path);
+                if only_modes_hide {
+                    // As on Windows, a watch covers subfolders whatever their ACLs. Only a mode closes one.
+                    match share.check_passing(&token, &path) {
+                        Err(storage::Error::AccessDenied) => {}
+                        passes => shown.push(passes.map(|()| change)?),
+                    }
+                    continue;
+                }
                 let may_list = match share.volume.open_existing(&path.parent().unwrap_or_default()) {
                     // Nobody can tell any more who could see it, so the client has to list the folder.
                     Err(storage::Error::NotFound | storage::Error::PathNotFound) => return Ok(Some(Notification::TooMany)),
@@ -92,7 +102,8 @@ impl Open {
                 if config.hide_unreadable && matches!(change.action, ChangeAction::Removed | ChangeAction::RenamedOldName) {
                     return Ok(Some(Notification::TooMany));
                 }
-                if !config.hide_unreadable || share.shows(&token, &path, true)? {
+                let may_be_bin = path.parent().is_some_and(|folder| may_be_parent_of_bins(&folder));
+                if !config.hide_unreadable && !may_be_bin || share.shows(&token, &path, config.hide_unreadable)? {
                     shown.push(change);
                 }
             }

@@ -117,8 +117,9 @@ impl Open {
         let opened = self.access;
         // A directory is searched for paths that would become too long.
         let looked = self.run(caller, Cost::short_if(self.kind() == Kind::File), move |handle| {
-            share.check_new_name(&to)?;
-            let (looked, from) = (share.volume.lookup(&to)?, handle.cached_link()?);
+            // A refusal must not tell a client of a name in a folder that it may not traverse.
+            let looked = share.check_new_name(&to).and_then(|()| share.volume.lookup(&to));
+            let (looked, from) = (looked.or_else(|error| share.check_passing(&token, &to).and(Err(error)))?, handle.cached_link()?);
             if is_link {
                 share.check_link(&token, (handle, opened), looked.parent)?;
             } else {

@@ -66,10 +66,7 @@ impl Open {
         // A Mac cannot set the other bits, and a folder's setgid bit must stay.
         let kept = if self.handle.file_kind() == storage::Kind::Directory { before & !0o777 } else { 0 };
         let change = OwnerChange { mode: Some(kept | mode), ..OwnerChange::default() };
-        self.change(caller, (&Operation::SetSecurity, Cost::Long), move |handle| share.change_owners(&token, handle, change))
-            .await?;
-        self.share.changes.tell(&[Event::modified(&self.handle, CompletionFilter::SECURITY)]);
-        Ok(true)
+        self.change_permissions(caller, move |handle| share.change_owners(&token, handle, change)).await.map(|()| true)
     }
 
     /// Sets these parts of the descriptor. It holds for what is opened from then on.
@@ -81,6 +78,12 @@ impl Open {
         needed.set(AccessMask::ACCESS_SYSTEM_SECURITY, parts.contains(SecurityInformation::SACL));
         self.require(needed)?;
         let mut new = Descriptor::asked(descriptor).ok_or(Error::InvalidDescriptor)?;
+        if parts.contains(SecurityInformation::GROUP) && new.is_of_bin() && !caller.token.is_administrator() {
+            return Err(storage::Error::AccessDenied.into());
+        }
+        if !caller.waiter.is_mac() && Box::pin(self.set_as_linux_means(caller, parts, &new)).await? {
+            return Ok(());
+        }
         let mode = (caller.waiter.is_mac() && parts.contains(SecurityInformation::DACL)).then(|| new.take_mode_entries()).flatten();
         let Some(mode) = mode else { return self.set_descriptor(caller, parts, new).await };
         // A Mac sends the mode with every list. With a chmod it sends only the entries that it understands, which may be none.
@@ -92,11 +95,46 @@ impl Open {
         if has_modes { Box::pin(self.set_mac_mode(caller, mode)).await.map(drop) } else { Ok(()) }
     }
 
+    /// Carries out the chown or chmod behind a descriptor of Linux' SMB client. False for any other
+    /// descriptor.
+    async fn set_as_linux_means(&self, caller: &mut Caller<'_>, parts: SecurityInformation, sent: &Descriptor) -> Result<bool> {
+        let (share, token, access) = (Arc::clone(&self.share), Arc::clone(&caller.token), self.access);
+        let owners = sent.linux_owners(parts);
+        if owners != OwnerChange::default() {
+            let chown = move |handle: &Handle| match share.check_owner_change(&token, handle, access, owners) {
+                Ok(()) => share.change_owners(&token, handle, owners),
+                Err(Error::File(error)) => Err(error),
+                Err(_) => Err(storage::Error::AccessDenied),
+            };
+            return self.change_permissions(caller, chown).await.map(|()| true);
+        }
+        let chmod = match sent.linux_chmod(self.handle.file_kind()).filter(|_| parts == SecurityInformation::DACL) {
+            Some(chmod) if !chmod.is_edit_of(&self.descriptor(caller, false).await?, sent) => chmod,
+            Some(_) | None => return Ok(false),
+        };
+        let sent = sent.clone();
+        self.change_permissions(caller, move |handle| share.chmod_for_linux(&token, handle, chmod, &sent)).await.map(|()| true)
+    }
+
+    /// Changes the owners, the mode or the ACL of a file or folder, for either protocol.
+    pub(crate) async fn change_permissions(
+        &self,
+        caller: &mut Caller<'_>,
+        set: impl FnOnce(&Handle) -> storage::Result<()> + Send + 'static,
+    ) -> Result<()> {
+        let share = Arc::clone(&self.share);
+        let set = move |handle: &Handle| share.refuse_if_bin(handle).and_then(|()| set(handle));
+        self.change(caller, (&Operation::SetSecurity, Cost::Long), set).await?;
+        self.share.changes.tell(&[Event::modified(&self.handle, CompletionFilter::SECURITY)]);
+        Ok(())
+    }
+
     pub(crate) async fn set_descriptor(&self, caller: &mut Caller<'_>, parts: SecurityInformation, new: Descriptor) -> Result<()> {
         if self.share.volume.is_unix() {
             return Box::pin(self.set_unix_rights(caller, parts, new)).await;
         }
         let stays = if parts.contains(SecurityInformation::OWNER) { self.owner_that_stays(caller, &new).await? } else { None };
+        let sets_x = self.is_posix && self.kind() == storage::Kind::File;
         let set = move |handle: &Handle| {
             handle.change_extra(Extra::SecurityDescriptor, |kept| {
                 let mut kept = Descriptor::kept(&kept);
@@ -105,12 +143,14 @@ impl Open {
                     return Err(storage::Error::AccessDenied);
                 }
                 kept.set(parts, new).ok_or(storage::Error::DescriptorTooLarge)?;
+                if sets_x {
+                    // An NFS client's ACL says who may execute the file, so no earlier mode hides that.
+                    kept.note_x_of(0o111, storage::Kind::File);
+                }
                 Ok(kept.to_keep())
             })
         };
-        self.change(caller, (&Operation::SetSecurity, Cost::Long), set).await?;
-        self.share.changes.tell(&[Event::modified(&self.handle, CompletionFilter::SECURITY)]);
-        Ok(())
+        self.change_permissions(caller, set).await
     }
 
     /// Sets the owner, the group and the POSIX ACLs that come nearest to the descriptor, and stores its list beside them.
@@ -131,9 +171,7 @@ impl Open {
         }
         let set =
             move |handle: &Handle| handle.change_unix_rights(|rights| share.unix_change(&actor, &rights, (parts, new), mapped));
-        self.change(caller, (&Operation::SetSecurity, Cost::Long), set).await?;
-        self.share.changes.tell(&[Event::modified(&self.handle, CompletionFilter::SECURITY)]);
-        Ok(())
+        self.change_permissions(caller, set).await
     }
 
     /// Looks at the owner who is set. Tools that change a list send the owner of the file back with it: one to whom the client could not give the file

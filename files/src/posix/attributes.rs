@@ -5,16 +5,15 @@ use std::time::SystemTime;
 
 use identity::Token;
 use identity::unix::NOBODY;
-use lease::{FileId, Operation};
+use lease::FileId;
 use storage::{Handle, Stat, Times};
 
 use super::{Entry, Inode};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
-use crate::notify::Event;
 use crate::security::OwnerChange;
 use crate::share::Cost;
-use crate::terms::{AccessMask, CompletionFilter, FileError};
+use crate::terms::{AccessMask, FileError};
 
 /// The kinds of entries that clients see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,7 +82,14 @@ impl NewAttributes {
 impl Inode {
     /// Its attributes, with all changes through other nodes.
     pub async fn attributes(&self, caller: &mut Caller<'_>) -> Result<InodeAttributes> {
-        self.run(caller, Cost::Short, |inode, _| Ok(inode.attributes_now()?)).await
+        // Root mounts a share for all users of its machine, even if `allow` lacks root.
+        if self.share.is_top(&self.path()) { caller.enter_as_machine(&self.share) } else { caller.enter(&self.share) }?;
+        let (inode, token) = (self.clone(), Arc::clone(&caller.token));
+        // For a client that has not opened it, a file that another user has deleted is gone.
+        let read = move || {
+            if !inode.is_of_open && inode.is_hidden_in_bin(&token)? { Err(FileError::NotFound) } else { inode.attributes_now() }
+        };
+        Ok(caller.run(&self.share, Cost::Short, read).await?)
     }
 
     pub(super) fn attributes_now(&self) -> storage::Result<InodeAttributes> {
@@ -125,8 +131,7 @@ impl Inode {
         if new.owners() != OwnerChange::default() {
             let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
             let set = move |handle: &Handle| share.change_owners(&token, handle, new.owners());
-            open.change(caller, (&Operation::SetSecurity, Cost::Long), set).await?;
-            self.share.changes.tell(&[Event::modified(&open.handle, CompletionFilter::SECURITY)]);
+            open.change_permissions(caller, set).await?;
         }
         open.set_times_once(caller, new.times()).await
     }

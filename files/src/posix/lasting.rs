@@ -130,6 +130,12 @@ impl Service {
         self.near.as_ref().is_some_and(|near| (LASTING_SINCE..lease::QUOTAS_SINCE).contains(&near.rule_level()))
     }
 
+    /// True once every node takes a umask. A client goes on sending one after a failover.
+    #[doc(hidden)]
+    pub fn takes_umasks(&self) -> bool {
+        self.near.as_ref().is_some_and(|near| near.rule_level() >= lease::MODES_SINCE)
+    }
+
     pub(crate) async fn read_table<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Result<T> {
         self.near.as_ref().ok_or(Error::Unavailable)?.read_newest(read).await.ok_or(Error::Unavailable)
     }

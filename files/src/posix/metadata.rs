@@ -14,10 +14,10 @@ impl Inode {
     /// The entries of its ACL. None for a special file, which has no ACL.
     #[doc(hidden)]
     pub async fn acl(&self, caller: &mut Caller<'_>) -> Result<Option<Vec<Ace>>> {
-        let (Ok(_), Some(ids)) = (self.handle(), &self.share.view.ids) else { return Ok(None) };
+        let (Ok(handle), Some(ids)) = (self.handle(), &self.share.view.ids) else { return Ok(None) };
         // The host shows its permissions to each user who can reach the file.
         let needed = if self.share.volume.is_unix() { AccessMask::READ_ATTRIBUTES } else { AccessMask::READ_CONTROL };
-        Ok(Some(self.without_open(caller, needed).await?.descriptor(caller, false).await?.nfs_acl(ids)))
+        Ok(Some(self.without_open(caller, needed).await?.descriptor(caller, false).await?.nfs_acl(ids, handle.kind())))
     }
 
     /// Replaces its ACL. Fails with [`Error::InvalidOwner`] if an entry names no account.
@@ -25,11 +25,11 @@ impl Inode {
     pub async fn set_acl(&self, caller: &mut Caller<'_>, acl: &[Ace]) -> Result<()> {
         caller.audit(&self.share, "permissions", || self.path_in_share(), None);
         self.check_writable(&caller.token)?;
-        let (Ok(_), Some(ids)) = (self.handle(), &self.share.view.ids) else { return Err(FileError::Unsupported.into()) };
+        let (Ok(handle), Some(ids)) = (self.handle(), &self.share.view.ids) else { return Err(FileError::Unsupported.into()) };
         let open = self.without_open(caller, AccessMask::WRITE_DAC).await?;
         let before = open.descriptor(caller, false).await?;
         // `cp -p` sets the ACL that the mode has just given. A stored ACL would then bind the file for no reason.
-        if before.nfs_acl(ids) == acl {
+        if before.nfs_acl(ids, handle.kind()) == acl {
             return Ok(());
         }
         let after = caller.wait_for_storage(before.with_nfs_acl(acl, ids)).await?;

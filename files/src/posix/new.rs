@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use identity::Token;
 use lease::{FileId, Folder, ForeignAccess};
+use storage::{Extra, UnixRights};
 
-use super::Inode;
+use super::{FileType, Inode};
 use crate::caller::Caller;
 use crate::create::{PosixOpen, Wanted};
 use crate::error::{Error, Result};
@@ -15,6 +16,19 @@ use crate::share::Cost;
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions, FileError, Kind, Name};
 
 impl Inode {
+    /// The mode for a new entry of this folder, from the mode and the umask of the client's program.
+    #[doc(hidden)]
+    pub async fn mode_for_new(&self, caller: &mut Caller<'_>, new: FileType, mode: Option<u32>, umask: u32) -> Result<Option<u32>> {
+        let depends_on_folder =
+            |mode: &u32| self.share.volume.is_unix() && (mode & umask != 0 || matches!(new, FileType::Special(_)));
+        let Some(mode) = mode.filter(depends_on_folder) else { return Ok(mode.map(|mode| mode & !umask)) };
+        self.run(caller, Cost::Short, move |folder, _| {
+            let rights = UnixRights::decode(&folder.handle()?.extra(Extra::SecurityDescriptor)?);
+            Ok(Some(folder.share.mode_after_umask(&rights, new, mode, umask)))
+        })
+        .await
+    }
+
     /// Makes a folder in this one.
     pub async fn make_folder(&self, caller: &mut Caller<'_>, name: Name, mode: Option<u32>) -> Result<Inode> {
         self.check_writable(&caller.token)?;

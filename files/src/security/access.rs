@@ -19,6 +19,11 @@ impl Descriptor {
     /// The rights that the ACL and the ownership give a user. Of two entries that speak of a right the first counts, so whoever wants several rights is allowed them if each is
     /// among these.
     pub(super) fn grants(&self, token: &Token) -> AccessMask {
+        self.grants_at_least(token, |_| false)
+    }
+
+    /// The rights of a user who `may_be` in further groups. Only the denials of those groups count.
+    pub(super) fn grants_at_least(&self, token: &Token, may_be: impl Fn(&[u8]) -> bool) -> AccessMask {
         let owns = token.is(&self.owner);
         let mut granted = AccessMask::empty();
         let mut denied = AccessMask::empty();
@@ -29,7 +34,7 @@ impl Descriptor {
             granted |= OWNERS;
         }
         for entry in entries(&self.list) {
-            let about = token.is(entry.sid) || owns && entry.sid == OWNER_RIGHTS;
+            let about = token.is(entry.sid) || owns && entry.sid == OWNER_RIGHTS || entry.kind != ALLOWED && may_be(entry.sid);
             if entry.flags & INHERIT_ONLY != 0 || !about {
                 continue;
             }

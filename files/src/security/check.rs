@@ -3,7 +3,7 @@
 use identity::Token;
 use lease::FileId;
 use storage::Error::AccessDenied;
-use storage::{Extra, Handle, Kind, NewFile, SmbPath, UnixRights};
+use storage::{Extra, Handle, Kind, SmbPath, UnixRights};
 
 use super::{Descriptor, file};
 use crate::share::Share;
@@ -23,19 +23,34 @@ fn require(is_allowed: bool) -> storage::Result<()> {
 impl Share {
     /// All that a user may do with an open file below these folders.
     pub(crate) fn allowed(&self, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> storage::Result<AccessMask> {
+        let own = [handle.extra(Extra::SecurityDescriptor)?];
         let allowed = match self.actor(token)? {
-            _ if self.is_in_others_bin(token, above)? => AccessMask::empty(),
-            Some(actor) => {
-                let own = [handle.extra(Extra::SecurityDescriptor)?];
-                if self.is_in_others_bin(token, &own)? {
-                    AccessMask::empty()
-                } else {
-                    actor.allowed(&UnixRights::decode(&own[0]), above)
-                }
+            _ if self.is_in_others_bin(token, above)? || self.is_in_others_bin(token, &own)? => AccessMask::empty(),
+            Some(actor) => actor.allowed(&UnixRights::decode(&own[0]), above) | Share::rights_in_own_bin(handle, above)?,
+            None if self.is_trusted_root(token) => AccessMask::FILE_ALL,
+            None if !file::traverses(token, self.on_the_way(above)) => AccessMask::empty(),
+            None => {
+                file::allowed(&self.config(), token, &own[0], handle.file_kind(), above) | Share::rights_in_own_bin(handle, above)?
             }
-            None => file::allowed(&self.config(), token, handle, above)?,
         };
         self.bounded_by_today(token, handle, allowed)
+    }
+
+    /// True for root of an NFS client, unless the export squashes it. No ACL binds that user.
+    fn is_trusted_root(&self, token: &Token) -> bool {
+        self.view.uses_handles && token.uid() == Some(0)
+    }
+
+    /// The folders above a file that each request has to traverse. An NFS client has traversed those
+    /// in the share when it looked the file up.
+    fn on_the_way<'a>(&self, above: &'a [Vec<u8>]) -> &'a [Vec<u8>] {
+        if self.view.uses_handles { &above[..above.len().min(self.view.top.len())] } else { above }
+    }
+
+    /// With Windows permissions: true if an NFS client may look a name up in the last of these folders.
+    pub(crate) fn may_look_up(&self, token: &Token, folders: &[Vec<u8>]) -> storage::Result<bool> {
+        let traverses = || file::traverses(token, &folders[folders.len().saturating_sub(1)..]);
+        Ok(self.is_trusted_root(token) || traverses() && !self.is_in_others_bin(token, folders)?)
     }
 
     /// The rights to a previous version count only as far as the user has them today.
@@ -56,22 +71,10 @@ impl Share {
         if self.is_in_others_bin(token, folders)? {
             return Ok(false);
         }
-        Ok(self
-            .actor(token)?
-            .map_or_else(|| file::may_add(&self.config(), token, folders, kind), |actor| actor.may_add(folders, kind)))
-    }
-
-    /// The permissions of a file that a user makes in the last of these folders.
-    pub(crate) fn new_file(
-        &self,
-        token: &Token,
-        folders: &[Vec<u8>],
-        kind: Kind,
-        asked: Option<Descriptor>,
-    ) -> storage::Result<NewFile> {
         Ok(match self.actor(token)? {
-            Some(actor) => self.unix_new(&actor, &UnixRights::decode(folders.last().ok_or(AccessDenied)?), kind, asked),
-            None => NewFile::with_descriptor(kind, file::of_new(token, folders, kind, asked.as_ref()).to_keep()),
+            Some(actor) => actor.may_add(folders, kind),
+            None if self.is_trusted_root(token) => true,
+            None => file::traverses(token, self.on_the_way(folders)) && file::may_add(&self.config(), token, folders, kind),
         })
     }
 
@@ -91,7 +94,7 @@ impl Share {
             return require(actor.own(&rights).contains(AccessMask::WRITE_EA));
         }
         let above = if handle.above().is_empty() { handle.above_now()? } else { handle.above().to_vec() };
-        require(actor.may_unlink(&above, rights.uid))
+        require(actor.may_unlink(&above, rights.uid) || Share::rights_in_own_bin(handle, &above)?.contains(AccessMask::DELETE))
     }
 
     /// Fails if the host's permissions keep a user from moving a file to another folder.
@@ -102,16 +105,23 @@ impl Share {
 
     /// Fails unless a user may make a hard link to a file, in the folder with this id. `opened` has the rights of the client's open.
     pub(crate) fn check_link(&self, token: &Token, (handle, opened): (&Handle, AccessMask), folder: FileId) -> storage::Result<()> {
+        let above = handle.above_now()?;
         require(match self.actor(token)? {
-            Some(actor) => actor.passes(&handle.above_now()?) && actor.may_link(&unix_rights(handle)?),
+            _ if self.is_in_others_bin(token, &above)? => false,
+            Some(actor) => actor.passes(&above) && actor.may_link(&unix_rights(handle)?),
+            None if self.is_trusted_root(token) => true,
+            None if !file::traverses(token, self.on_the_way(&above)) => false,
             None => file::may_link(&self.config(), token, (handle, opened), handle.parent() != folder)?,
         })
     }
 
     /// Fails if a user may not pass the folders on the way to a path, as far as they exist. That user must not learn which names are there.
     pub(crate) fn check_passing(&self, token: &Token, path: &SmbPath) -> storage::Result<()> {
-        let Some(actor) = self.actor(token)? else { return Ok(()) };
-        require(self.volume.descriptors_toward(path).map(|folders| actor.passes(&folders))?)
+        let folders = self.volume.descriptors_toward(path)?;
+        // An administrator's backup gets past every ACL.
+        let by_acls = || token.is_administrator() || file::traverses(token, self.on_the_way(&folders));
+        let traverses = self.actor(token)?.map_or_else(by_acls, |actor| actor.passes(&folders));
+        require(traverses && !self.is_in_others_bin(token, &folders)?)
     }
 
     /// True if a listing or a notification may show this path of the volume to a user who may list its folder.
@@ -120,10 +130,10 @@ impl Share {
             let handle = self.volume.open_existing(&path.base())?;
             let (passes, own) = match self.actor(token)? {
                 Some(actor) => (actor.passes(handle.above()), actor.own(&unix_rights(&handle)?)),
-                None => (true, file::own(&self.config(), token, &handle)?),
+                None => (file::traverses(token, handle.above()), file::own(&self.config(), token, &handle)?),
             };
             let own = self.bounded_by_today(token, &handle, own)?;
-            let passes = passes && !self.is_in_others_bin(token, handle.above())?;
+            let passes = passes && !self.is_in_others_bin(token, &handle.with_above()?)?;
             Ok(passes && self.reaches(&handle.path()) && (!must_be_readable || own.contains(READABLE)))
         };
         match shows() {
@@ -137,8 +147,11 @@ impl Share {
 pub(crate) fn for_samba(share: &crate::rules::ShareSpec, handle: &Handle) -> storage::Result<Vec<u8>> {
     if handle.volume().is_unix() {
         return Ok(super::unix::stored(&unix_rights(handle)?, share.unix.lists_only)
-            .map(|list| list.to_keep())
+            .map(|list| list.to_export())
             .unwrap_or_default());
     }
-    Ok(file::keeps(share, handle)?.to_keep())
+    let above = handle.above_now()?;
+    let mut closed = above.iter().map(|folder| Descriptor::kept(folder)).filter(Descriptor::mode_limits_x);
+    let own = closed.try_fold(file::keeps(share, handle)?, |own, folder| own.behind(&folder));
+    Ok(own.ok_or(storage::Error::DescriptorTooLarge)?.to_export())
 }

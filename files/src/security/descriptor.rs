@@ -22,6 +22,14 @@ const SACL_FLAGS: u16 = SACL_PRESENT | 0x0020 | SACL_AUTO_INHERITED | 0x2000;
 /// SE_DACL_AUTO_INHERIT_REQ and SE_SACL_AUTO_INHERIT_REQ: who sets a list means its mark of inheritance.
 const DACL_AUTO_INHERIT_REQ: u16 = 0x0100;
 const SACL_AUTO_INHERIT_REQ: u16 = 0x0200;
+/// A client's mode withholds `x`. A file then shows none in its mode, although its ACL may allow
+/// execution. A folder then lets only users with FILE_TRAVERSE through.
+pub(super) const MODE_LIMITS_X: u16 = 0x0040;
+/// With Unix permissions: a mount with `modefromsid` or `idsfromsid` has set the file's permissions,
+/// and expects to read them back as numbers.
+pub(super) const SHOWS_NUMBERS: u16 = 0x0080;
+/// The flags that are only stored. Windows stores neither bit with a file, and older nodes ignore both.
+const OWN_FLAGS: u16 = MODE_LIMITS_X | SHOWS_NUMBERS;
 /// The two parts that the SACL holds.
 const SYSTEM_PARTS: SecurityInformation = SecurityInformation::SACL.union(SecurityInformation::LABEL);
 /// What a descriptor begins with.
@@ -55,6 +63,7 @@ impl Descriptor {
     /// marked as inherited if the client knows what that means (MS-DTYP 2.5.3.4.2).
     pub(crate) fn asked(bytes: &[u8]) -> Option<Descriptor> {
         let mut asked = Descriptor::decode(bytes)?;
+        asked.control &= !OWN_FLAGS;
         let control = u16::from_le_bytes(*bytes.get(2..)?.first_chunk()?);
         if control & DACL_AUTO_INHERIT_REQ == 0 {
             asked.control &= !DACL_AUTO_INHERITED;
@@ -85,7 +94,7 @@ impl Descriptor {
         // A list counts if it is said to be there.
         let present = |flag, offset| if control & flag == 0 { [0; 4] } else { offset };
         Some(Descriptor {
-            control: control & (DACL_FLAGS | SACL_FLAGS),
+            control: control & (DACL_FLAGS | SACL_FLAGS | OWN_FLAGS),
             owner: part(bytes, *owner, whole_sid)?,
             group: part(bytes, *group, whole_sid)?,
             system: part(bytes, present(SACL_PRESENT, *system), list::decode)?,
@@ -153,7 +162,28 @@ impl Descriptor {
 
     /// All of it, to be kept with a file.
     pub(crate) fn to_keep(&self) -> Vec<u8> {
+        let mut bytes = self.to_export();
+        bytes[2] |= (self.control & OWN_FLAGS).to_le_bytes()[0];
+        bytes
+    }
+
+    /// All of it that another server understands.
+    pub(super) fn to_export(&self) -> Vec<u8> {
         self.encode(SecurityInformation::OWNER | SecurityInformation::GROUP | SecurityInformation::DACL | SYSTEM_PARTS)
+    }
+
+    pub(super) fn mode_limits_x(&self) -> bool {
+        self.control & MODE_LIMITS_X != 0
+    }
+
+    /// True if a stored descriptor has [`MODE_LIMITS_X`]. Each open asks that of every folder above it.
+    pub(super) fn mode_limits_x_in(stored: &[u8]) -> bool {
+        stored.get(2).is_some_and(|control| u16::from(*control) & MODE_LIMITS_X != 0)
+    }
+
+    /// True if it marks a recycle bin.
+    pub(crate) fn is_of_bin(&self) -> bool {
+        self.group == storage::BIN_GROUP
     }
 
     /// Whether it says who may do what.

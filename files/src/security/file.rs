@@ -9,10 +9,9 @@ use super::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT};
 use crate::config::ShareConfig;
 use crate::terms::AccessMask;
 
-/// All that he may do with an open file below these folders.
-pub(crate) fn allowed(share: &ShareConfig, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> storage::Result<AccessMask> {
-    let own = Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?);
-    let mut allowed = own.completed(share, above, handle.file_kind()).allows(token);
+/// All that a user may do with a file that has this stored descriptor, below these folders.
+pub(crate) fn allowed(share: &ShareConfig, token: &Token, own: &[u8], kind: Kind, above: &[Vec<u8>]) -> AccessMask {
+    let mut allowed = Descriptor::kept(own).completed(share, above, kind).allows(token);
     if !above.is_empty() && !allowed.contains(AccessMask::DELETE | AccessMask::READ_ATTRIBUTES) {
         // Who may delete what is in the folder may delete the file, and who may list it sees its attributes anyhow.
         let folder = allowed_in(share, token, above);
@@ -20,7 +19,7 @@ pub(crate) fn allowed(share: &ShareConfig, token: &Token, handle: &Handle, above
         let sees = allowed.contains(AccessMask::READ_ATTRIBUTES) || folder.contains(AccessMask::READ_DATA);
         allowed.set(AccessMask::READ_ATTRIBUTES, sees);
     }
-    Ok(allowed)
+    allowed
 }
 
 /// The rights that a file which was just opened gives by itself.
@@ -113,13 +112,32 @@ pub(crate) fn of_new(token: &Token, folders: &[Vec<u8>], kind: Kind, asked: Opti
 /// What has been said of the last of these folders; none if nobody has ever set a list that reaches it.
 fn said(folders: &[Vec<u8>]) -> Option<Descriptor> {
     // Not by recursion: a path may have 2,047 folders.
-    folders.iter().fold(None, |above: Option<Descriptor>, own| {
-        let own = Descriptor::kept(own);
-        if own.has_list() {
-            return Some(own);
-        }
-        above?.handed_down(Kind::Directory, own.owner_or_default(), own.group_or_default())
-    })
+    folders.iter().fold(None, |above, own| said_below(above.as_ref(), Descriptor::kept(own)))
+}
+
+/// The ACL of a folder with this stored descriptor, whose parent has the ACL `above`.
+fn said_below(above: Option<&Descriptor>, own: Descriptor) -> Option<Descriptor> {
+    // Nothing inherits from a recycle bin, or a restored folder would stay private.
+    if own.has_list() {
+        return Some(own).filter(|own| !own.is_of_bin());
+    }
+    above?.handed_down(Kind::Directory, own.owner_or_default(), own.group_or_default())
+}
+
+/// The stored descriptors of nested folders, each with the ACL that it inherits. A copy of such a
+/// folder has the same permissions in any place.
+pub(crate) fn with_inherited_acls(folders: &[Vec<u8>]) -> Vec<Vec<u8>> {
+    let complete = |above: &mut Option<Descriptor>, own: &Vec<u8>| {
+        *above = said_below(above.as_ref(), Descriptor::kept(own));
+        Some(above.as_ref().map_or_else(|| own.clone(), Descriptor::to_keep))
+    };
+    folders.iter().scan(None, complete).collect()
+}
+
+/// False if the mode of one of these folders keeps the user from traversing it.
+pub(super) fn traverses(token: &Token, folders: &[Vec<u8>]) -> bool {
+    let mut limited = folders.iter().filter(|folder| Descriptor::mode_limits_x_in(folder));
+    limited.all(|folder| Descriptor::kept(folder).grants(token).contains(AccessMask::EXECUTE))
 }
 
 impl Descriptor {
@@ -132,10 +150,14 @@ impl Descriptor {
         if self.group.is_empty() { &USERS } else { &self.group }
     }
 
+    /// With the default for a missing owner or group.
+    pub(super) fn with_owners(self) -> Descriptor {
+        Descriptor { owner: self.owner_or_default().to_vec(), group: self.group_or_default().to_vec(), ..self }
+    }
+
     /// With all that it does not say itself: from the folders above, or as it is where nobody has said anything.
     pub(super) fn completed(mut self, share: &ShareConfig, above: &[Vec<u8>], kind: Kind) -> Descriptor {
-        self.owner = self.owner_or_default().to_vec();
-        self.group = self.group_or_default().to_vec();
+        self = self.with_owners();
         if !self.has_list() {
             let inherited = said(above).and_then(|folder| folder.handed_down(kind, &self.owner, &self.group));
             let Descriptor { control, list, .. } = inherited.unwrap_or_else(|| open(share, kind, (&self.owner, &self.group)));

@@ -16,6 +16,7 @@ pub(super) const LABEL: u8 = 0x11;
 pub(super) const OBJECT_INHERIT: u8 = 0x01;
 /// CONTAINER_INHERIT_ACE: directories do.
 pub(super) const CONTAINER_INHERIT: u8 = 0x02;
+pub(super) const INHERITABLE: u8 = OBJECT_INHERIT | CONTAINER_INHERIT;
 /// NO_PROPAGATE_INHERIT_ACE: and hand it down no further.
 pub(super) const NO_PROPAGATE_INHERIT: u8 = 0x04;
 /// INHERIT_ONLY_ACE: it is not about the directory itself.
@@ -47,6 +48,10 @@ impl<'a> Entry<'a> {
     /// One that allows.
     pub(super) fn allowed(sid: &'a [u8], mask: AccessMask, flags: u8) -> Entry<'a> {
         Entry { kind: ALLOWED, flags, mask, sid, more: &[] }
+    }
+
+    pub(super) fn denied(sid: &'a [u8], mask: AccessMask, flags: u8) -> Entry<'a> {
+        Entry { kind: DENIED, ..Entry::allowed(sid, mask, flags) }
     }
 
     /// The entry that these bytes begin with, and what is behind it.

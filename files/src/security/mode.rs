@@ -1,38 +1,19 @@
 //! The owner, group and mode that an NFS client sees and sets. With Windows permissions, the mode is computed from the access list.
 
-use identity::sid::{ADMINISTRATORS, ANONYMOUS, AUTHENTICATED_USERS, CREATOR_OWNER, EVERYONE, NETWORK, USERS};
+use identity::sid::ADMINISTRATORS;
 use identity::unix::{NOBODY, UnixId};
 use identity::{Sid, Token};
-use storage::{Extra, Handle, Kind, NewFile, UnixChange, UnixRights};
+use storage::Error::DescriptorTooLarge;
+use storage::{Extra, Handle, Kind, UnixChange, UnixRights};
 
 use super::check::unix_rights;
-use super::descriptor::{DACL_PRESENT, DACL_PROTECTED, Descriptor};
+use super::descriptor::{Descriptor, SHOWS_NUMBERS};
 use super::ids::own_ids;
-use super::list::{self, ALLOWED, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT, entries};
-use super::unix::{EXECUTE, READ, WRITE, mask_of};
+use super::model::{LinuxChmod, SETGID, SETUID, acls_for_chmod};
+use super::unix::stored;
 use crate::error::{Error, Result};
 use crate::share::Share;
 use crate::terms::AccessMask;
-
-const SETGID: u32 = 0o2000;
-/// The SIDs that stand for all users. They count as "others" in a mode.
-const OF_ALL: [&[u8]; 5] = [&EVERYONE, &AUTHENTICATED_USERS, &USERS, &NETWORK, &ANONYMOUS];
-/// The rights that an owner has under any mode.
-const OF_OWNER: AccessMask = AccessMask::DELETE
-    .union(AccessMask::WRITE_OWNER)
-    .union(AccessMask::READ_ATTRIBUTES)
-    .union(AccessMask::WRITE_ATTRIBUTES)
-    .union(AccessMask::SYNCHRONIZE);
-
-/// True if a mode keeps others from reading. Modes such as 0644 only come from the client's umask.
-fn is_private(mode: u32) -> bool {
-    mode & READ == 0
-}
-
-/// The rights that three bits of a mode give.
-fn mask_at(mode: u32, shift: u32, kind: Kind) -> AccessMask {
-    mask_of(mode >> shift & 7, kind == Kind::Directory).difference(AccessMask::WRITE_DAC | AccessMask::WRITE_OWNER)
-}
 
 /// The owner, group and mode that a client sets. Each part that is none stays.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -50,18 +31,8 @@ impl Share {
         }
         let descriptor =
             Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?).completed(&self.config(), above, handle.kind());
-        let bits = |sids: &[&Vec<u8>]| {
-            let sids: Vec<Sid> = sids.iter().filter_map(|sid| Sid::decode(sid)).collect();
-            let mask = descriptor.allows(&Token::of_user(UnixId::User(u32::MAX).sid(), &sids));
-            // Windows lets everybody pass a folder.
-            let passes =
-                if handle.kind() == Kind::Directory { AccessMask::READ_DATA | AccessMask::EXECUTE } else { AccessMask::EXECUTE };
-            let needs = [(READ, AccessMask::READ_DATA), (WRITE, AccessMask::WRITE_DATA), (EXECUTE, passes)];
-            needs.into_iter().filter(|(_, need)| mask.intersects(*need)).map(|(bit, _)| bit).sum::<u32>()
-        };
-        let mode = bits(&[&descriptor.owner]) << 6 | bits(&[&descriptor.group]) << 3 | bits(&[]);
         let (uid, gid) = (self.number_of(&descriptor.owner, true), self.number_of(&descriptor.group, false));
-        Ok((if descriptor.owner == ADMINISTRATORS { 0 } else { uid }, gid, mode))
+        Ok((if descriptor.owner == ADMINISTRATORS { 0 } else { uid }, gid, descriptor.mode(handle.kind())))
     }
 
     /// The uid or the gid of a SID, or else that of nobody.
@@ -71,41 +42,8 @@ impl Share {
         own_ids(&ids).iter().copied().chain(own).find(|id| id.is_user() == as_user).map_or(NOBODY, UnixId::number)
     }
 
-    fn sid_for(&self, id: UnixId) -> Vec<u8> {
+    pub(super) fn sid_for(&self, id: UnixId) -> Vec<u8> {
         self.view.ids.as_ref().and_then(|ids| ids.sid_in_catalog(id)).unwrap_or_else(|| id.sid()).as_bytes().to_vec()
-    }
-
-    /// The permissions of a file that an NFS client makes. With Windows permissions it inherits its ACL, as far as a private mode allows.
-    pub(crate) fn new_posix_file(
-        &self,
-        token: &Token,
-        folders: &[Vec<u8>],
-        kind: Kind,
-        mode: Option<u32>,
-    ) -> storage::Result<NewFile> {
-        let Some(actor) = self.actor(token)? else {
-            let group = token.gids().first().map(|gid| self.sid_for(UnixId::Group(*gid))).unwrap_or_default();
-            let mut new = super::file::of_new(token, folders, kind, Some(&Descriptor { group, ..Descriptor::default() }));
-            if let Some(mode) = mode.filter(|mode| is_private(*mode)) {
-                new = new.completed(&self.config(), folders, kind);
-                new.list = new.list_within_mode(mode, kind).ok_or(storage::Error::DescriptorTooLarge)?;
-                new.control |= DACL_PRESENT | DACL_PROTECTED;
-            }
-            return Ok(NewFile::with_descriptor(kind, new.to_keep()));
-        };
-        let mut new = self.new_file(token, folders, kind, None)?;
-        if let Some(mode) = mode.filter(|_| new.rights.descriptor.is_empty()) {
-            let is_member = actor.uid == 0 || new.rights.gid.is_some_and(|gid| actor.token.gids().contains(&gid));
-            new.mode = if is_member { mode } else { mode & !SETGID };
-            new.rights.mode = new.rights.mode.and(Some(new.mode));
-        }
-        Ok(new)
-    }
-
-    /// The owners of a special file that a user makes in the last of these folders. None with Windows permissions.
-    pub(crate) fn new_special_owners(&self, token: &Token, folders: &[Vec<u8>]) -> storage::Result<Option<(u32, u32)>> {
-        let rights = self.new_file(token, folders, Kind::File, None)?.rights;
-        Ok(rights.uid.zip(rights.gid))
     }
 
     /// The rights that the mode of a special file gives. With Windows permissions it has no owner, and is open to all.
@@ -153,56 +91,59 @@ impl Share {
             return handle.change_mode_and_owners(|rights: UnixRights| {
                 // The file may have been given away since the check.
                 self.check_unix_change(token, (rights.uid, rights.gid), change).map_err(|_| storage::Error::AccessDenied)?;
-                let is_member = actor.uid == 0 || actor.token.gids().contains(&gid.unwrap_or(rights.gid));
+                let is_member = actor.acts_in(gid.unwrap_or(rights.gid));
                 let mode = mode.map(|mode| if is_member { mode } else { mode & !SETGID });
-                Ok(UnixChange { uid, gid, mode, is_exact: true, ..UnixChange::default() })
+                let acls = mode.and_then(|mode| acls_for_chmod(&rights, mode));
+                Ok(UnixChange { uid, gid, mode, acls, is_exact: true, ..UnixChange::default() })
             });
         }
         let above = handle.above_now()?;
         handle.change_extra(Extra::SecurityDescriptor, |kept| {
-            let mut own = Descriptor::kept(&kept);
-            own.owner = uid.map_or(own.owner, |uid| self.sid_for(UnixId::User(uid)));
-            own.group = gid.map_or(own.group, |gid| self.sid_for(UnixId::Group(gid)));
+            let mut own = Descriptor::kept(&kept).with_owners();
+            let owner = uid.map_or_else(|| own.owner.clone(), |uid| self.sid_for(UnixId::User(uid)));
+            let group = gid.map_or_else(|| own.group.clone(), |gid| self.sid_for(UnixId::Group(gid)));
+            own = own.chown(owner, group).ok_or(DescriptorTooLarge)?;
             if let Some(mode) = mode {
-                own = own.completed(&self.config(), &above, handle.kind());
-                own.list = own.list_with_mode(mode, handle.kind()).ok_or(storage::Error::DescriptorTooLarge)?;
-                own.control |= DACL_PRESENT;
+                own = own.completed(&self.config(), &above, handle.kind()).chmod(mode, handle.kind()).ok_or(DescriptorTooLarge)?;
             }
             Ok(own.to_keep())
         })
     }
-}
 
-impl Descriptor {
-    /// The inherited ACL of a new file, cut down to a mode as a default ACL is: the group's bits limit each named user and group.
-    fn list_within_mode(&self, mode: u32, kind: Kind) -> Option<Vec<u8>> {
-        let cut = entries(&self.list).filter_map(|entry| {
-            if entry.kind != ALLOWED || entry.sid == CREATOR_OWNER {
-                return Some(entry);
-            }
-            let mask = entry.mask.mapped() & mask_at(mode, if OF_ALL.contains(&entry.sid) { 0 } else { 3 }, kind);
-            (entry.sid != self.owner && !mask.is_empty()).then_some(Entry { mask, ..entry })
-        });
-        let flags = if kind == Kind::Directory { OBJECT_INHERIT | CONTAINER_INHERIT } else { 0 };
-        list::encode(cut.chain([Entry::allowed(&self.owner, mask_at(mode, 6, kind) | OF_OWNER, flags)]))
-    }
-
-    /// The ACL with new entries for the owner, the group and everyone. Named users and groups stay, and so does what a folder hands down.
-    fn list_with_mode(&self, mode: u32, kind: Kind) -> Option<Vec<u8>> {
-        let is_folder = kind == Kind::Directory;
-        let classes = [&self.owner[..], &self.group, &EVERYONE];
-        let is_class = |entry: &Entry<'_>| {
-            classes.contains(&entry.sid) || is_private(mode) && entry.kind == ALLOWED && OF_ALL.contains(&entry.sid)
+    /// Carries out the chmod of Linux' SMB client, whose open may change the ACL. It blocks.
+    pub(crate) fn chmod_for_linux(
+        &self,
+        token: &Token,
+        handle: &Handle,
+        chmod: LinuxChmod,
+        sent: &Descriptor,
+    ) -> storage::Result<()> {
+        let kind = handle.file_kind();
+        let applied = |present| chmod.applied(present, sent, kind).ok_or(DescriptorTooLarge);
+        let Some(actor) = self.actor(token)? else {
+            let above = handle.above_now()?;
+            let change = |kept: Vec<u8>| Ok(applied(Descriptor::kept(&kept).completed(&self.config(), &above, kind))?.to_keep());
+            return handle.change_extra(Extra::SecurityDescriptor, change);
         };
-        let stays = |entry: &Entry<'_>| !is_class(entry) || is_folder && entry.flags & (OBJECT_INHERIT | CONTAINER_INHERIT) != 0;
-        let others = entries(&self.list).filter(stays);
-        let others =
-            others.map(|entry| if is_class(&entry) { Entry { flags: entry.flags | INHERIT_ONLY, ..entry } } else { entry });
-        let mask = |shift| mask_at(mode, shift, kind);
-        // A file without a group has the group of all users, which must get no more than everyone.
-        let masks = [mask(6) | OF_OWNER, mask(if self.group == USERS { 0 } else { 3 }), mask(0)];
-        let own =
-            classes.into_iter().zip(masks).filter(|(_, mask)| !mask.is_empty()).map(|(sid, mask)| Entry::allowed(sid, mask, 0));
-        list::encode(others.chain(own))
+        handle.change_unix_rights(|rights| {
+            let (present, is_by_sid) = (self.unix_descriptor(&actor, &rights), matches!(chmod, LinuxChmod::ModeFromSid(_)));
+            let needs_no_acl = is_by_sid && stored(&rights, actor.lists_only).is_none();
+            let mut kept =
+                if needs_no_acl { Descriptor { owner: present.owner, ..Descriptor::default() } } else { applied(present)? };
+            kept.control |= if is_by_sid { SHOWS_NUMBERS } else { 0 };
+            let mut mode = chmod.mode();
+            if kind == Kind::File || !actor.acts_in(rights.gid) {
+                mode &= !(SETUID | SETGID);
+            }
+            // The client may not have seen a folder's setgid bit.
+            mode |= if kind == Kind::Directory { rights.mode & SETGID } else { 0 };
+            Ok(UnixChange {
+                mode: Some(mode),
+                acls: acls_for_chmod(&rights, mode),
+                is_exact: true,
+                descriptor: kept.to_keep(),
+                ..UnixChange::default()
+            })
+        })
     }
 }

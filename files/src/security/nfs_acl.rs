@@ -3,17 +3,16 @@
 use identity::Sid;
 use identity::sid::{ANONYMOUS, AUTHENTICATED_USERS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, NETWORK};
 use identity::unix::UnixId;
+use storage::Kind;
 
 use super::descriptor::{DACL_PRESENT, Descriptor};
 use super::ids::Ids;
 use super::list::{
-    self, ALLOWED, CONTAINER_INHERIT, DENIED, DENIED_CALLBACK, Entry, INHERIT_ONLY, INHERITED, NO_PROPAGATE_INHERIT,
-    OBJECT_INHERIT, entries,
+    self, ALLOWED, DENIED, DENIED_CALLBACK, Entry, INHERIT_ONLY, INHERITABLE, INHERITED, NO_PROPAGATE_INHERIT, entries,
 };
 use crate::error::{Error, Result};
 use crate::terms::{AccessMask, FileError};
 
-const INHERITABLE: u8 = OBJECT_INHERIT | CONTAINER_INHERIT;
 /// The flags that have the same bits in both protocols.
 const COMMON_FLAGS: u8 = INHERITABLE | NO_PROPAGATE_INHERIT | INHERIT_ONLY;
 /// ACE4_IDENTIFIER_GROUP and ACE4_INHERITED_ACE.
@@ -40,16 +39,20 @@ pub struct Ace {
 
 impl Descriptor {
     /// Its DACL for NFS. An entry that allows on a condition is left out, because it grants nothing here.
-    pub(crate) fn nfs_acl(&self, ids: &Ids) -> Vec<Ace> {
+    pub(crate) fn nfs_acl(&self, ids: &Ids, kind: Kind) -> Vec<Ace> {
+        let mut rights = AccessMask::FILE_ALL;
+        rights.set(AccessMask::EXECUTE, kind == Kind::Directory || !self.mode_limits_x());
+        let has_effect =
+            |entry: &Entry<'_>| entry.flags & (INHERITABLE | INHERIT_ONLY) != INHERIT_ONLY && !entry.carries_unix_number();
         let all = self.list.is_empty().then(|| Entry::allowed(&EVERYONE, AccessMask::FILE_ALL, 0));
         let shown = entries(&self.list).chain(all).filter(|entry| [ALLOWED, DENIED, DENIED_CALLBACK].contains(&entry.kind));
         let ace = |entry: Entry<'_>| {
             let (who, is_group) = self.principal(&entry, ids);
             let inherited = if entry.flags & INHERITED == 0 { 0 } else { NFS_INHERITED };
             let flags = u32::from(entry.flags & COMMON_FLAGS) | inherited | if is_group { NFS_GROUP } else { 0 };
-            Ace { allows: entry.kind == ALLOWED, flags, mask: (entry.mask.mapped() & AccessMask::FILE_ALL).bits(), who }
+            Ace { allows: entry.kind == ALLOWED, flags, mask: (entry.mask.mapped() & rights).bits(), who }
         };
-        shown.map(ace).collect()
+        shown.filter(has_effect).map(ace).collect()
     }
 
     /// The name of an entry's SID, and true if it is a group's. An inheritable `OWNER@` means the owner of each new file.

@@ -1,6 +1,7 @@
 //! The user behind the ids that an NFS client sends.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -19,6 +20,8 @@ use crate::share::Share;
 /// How long an answer of the host's name service counts. Each request of a client would ask again.
 const ANSWER_LASTS: Duration = Duration::from_secs(10);
 const ANSWERS_MAX: usize = 16_384;
+/// AUTH_SYS has room for this many groups beside the primary one. A client drops any further ones.
+const AUTH_SYS_GROUPS: usize = 16;
 
 /// An account as the host knows it. Without ids, the host has no such account.
 #[derive(Debug, Default)]
@@ -37,7 +40,7 @@ async fn remembered(sid: &Sid, ask: impl Future<Output = Answer>) -> Result<Arc<
         return Ok(Arc::clone(known));
     }
     let answer = Arc::new(ask.await.map_err(|why| {
-        tracing::warn!(%sid, why, "an NFS client has to wait, because the node cannot tell whether a share's lists name its user");
+        tracing::warn!(%sid, why, "an NFS client has to wait, because the node cannot look its user up");
         Error::Unavailable
     })?);
     let mut answers = ANSWERS.lock();
@@ -125,17 +128,27 @@ impl Share {
 
     /// The user of an NFS request, on a share from [`for_posix`](Share::for_posix).
     pub async fn nfs_user(&self, uid: u32, gids: &[u32]) -> Result<Token> {
+        self.nfs_user_at(None, uid, gids).await
+    }
+
+    /// The user of an NFS request, under the options of its client's network.
+    #[doc(hidden)]
+    pub async fn nfs_user_at(&self, client: Option<IpAddr>, uid: u32, gids: &[u32]) -> Result<Token> {
         let (config, accounts) = (self.config(), self.view.ids.as_ref().ok_or(Error::Unavailable)?);
-        let squashed = |id: u32| if id == 0 && config.nfs_root_squash { unix::NOBODY } else { id };
-        let groups = gids.iter().map(|gid| UnixId::Group(squashed(*gid)));
-        let ids: Vec<UnixId> = [UnixId::User(squashed(uid))].into_iter().chain(groups).collect();
-        let token = accounts.token_of(&ids);
-        let listed = config.write.iter().flatten().chain(&config.deny_write);
+        let options = config.export_options(client);
+        let (uid, group) = (options.uid(uid), |gid: u32| UnixId::Group(options.gid(gid)));
+        let mut ids: Vec<UnixId> = [UnixId::User(uid)].into_iter().chain(gids.iter().copied().map(group)).collect();
+        if gids.len() > AUTH_SYS_GROUPS {
+            let on_host = Box::pin(remembered(&ids[0].sid(), user_with_uid(uid))).await?;
+            ids.extend(on_host.ids.iter().filter(|id| !id.is_user()).map(|id| group(id.number())));
+        }
+        let token = if options.read_only { accounts.token_of(&ids).for_reading() } else { accounts.token_of(&ids) };
+        let listed = config.write.iter().chain(&config.allow).chain([&config.deny_write, &config.read, &config.deny]).flatten();
         let unmatched: Vec<&Sid> = listed.filter(|sid| !token.is(sid.as_bytes())).collect();
         if unmatched.is_empty() {
             return Ok(token);
         }
-        let matching = Box::pin(accounts.matching(&config, unmatched, (squashed(uid), &ids))).await?;
+        let matching = Box::pin(accounts.matching(&config, unmatched, (uid, &ids))).await?;
         Ok(matching.iter().fold(token, Token::with_group))
     }
 }

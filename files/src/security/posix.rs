@@ -1,21 +1,17 @@
-//! Translates between Windows lists and Unix permissions: for a client that reads a list, sets one, or makes a file.
+//! The ACL that a client reads and sets on a share with Unix permissions.
 
-use std::collections::BTreeMap;
+use identity::Sid;
+use identity::unix::UnixId;
+use storage::{UnixChange, UnixRights};
 
-use identity::sid::{CREATOR_GROUP, CREATOR_OWNER, EVERYONE};
-use identity::unix::{NOBODY, UnixId};
-use identity::{Sid, Token};
-use storage::{Acl, AclTag, Kind, NewFile, UnixChange, UnixRights};
-
-use super::descriptor::{DACL_PRESENT, Descriptor};
+use super::descriptor::{Descriptor, MODE_LIMITS_X, SHOWS_NUMBERS};
 use super::ids::{Mapped, own_ids};
-use super::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT, entries};
-use super::unix::{Actor, EXECUTE, NEED_READ, NEED_WRITE, READ, WRITE, mask_of, stored};
+use super::list::entries;
+use super::mac::UnixNumber;
+use super::model::{HostFile, Rendering, acl_of_host, kind_of};
+use super::unix::{Actor, stored};
 use crate::share::Share;
-use crate::terms::{AccessMask, SecurityInformation};
-
-/// SE_DACL_PROTECTED: Unix permissions do not follow those of the folder.
-const PROTECTED: u16 = 0x1000;
+use crate::terms::SecurityInformation;
 
 impl Descriptor {
     /// The SIDs that it names.
@@ -25,7 +21,7 @@ impl Descriptor {
 }
 
 impl Share {
-    fn sid_of(&self, actor: &Actor, id: UnixId) -> Sid {
+    pub(super) fn sid_of(&self, actor: &Actor, id: UnixId) -> Sid {
         let is_own = actor.token.uid().is_some_and(|uid| id == UnixId::User(uid)) && !actor.token.is_anonymous();
         if is_own { actor.token.user().clone() } else { self.view.ids.as_ref().map_or_else(|| id.sid(), |ids| ids.sid(id)) }
     }
@@ -40,34 +36,23 @@ impl Share {
 
     /// The stored list of a file, or else one that shows its Unix permissions.
     pub(super) fn unix_descriptor(&self, actor: &Actor, rights: &UnixRights) -> Descriptor {
-        let [owner, group] =
-            [UnixId::User(rights.uid), UnixId::Group(rights.gid)].map(|id| self.sid_of(actor, id).as_bytes().to_vec());
-        if let Some(stored) = stored(rights, actor.lists_only) {
-            let or = |own: &Vec<u8>, other| if own.is_empty() { other } else { own.clone() };
-            return Descriptor { owner: or(&stored.owner, owner), group: or(&stored.group, group), ..stored };
-        }
-        let sid = |tag, (owner, group): (&[u8], &[u8])| match tag {
-            AclTag::Owner => owner.to_vec(),
-            AclTag::OwningGroup => group.to_vec(),
-            AclTag::User(uid) => self.sid_of(actor, UnixId::User(uid)).as_bytes().to_vec(),
-            AclTag::Group(gid) => self.sid_of(actor, UnixId::Group(gid)).as_bytes().to_vec(),
-            AclTag::Mask | AclTag::Other => EVERYONE.to_vec(),
+        let kept = Descriptor::kept(&rights.descriptor);
+        let numbers = kept.control & SHOWS_NUMBERS;
+        let has_numeric_owner = numbers != 0 && UnixId::of(&kept.owner).is_some();
+        let sid_of = |id: UnixId| if has_numeric_owner { id.sid() } else { self.sid_of(actor, id) };
+        let mut shown = if let Some(stored) = stored(rights, actor.lists_only) {
+            let or = |own: &Vec<u8>, id| if own.is_empty() { sid_of(id).as_bytes().to_vec() } else { own.clone() };
+            Descriptor {
+                owner: or(&stored.owner, UnixId::User(rights.uid)),
+                group: or(&stored.group, UnixId::Group(rights.gid)),
+                ..stored
+            }
+        } else {
+            acl_of_host(rights, if self.view.uses_handles { Rendering::Exact } else { Rendering::AsSamba }, sid_of)
         };
-        let own = rights.entries().map(|(tag, bits)| (sid(tag, (&owner, &group)), bits, 0));
-        let below = rights.default.0.iter().filter(|(tag, _)| *tag != AclTag::Mask);
-        let below = below.map(|(tag, bits)| {
-            (sid(*tag, (&CREATOR_OWNER, &CREATOR_GROUP)), *bits, OBJECT_INHERIT | CONTAINER_INHERIT | INHERIT_ONLY)
-        });
-        let all: Vec<(Vec<u8>, u32, u8)> = own.chain(below).collect();
-        let list =
-            list::encode(all.iter().map(|(sid, bits, flags)| Entry::allowed(sid, mask_of(*bits, rights.is_folder()), *flags)));
-        Descriptor {
-            control: DACL_PRESENT | PROTECTED,
-            owner,
-            group,
-            list: list.unwrap_or_else(|| list::NOBODY.to_vec()),
-            system: Vec::new(),
-        }
+        // The host's mode decides on `x`.
+        shown.control = shown.control & !MODE_LIMITS_X | numbers;
+        if numbers == 0 { shown } else { shown.with_unix_numbers(&[(UnixNumber::Mode, rights.mode & 0o7777)]) }
     }
 
     /// The change for a client that sets these parts of a file's descriptor.
@@ -98,103 +83,10 @@ impl Share {
         }
         // A client that sends back the list that it was shown leaves the Unix permissions alone.
         if stored(rights, actor.lists_only).is_some() || (&after.list, &after.system) != (&before.list, &before.system) {
-            let owners = (change.uid.unwrap_or(rights.uid), change.gid.unwrap_or(rights.gid));
-            change.acls = (!actor.lists_only).then(|| approximate(&after, rights.is_folder(), owners, &mapped));
+            let (uid, gid) = (change.uid.unwrap_or(rights.uid), change.gid.unwrap_or(rights.gid));
+            change.acls = (!actor.lists_only).then(|| HostFile { kind: kind_of(rights), uid, gid, mapped: &mapped }.acls(&after));
             change.descriptor = after.to_keep();
         }
         Ok(change)
     }
-
-    /// The owner, mode and list of a new file in a folder.
-    pub(super) fn unix_new(&self, actor: &Actor, folder: &UnixRights, kind: Kind, asked: Option<Descriptor>) -> NewFile {
-        let (rules, is_folder) = (&self.config().unix, kind == Kind::Directory);
-        let gid = if folder.passes_group_on() { folder.gid } else { actor.token.gids().first().copied().unwrap_or(NOBODY) };
-        // The owner of a file gets x if the mask has it, as under smbd. Windows runs no program without it.
-        let (all, (mask, forced)) = if is_folder { (0o777, rules.folder_mode) } else { (0o766, rules.file_mode) };
-        let mode = if rules.inherit_mode { folder.mode & if is_folder { 0o777 } else { 0o666 } } else { all & mask | forced };
-        let (owner, group) = (actor.token.user().as_bytes(), self.sid_of(actor, UnixId::Group(gid)));
-        let asked = asked.filter(Descriptor::has_list);
-        let (is_asked, has_default) = (asked.is_some(), !folder.default.0.is_empty());
-        let list = asked.or_else(|| stored(folder, actor.lists_only)?.handed_down(kind, owner, group.as_bytes()));
-        let mut rights =
-            UnixChange { uid: Some(actor.uid), gid: Some(gid), mode: (!has_default).then_some(mode), ..UnixChange::default() };
-        if let Some(mut list) = list {
-            if list.owner.is_empty() {
-                list.owner = owner.to_vec();
-            }
-            // The kernel applies a default ACL, which has the folder's list already.
-            if !actor.lists_only && (is_asked || !has_default) {
-                rights.acls = Some(approximate(&list, is_folder, (actor.uid, gid), &self.known_ids(actor, &list)));
-            }
-            rights.descriptor = list.to_keep();
-        }
-        let is_unmasked = has_default && (rules.inherit_acls || !rights.descriptor.is_empty());
-        NewFile { mode: if is_unmasked { 0o777 } else { mode }, rights }
-    }
-}
-
-/// The access ACL and the default ACL that come nearest to a list, for programs on the host. A SID without a Unix id gets no entry.
-fn approximate(descriptor: &Descriptor, is_folder: bool, (uid, gid): (u32, u32), mapped: &Mapped) -> (Acl, Acl) {
-    let token = |ids: &[UnixId]| {
-        let own = mapped.iter().filter(|(_, of_sid)| own_ids(of_sid).iter().any(|id| ids.contains(id))).map(|(sid, _)| sid.clone());
-        Token::of_user(UnixId::User(u32::MAX).sid(), &own.collect::<Vec<Sid>>())
-    };
-    let user = |uid| {
-        token(mapped.values().find(|ids| ids.first() == Some(&UnixId::User(uid))).map_or(&[UnixId::User(uid)], Vec::as_slice))
-    };
-    let acl = |list: &Descriptor, owner: Token, group: Token| {
-        let bits = |token: &Token| {
-            let mask = list.grants(token);
-            // A client needs FILE_TRAVERSE for no folder, so any other right in one has to bring x.
-            let passes = if is_folder { NEED_READ | NEED_WRITE | AccessMask::EXECUTE } else { AccessMask::EXECUTE };
-            let needs = [(READ, AccessMask::READ_DATA), (WRITE, NEED_WRITE), (EXECUTE, passes)];
-            needs.into_iter().filter(|(_, need)| mask.intersects(*need)).fold(0, |bits, (bit, _)| bits | bit)
-        };
-        let mut all = BTreeMap::from([
-            (AclTag::Owner, bits(&owner)),
-            (AclTag::OwningGroup, bits(&group)),
-            (AclTag::Other, bits(&token(&[]))),
-        ]);
-        let is_named = |sid: &Sid| entries(&list.list).any(|entry| entry.sid == sid.as_bytes());
-        for id in mapped.iter().filter(|(sid, _)| is_named(sid)).filter_map(|(_, ids)| ids.first()) {
-            match *id {
-                UnixId::User(named) if !owner.is(UnixId::User(named).sid().as_bytes()) => {
-                    all.insert(AclTag::User(named), bits(&user(named)))
-                }
-                UnixId::Group(named) if !group.is(UnixId::Group(named).sid().as_bytes()) => {
-                    all.insert(AclTag::Group(named), bits(&token(&[*id])))
-                }
-                UnixId::User(_) | UnixId::Group(_) => None,
-            };
-        }
-        if all.len() > 3 {
-            let of_class = all.iter().filter(|(tag, _)| !matches!(tag, AclTag::Owner | AclTag::Other));
-            all.insert(AclTag::Mask, of_class.fold(0, |mask, (_, bits)| mask | bits));
-        }
-        Acl(all.into_iter().collect())
-    };
-    let (owner, group) = (user(uid).with_ids(&[UnixId::User(uid)]), token(&[UnixId::Group(gid)]).with_ids(&[UnixId::Group(gid)]));
-    // The list's owner may be a group, which the Unix owner then stands for.
-    let owner = Sid::decode(&descriptor.owner).iter().fold(owner, Token::with_group);
-    // The node does not know the groups of another user of the domain. An owner can chmod, so theirs may all count.
-    let is_foreign = Sid::decode(&descriptor.owner)
-        .filter(Sid::is_of_domain)
-        .and_then(|sid| mapped.get(&sid))
-        .is_some_and(|ids| ids.last() == Some(&UnixId::User(uid)));
-    let mut access = acl(descriptor, owner, group);
-    let of_groups = access.0.iter().filter(|(tag, _)| is_foreign && matches!(tag, AclTag::OwningGroup | AclTag::Group(_)));
-    let of_groups = of_groups.fold(0, |all, (_, bits)| all | bits);
-    access.0.iter_mut().filter(|(tag, _)| *tag == AclTag::Owner).for_each(|(_, bits)| *bits |= of_groups);
-    // Both kinds of children get the one default ACL.
-    let below = [Kind::Directory, Kind::File]
-        .into_iter()
-        .filter(|_| is_folder)
-        .filter_map(|kind| descriptor.handed_down(kind, &CREATOR_OWNER, &CREATOR_GROUP));
-    let creator = |sid: &[u8]| Sid::decode(sid).iter().fold(token(&[]), Token::with_group);
-    let mut default = BTreeMap::new();
-    for (tag, bits) in below.flat_map(|below| acl(&below, creator(&CREATOR_OWNER), creator(&CREATOR_GROUP)).0) {
-        // A creator's rights may come from a named entry, which the kernel skips for an owner.
-        *default.entry(tag).or_insert(if tag == AclTag::Owner { 7 } else { 0 }) |= bits;
-    }
-    (access, Acl(default.into_iter().collect()))
 }

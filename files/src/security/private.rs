@@ -39,7 +39,7 @@ impl Share {
                 rights: UnixChange { uid, gid, mode: Some(mode), acls, descriptor, ..UnixChange::default() },
             });
         }
-        // A bin hands nothing down to files, so that a restored file has the permissions that it had.
+        // Only older nodes let the folders in a bin inherit from it.
         let below = if purpose == OwnFolder::Home { OBJECT_INHERIT | CONTAINER_INHERIT } else { CONTAINER_INHERIT };
         let first = if purpose == OwnFolder::Common {
             descriptor.owner = ADMINISTRATORS.to_vec();
@@ -55,11 +55,28 @@ impl Share {
     /// True if one of these folders is the recycle bin of another user.
     ///
     /// A file keeps its own permissions there. Windows checks none of the folders above a file, and users may act under one uid, so those are not enough.
-    pub(super) fn is_in_others_bin(&self, token: &Token, folders: &[Vec<u8>]) -> storage::Result<bool> {
+    pub(crate) fn is_in_others_bin(&self, token: &Token, folders: &[Vec<u8>]) -> storage::Result<bool> {
         if folders.iter().filter_map(|folder| self.volume.bin_owner(folder)).all(|owner| token.is(owner)) {
             return Ok(false);
         }
         Ok(!self.actor(token)?.map_or_else(|| token.is_administrator(), |actor| actor.uid == 0))
+    }
+
+    /// The rights that a bin's user has whatever a folder in it allows. Such a folder has the
+    /// permissions of its original, which the user may not have been allowed to list or delete.
+    pub(super) fn rights_in_own_bin(handle: &Handle, above: &[Vec<u8>]) -> storage::Result<AccessMask> {
+        if !handle.is_copy_in_bin(above)? {
+            return Ok(AccessMask::empty());
+        }
+        Ok(AccessMask::FILE_GENERIC_READ | if handle.has_entries()? { AccessMask::empty() } else { AccessMask::DELETE })
+    }
+
+    /// Refuses to move a recycle bin or to change its permissions. The node would no longer find it,
+    /// so its files would never expire.
+    pub(crate) fn refuse_if_bin(&self, handle: &Handle) -> storage::Result<()> {
+        let is_bin =
+            handle.file_kind() == Kind::Directory && self.volume.bin_owner(&handle.extra(Extra::SecurityDescriptor)?).is_some();
+        if is_bin { Err(storage::Error::AccessDenied) } else { Ok(()) }
     }
 
     /// True if this folder is the user's bin. A folder that the user owns alone becomes that, such as the one that Samba has made.

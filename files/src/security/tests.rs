@@ -52,7 +52,7 @@ fn share(anonymous: bool) -> ShareConfig {
 }
 
 fn rights(token: &Token, file: &Handle) -> AccessMask {
-    allowed(&share(false), token, file, file.above()).expect("read")
+    allowed(&share(false), token, &file.extra(Extra::SecurityDescriptor).expect("read"), file.file_kind(), file.above())
 }
 
 #[test]

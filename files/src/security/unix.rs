@@ -1,24 +1,19 @@
 //! The access check on a share with Unix permissions.
 //!
 //! smbd checks a Windows list, and then acts as the user, so that the kernel checks too. The node runs as root, and makes both checks itself.
-//! So a stored list can only take away from what the host's permissions give.
+//! So a stored list can only take away from what the host's permissions give, apart from the
+//! bits that the POSIX ACL leaves to it.
 
 use identity::unix::UnixId;
 use identity::{Sid, Token};
 use storage::{Kind, UnixRights};
 
 use super::Descriptor;
+use super::model::{EXECUTE, NEED_READ, NEED_WRITE, READ, WRITE, bits_needed, kind_of, mask_of, withheld_bits};
 use crate::rules::names;
 use crate::share::Share;
 use crate::terms::AccessMask;
 
-pub(super) const READ: u32 = 4;
-pub(super) const WRITE: u32 = 2;
-pub(super) const EXECUTE: u32 = 1;
-/// The rights that need each of these bits.
-pub(super) const NEED_WRITE: AccessMask =
-    AccessMask::WRITE_DATA.union(AccessMask::APPEND_DATA).union(AccessMask::WRITE_EA).union(AccessMask::DELETE_CHILD);
-pub(super) const NEED_READ: AccessMask = AccessMask::READ_DATA.union(AccessMask::READ_EA);
 const OF_OWNER: AccessMask = AccessMask::READ_CONTROL.union(AccessMask::WRITE_DAC).union(AccessMask::WRITE_OWNER);
 
 /// A user as that user acts on a share.
@@ -48,14 +43,6 @@ impl Share {
     }
 }
 
-/// The rights that Unix bits stand for, as smbd shows them.
-pub(super) fn mask_of(bits: u32, is_folder: bool) -> AccessMask {
-    let all = if is_folder { AccessMask::FILE_ALL } else { AccessMask::FILE_ALL.difference(AccessMask::DELETE) };
-    let write = AccessMask::FILE_GENERIC_WRITE | if is_folder { AccessMask::DELETE_CHILD } else { AccessMask::empty() };
-    let parts = [(READ, AccessMask::FILE_GENERIC_READ), (WRITE, write), (EXECUTE, AccessMask::FILE_GENERIC_EXECUTE), (7, all)];
-    parts.into_iter().filter(|(bit, _)| bits & bit == *bit).fold(AccessMask::empty(), |mask, (_, part)| mask | part)
-}
-
 /// The list that is stored with a file, if it counts.
 pub(super) fn stored(rights: &UnixRights, lists_only: bool) -> Option<Descriptor> {
     (lists_only || !rights.is_cancelled).then(|| Descriptor::kept(&rights.descriptor)).filter(Descriptor::has_list)
@@ -63,7 +50,15 @@ pub(super) fn stored(rights: &UnixRights, lists_only: bool) -> Option<Descriptor
 
 impl Actor {
     fn permits(&self, rights: &UnixRights, bits: u32) -> bool {
-        self.uid == 0 || rights.permits(self.uid, self.token.gids(), bits)
+        let withheld = withheld_bits(rights) & bits;
+        let list = (withheld != 0).then(|| stored(rights, false)).flatten();
+        let by_list = list.map_or(0, |list| bits_needed(list.grants(&self.token), kind_of(rights)) & withheld);
+        self.uid == 0 || rights.permits(self.uid, self.token.gids(), bits & !by_list)
+    }
+
+    /// True if the user may give a file this group, or the setgid bit for it.
+    pub(super) fn acts_in(&self, gid: u32) -> bool {
+        self.uid == 0 || self.token.gids().contains(&gid)
     }
 
     /// The uid and the primary gid.

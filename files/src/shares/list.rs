@@ -23,6 +23,13 @@ pub trait ShareSource: Debug + Send + Sync {
     /// Says why the node must not serve the folder that the path of a share in the catalog leads to now. It blocks.
     fn check_folder(&self, share: &ShareSpec) -> Result<(), String>;
 
+    /// A name for the node's cluster that a restore changes, and that can be part of a file name.
+    /// Without one, the node does not look for other clusters on its storage.
+    #[doc(hidden)]
+    fn cluster(&self) -> Option<String> {
+        None
+    }
+
     /// The path of a folder of snapshots without symbolic links, or why the node must not show it. It blocks.
     fn snapshot_folder(&self, path: &Path) -> Result<PathBuf, String> {
         path.canonicalize().map_err(|error| error.to_string())

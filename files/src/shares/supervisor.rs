@@ -1,6 +1,7 @@
 //! Compares the folder of one share with the other nodes, begins to serve it, and stops when it is not the right one any more.
 
 mod calls;
+mod claim;
 mod compare;
 mod serve;
 mod write_cache;
@@ -55,6 +56,9 @@ struct Supervisor<'a> {
     migrated: bool,
     /// The permissions that the folder has, and that the share ignores unless its key `permissions` says otherwise.
     ignored: Option<String>,
+    /// Set once the node has tried to claim the folder.
+    claimant: Option<claim::Claimant>,
+    rival: Option<claim::Rival>,
 }
 
 /// Supervises each share for as long as it is in the list. It runs until it is dropped.
@@ -95,6 +99,8 @@ async fn run(shares: &Shares, slot: &Slot, cluster: &NodeCluster, others: &Admin
         begun: Instant::now(),
         migrated: false,
         ignored: None,
+        claimant: None,
+        rival: None,
     };
     loop {
         let suspensions = supervisor.await_end_of_fence().await;
@@ -161,6 +167,10 @@ impl Supervisor<'_> {
             self.report(unserved(false, vec![verdict::differs_from(&holders)]));
             return Ok(None);
         }
+        // While another cluster has the folder, the node only looks at its claim, and runs no probes.
+        if established && self.rival.is_some() && !self.renew_claim().await? {
+            return Ok(None);
+        }
         let mut folder = Folder::new(identity, history, self.on_path(Abilities::of).await?);
         self.recall_findings(&mut folder);
         let mut refusals = self.refusals(&folder).await?;
@@ -181,12 +191,7 @@ impl Supervisor<'_> {
             Verdict::Serve if !refusals.is_empty() => unserved(false, refusals),
             // Something was mounted or unmounted during the probes.
             Verdict::Serve if self.on_path(look_at).await?.0 != identity => return Ok(None),
-            Verdict::Serve => {
-                let share = self.open(&folder).await?;
-                tracing::info!(share = self.slot.config().name, file_system = folder.describe(), "the share is served");
-                self.report(folder.state(&share, &relations, self.space(&folder).await));
-                return Ok(Some((folder, share)));
-            }
+            Verdict::Serve => return self.begin_serving(folder, &relations).await,
         };
         self.report(state);
         Ok(None)

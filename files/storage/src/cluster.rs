@@ -17,6 +17,12 @@ pub trait Cluster: Debug + Send + Sync {
     /// True if every node reads stored ids and large access lists.
     fn is_upgraded(&self) -> bool;
 
+    /// True if every node keeps users out of a folder that a mode has closed.
+    #[doc(hidden)]
+    fn checks_traversal(&self) -> bool {
+        true
+    }
+
     /// True if every node gives the streams of Macs their special rules.
     fn serves_macs(&self) -> bool {
         true

@@ -60,6 +60,8 @@ pub use metadata::identity::{id_for_clients, index_number};
 pub use metadata::stat::{Found, Kind, Lookup, Stat};
 pub use metadata::unix::{HostView, UnixChange, UnixRights};
 pub use mount::abilities::Abilities;
+#[doc(hidden)]
+pub use mount::claims::{Claim, Claims};
 pub use mount::declared::Declared;
 pub use mount::history::History;
 #[doc(hidden)]
@@ -85,7 +87,7 @@ pub use names::object::{Object, Special, SpecialKind};
 pub use names::path::{PATH_BYTES_MAX, SmbPath, StreamPart};
 pub use names::pattern::{PATTERN_CHARS_MAX, Pattern};
 #[doc(hidden)]
-pub use names::recycle::{BIN_GROUP, BinContents, numbered};
+pub use names::recycle::{BIN_GROUP, BinContents, ToBin, is_deletion_name, numbered};
 #[doc(hidden)]
 pub use names::rename::Relocation;
 pub use names::short_name::short_name;

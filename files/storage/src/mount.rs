@@ -5,6 +5,7 @@
 //! refreshes a file before it reads. [Probes](probe) show how much that takes. On a local file system it takes nothing.
 
 pub(crate) mod abilities;
+pub(crate) mod claims;
 pub(crate) mod declared;
 pub(crate) mod history;
 pub(crate) mod mount_table;

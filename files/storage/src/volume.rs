@@ -310,6 +310,12 @@ impl Volume {
         self.cluster().is_none_or(Cluster::is_upgraded)
     }
 
+    /// See [`Cluster::checks_traversal`].
+    #[doc(hidden)]
+    pub fn checks_traversal(&self) -> bool {
+        self.cluster().is_none_or(Cluster::checks_traversal)
+    }
+
     /// See [`Cluster::serves_macs`].
     pub fn all_nodes_serve_macs(&self) -> bool {
         self.cluster().is_none_or(Cluster::serves_macs)

@@ -8,7 +8,7 @@ use files::{AccessMask, Caller, Error, FILE_BYTES_MAX, Open, Share, WriteAt};
 
 use super::Compound;
 use super::places::stale;
-use crate::attributes::Fattr;
+use crate::attributes::{Fattr, MODE_UMASK};
 use crate::session::DATA_BYTES_MAX;
 use crate::state::{OpenKey, Part, READ, StateId, WRITE};
 use crate::status::{Result, Status};
@@ -118,6 +118,7 @@ impl Compound {
 
     pub(super) async fn set_attributes(&mut self, caller: &mut Caller<'_>, id: StateId, attributes: &Fattr) -> Result<()> {
         let inode = self.inode(caller).await?;
+        Status::INVAL.when(attributes.mask & MODE_UMASK != 0)?;
         let (size, mut new) = to_set(&inode.share, attributes).await?;
         if let Some(size) = size {
             Status::INVAL.when(matches!(inode.file_type(), FileType::Special(_)))?;

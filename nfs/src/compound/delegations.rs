@@ -141,9 +141,7 @@ impl Compound {
         if let Some(open) = keys.iter().find_map(|key| self.open_of(inode, key, access).ok().flatten()) {
             return Ok(open);
         }
-        if held & access == 0 {
-            inode.require(caller, AccessMask::READ_DATA | AccessMask::EXECUTE).await.map_err(stale)?;
-        }
+        self.check_rights_under(caller, inode, id, access, held).await?;
         let delegations = &mut client.states.lock().delegations;
         let part = &mut delegations.check(id, Some(&file))?.part;
         let open = if let Some(open) = part.open.clone().filter(|open| open.share.is_current()) {
@@ -155,6 +153,20 @@ impl Compound {
         };
         delegations.in_use.insert(id.other, Instant::now());
         Ok(open)
+    }
+
+    /// Fails unless the user has this `access` now. A delegation is a cache, and keeps no right.
+    /// `held` is the access of the OPEN that has brought the delegation.
+    async fn check_rights_under(&self, caller: &mut Caller<'_>, inode: &Inode, id: StateId, access: u32, held: u32) -> Result<()> {
+        let rights = inode.rights(caller).await.map_err(stale)?;
+        let needs = [(READ, AccessMask::READ_DATA | AccessMask::EXECUTE), (WRITE, AccessMask::WRITE_DATA)];
+        let lacking = access & needs.into_iter().filter(|(_, any)| !rights.intersects(*any)).map(|(bit, _)| bit).sum::<u32>();
+        if lacking == 0 {
+            return Ok(());
+        }
+        self.life.recall(&self.client()?, id.other, true);
+        // A program may have opened the file before its own chmod. Its user could undo that anyway.
+        Status::ACCESS.when(!rights.contains(AccessMask::WRITE_DAC) || lacking & !held != 0)
     }
 
     /// Records an open that the client has made by itself, before it returns its delegation.
@@ -170,11 +182,9 @@ impl Compound {
         let (kind, held) = client.states.lock().delegations.check(id, Some(&file)).map(|found| (found.kind, found.part.access))?;
         let added = wanted.0 & !held;
         Status::INVAL.when(added & WRITE != 0 && kind == Delegation::Read)?;
-        if added != 0 {
-            inode.require(caller, AccessMask::READ_DATA | AccessMask::EXECUTE).await.map_err(stale)?;
-        }
         let mut part = None;
         if !client.states.lock().serves(&crate::state::open_key(file.clone(), &asked.owner), wanted) {
+            self.check_rights_under(caller, &inode, id, wanted.0, held).await?;
             let name = client.states.lock().next_name(client.id, &asked.owner, Some(&file));
             let open = inode.open_delegated(caller, self.request(&client, name, wanted)).await?;
             part = Some(Part::of(open, name.0, wanted));

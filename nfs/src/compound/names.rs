@@ -65,12 +65,13 @@ impl Compound {
         Status::NAMETOOLONG.when(target.len() > TARGET_BYTES_MAX)?;
         Status::INVAL.when(kind == Some(SpecialKind::Symlink) && target.is_empty() || target.contains(&0))?;
         let wanted = (kind.map_or(FileType::Folder, FileType::Special), target);
+        let initial_mode = folder.mode_for_new(caller, wanted.0, new.mode, attributes.umask()).await?;
         let made = match (self.made_before(caller, &folder, &name, wanted).await?, kind) {
             (Some(made), _) => made.record(caller).await?,
-            (None, None) => folder.make_folder(caller, name, new.mode).await?,
+            (None, None) => folder.make_folder(caller, name, initial_mode).await?,
             (None, Some(kind)) => folder.make_special(caller, name, kind, target.to_vec()).await?,
         };
-        let bits = new.mode.filter(|_| kind.is_some_and(|kind| kind != SpecialKind::Symlink));
+        let bits = initial_mode.filter(|_| kind.is_some_and(|kind| kind != SpecialKind::Symlink));
         made.set(caller, NewAttributes { mode: bits, ..new }).await?;
         set_acl(caller, &made, attributes).await?;
         self.tell_change(before);

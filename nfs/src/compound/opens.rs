@@ -104,7 +104,8 @@ impl Compound {
                 (None, None) => return Err(Status::NOENT),
                 (found, Some(how)) => {
                     before = Some(change_of(caller, &folder).await?);
-                    let made = Box::pin(self.make(caller, (&folder, &name, found), (asked, how), new.mode)).await?;
+                    let initial_mode = folder.mode_for_new(caller, FileType::File, new.mode, how.attributes.umask()).await?;
+                    let made = Box::pin(self.make(caller, (&folder, &name, found), (asked, how), initial_mode)).await?;
                     created = Some((made.1, made.2));
                     made.0
                 }

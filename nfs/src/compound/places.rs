@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use files::posix::{FileType, Inode, InodeAttributes, SpecialKind};
 use files::{AccessMask, Attributes, Audited, Caller, Error, FileError, Kind, Name, Share, ShareSpec, Stat};
-use identity::{Accounts, Token};
+use identity::Token;
 use lease::{FileId, FileKey};
 
 use super::Compound;
@@ -15,6 +15,7 @@ use crate::attributes::{ACL, Fattr, INODES, READ_ERROR, SPACE, Source, WRITE_ONL
 use crate::decode::Place;
 use crate::handle::FileHandle;
 use crate::onc::AUTH_SYS;
+use crate::op::Op;
 use crate::state::StateId;
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
@@ -33,6 +34,13 @@ const WRITE_XATTRS: u32 = 0x80;
 pub(super) struct Export {
     pub(super) share: Arc<Share>,
     pub(super) token: Arc<Token>,
+}
+
+impl Export {
+    /// False if the share's `allow` and `deny` refuse the user this operation.
+    pub(super) fn admits(&self, op: Op) -> bool {
+        op.is_for_any_user() || self.share.config().lists_admit(&self.token)
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -106,9 +114,8 @@ impl Compound {
             self.client()?.repeats.lock().note_unserved(Instant::now());
             return Err(Status::DELAY);
         };
-        let accounts = Accounts { names: &self.life.config.names, users: &self.life.config.users, domain: None };
         self.client()?.shares.lock().insert(id);
-        served.for_posix(accounts).ok_or(Status::ACCESS)
+        served.for_posix(self.life.accounts()).ok_or(Status::ACCESS)
     }
 
     /// Logs a refusal in the share's audit log.
@@ -123,7 +130,7 @@ impl Compound {
     /// An exported share, with the user whose uid and gids the client claims.
     async fn export(&self, id: u64) -> Result<Export> {
         let share = self.exported(id)?;
-        let token = Arc::new(share.nfs_user(self.credential.uid, &self.credential.gids).await?);
+        let token = Arc::new(share.nfs_user_at(Some(self.peer.client.ip()), self.credential.uid, &self.credential.gids).await?);
         Ok(Export { share, token })
     }
 
@@ -246,6 +253,7 @@ impl Compound {
         Status::INVAL.when(wanted & WRITE_ONLY != 0)?;
         let FileHandle::File { share, .. } = handle else { return Ok(Source::new(handle, of_root(), lease_time)) };
         let mut source = Source::new(handle, self.attributes(caller, share).await?, lease_time);
+        source.offers_umask = self.minor_version > 1 && self.life.service.takes_umasks();
         if wanted & (SPACE | INODES | ACL) == 0 && source.file.file_type == FileType::File {
             return Ok(source);
         }
@@ -260,7 +268,7 @@ impl Compound {
             source.acl = Box::pin(inode.acl(caller)).await.map_err(stale)?;
         }
         // A client has one cache of a folder for all its users, and each of them gets another listing here.
-        source.is_volatile = inode.file_type() == FileType::Folder && inode.share.config().hide_unreadable;
+        source.is_volatile = inode.file_type() == FileType::Folder && inode.is_listed_per_user();
         Ok(source)
     }
 

@@ -2,7 +2,9 @@
 
 use crate::client::{CALLBACK_PROGRAM, CALLED_BACK, Client, Connection, Opened};
 use crate::numbers::{BOTH, CallbackOp, FILE_SYNC, Op, READ, Status, WRITE, attr};
-use crate::ops::{ANONYMOUS, CURRENT, Open, StateId, close, link, lookup, op, open, put, read, remove, rename, set, size, write};
+use crate::ops::{
+    ANONYMOUS, CURRENT, Open, StateId, close, link, lookup, mode, op, open, put, read, remove, rename, set, size, write,
+};
 use crate::stage::{OTHER, Stage, until};
 use crate::xdr::xdr;
 
@@ -134,4 +136,21 @@ fn a_client_is_told_of_a_lost_back_channel_and_binds_another() {
     await_recall(&mut holder, &held);
     give_back(&mut holder, &held);
     other.connection.receive().ok();
+}
+
+#[test]
+fn a_delegation_gives_no_right_that_its_user_lacks() {
+    let stage = Stage::new();
+    let mut holder = stage.client_with("a", CALLED_BACK);
+    let made = holder.open(&open("own", BOTH).unchecked(&mode(0o600)));
+    holder.on(&made.file, close(made.state)).ok();
+    let held = Opened { state: made.delegation.expect("a delegation").1, ..made };
+    // The owner's program may have opened the file before its chmod.
+    holder.on(&held.file, set(held.state, &mode(0o400))).ok();
+    holder.on(&held.file, write(held.state, 0, FILE_SYNC, "mine")).ok();
+    holder.connection.uid += 1;
+    for operation in [read(held.state, 0, 4), write(held.state, 0, FILE_SYNC, "lost")] {
+        assert_eq!(holder.on(&held.file, operation).status, Status::Access);
+    }
+    await_recall(&mut holder, &held);
 }

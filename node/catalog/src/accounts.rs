@@ -1,6 +1,6 @@
 //! Users and groups: their SIDs, who is in which group, and the lookups of a logon.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use lease::{Catalog, case};
 use smb::Sid;
@@ -9,8 +9,8 @@ use smb::domain::{Domain, Query};
 use smb::unix::UnixId;
 
 use super::edit::{How, changed_list};
-use super::shares::LISTS;
-use super::{Draft, Kind, Record, Refusal, from_hex, hex, quoted};
+use super::shares::{LISTS, names_somebody_else};
+use super::{Draft, Kind, Record, Refusal, from_hex, hex, key, quoted};
 
 /// The null SID (MS-DTYP 2.4.2.4), which no user has.
 pub(super) const NOBODY: &str = "S-1-0-0";
@@ -32,12 +32,12 @@ impl Draft {
 
     /// Takes removed accounts out of the records that name them. Records of the kinds in `described` stay as their document has them.
     pub(super) fn forget(&mut self, removed: &[Record], described: &BTreeSet<Kind>) {
-        let names_of = |kinds: &[Kind]| -> BTreeSet<String> {
-            removed.iter().filter(|record| kinds.contains(&record.kind)).map(|record| case::fold(&record.name)).collect()
+        let names_of = |kinds: &[Kind]| -> BTreeMap<String, &Record> {
+            removed.iter().filter(|record| kinds.contains(&record.kind)).map(|record| (case::fold(&record.name), record)).collect()
         };
         let only = if let [only] = removed { only.name.as_str() } else { "" };
         for (kind, keys, names, text) in [
-            (Kind::Share, &LISTS[..], names_of(&[Kind::User, Kind::Group]), ""),
+            (Kind::Share, &LISTS.map(|key| key.name)[..], names_of(&[Kind::User, Kind::Group]), ""),
             (Kind::User, &["groups"], names_of(&[Kind::Group]), only),
         ] {
             if names.is_empty() || described.contains(&kind) {
@@ -45,8 +45,10 @@ impl Draft {
             }
             for mut record in self.all_with(kind, text) {
                 let before = record.clone();
+                let is_gone =
+                    |name: &&String| names.get(&case::fold(name)).is_some_and(|account| !names_somebody_else(&before, account));
                 for key in keys {
-                    let gone = record.list(key).iter().filter(|name| names.contains(&case::fold(name))).cloned().collect();
+                    let gone = record.list(key).iter().filter(is_gone).cloned().collect();
                     record.set_list(key, changed_list(key, record.list(key), How::Take, gone));
                 }
                 if record != before {
@@ -111,7 +113,7 @@ impl Draft {
             }
         }
         // A file of users may give two users one SID.
-        let imports = self.files_imported() && !Record::single(&self.base, Kind::Cluster).flag("files_imported");
+        let imports = self.files_imported() && !Record::single(&self.base, Kind::Cluster).flag(key::FILES_IMPORTED);
         for (sid, name) in taken {
             match self.get(Kind::Sid, &sid).as_ref().and_then(|index| index.text("account")) {
                 None => self.put(Record::new(Kind::Sid, sid).with("account", name)),
@@ -177,8 +179,8 @@ pub struct Accounts {
 
 impl Accounts {
     pub fn new(catalog: Catalog, domain: Option<Domain>) -> Accounts {
-        let files_imported = Record::single(&catalog, Kind::Cluster).flag("files_imported");
-        let admits_guests = Record::single(&catalog, Kind::Server).flag("unknown_users_as_guests");
+        let files_imported = Record::single(&catalog, Kind::Cluster).flag(key::FILES_IMPORTED);
+        let admits_guests = Record::single(&catalog, Kind::Server).flag(key::UNKNOWN_USERS_AS_GUESTS);
         Accounts { catalog, domain, files_imported, admits_guests }
     }
 }

@@ -8,7 +8,7 @@ use raft::types::NodeId;
 use rpc::tls::{Peer, Role};
 
 use super::authority::{Authority, der, id_of};
-use super::{Draft, Kind, Record};
+use super::{Draft, Kind, Record, key};
 
 /// The authority in the catalog. A rotation goes through these steps:
 ///
@@ -44,7 +44,7 @@ impl Authorities {
         Some(Authorities {
             current: authority("certificate", "key")?,
             next: authority("next_certificate", "next_key"),
-            proceeds: record.flag("proceeds"),
+            proceeds: record.flag(key::PROCEEDS),
             previous: text("previous_certificate"),
             lifetime: Duration::from_secs(record.parsed("lifetime_seconds")?),
         })
@@ -83,6 +83,10 @@ impl Authorities {
     }
 }
 
+/// In the record of a token or a newcomer: the operator's key and the node that have made the token.
+/// Each has the name that its record of [`Kind::Revoked`] would have.
+pub const TOKEN_MAKERS: &str = "makers";
+
 /// The name of the record that revokes a key or an authority with this id.
 pub fn revoked_name(id: &str) -> String {
     format!("id/{id}")
@@ -94,6 +98,7 @@ impl Draft {
         if self.get(Kind::Revoked, &revoked_name(id)).is_none() {
             let record = Record::new(Kind::Revoked, revoked_name(id)).with("holder", holder);
             self.put(machine.iter().fold(record, |record, node| record.with("machine", node)));
+            self.end_tokens_of_unknown_makers();
         }
     }
 
@@ -105,6 +110,19 @@ impl Draft {
             self.revoke(id, &Role::Admin.to_string(), Some(node));
         }
         self.delete(Kind::Machine, &node.to_string());
+        self.end_tokens_of_unknown_makers();
+    }
+
+    /// A token of `init`, of `restore` or of an older version does not say who has made it.
+    fn end_tokens_of_unknown_makers(&mut self) {
+        for token in self.all(Kind::Token).iter().filter(|token| token.list(TOKEN_MAKERS).is_empty()) {
+            self.delete(Kind::Token, &token.name);
+        }
+    }
+
+    /// True if the key or the node that has made a join token is revoked.
+    pub fn has_revoked_maker_of(&self, token: &Record) -> bool {
+        token.list(TOKEN_MAKERS).iter().any(|maker| self.get(Kind::Revoked, maker).is_some())
     }
 
     /// Takes the next step of a rotation.

@@ -6,7 +6,7 @@ use lease::{Catalog, CatalogChange, CatalogKey, CatalogShares};
 use prost::Message as _;
 
 use super::values::{LIST_ITEMS_MAX, TABLE_ITEMS_MAX};
-use super::{Kind, Record, Refusal, shares};
+use super::{Kind, Record, Refusal, key, shares};
 
 /// The catalog as it would be after a change.
 #[derive(Debug, Clone)]
@@ -65,7 +65,7 @@ impl Draft {
 
     /// True if the nodes' files no longer count after this change.
     pub fn files_imported(&self) -> bool {
-        self.single(Kind::Cluster).flag("files_imported")
+        self.single(Kind::Cluster).flag(key::FILES_IMPORTED)
     }
 
     /// Each record that differs after the change, as it was and as it will be.
@@ -82,6 +82,7 @@ impl Draft {
         let file_shares = if self.files_imported() { &[] } else { file_shares };
         self.check_limits(file_shares.len())?;
         self.check_accounts()?;
+        self.check_namesakes()?;
         if self.edits.values().any(|(kind, _)| *kind == Kind::Share) {
             self.check_shares(file_shares)?;
         }

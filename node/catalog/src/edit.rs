@@ -143,8 +143,10 @@ pub(super) fn changed_list(key: &str, before: &[String], how: How, values: Vec<S
         .into_iter()
         .find(|(of, _)| *of == key)
         .map(|(_, nobody)| nobody);
-    let named: BTreeSet<String> = values.iter().map(|value| case::fold(value)).collect();
-    let others = before.iter().filter(|item| !named.contains(&case::fold(item)) && Some(item.as_str()) != nobody).cloned();
+    // `nfs+=` replaces the options of a network, and `nfs-=` needs none.
+    let folded = |item: &String| case::fold(if key == super::key::NFS.name { super::exports::network_of(item) } else { item });
+    let named: BTreeSet<String> = values.iter().map(folded).collect();
+    let others = before.iter().filter(|item| !named.contains(&folded(item)) && Some(item.as_str()) != nobody).cloned();
     let mut list: Vec<String> = match how {
         How::Replace => return values,
         How::Add => others.chain(values).collect(),

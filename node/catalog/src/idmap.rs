@@ -1,5 +1,6 @@
 //! The record of the id map: its checks, the slots that the leader gives out, and its copy of the directory's ids.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
@@ -44,6 +45,13 @@ pub fn id_map(catalog: &Catalog) -> Result<IdMap, String> {
     let mut map = map_of(&Record::single(catalog, Kind::Idmap))?;
     map.add_copies(Record::all(catalog, Kind::DirectoryIds).flat_map(|copies| items(&copies, "ids")));
     Ok(map)
+}
+
+/// The ids that stand for an account itself. A user can also get a uid as a SID among the groups.
+fn personal_ids(account: &Record) -> impl Iterator<Item = UnixId> {
+    let of_groups =
+        items::<Sid>(account, "groups").into_iter().filter_map(|sid| UnixId::of(sid.as_bytes())).filter(|id| id.is_user());
+    unix_id(account).into_iter().chain(of_groups).filter(|id| id.number() != NOBODY)
 }
 
 fn conflict(why: impl std::fmt::Display) -> Refusal {
@@ -106,6 +114,41 @@ impl Draft {
             let is_other = |sid: Sid| account.parsed("sid").is_none_or(|own: Sid| own != sid && own != id.sid());
             if id.number() != NOBODY && map.computed_sid(id.number()).is_some_and(is_other) {
                 return Err(taken(id.number(), account.to_string()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a change after which an account of the catalog and one of the domain have one id.
+    /// A catalog that has such a pair already can still be changed.
+    pub fn check_shared_ids(&self) -> Result<(), Refusal> {
+        let record = self.single(Kind::Idmap);
+        if record.has_defaults() {
+            return Ok(());
+        }
+        let accounts = |kind| if self.changes_id_map() { self.all(kind) } else { self.written(kind).cloned().collect() };
+        let accounts = [accounts(Kind::User), accounts(Kind::Group)].concat();
+        if accounts.iter().all(|account| personal_ids(account).next().is_none()) {
+            return Ok(());
+        }
+        let mut map = map_of(&record).map_err(conflict)?;
+        map.add_copies(self.all(Kind::DirectoryIds).iter().flat_map(|copies| items(copies, "ids")));
+        let (before, sid_map) = (LazyCell::new(|| id_map(&self.base)), LazyCell::new(|| super::sid_map(&self.base)));
+        for account in &accounts {
+            for (id, other) in personal_ids(account).filter_map(|id| Some((id, map.sid(id)?))) {
+                // A SID map says that the account has moved into the domain.
+                let is_same_account =
+                    |own: Sid| own == other || own == id.sid() || sid_map.get(&other).is_some_and(|old| old.contains(&own));
+                let had_id = Record::find(&self.base, account.kind, &account.name)
+                    .is_some_and(|old| personal_ids(&old).any(|old| old == id));
+                let existed_before = had_id && before.as_ref().is_ok_and(|before| before.sid(id).as_ref() == Some(&other));
+                if !existed_before && !account.parsed("sid").is_some_and(is_same_account) {
+                    return Err(Refusal::Conflict(format!(
+                        "{account} and {other} of the domain would both have the id {}, and so each other's files: choose an id that \
+                         tenure idmap show does not cover",
+                        id.number()
+                    )));
+                }
             }
         }
         Ok(())

@@ -3,7 +3,7 @@
 use lease::limits::{ADDRESSES_MAX, SHARES_MAX};
 use lease::{CatalogKey, case};
 
-use super::{Refusal, nearest, quoted};
+use super::{Refusal, key, nearest, quoted};
 
 /// A kind of record. The table stores its number, so that must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,6 +75,8 @@ pub enum Type {
     /// Users and groups.
     Names,
     Networks,
+    /// Networks with the options of an NFS export.
+    Exports,
     Hosts,
     /// The lines of a SID map.
     SidPairs,
@@ -92,7 +94,8 @@ pub enum Type {
 
 impl Type {
     pub fn is_list(self) -> bool {
-        matches!(self, Type::Names | Type::Networks | Type::Hosts | Type::Choices(_) | Type::Patterns) || self.is_table()
+        matches!(self, Type::Names | Type::Networks | Type::Exports | Type::Hosts | Type::Choices(_) | Type::Patterns)
+            || self.is_table()
     }
 
     /// True for a list whose items have several words, and which may be as long as a domain is large.
@@ -105,75 +108,6 @@ impl Type {
     }
 }
 
-/// A record keeps this flag even if it is `true`. A missing key means something else: the flag is
-/// then off on a continuously available share, and below rule level 22.
-pub(super) const EARLY_ANSWERS: &str = "early_answers";
-const OFF: Type = Type::Flag(false);
-
-const OF_SHARE: &[(&str, Type)] = &[
-    ("id", Type::Id),
-    ("path", Type::Path),
-    ("comment", Type::Text),
-    ("browseable", Type::Flag(true)),
-    ("allow", Type::Names),
-    ("read", Type::Names),
-    ("deny", Type::Names),
-    ("write", Type::Names),
-    ("deny_write", Type::Names),
-    ("hosts", Type::Networks),
-    ("nfs", Type::Networks),
-    ("nfs_root_squash", Type::Flag(true)),
-    ("nfs_delegations", Type::Flag(true)),
-    ("permissions", Type::Choice(&["unix", "windows"])),
-    ("admins", Type::Names),
-    ("force_user", Type::Text),
-    ("force_group", Type::Text),
-    ("guest_only", OFF),
-    ("acl_attribute", Type::Attribute),
-    ("create_mask", Type::Mode),
-    ("directory_mask", Type::Mode),
-    ("force_create_mode", Type::Mode),
-    ("force_directory_mode", Type::Mode),
-    ("inherit_acls", OFF),
-    ("inherit_permissions", OFF),
-    ("lists_only", OFF),
-    ("show_dot_files", OFF),
-    ("homes", Type::Choice(&["own", "all"])),
-    ("make_folders", OFF),
-    ("recycle", Type::Age),
-    ("recycle_except", Type::Patterns),
-    ("hide_unreadable", OFF),
-    ("veto", Type::Patterns),
-    ("delete_vetoed", OFF),
-    ("samba_formats", Type::Choices(&["fork_file", "netatalk", "native_names"])),
-    ("snapshots", Type::Text),
-    ("snapshot_every", Type::Interval),
-    ("snapshot_keep", Type::Count),
-    ("size", Type::Capacity),
-    ("max_iops", Type::Id),
-    ("max_bandwidth", Type::Capacity),
-    ("time_machine", OFF),
-    ("mac_modes", OFF),
-    ("mac_streams", Type::Flag(true)),
-    ("anonymous", OFF),
-    ("read_only", OFF),
-    ("encrypt", OFF),
-    ("prefer_encryption", OFF),
-    ("audit", OFF),
-    ("follow_symlinks", OFF),
-    ("hide_if_denied", OFF),
-    ("early_answers", Type::Flag(true)),
-    ("continuously_available", OFF),
-    ("scale_out", OFF),
-    ("force_level2_oplock", OFF),
-    ("restrict_exclusive_opens", OFF),
-    ("force_shared_delete", OFF),
-    ("stages_share_epoch", OFF),
-    ("break_timeout", Type::Time),
-    ("persistent_lease_break_timeout", Type::Time),
-    ("persistent_oplock_break_timeout", Type::Time),
-    ("durable_timeout", Type::Time),
-];
 const OF_USER: &[(&str, Type)] = &[
     ("sid", Type::Sid),
     ("uid", Type::UnixId),
@@ -186,12 +120,12 @@ const OF_USER: &[(&str, Type)] = &[
 const OF_GROUP: &[(&str, Type)] = &[("sid", Type::Sid), ("gid", Type::UnixId), ("members", Type::Names)];
 const OF_ADDRESS: &[(&str, Type)] = &[("interface", Type::Interface)];
 const OF_SERVER: &[(&str, Type)] =
-    &[("encrypt", OFF), ("prefer_encryption", OFF), ("min_dialect", Type::Dialect), ("unknown_users_as_guests", OFF)];
+    &[key::ENCRYPT.item(), key::PREFER_ENCRYPTION.item(), ("min_dialect", Type::Dialect), key::UNKNOWN_USERS_AS_GUESTS.item()];
 const OF_DOMAIN: &[(&str, Type)] = &[
     ("keytab", Type::Keytab),
     ("controllers", Type::Hosts),
-    ("winbind", OFF),
-    ("ntlm", Type::Flag(true)),
+    key::WINBIND.item(),
+    key::NTLM.item(),
     ("administrators", Type::Names),
     ("sid_map", Type::SidPairs),
     ("password_every", Type::Interval),
@@ -267,7 +201,7 @@ impl Kind {
     /// The keys that operators set.
     pub fn keys(self) -> &'static [(&'static str, Type)] {
         match self {
-            Kind::Share => OF_SHARE,
+            Kind::Share => key::OF_SHARE,
             Kind::User => OF_USER,
             Kind::Group => OF_GROUP,
             Kind::Address => OF_ADDRESS,

@@ -8,18 +8,19 @@ use lease::ShareId;
 use smb::ShareSpec;
 use smb::files::Name;
 
-use super::keys::EARLY_ANSWERS;
+use super::key::{self, Key};
 use super::{Draft, Kind, Record, Refusal};
 
 /// The keys that a volume has only once.
-const OF_VOLUME: [&str; 5] = ["permissions", "acl_attribute", "follow_symlinks", "scale_out", "show_dot_files"];
+const OF_VOLUME: [&Key; 5] =
+    [key::PERMISSIONS, key::ACL_ATTRIBUTE, key::FOLLOW_SYMLINKS.key(), key::SCALE_OUT.key(), key::SHOW_DOT_FILES.key()];
 
 /// The part of a share's path that is the same for all users.
 pub fn folder_of(share: &Record) -> Option<PathBuf> {
     let is_fixed = |name: &&std::ffi::OsStr| !name.to_str().is_some_and(|name| name.contains("%U") || name.contains("%D"));
     // A share of an older version may have such a name in its path, and keeps it.
-    let path = Path::new(share.text("path")?);
-    Some(if share.flag("literal_path") { path.to_owned() } else { path.iter().take_while(is_fixed).collect() })
+    let path = Path::new(share.text(key::PATH)?);
+    Some(if share.flag(key::LITERAL_PATH) { path.to_owned() } else { path.iter().take_while(is_fixed).collect() })
 }
 
 /// Sets the folder of the volume, and the names from there to the folder that clients see.
@@ -27,7 +28,7 @@ pub(super) fn place(share: &Record, spec: &mut ShareSpec) {
     if let [id, folder] = share.list("inside") {
         (spec.inside, spec.config.path) = (id.parse().ok().map(ShareId::new), folder.into());
     }
-    let below = Path::new(share.text("path").unwrap_or_default()).iter().skip(spec.path.iter().count());
+    let below = Path::new(share.text(key::PATH).unwrap_or_default()).iter().skip(spec.path.iter().count());
     spec.top = below.map(|name| name.to_string_lossy().into_owned()).collect();
 }
 
@@ -37,11 +38,11 @@ impl Draft {
         let mut shares: Vec<(PathBuf, Record)> =
             self.all(Kind::Share).into_iter().filter_map(|share| Some((folder_of(&share)?, share))).collect();
         let before = |share: &Record| {
-            Record::find(&self.base, Kind::Share, &share.name).filter(|old| old.text("path") == share.text("path"))
+            Record::find(&self.base, Kind::Share, &share.name).filter(|old| old.text(key::PATH) == share.text(key::PATH))
         };
         // Of several with one folder, the share that has the volume keeps it.
         let has_volume = |share: &Record| before(share).is_some_and(|old| old.text("inside").is_none());
-        shares.sort_by_cached_key(|(folder, share)| (folder.clone(), !has_volume(share), share.parsed::<u64>("id")));
+        shares.sort_by_cached_key(|(folder, share)| (folder.clone(), !has_volume(share), share.parsed::<u64>(key::ID)));
         let (mut outer, mut changed) = (None::<&(PathBuf, Record)>, Vec::new());
         for pair @ (folder, share) in &shares {
             let around = outer.filter(|(outer, _)| folder.starts_with(outer));
@@ -49,7 +50,7 @@ impl Draft {
             let mut inside = Vec::new();
             if let Some((top, around)) = around {
                 check_inside(share, folder.strip_prefix(top).unwrap_or(folder), around)?;
-                inside = vec![around.text("id").unwrap_or_default().to_owned(), top.display().to_string()];
+                inside = vec![around.text(key::ID).unwrap_or_default().to_owned(), top.display().to_string()];
             }
             if before(share).is_some_and(|old| old.list("inside") != inside) {
                 return Err(Refusal::Conflict(format!(
@@ -72,7 +73,7 @@ impl Draft {
 fn check_inside(share: &Record, below: &Path, outer: &Record) -> Result<(), Refusal> {
     // Below rule level 22, all shares of a volume have to agree on early answers. Only an explicit
     // `true` switches them on there.
-    let early_conflict = (share.demands_early_answers() != outer.demands_early_answers()).then_some(EARLY_ANSWERS);
+    let early_conflict = (share.demands_early_answers() != outer.demands_early_answers()).then_some(key::EARLY_ANSWERS.key());
     if let Some(key) = OF_VOLUME.into_iter().find(|key| share.list(key) != outer.list(key)).or(early_conflict) {
         return Err(Refusal::Conflict(format!("{share} lies in the folder of {outer}, so both need the same {key}")));
     }

@@ -5,47 +5,48 @@ use smb::files::Pattern;
 use smb::{Homes, Permissions, Recycling, ShareSpec, Token};
 
 use super::accounts::{group_sids, unix_id};
+use super::key::{self, Key};
 use super::{Draft, Kind, Record, Refusal, quoted, values};
 
 /// The keys that do nothing without Unix permissions.
-const OF_UNIX: [&str; 13] = [
-    "guest_only",
-    "acl_attribute",
-    "admins",
-    "force_user",
-    "force_group",
-    "create_mask",
-    "directory_mask",
-    "force_create_mode",
-    "force_directory_mode",
-    "inherit_acls",
-    "inherit_permissions",
-    "lists_only",
-    "show_dot_files",
+const OF_UNIX: [&Key; 13] = [
+    key::GUEST_ONLY.key(),
+    key::ACL_ATTRIBUTE,
+    key::ADMINS,
+    key::FORCE_USER,
+    key::FORCE_GROUP,
+    key::CREATE_MASK,
+    key::DIRECTORY_MASK,
+    key::FORCE_CREATE_MODE,
+    key::FORCE_DIRECTORY_MODE,
+    key::INHERIT_ACLS.key(),
+    key::INHERIT_PERMISSIONS.key(),
+    key::LISTS_ONLY.key(),
+    key::SHOW_DOT_FILES.key(),
 ];
 
 /// The name of the forced group, and true if a `+` before it forces it only on its members.
 fn forced_group(share: &Record) -> Option<(&str, bool)> {
-    share.text("force_group").map(|name| (name.trim_start_matches(['+', '@']), name.starts_with('+')))
+    share.text(key::FORCE_GROUP).map(|name| (name.trim_start_matches(['+', '@']), name.starts_with('+')))
 }
 
 impl Draft {
     /// Refuses keys that would be ignored.
     pub(super) fn check_permissions(&self, share: &Record) -> Result<(), Refusal> {
-        if let Some(key) = OF_UNIX.iter().find(|key| share.text(key).is_some() && share.text("permissions") != Some("unix")) {
+        if let Some(key) = OF_UNIX.iter().find(|key| share.text(key).is_some() && share.text(key::PERMISSIONS) != Some("unix")) {
             return Err(Refusal::Invalid(format!("{share} has the key {key}, which counts only with permissions=unix")));
         }
-        let is_personal = share.text("path").is_some_and(|path| path.contains("%U"));
-        if let Some(key) = ["homes", "make_folders"].into_iter().find(|key| share.text(key).is_some() && !is_personal) {
+        let is_personal = share.text(key::PATH).is_some_and(|path| path.contains("%U"));
+        if let Some(key) = [key::HOMES, key::MAKE_FOLDERS.key()].into_iter().find(|key| share.text(key).is_some() && !is_personal) {
             return Err(Refusal::Invalid(format!("{share} has the key {key}, so its path needs %U, as in /srv/homes/%U")));
         }
-        if share.text("recycle_except").is_some() && share.text("recycle").is_none() {
+        if share.text(key::RECYCLE_EXCEPT).is_some() && share.text(key::RECYCLE).is_none() {
             return Err(Refusal::Invalid(format!(
                 "{share} has the key recycle_except, which counts only with a key such as recycle=30d"
             )));
         }
         for (kind, name, id) in
-            [(Kind::User, share.text("force_user"), "uid"), (Kind::Group, forced_group(share).map(|(name, _)| name), "gid")]
+            [(Kind::User, share.text(key::FORCE_USER), "uid"), (Kind::Group, forced_group(share).map(|(name, _)| name), "gid")]
         {
             if let Some(name) = name.filter(|name| self.get(kind, name).as_ref().and_then(unix_id).is_none()) {
                 return Err(Refusal::Conflict(format!(
@@ -62,24 +63,24 @@ impl Draft {
 /// Gives the SMB server's settings these keys, except for the lists of users.
 pub(super) fn read(share: &Record, catalog: &Catalog, spec: &mut ShareSpec) {
     spec.permissions =
-        share.text("permissions").map(|which| if which == "unix" { Permissions::Unix } else { Permissions::Windows });
-    spec.homes = share.text("homes").map(|which| if which == "all" { Homes::All } else { Homes::Own });
-    (spec.hide_unreadable, spec.delete_vetoed) = (share.flag("hide_unreadable"), share.flag("delete_vetoed"));
-    let patterns = |key| share.list(key).iter().filter_map(|pattern| Pattern::parse(pattern).ok()).collect();
-    spec.veto = patterns("veto");
-    spec.recycle = share.text("recycle").map(|age| {
+        share.text(key::PERMISSIONS).map(|which| if which == "unix" { Permissions::Unix } else { Permissions::Windows });
+    spec.homes = share.text(key::HOMES).map(|which| if which == "all" { Homes::All } else { Homes::Own });
+    (spec.hide_unreadable, spec.delete_vetoed) = (share.flag(key::HIDE_UNREADABLE), share.flag(key::DELETE_VETOED));
+    let patterns = |key: &Key| share.list(key).iter().filter_map(|pattern| Pattern::parse(pattern).ok()).collect();
+    spec.veto = patterns(key::VETO);
+    spec.recycle = share.text(key::RECYCLE).map(|age| {
         let mut recycling = Recycling::default();
-        (recycling.age, recycling.except) = (values::age_of(age), patterns("recycle_except"));
+        (recycling.age, recycling.except) = (values::age_of(age), patterns(key::RECYCLE_EXCEPT));
         recycling
     });
-    (spec.make_folders, spec.acl_attribute) = (share.flag("make_folders"), share.text("acl_attribute").map(str::to_owned));
-    spec.unix.guest_only = share.flag("guest_only");
-    let (unix, mode) = (&mut spec.unix, |key, default| share.text(key).and_then(values::mode).unwrap_or(default));
-    unix.file_mode = (mode("create_mask", unix.file_mode.0), mode("force_create_mode", 0));
-    unix.folder_mode = (mode("directory_mask", unix.folder_mode.0), mode("force_directory_mode", 0));
-    (unix.inherit_acls, unix.inherit_mode) = (share.flag("inherit_acls"), share.flag("inherit_permissions"));
-    (unix.lists_only, unix.show_dot_files) = (share.flag("lists_only"), share.flag("show_dot_files"));
-    if let Some(name) = share.text("force_user") {
+    (spec.make_folders, spec.acl_attribute) = (share.flag(key::MAKE_FOLDERS), share.text(key::ACL_ATTRIBUTE).map(str::to_owned));
+    spec.unix.guest_only = share.flag(key::GUEST_ONLY);
+    let (unix, mode) = (&mut spec.unix, |key: &Key, default| share.text(key).and_then(values::mode).unwrap_or(default));
+    unix.file_mode = (mode(key::CREATE_MASK, unix.file_mode.0), mode(key::FORCE_CREATE_MODE, 0));
+    unix.folder_mode = (mode(key::DIRECTORY_MASK, unix.folder_mode.0), mode(key::FORCE_DIRECTORY_MODE, 0));
+    (unix.inherit_acls, unix.inherit_mode) = (share.flag(key::INHERIT_ACLS), share.flag(key::INHERIT_PERMISSIONS));
+    (unix.lists_only, unix.show_dot_files) = (share.flag(key::LISTS_ONLY), share.flag(key::SHOW_DOT_FILES));
+    if let Some(name) = share.text(key::FORCE_USER) {
         let token = Record::find(catalog, Kind::User, name)
             .and_then(|user| Some(Token::of_user(user.parsed("sid")?, &group_sids(catalog, &user))));
         unix.force_user = token.filter(|token| token.uid().is_some());

@@ -6,7 +6,7 @@ use lease::{Catalog, CatalogKey};
 use prost::Message as _;
 use rpc::proto::v1 as pb;
 
-use super::keys::EARLY_ANSWERS;
+use super::key::{CONTINUOUSLY_AVAILABLE, EARLY_ANSWERS, Flag};
 use super::{Kind, Type, quoted};
 
 /// A record with checked values in their usual spelling. It lacks the keys that have their default, except for `early_answers`.
@@ -103,11 +103,9 @@ impl Record {
         self.text(key)?.parse().ok()
     }
 
-    pub fn flag(&self, key: &str) -> bool {
-        self.parsed(key).unwrap_or_else(|| match key {
-            EARLY_ANSWERS => !self.flag("continuously_available"),
-            _ => self.kind.keys().contains(&(key, Type::Flag(true))),
-        })
+    pub fn flag(&self, flag: &Flag) -> bool {
+        let default = || if flag == EARLY_ANSWERS { !self.flag(CONTINUOUSLY_AVAILABLE) } else { flag.of_type == Type::Flag(true) };
+        self.parsed(flag).unwrap_or_else(default)
     }
 
     /// True if an operator has switched a share's early answers on, whatever the default.

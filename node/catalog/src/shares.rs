@@ -7,18 +7,27 @@ use lease::{Catalog, ShareId, ShareSettings, VolumeId, case};
 use smb::pool::PoolAddress;
 use smb::{DIALECT_NAMES, ServerRules, ShareConfig, ShareSpec, Sid};
 
-use super::keys::EARLY_ANSWERS;
+use super::key::{self, Key};
 use super::nesting::{folder_of, place};
-use super::{Capacity, Draft, Kind, Period, Record, Refusal, quoted, values};
+use super::{Capacity, Draft, Kind, Period, Record, Refusal, exports, quoted, values};
 
 /// The keys that name users and groups.
-pub(super) const LISTS: [&str; 6] = ["allow", "read", "deny", "write", "deny_write", "admins"];
+pub(super) const LISTS: [&Key; 6] = [key::ALLOW, key::READ, key::DENY, key::WRITE, key::DENY_WRITE, key::ADMINS];
 /// The first id that the cluster picks. Operators count the shares in their files from 1.
 const FIRST_ID: u64 = 1001;
 
 /// The SID that a node has looked up for a name which is not in the catalog. The key `resolved` has them as `NAME=SID`, so that no logon needs a domain controller.
 pub(super) fn resolved<'a>(share: &'a Record, name: &str) -> Option<&'a String> {
     share.list("resolved").iter().find(|pair| pair.rsplit_once('=').is_some_and(|(known, _)| case::same(known, name)))
+}
+
+fn resolved_sid<'a>(record: &'a Record, name: &str) -> Option<&'a str> {
+    Some(resolved(record, name)?.rsplit_once('=')?.1)
+}
+
+/// True if a name in the share's lists means somebody else than this account of that name.
+pub(super) fn names_somebody_else(share: &Record, account: &Record) -> bool {
+    resolved_sid(share, &account.name).is_some_and(|sid| Some(sid) != account.text("sid"))
 }
 
 fn listed(share: &Record) -> impl Iterator<Item = &String> {
@@ -46,11 +55,13 @@ impl Draft {
     pub fn resolve(&mut self, found: &BTreeMap<String, Sid>) -> Result<(), Refusal> {
         for mut share in self.written(Kind::Share).cloned().collect::<Vec<_>>() {
             let mut pairs = BTreeSet::new();
-            for name in listed(&share).filter(|name| self.is_foreign(name)) {
+            // A name keeps the SID that it has got, even beside a namesake in the catalog.
+            let has_namesake = |name: &str| self.account(name).is_some_and(|account| names_somebody_else(&share, &account));
+            for name in listed(&share).filter(|name| self.is_foreign(name) || has_namesake(name)) {
                 let pair = resolved(&share, name).cloned().or_else(|| Some(format!("{name}={}", found.get(name)?)));
                 pairs.insert(pair.ok_or_else(|| {
                     Refusal::Conflict(format!(
-                        "{share}: neither the catalog nor the domain has a user or group {}. Add it first, or write a name of the domain as \
+                        "{share}: neither the catalog nor the domain has a user or group {}, or several have that name. Add it, or write a name of the domain as \
                          EXAMPLE\\staff, or a SID",
                         quoted(name)
                     ))
@@ -62,17 +73,38 @@ impl Draft {
         self.resolve_administrators(found)
     }
 
+    /// Refuses a new account or SID whose name already means somebody else in a share or among the administrators.
+    pub(super) fn check_namesakes(&self) -> Result<(), Refusal> {
+        if self.written(Kind::User).chain(self.written(Kind::Group)).next().is_none() {
+            return Ok(());
+        }
+        for record in self.all_with(Kind::Share, "resolved").into_iter().chain(self.get(Kind::Domain, "")) {
+            let accounts = listed(&record).chain(record.list("administrators")).filter_map(|name| self.account(name));
+            let mut new = accounts.filter(|account| {
+                Record::find(&self.base, account.kind, &account.name).is_none_or(|old| old.text("sid") != account.text("sid"))
+            });
+            if let Some(account) = new.find(|account| names_somebody_else(&record, account)) {
+                let (name, sid) = (&account.name, resolved_sid(&record, &account.name).unwrap_or_default());
+                return Err(Refusal::Conflict(format!(
+                    "{record} uses the name of {account} for {sid}, so it would be ambiguous: choose another name, or first write \
+                     that SID or EXAMPLE\\{name} there"
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// The ids of the shares that the change alters or removes.
     pub fn replaced_shares(&self) -> Vec<u64> {
         let differs = |share: &Record| self.edits.get(&share.place()).is_some_and(|(_, after)| after.as_ref() != Some(share));
-        Record::all(&self.base, Kind::Share).filter(differs).filter_map(|share| share.parsed("id")).collect()
+        Record::all(&self.base, Kind::Share).filter(differs).filter_map(|share| share.parsed(key::ID)).collect()
     }
 
     /// Gives new shares their ids, and checks that no two shares have an id, a name or a file in common.
     pub(super) fn check_shares(&mut self, file_shares: &[Record]) -> Result<(), Refusal> {
         let all: Vec<Record> = self.all(Kind::Share).into_iter().chain(file_shares.iter().cloned()).collect();
         let mut ids = BTreeMap::new();
-        for (id, share) in all.iter().filter_map(|share| Some((share.parsed::<u64>("id")?, share))) {
+        for (id, share) in all.iter().filter_map(|share| Some((share.parsed::<u64>(key::ID)?, share))) {
             if let Some(other) = ids.insert(id, share) {
                 return Err(Refusal::Conflict(format!("{share} and {other} have the same id {id}")));
             }
@@ -87,7 +119,7 @@ impl Draft {
                 )));
             }
         }
-        if let [one, other, ..] = &all.iter().filter(|share| share.text("homes").is_some()).collect::<Vec<_>>()[..] {
+        if let [one, other, ..] = &all.iter().filter(|share| share.text(key::HOMES).is_some()).collect::<Vec<_>>()[..] {
             return Err(Refusal::Conflict(format!(
                 "{one} and {other} both have the key homes, but a user's name can lead to only one share"
             )));
@@ -95,20 +127,20 @@ impl Draft {
         let mut written: Vec<Record> = self.written(Kind::Share).cloned().collect();
         written.sort_by(|one, other| one.name.cmp(&other.name));
         for share in written {
-            if share.demands_early_answers() && share.flag("continuously_available") {
+            if share.demands_early_answers() && share.flag(key::CONTINUOUSLY_AVAILABLE) {
                 return Err(Refusal::Invalid(format!(
                     "{share} has both early_answers and continuously_available, but a persistent handle always waits for the log"
                 )));
             }
             self.check_permissions(&share)?;
             check_nfs(&share)?;
-            if share.text("id").is_none() {
+            if share.text(key::ID).is_none() {
                 let cluster = self.single(Kind::Cluster);
                 let id = (cluster.parsed("next_share").unwrap_or(FIRST_ID)..u64::MAX)
                     .find(|id| !ids.contains_key(id))
                     .unwrap_or_default();
                 self.put(cluster.with("next_share", id + 1));
-                self.put(share.with("id", id));
+                self.put(share.with(key::ID, id));
             }
         }
         self.nest_shares()?;
@@ -118,23 +150,27 @@ impl Draft {
 
 /// A key of a share or of the server that nodes below a rule level would ignore, with that level.
 pub fn needed_level(record: &Record) -> Option<(&'static str, u32)> {
-    let among = |keys: &[&'static str], level| keys.iter().find(|key| record.text(key).is_some()).map(|key| (*key, level));
-    among(&["recycle", "make_folders", "guest_only", "acl_attribute", "prefer_encryption"], lease::QUOTAS_SINCE)
-        .or_else(|| among(&["max_iops", "max_bandwidth"], super::GUARDS_SINCE))
-        .or_else(|| Some((super::snapshots::needs_macs_level(record)?, lease::MACS_SINCE)))
+    let of_keys = key::ALL.iter().filter(|key| key.since > 0 && record.text(key).is_some()).map(|key| (key.name, key.since));
+    let has_lists =
+        record.text(key::NFS).is_some() && [key::ALLOW, key::READ, key::DENY].iter().any(|key| record.text(key).is_some());
+    let has_options = record.list(key::NFS).iter().any(|item| exports::network_of(item) != item);
+    let of_nfs = [("nfs beside allow, read or deny", has_lists), ("nfs with options", has_options)];
+    let of_nfs = of_nfs.into_iter().filter_map(|(what, is_used)| is_used.then_some((what, lease::EXPORT_RULES_SINCE)));
+    of_keys.chain(of_nfs).max_by_key(|(_, level)| *level)
 }
 
 /// Refuses the key `nfs` beside one that NFS could not keep.
 fn check_nfs(share: &Record) -> Result<(), Refusal> {
-    let is_personal =
-        share.text("literal_path").is_none() && share.text("path").is_some_and(|path| path.contains("%U") || path.contains("%D"));
-    let list = ["allow", "read", "deny"].into_iter().find(|key| share.text(key).is_some());
-    let why = match list {
-        _ if share.text("nfs").is_none() => return Ok(()),
-        Some(key) => format!("{key}, but an NFS client can claim any user"),
-        None if share.flag("encrypt") => "encrypt, but NFS does not encrypt".to_owned(),
-        None if is_personal => "a path with %U or %D, but an NFS mount serves all users of its machine".to_owned(),
-        None => return Ok(()),
+    let is_personal = share.text(key::LITERAL_PATH).is_none()
+        && share.text(key::PATH).is_some_and(|path| path.contains("%U") || path.contains("%D"));
+    let mut seen = BTreeSet::new();
+    if let Some(twice) = share.list(key::NFS).iter().map(|item| exports::network_of(item)).find(|network| !seen.insert(*network)) {
+        return Err(Refusal::Invalid(format!("{share}: nfs has {twice} twice: write it once, as in {twice}(ro,no_root_squash)")));
+    }
+    let why = match share.text(key::NFS) {
+        Some(_) if share.flag(key::ENCRYPT) => "encrypt, but NFS does not encrypt",
+        Some(_) if is_personal => "a path with %U or %D, but an NFS mount serves all users of its machine",
+        Some(_) | None => return Ok(()),
     };
     Err(Refusal::Invalid(format!("{share} has the key nfs beside {why}: remove one of the two")))
 }
@@ -147,67 +183,73 @@ pub fn overlap<T: Copy>(mut paths: Vec<(&Path, T)>) -> Option<(T, T)> {
 
 /// The keys that the lease rules use.
 pub(super) fn lease_settings(share: &Record) -> Option<(ShareId, ShareSettings)> {
-    let time = |key| share.parsed(key).map(|Period(time)| time);
+    let time = |key: &Key| share.parsed(key).map(|Period(time)| time);
     let settings = ShareSettings {
-        force_level2_oplock: share.flag("force_level2_oplock"),
-        restrict_exclusive_opens: share.flag("restrict_exclusive_opens"),
-        force_shared_delete: share.flag("force_shared_delete"),
-        continuously_available: share.flag("continuously_available"),
-        scale_out: share.flag("scale_out"),
-        stages_share_epoch: share.flag("stages_share_epoch"),
-        break_timeout: time("break_timeout"),
-        persistent_lease_break_timeout: time("persistent_lease_break_timeout"),
-        persistent_oplock_break_timeout: time("persistent_oplock_break_timeout"),
-        durable_timeout: time("durable_timeout"),
+        force_level2_oplock: share.flag(key::FORCE_LEVEL2_OPLOCK),
+        restrict_exclusive_opens: share.flag(key::RESTRICT_EXCLUSIVE_OPENS),
+        force_shared_delete: share.flag(key::FORCE_SHARED_DELETE),
+        continuously_available: share.flag(key::CONTINUOUSLY_AVAILABLE),
+        scale_out: share.flag(key::SCALE_OUT),
+        stages_share_epoch: share.flag(key::STAGES_SHARE_EPOCH),
+        break_timeout: time(key::BREAK_TIMEOUT),
+        persistent_lease_break_timeout: time(key::PERSISTENT_LEASE_BREAK_TIMEOUT),
+        persistent_oplock_break_timeout: time(key::PERSISTENT_OPLOCK_BREAK_TIMEOUT),
+        durable_timeout: time(key::DURABLE_TIMEOUT),
     };
-    Some((ShareId::new(share.parsed("id")?), settings))
+    Some((ShareId::new(share.parsed(key::ID)?), settings))
 }
 
 /// The settings for the SMB server. None for a share without a path, which only other SMB servers serve.
 pub fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
-    let id = share.parsed("id")?;
+    let id = share.parsed(key::ID)?;
     let mut spec = ShareSpec::from(ShareConfig {
         name: share.name.clone(),
         path: folder_of(share)?,
         volume: VolumeId::new(share.parsed("inside").unwrap_or(id)),
         share: ShareId::new(id),
-        anonymous: share.flag("anonymous"),
-        read_only: share.flag("read_only"),
-        follow_symlinks: share.flag("follow_symlinks"),
-        hide_if_denied: share.flag("hide_if_denied"),
+        anonymous: share.flag(key::ANONYMOUS),
+        read_only: share.flag(key::READ_ONLY),
+        follow_symlinks: share.flag(key::FOLLOW_SYMLINKS),
+        hide_if_denied: share.flag(key::HIDE_IF_DENIED),
         early_answers: share.demands_early_answers(),
-        continuously_available: share.flag("continuously_available"),
-        scale_out: share.flag("scale_out"),
+        continuously_available: share.flag(key::CONTINUOUSLY_AVAILABLE),
+        scale_out: share.flag(key::SCALE_OUT),
     });
     let sid = |name: &String| -> Option<Sid> {
         let account = [Kind::User, Kind::Group].into_iter().find_map(|kind| Record::find(catalog, kind, name));
         let of_catalog = account.and_then(|account| account.parsed("sid"));
-        resolved(share, name).and_then(|pair| pair.rsplit_once('=')?.1.parse().ok()).or(of_catalog).or_else(|| name.parse().ok())
+        resolved_sid(share, name).and_then(|sid| sid.parse().ok()).or(of_catalog).or_else(|| name.parse().ok())
     };
-    let sids = |key| share.list(key).iter().filter_map(sid).collect::<Vec<Sid>>();
-    (spec.allow, spec.read, spec.deny) = (share.text("allow").map(|_| sids("allow")), sids("read"), sids("deny"));
+    let sids = |key: &Key| share.list(key).iter().filter_map(sid).collect::<Vec<Sid>>();
+    (spec.allow, spec.read, spec.deny) = (share.text(key::ALLOW).map(|_| sids(key::ALLOW)), sids(key::READ), sids(key::DENY));
     (spec.write, spec.deny_write, spec.unix.admins) =
-        (share.text("write").map(|_| sids("write")), sids("deny_write"), sids("admins"));
+        (share.text(key::WRITE).map(|_| sids(key::WRITE)), sids(key::DENY_WRITE), sids(key::ADMINS));
     super::permissions::read(share, catalog, &mut spec);
     place(share, &mut spec);
     super::snapshots::read(share, catalog, &mut spec);
-    spec.early_by_default = share.flag(EARLY_ANSWERS) && !spec.early_answers;
-    spec.prefer_encryption = share.flag("prefer_encryption");
-    spec.hosts = share.list("hosts").iter().filter_map(|network| network.parse().ok()).collect();
-    spec.nfs = share.list("nfs").iter().filter_map(|network| network.parse().ok()).collect();
-    (spec.max_iops, spec.max_bandwidth) = (share.parsed("max_iops"), share.parsed("max_bandwidth").map(|Capacity(bytes)| bytes));
+    spec.early_by_default = share.flag(key::EARLY_ANSWERS) && !spec.early_answers;
+    spec.prefer_encryption = share.flag(key::PREFER_ENCRYPTION);
+    spec.hosts = share.list(key::HOSTS).iter().filter_map(|network| network.parse().ok()).collect();
+    spec.nfs_options = share.list(key::NFS).iter().filter_map(|item| exports::parse(item)).collect();
+    spec.nfs = spec.nfs_options.keys().copied().collect();
+    (spec.max_iops, spec.max_bandwidth) =
+        (share.parsed(key::MAX_IOPS), share.parsed(key::MAX_BANDWIDTH).map(|Capacity(bytes)| bytes));
     let foreign = |pair: &String| pair.rsplit_once('=').and_then(|(name, sid)| Some((name.to_owned(), sid.parse().ok()?)));
     spec.foreign_names = share.list("resolved").iter().filter_map(foreign).collect();
-    spec.nfs_root_squash = share.flag("nfs_root_squash");
-    spec.nfs_delegations = share.flag("nfs_delegations");
-    (spec.encrypt, spec.audit, spec.browseable) = (share.flag("encrypt"), share.flag("audit"), share.flag("browseable"));
-    share.text("comment").unwrap_or_default().clone_into(&mut spec.comment);
-    let flags = ["force_level2_oplock", "restrict_exclusive_opens", "force_shared_delete", "stages_share_epoch"];
-    let times = ["break_timeout", "persistent_lease_break_timeout", "persistent_oplock_break_timeout", "durable_timeout"];
-    let time = |key| share.parsed(key).map_or_else(|| "the default".to_owned(), |Period(time)| format!("{time:?}"));
-    spec.further_settings =
-        flags.map(|key| (key, share.flag(key).to_string())).into_iter().chain(times.map(|key| (key, time(key)))).collect();
-    spec.further_settings.extend(share.text("permissions").map(|which| ("permissions", which.to_owned())));
+    spec.nfs_root_squash = share.flag(key::NFS_ROOT_SQUASH);
+    spec.nfs_delegations = share.flag(key::NFS_DELEGATIONS);
+    (spec.encrypt, spec.audit, spec.browseable) = (share.flag(key::ENCRYPT), share.flag(key::AUDIT), share.flag(key::BROWSEABLE));
+    share.text(key::COMMENT).unwrap_or_default().clone_into(&mut spec.comment);
+    let flags = [key::FORCE_LEVEL2_OPLOCK, key::RESTRICT_EXCLUSIVE_OPENS, key::FORCE_SHARED_DELETE, key::STAGES_SHARE_EPOCH];
+    let times =
+        [key::BREAK_TIMEOUT, key::PERSISTENT_LEASE_BREAK_TIMEOUT, key::PERSISTENT_OPLOCK_BREAK_TIMEOUT, key::DURABLE_TIMEOUT];
+    let time = |key: &Key| share.parsed(key).map_or_else(|| "the default".to_owned(), |Period(time)| format!("{time:?}"));
+    spec.further_settings = flags
+        .map(|key| (key.name, share.flag(key).to_string()))
+        .into_iter()
+        .chain(times.map(|key| (key.name, time(key))))
+        .collect();
+    spec.further_settings.extend(share.text(key::PERMISSIONS).map(|which| (key::PERMISSIONS.name, which.to_owned())));
     Some(spec)
 }
 
@@ -219,7 +261,7 @@ pub fn address_of(record: &Record) -> Option<PoolAddress> {
 
 pub fn server_rules(catalog: &Catalog) -> ServerRules {
     let (server, mut rules) = (Record::single(catalog, Kind::Server), ServerRules::default());
-    (rules.encrypt, rules.prefer_encryption) = (server.flag("encrypt"), server.flag("prefer_encryption"));
+    (rules.encrypt, rules.prefer_encryption) = (server.flag(key::ENCRYPT), server.flag(key::PREFER_ENCRYPTION));
     rules.min_dialect =
         DIALECT_NAMES.iter().find(|(_, name)| Some(*name) == server.text("min_dialect")).map_or(0, |(dialect, _)| dialect.0);
     rules

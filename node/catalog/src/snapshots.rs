@@ -6,10 +6,11 @@ use std::time::Duration;
 use smb::ShareSpec;
 use smb::files::SnapshotFolder;
 
+use super::key::{self, Key};
 use super::{Capacity, Draft, Kind, Period, Record, Refusal, folder_of, quoted};
 
 /// Only the share that has the volume can have these keys.
-const OF_VOLUME: [&str; 3] = ["snapshots", "snapshot_every", "snapshot_keep"];
+const OF_VOLUME: [&Key; 3] = [key::SNAPSHOTS, key::SNAPSHOT_EVERY, key::SNAPSHOT_KEEP];
 
 /// The schedule of a share's snapshots.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,13 +21,13 @@ pub struct Schedule {
 
 impl Schedule {
     pub fn of(share: &Record) -> Option<Schedule> {
-        Some(Schedule { every: share.parsed::<Period>("snapshot_every")?.0, keep: share.parsed("snapshot_keep")? })
+        Some(Schedule { every: share.parsed::<Period>(key::SNAPSHOT_EVERY)?.0, keep: share.parsed(key::SNAPSHOT_KEEP)? })
     }
 }
 
 /// The share's folder of snapshots, if it names one.
 pub fn snapshot_folder(share: &Record) -> Option<Result<SnapshotFolder, &'static str>> {
-    Some(SnapshotFolder::parse(share.text("snapshots")?, &folder_of(share)?))
+    Some(SnapshotFolder::parse(share.text(key::SNAPSHOTS)?, &folder_of(share)?))
 }
 
 /// True if the snapshots, whose folder is at `path`, lie in a share or have it in them.
@@ -34,18 +35,13 @@ pub fn meets(folder: &SnapshotFolder, path: &Path, share: &Path) -> bool {
     path.starts_with(share) || share.strip_prefix(path).is_ok_and(|below| folder.has(below))
 }
 
-/// A key of the share that nodes below [`lease::MACS_SINCE`] would ignore.
-pub(super) fn needs_macs_level(share: &Record) -> Option<&'static str> {
-    OF_VOLUME.into_iter().chain(["size", "time_machine", "mac_modes", "mac_streams"]).find(|key| share.text(key).is_some())
-}
-
 pub(super) fn read(share: &Record, catalog: &lease::Catalog, spec: &mut ShareSpec) {
-    let schedule = Schedule::of(share).and_then(|_| Record::find(catalog, Kind::Schedule, share.text("id")?));
+    let schedule = Schedule::of(share).and_then(|_| Record::find(catalog, Kind::Schedule, share.text(key::ID)?));
     spec.schedule_problem = schedule.and_then(|schedule| schedule.text("problem").map(str::to_owned));
     spec.snapshots = snapshot_folder(share).and_then(Result::ok);
-    spec.size = share.parsed("size").map(|Capacity(bytes)| bytes);
+    spec.size = share.parsed(key::SIZE).map(|Capacity(bytes)| bytes);
     (spec.time_machine, spec.mac_modes, spec.mac_streams) =
-        (share.flag("time_machine"), share.flag("mac_modes"), share.flag("mac_streams"));
+        (share.flag(key::TIME_MACHINE), share.flag(key::MAC_MODES), share.flag(key::MAC_STREAMS));
 }
 
 impl Draft {
@@ -64,12 +60,12 @@ impl Draft {
                     quoted(outer)
                 )));
             }
-            if share.text("snapshot_every").is_some() != share.text("snapshot_keep").is_some() {
+            if share.text(key::SNAPSHOT_EVERY).is_some() != share.text(key::SNAPSHOT_KEEP).is_some() {
                 return Err(Refusal::Invalid(format!(
                     "{share} needs both keys of a schedule, as in snapshot_every=1h snapshot_keep=48"
                 )));
             }
-            let text = share.text("snapshots").unwrap_or_default();
+            let text = share.text(key::SNAPSHOTS).unwrap_or_default();
             let wrong = |example| Refusal::Invalid(format!("{share}: snapshots cannot be {}: write {example}", quoted(text)));
             let Some(folder) = snapshot_folder(share).transpose().map_err(wrong)? else { continue };
             if let Some((_, other)) =

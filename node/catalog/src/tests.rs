@@ -9,7 +9,10 @@ use rand::seq::IndexedRandom as _;
 use rpc::proto::v1 as pb;
 use smb::auth::{Directory as _, Users};
 
-use super::{Accounts, Draft, Kind, Record, Refusal, Type, differences, document, share_spec};
+use super::{Accounts, Draft, Kind, Record, Refusal, Type, differences, document, key, share_spec};
+
+/// The SID of the only user of the domain, whose name is `stranger`.
+const STRANGER: &str = "S-1-5-21-1-2-3-1104";
 
 /// Reads `KEY=VALUE`.
 fn setting(word: &str) -> pb::CatalogSetting {
@@ -31,7 +34,8 @@ impl Table {
         let mut draft = Draft::new(self.0.catalog().clone());
         edit(&mut draft)
             .and_then(|()| draft.check(&[]))
-            .and_then(|()| draft.resolve(&BTreeMap::new()))
+            .and_then(|()| draft.resolve(&BTreeMap::from([("stranger".to_owned(), STRANGER.parse().unwrap())])))
+            .and_then(|()| draft.check_shared_ids())
             .map_err(|refusal| refusal.to_string())?;
         let count = differences(&draft).1;
         for order in draft.into_change(rand::random()).into_iter().flat_map(|change| change.into_orders().unwrap()) {
@@ -160,7 +164,7 @@ fn early_answers_are_the_default_unless_a_share_is_strict_or_continuously_availa
         let record = Record::find(table.0.catalog(), Kind::Share, name).unwrap();
         let spec = share_spec(&record, table.0.catalog()).unwrap();
         assert_eq!((spec.early_by_default, spec.early_answers), (name == "default", name == "early"), "{name}");
-        assert_eq!(record.flag("early_answers"), matches!(name, "default" | "early"), "{name}");
+        assert_eq!(record.flag(key::EARLY_ANSWERS), matches!(name, "default" | "early"), "{name}");
     }
     assert!(table.run("share add inner path=/srv/d/e").unwrap_err().contains("the same early_answers"));
 }
@@ -275,4 +279,50 @@ fn the_manual_has_one_row_for_each_key_of_a_share_with_the_default_of_each_flag(
     documented.sort_unstable();
     known.sort_unstable();
     assert_eq!(documented, known);
+}
+
+#[test]
+fn a_name_of_the_domain_keeps_its_meaning_beside_a_namesake() {
+    let mut table = Table::after(&["share add a path=/srv/a deny=stranger"]);
+    for command in ["user add Stranger", "group add stranger"] {
+        assert!(table.run(command).unwrap_err().contains("ambiguous"));
+    }
+    // An older version has accepted the namesake.
+    let mut draft = Draft::new(table.0.catalog().clone());
+    draft.put(Record::new(Kind::User, "stranger").with("sid", "S-1-5-21-7-8-9-1000"));
+    draft.into_change(1).unwrap().into_orders().unwrap().iter().for_each(|order| drop(table.0.apply_order(order)));
+    for command in ["share set a comment=x", "user set stranger uid=5", "user remove stranger"] {
+        table.run(command).unwrap();
+        let share = Record::find(table.0.catalog(), Kind::Share, "a").unwrap();
+        assert_eq!(share_spec(&share, table.0.catalog()).unwrap().deny, [STRANGER.parse().unwrap()], "{command}");
+    }
+}
+
+#[test]
+fn no_account_gets_an_id_of_the_domain_in_either_order() {
+    let mut table = Table::after(&["user add scanner uid=4000", "group add staff"]);
+    let map = |uid| format!("[idmap]\nschemes = ['S-1-5-21-1-2-3 rid 100000-999999']\ntable = ['UID {uid} S-1-5-21-4-5-6-1000']");
+    assert!(table.apply(&map(4000)).unwrap_err().contains("both have the id 4000"));
+    table.apply(&map(3000)).unwrap();
+    for command in
+        ["user set scanner uid=101104", "user add b uid=3000", "group set staff gid=100513", "user add c groups=S-1-22-1-3000"]
+    {
+        assert!(table.run(command).unwrap_err().contains("both have the id"), "{command}");
+    }
+    table.run(&format!("user add moved uid=101104 gid=100513 sid={STRANGER}")).unwrap();
+}
+
+#[test]
+fn an_exported_network_takes_the_options_of_etc_exports() {
+    let mut table =
+        Table::after(&["share add a path=/srv/a nfs=10.0.0.0/8(RO,sync,no_subtree_check),10.0.0.5(rw,no_root_squash);fd00::/8"]);
+    assert_eq!(table.list(Kind::Share, "a", "nfs"), ["10.0.0.0/8(ro)", "10.0.0.5/32(no_root_squash)", "fd00::/8"]);
+    table.run("share set a nfs-=10.0.0.5 nfs+=10.0.0.0/8(anonuid=7,all_squash)").unwrap();
+    assert_eq!(table.list(Kind::Share, "a", "nfs"), ["fd00::/8", "10.0.0.0/8(all_squash,anonuid=7)"]);
+    assert_eq!(table.apply(&table.export(false)), Ok(0));
+    let share = Record::find(table.0.catalog(), Kind::Share, "a").unwrap();
+    assert_eq!(super::needed_level(&share), Some(("nfs with options", lease::EXPORT_RULES_SINCE)));
+    for wrong in ["10.0.0.0/8(sec=krb5)", "10.0.0.0/8(ro", "(ro)", "10.0.0.0/8,10.0.0.0/8(ro)"] {
+        assert!(table.run(&format!("share set a nfs={wrong}")).unwrap_err().contains("(ro,no_root_squash)"), "{wrong}");
+    }
 }

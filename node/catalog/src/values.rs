@@ -17,7 +17,7 @@ use smb::files::Pattern;
 use smb::pool::PoolAddress;
 use smb::{DIALECT_NAMES, ShareConfig, Sid};
 
-use super::{Capacity, Kind, Period, Record, Type, quoted, truth};
+use super::{Capacity, Kind, Period, Record, Type, exports, key, quoted, truth};
 
 /// The items of one list, and of a SID map or a table of ids.
 pub(super) const LIST_ITEMS_MAX: usize = 1024;
@@ -94,7 +94,7 @@ pub(super) fn read((key, of_type): (&str, Type), written: &[String]) -> Result<V
     };
     let items = written
         .iter()
-        .flat_map(|text| text.split(separates))
+        .flat_map(|text| if of_type == Type::Exports { exports::split(text, separates) } else { text.split(separates).collect() })
         .map(|item| item.trim().trim_matches('"'))
         .filter(|item| !item.is_empty());
     let (mut seen, mut values) = (BTreeSet::new(), Vec::new());
@@ -108,8 +108,7 @@ pub(super) fn read((key, of_type): (&str, Type), written: &[String]) -> Result<V
 }
 
 fn equals_unset(key: &str, of_type: Type, value: &str) -> bool {
-    key != super::keys::EARLY_ANSWERS
-        && value.parse().is_ok_and(|flag| of_type == Type::Flag(flag) || of_type == Type::Age && !flag)
+    key != key::EARLY_ANSWERS.name && value.parse().is_ok_and(|flag| of_type == Type::Flag(flag) || of_type == Type::Age && !flag)
 }
 
 /// One value, or one item of a list. The error follows the key in a sentence, and shows no secret.
@@ -168,6 +167,7 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
         Type::Networks => network(text)
             .map(|network| network.to_string())
             .ok_or_else(|| wrong("addresses or networks, such as 10.0.0.0/24; host names do not work")),
+        Type::Exports => exports::spelled(text).map_err(wrong),
         Type::Hosts => is_host_name(text).then(|| text.to_owned()).ok_or_else(|| wrong("DNS names, such as dc1.example.net")),
         Type::SidPairs | Type::Schemes | Type::Slots | Type::FixedIds => table_item(of_type, text).map_err(wrong),
         Type::Hash => {

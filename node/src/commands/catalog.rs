@@ -218,3 +218,15 @@ pub(super) fn read(path: &Path) -> Result<Vec<u8>, Failure> {
         _ => Ok(bytes),
     }
 }
+
+/// The setting that replaces a table with the lines of a file. A file without any is what a failed
+/// export leaves, so it is refused.
+pub(super) fn table_setting(key: &str, lines: &[String], file: &Path) -> Result<CatalogSetting, Failure> {
+    if lines.is_empty() {
+        return Err(Failure::Usage(format!(
+            "{} has no entry. To remove all entries, write {key}=. Nothing was changed",
+            file.display()
+        )));
+    }
+    Ok(CatalogSetting { key: key.to_owned(), values: vec![lines.join("\n")] })
+}

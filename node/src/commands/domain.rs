@@ -15,7 +15,7 @@ use tenure_domain::{Locator, Wanted};
 use tenure_sdk::Admin;
 
 pub(super) use self::join::take_step;
-use super::catalog::{CHANGE_WITHIN, Changing, read, read_text, set, setting};
+use super::catalog::{CHANGE_WITHIN, Changing, read, read_text, set, setting, table_setting};
 use super::doctor::{Diagnosis, Finding, Verdict};
 use super::remote::{Remote, cluster};
 use crate::config::{Config, Overrides};
@@ -165,7 +165,7 @@ async fn set_domain(DomainSet { keytab, sid_map, mut settings, how }: DomainSet)
             if pair.written.contains([',', ';']) { pair.old.to_string() } else { pair.written.clone() }
         };
         let lines: Vec<String> = pairs.iter().map(|pair| format!("{}={}", old(pair), pair.new)).collect();
-        settings.insert(0, CatalogSetting { key: "sid_map".to_owned(), values: vec![lines.join("\n")] });
+        settings.insert(0, table_setting("sid_map", &lines, &path)?);
     }
     if let Some(path) = keytab {
         settings.push(CatalogSetting { key: "keytab".to_owned(), values: vec![BASE64_STANDARD.encode(read(&path)?)] });

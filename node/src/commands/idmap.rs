@@ -9,7 +9,7 @@ use serde::Serialize;
 use smb::domain::idmap::FixedId;
 use tenure_catalog::{Kind, quoted};
 
-use super::catalog::{CHANGE_WITHIN, Changing, read_text, records, remove, set, setting};
+use super::catalog::{CHANGE_WITHIN, Changing, read_text, records, remove, set, setting, table_setting};
 use super::remote::{Remote, cluster};
 use crate::exit::Failure;
 use crate::output::{Report, print, table};
@@ -82,7 +82,7 @@ pub(crate) async fn run(verb: Idmap) -> Result<(), Failure> {
                 let entries = entries(&read_text(&path)?)
                     .map_err(|why| Failure::Usage(format!("{}: {why}. Nothing was changed", path.display())))?;
                 // The settings after it can add to it.
-                settings.insert(0, CatalogSetting { key: "table".to_owned(), values: vec![entries.join("\n")] });
+                settings.insert(0, table_setting("table", &entries, &path)?);
             }
             set(Kind::Idmap, "", settings, &how).await
         }

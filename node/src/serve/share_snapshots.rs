@@ -11,7 +11,7 @@ use chrono::Utc;
 use futures::future::join_all;
 use rpc::proto::v1 as pb;
 use smb::{LateClient, Snapshotting};
-use tenure_catalog::{Kind, Record, Schedule, folder_of, meets, quoted, snapshot_folder};
+use tenure_catalog::{Kind, Record, Schedule, folder_of, key, meets, quoted, snapshot_folder};
 use tenure_sdk::AdminError;
 use tonic::Status;
 
@@ -76,14 +76,15 @@ impl CatalogNode {
     /// The shares of the catalog and of the node's file.
     async fn all_shares(&self) -> Result<Vec<Record>, Status> {
         let catalog = self.newest().await?;
-        let of_file = if Record::single(&catalog, Kind::Cluster).flag("files_imported") { Vec::new() } else { self.file_shares() };
+        let of_file =
+            if Record::single(&catalog, Kind::Cluster).flag(key::FILES_IMPORTED) { Vec::new() } else { self.file_shares() };
         Ok(Record::all(&catalog, Kind::Share).chain(of_file).collect())
     }
 
     /// Carries out `TakeSnapshot`. A share inside another gets a snapshot of the outer one, which has its streams.
     pub(super) async fn take_snapshot(&self, name: &str) -> Result<pb::TakeSnapshotResponse, Status> {
         let share = self.all_shares().await?.into_iter().find(|share| lease::case::same(&share.name, name.trim()));
-        let id = share.and_then(|share| share.parsed("inside").or(share.parsed("id")));
+        let id = share.and_then(|share| share.parsed("inside").or(share.parsed(key::ID)));
         let share =
             id.ok_or_else(|| Status::not_found(format!("there is no share {}: tenure share list shows them", quoted(name))))?;
         self.take_anywhere(pb::TakeOwnSnapshotRequest { share, interval: 0 }).await
@@ -108,7 +109,7 @@ impl CatalogNode {
     /// Carries out `TakeOwnSnapshot`. None if this node does not serve the share.
     pub(super) async fn take_own(&self, request: pb::TakeOwnSnapshotRequest) -> Result<Option<pb::TakeSnapshotResponse>, Status> {
         let Some(served) = self.front.as_ref().and_then(|front| front.shares.snapshotting(request.share)) else { return Ok(None) };
-        let Some(share) = self.all_shares().await?.into_iter().find(|share| share.parsed("id") == Some(request.share)) else {
+        let Some(share) = self.all_shares().await?.into_iter().find(|share| share.parsed(key::ID) == Some(request.share)) else {
             return Ok(None);
         };
         let lock = Arc::clone(self.snapshotting.lock().entry(request.share).or_default());

@@ -238,12 +238,12 @@ impl Tls {
 
     /// Takes a connection, whose other end proves who it is. That of a newcomer is answered here, and then counts as aborted.
     pub async fn accept(&self, stream: TcpStream) -> io::Result<(Connection, Vec<Role>)> {
-        self.accept_and_judge(stream).await.map(|(connection, roles)| (connection, roles.unwrap_or_default()))
+        self.accept_and_judge(stream).await.map(|judged| (judged.connection, judged.roles.unwrap_or_default()))
     }
 
     /// Accepts a TLS connection. A revoked certificate gets no roles, and its connection lasts only until the node has told the caller so.
     #[doc(hidden)]
-    pub async fn accept_and_judge(&self, stream: TcpStream) -> io::Result<(Connection, Option<Vec<Role>>)> {
+    pub async fn accept_and_judge(&self, stream: TcpStream) -> io::Result<Judged> {
         let own = self.now();
         let begun = LazyConfigAcceptor::new(rustls::server::Acceptor::default(), stream).await?;
         let is_newcomer = begun.client_hello().alpn().is_some_and(|mut names| names.any(|name| name == newcomer::PROTOCOL));
@@ -253,8 +253,22 @@ impl Tls {
         }
         let stream = begun.into_stream(Arc::clone(&own.server)).await?;
         let peer = own.peer(stream.get_ref().1.peer_certificates());
-        Ok(policy::judge(Box::new(stream), peer, self.policy.subscribe()))
+        let key = peer.key.clone();
+        let (connection, roles) = policy::judge(Box::new(stream), peer, self.policy.subscribe());
+        Ok(Judged { connection, roles, key })
     }
+}
+
+/// An accepted connection.
+#[doc(hidden)]
+#[expect(missing_debug_implementations, reason = "a connection has none")]
+pub struct Judged {
+    /// The connection.
+    pub connection: Connection,
+    /// None if the certificate is revoked.
+    pub roles: Option<Vec<Role>>,
+    /// See [`Peer::key`].
+    pub key: Vec<u8>,
 }
 
 /// True if `host:port` is on this machine's loopback interface, where plain text reaches no network.

@@ -18,6 +18,7 @@ use tonic::transport::server::Connected;
 use super::tally::Tally;
 use crate::tls::{Caller, Tls};
 use tenure_sdk::Connection;
+use tenure_sdk::tls::Judged;
 
 /// How long to wait after `accept` failed: out of file descriptors, most likely, and trying again at once would only spin.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -97,12 +98,14 @@ fn prepare(stream: &TcpStream) -> io::Result<()> {
 async fn introduce(tls: Option<Tls>, stream: TcpStream, address: SocketAddr) -> Option<(Connection, Caller)> {
     let Some(tls) = tls else { return Some((Box::new(stream), Caller { address: Some(address), roles: None })) };
     let refused = match tokio::time::timeout(HANDSHAKE_WITHIN, tls.accept_and_judge(stream)).await {
-        Ok(Ok((_, Some(roles)))) if roles.is_empty() => {
+        Ok(Ok(Judged { roles: Some(roles), .. })) if roles.is_empty() => {
             "the peer's certificate names no role in this cluster, or none that its authority may give".to_owned()
         }
         // Each call with a revoked certificate is refused, and so its holder learns why.
-        Ok(Ok((connection, roles))) => {
-            return Some((connection, Caller { address: Some(address), roles: Some(roles.unwrap_or_default().into()) }));
+        Ok(Ok(Judged { connection, roles, key })) => {
+            let roles = roles.unwrap_or_default().into();
+            super::operator_keys::note(&roles, key);
+            return Some((connection, Caller { address: Some(address), roles: Some(roles) }));
         }
         // The node has refused nothing. A peer that stops or gives up does this, and so does a check of the port.
         Ok(Err(error)) if matches!(error.kind(), UnexpectedEof | ConnectionReset | ConnectionAborted | BrokenPipe) => {

@@ -15,6 +15,9 @@ use crate::auth::kerberos::Member;
 use crate::auth::{USER_NAME_CHARS_MAX, upper};
 use crate::{Accounts, Sid};
 
+#[cfg(test)]
+mod tests;
+
 /// How long the node does not ask the directory about an account again.
 const FRESH_FOR: Duration = Duration::from_secs(60);
 /// How long a lookup waits for the directory, and how long the node leaves it alone after a failure.
@@ -131,6 +134,32 @@ impl Cache {
         for query in queries {
             self.add(self.get(query).filter(|_| matches!(query, Query::Sid(_))).as_ref(), vec![(*query).clone()]);
         }
+    }
+
+    /// Notes the directory's answer: accounts, each with its userPrincipalName.
+    ///
+    /// Whoever may edit a user can choose that name freely. So it counts only if it was asked for,
+    /// and never in place of another account's own name.
+    fn note_found(&mut self, realm: &str, queries: &[&Query], found: &[(Named, Option<String>)]) {
+        self.note_asked(queries);
+        for (named, _) in found {
+            let implied = named.queries(&[realm]).into_iter().filter(|query| queries.contains(&query));
+            self.add(Some(named), implied.chain(named.queries(&[""])).collect());
+        }
+        let mut ambiguous = Vec::new();
+        for (named, principal) in found {
+            let has_suffix = |query: &Query| matches!(query, Query::Name { domain, .. } if domain.contains('.'));
+            let Some(query) =
+                principal.as_deref().map(Query::of_name).filter(|query| has_suffix(query) && queries.contains(&query))
+            else {
+                continue;
+            };
+            match self.get(&query) {
+                Some(other) if other.sid != named.sid => ambiguous.push(query),
+                Some(_) | None => self.add(Some(named), vec![query]),
+            }
+        }
+        self.add(None, ambiguous);
     }
 
     /// Takes the domain's name and SID from one of its accounts, unless they are known.
@@ -318,16 +347,8 @@ impl Domain {
     async fn ask_controller(&self, host: &str, queries: &[&Query]) -> Result<(), String> {
         let found =
             Controller::new(&self.realm(), host)?.log_on(&self.keytab()).await?.look_up(&self.identity().0, queries).await?;
-        let (realm, mut cache) = (self.realm(), self.cache());
-        cache.note_asked(queries);
-        for (named, _) in &found {
-            let implied = named.queries(&[&realm]).into_iter().filter(|query| queries.contains(&query));
-            cache.add(Some(named), implied.chain(named.queries(&[""])).collect());
-        }
-        // One account's userPrincipalName goes before another's name with the realm.
-        for (named, principal) in &found {
-            cache.add(Some(named), principal.as_deref().map(Query::of_name).into_iter().collect());
-        }
+        let realm = self.realm();
+        self.cache().note_found(&realm, queries, &found);
         Ok(())
     }
 }

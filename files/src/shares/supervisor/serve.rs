@@ -5,7 +5,7 @@ use std::sync::Arc;
 use storage::Storage;
 use tokio::sync::Semaphore;
 
-use super::{Folder, LOOK_EVERY, State, Supervisor, in_turn};
+use super::{Folder, LOOK_EVERY, Relation, State, Supervisor, claim, in_turn};
 use crate::share::Share;
 
 impl Supervisor<'_> {
@@ -20,12 +20,29 @@ impl Supervisor<'_> {
         suspension.borrow().count
     }
 
+    /// Opens a share whose folder has passed all checks, unless another cluster has it.
+    pub(super) async fn begin_serving(
+        &mut self,
+        folder: Folder,
+        relations: &[(&str, Relation)],
+    ) -> storage::Result<Option<(Folder, Arc<Share>)>> {
+        if !self.claim(&folder).await? {
+            return Ok(None);
+        }
+        let share = self.open(&folder).await?;
+        tracing::info!(target: "smb_service::shares::supervisor", share = self.slot.config().name, file_system = folder.describe(), "the share is served");
+        self.report(folder.state(&share, relations, self.space(&folder).await));
+        Ok(Some((folder, share)))
+    }
+
     /// The share is withdrawn when this returns.
     pub(super) async fn serve(&mut self, mut folder: Folder, share: &Arc<Share>, suspensions: u64, turns: &Semaphore) {
         let (is_remote, mut suspension) = (folder.abilities.remote, self.shares.fencing.suspension.subscribe());
         if is_remote {
             self.shares.fencing.calls.add_volume(share.volume.id(), share.volume.threads().clone());
         }
+        let (shares, slot, own) = (self.shares, self.slot, self.claimant.clone().filter(|_| !folder.abilities.read_only));
+        let taken = async { Some(claim::until_taken(shares, slot, &share.volume, own?, turns).await) };
         let check = async {
             loop {
                 *self.slot.storage.lock() = Some(folder.abilities.declared.storage.clone());
@@ -37,6 +54,7 @@ impl Supervisor<'_> {
         };
         let problems = tokio::select! {
             problems = check => problems,
+            Some(rival) = taken => vec![self.rival.insert(rival).problem()],
             Ok(cause) = async { suspension.wait_for(|now| now.count != suspensions).await.map(|now| now.cause()) }, if is_remote => vec![cause],
         };
         self.report(State { problems, ..State::default() });

@@ -39,8 +39,10 @@ impl Acl {
 
     /// The mode that says the same. None if the ACL names users or groups.
     pub(crate) fn as_mode(&self) -> Option<u32> {
-        let [(AclTag::Owner, owner), (AclTag::OwningGroup, group), (AclTag::Other, other)] = self.0[..] else { return None };
-        Some(owner << 6 | group << 3 | other)
+        let is_named = |tag: AclTag| matches!(tag, AclTag::User(_) | AclTag::Group(_)) && tag != AclTag::WITHHELD;
+        let group = self.get(AclTag::OwningGroup)? & self.get(AclTag::Mask).unwrap_or(7);
+        let mode = self.get(AclTag::Owner)? << 6 | group << 3 | self.get(AclTag::Other)?;
+        self.0.iter().all(|(tag, _)| !is_named(*tag)).then_some(mode)
     }
 
     /// None if an entry is unknown.
@@ -66,6 +68,11 @@ impl Acl {
 }
 
 impl AclTag {
+    /// Marks the bits about which a stored ACL alone decides (docs/modes.md). No account has this
+    /// gid. Only a file's owner can set a POSIX ACL, whereas each writer can set `user.*` attributes.
+    #[doc(hidden)]
+    pub const WITHHELD: AclTag = AclTag::Group(u32::MAX - 2);
+
     fn parts(self) -> (u16, u32) {
         match self {
             AclTag::Owner => (0x01, NO_ID),

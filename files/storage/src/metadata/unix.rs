@@ -273,7 +273,7 @@ impl Handle {
         }
         if let Some(mode) = change
             .mode
-            .filter(|mode| change.acls.is_none() && (change.is_exact || mode | special != u32::from(before.stx_mode) & 0o7777))
+            .filter(|mode| change.is_exact || change.acls.is_none() && mode | special != u32::from(before.stx_mode) & 0o7777)
         {
             set_mode(mode)?;
         }
@@ -283,6 +283,12 @@ impl Handle {
         let rights = UnixRights::of_host(&self.file, &identity::synced_facts(&self.file)?, &xattr::Names::of(&self.file)?)?;
         self.set_first_descriptor(&change.descriptor)?;
         xattr::set(&self.file, STAMP_XATTR, &ntacl::hash_of(&rights))
+    }
+
+    /// Cancels the stored ACL, as a chmod on the host does.
+    pub(crate) fn cancel_descriptor(&self) -> Result<()> {
+        xattr::set(&self.file, STAMP_XATTR, &ntacl::hash_of(&UnixRights::default()))
+            .map(|()| self.volume.forget_attributes(self.id))
     }
 
     /// Clears the bits that a write by an ordinary user clears. The kernel leaves them to a node that runs as root.

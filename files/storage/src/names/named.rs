@@ -54,6 +54,13 @@ pub(crate) fn permitted(permit: Permit<'_>) -> Result<()> {
 }
 
 impl ChangedFolders {
+    /// The folders of two changes.
+    #[must_use]
+    pub fn and(mut self, other: ChangedFolders) -> ChangedFolders {
+        self.0.extend(other.0);
+        self
+    }
+
     pub(crate) fn of(folders: &[&Directory]) -> ChangedFolders {
         let mut folders = folders.to_vec();
         folders.dedup_by_key(|folder| folder.id);

@@ -3,9 +3,10 @@
 //! A file goes at its last close, which may be another user's, on another node, or after a crash. So the node that gets the request marks the file
 //! with the bin of the user who has asked. The node that would unlink the file reads that mark.
 
+mod folders;
+
 use std::time::Duration;
 
-use super::create::NewFile;
 use super::directory::Directory;
 use super::entries::path_of;
 use super::listing::LISTING_NAMES_MAX;
@@ -16,11 +17,10 @@ use super::rename::Relocation;
 use super::window::{Window, WindowBuilder};
 use crate::cache::budget::Reservation;
 use crate::error::{Error, Result};
-use crate::handle::Handle;
-use crate::metadata::attributes::Attributes;
+use crate::handle::{Handle, Location};
 use crate::metadata::extra::Extra;
 use crate::metadata::stat::{Kind, time_of};
-use crate::metadata::unix::{UnixChange, UnixRights};
+use crate::metadata::unix::UnixRights;
 use crate::metadata::{identity, xattr};
 use crate::sys::{FileType, Statx};
 use crate::volume::Volume;
@@ -30,6 +30,8 @@ use crate::volume::Volume;
 pub const BIN_GROUP: [u8; 16] = [1, 2, 0, 0, 0, 0, 0, 9, 1, 0, 0, 0, 2, 0, 0, 0];
 /// The path of the bin in the volume.
 const MARK_XATTR: &str = "user.tenure.bin";
+/// The name that a file had before its client gave it a [temporary one](is_deletion_name).
+const FORMER_NAME_XATTR: &str = "user.tenure.former";
 /// A bin keeps this many files of one name under small numbers. Further ones get random numbers, so that a deletion takes few lookups.
 const COUNTED_MAX: u32 = 20;
 /// How often a move is tried while other nodes change the bin.
@@ -46,6 +48,30 @@ pub fn numbered(name: &Name, number: u32) -> Result<Name> {
     let ending = format!(" ({number}){extension}");
     let fitting = (0..=NAME_BYTES_MAX - ending.len()).rev().find_map(|end| stem.get(..end)).unwrap_or_default();
     Name::file(&[fitting, &ending].concat())
+}
+
+/// True for a name that a client gives a file which is deleted while one of its programs has it
+/// open. The client deletes that name at the last close.
+#[doc(hidden)]
+pub fn is_deletion_name(name: &Name) -> bool {
+    let is_number = |rest: &str| rest.len() >= 4 && rest.chars().all(|c| c.is_ascii_hexdigit() || c == '.');
+    let text = name.as_str();
+    text.starts_with(".smbdelete") || [".nfs", ".__smb"].iter().any(|start| text.strip_prefix(start).is_some_and(is_number))
+}
+
+/// How a file gets into a bin.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub struct ToBin<'a> {
+    /// The bin.
+    pub bin: &'a Handle,
+    /// The name that the file has.
+    pub from: &'a Link,
+    /// The permissions of the folders above the file. Their copies in the bin get the same, so that
+    /// a restored folder works as before.
+    pub folders: &'a [Vec<u8>],
+    /// The file keeps its name too, until a rename replaces it in one step.
+    pub as_link: bool,
 }
 
 /// The names that a file or folder may get in a bin, in the order of preference.
@@ -111,16 +137,32 @@ impl Handle {
         }
     }
 
-    /// Moves the file from this name into a bin, below the names of its folders. Also returns its path there.
+    /// Notes the name under which the file is to appear in a bin.
     #[doc(hidden)]
-    pub fn move_to_bin(&self, from: &Link, bin: &Handle, permit: Permit<'_>) -> Result<(ChangedFolders, SmbPath)> {
+    pub fn note_former_name(&self, name: &Name) -> Result<()> {
+        xattr::set(&self.file, FORMER_NAME_XATTR, name.host_bytes())
+    }
+
+    /// The name by which the user knows a file that is deleted under `name`.
+    #[doc(hidden)]
+    pub fn name_for_bin(&self, name: &Name) -> Result<Name> {
+        let former = if is_deletion_name(name) { xattr::get(&self.file, FORMER_NAME_XATTR)? } else { None };
+        Ok(former.and_then(|bytes| Name::exact(&bytes).ok()).unwrap_or_else(|| name.clone()))
+    }
+
+    /// Puts the file into a bin, below the names of its folders. Also returns its name there.
+    #[doc(hidden)]
+    pub fn move_to_bin(&self, how: ToBin<'_>, permit: Permit<'_>) -> Result<(ChangedFolders, Link)> {
+        let ToBin { bin, from, .. } = how;
         let top = bin.path().parent().and_then(|bins| bins.parent()).unwrap_or_default();
         let below = from.path.parent().and_then(|folder| folder.seen_from(top.names())).unwrap_or_default();
-        let (mut folders, name) = (below.names(), from.path.file_name().ok_or(Error::AccessDenied)?);
+        let (mut folders, name) = (below.names(), self.name_for_bin(from.path.file_name().ok_or(Error::AccessDenied)?)?);
+        let relocate = if how.as_link { Volume::link_exactly } else { Volume::rename_exactly };
         for _ in 0..TRIES_MAX {
-            let moved = bin.free_place(folders, name).and_then(|to| {
+            let permissions = &how.folders[how.folders.len().saturating_sub(folders.len())..];
+            let moved = bin.free_place(folders, permissions, &name).and_then(|to| {
                 let planned = Relocation { from: from.clone(), to, replaces: None, posix: false };
-                Ok((self.volume.rename_exactly(Named::File(self), &planned, permit)?, planned.to.path))
+                Ok((relocate(&self.volume, Named::File(self), &planned, permit)?, planned.to))
             });
             match moved {
                 // Another node has taken the name, or has removed an empty folder on the way.
@@ -132,19 +174,24 @@ impl Handle {
         Err(Error::Busy)
     }
 
+    /// Notes that a replaced file has only its link in a bin left, so that no NFS handle starts a search.
+    #[doc(hidden)]
+    pub fn note_kept_as(&self, link: &Link) {
+        let place = Location { parent: link.folder, names: link.path.names().to_vec() };
+        self.inode.inspect(|inode| self.volume.note_move((self.id, self.kind), *inode, &place));
+    }
+
     /// A name that is free below these folders of this bin. It makes the folders that are missing.
-    fn free_place(&self, folders: &[Name], name: &Name) -> Result<Link> {
+    fn free_place(&self, folders: &[Name], permissions: &[Vec<u8>], name: &Name) -> Result<Link> {
         let (mut path, mut here) = (self.path(), self.as_directory()?);
-        let facts = identity::facts(&self.file)?;
-        let rights = UnixChange { uid: Some(facts.stx_uid), gid: Some(facts.stx_gid), mode: Some(0o700), ..UnixChange::default() };
-        let new = NewFile { mode: 0o700, rights };
-        for folder in folders {
+        for (folder, original) in folders.iter().zip(permissions) {
             let (name, exists) = first_usable(&here, folder, true)?;
             path = path.join(&name);
             if !exists {
-                self.volume.create_whole_folder(&path, (Attributes::default(), &new), &|parent| parent == here.id)?;
+                self.copy_folder(&here, &path, original)?;
             }
             here = here.enter(&name)?.0;
+            self.update_copy(&here, &path, original)?;
         }
         let path = path.join(&first_usable(&here, name, false)?.0);
         self.volume.check_length(&path).map(|()| Link { folder: here.id, path })

@@ -78,7 +78,7 @@ impl Custodian {
 
     /// Sends an early open to the log at once. The server can still answer its close early.
     ///
-    /// The closes of deleted files share that entry, so a run of deletions takes one entry each.
+    /// The closes of files that are already deleted go along, and need no log entry of their own.
     #[doc(hidden)]
     pub fn record_now(&mut self, open: OpenId) {
         if !self.is_unsent(open) {

@@ -3,6 +3,7 @@
 use lease::case;
 use rpc::proto::v1 as pb;
 use serde::ser::{Serialize, SerializeMap as _, Serializer};
+use tenure_catalog::key::Flag;
 use tenure_catalog::{Kind, Record, Type, document, quoted};
 use tenure_sdk::Admin;
 
@@ -39,8 +40,8 @@ impl Serialize for Shown {
         }
         // Only `group show` looks for the members.
         for (key, of_type, values) in self.keys().filter(|(key, _, values)| *key != "members" || !values.is_empty()) {
-            if let Type::Flag(_) = of_type {
-                map.serialize_entry(key, &self.record.flag(key))?;
+            if let Some(flag) = Flag::of(key, of_type) {
+                map.serialize_entry(key, &self.record.flag(&flag))?;
             } else {
                 let is_unset = values.is_empty() && !of_type.is_list();
                 map.serialize_entry(key, &(!is_unset).then(|| document::value(of_type, values)))?;
@@ -60,8 +61,7 @@ impl Report for Shown {
             .filter(|(_, more)| Type::is_table(of_type) && !more.is_empty())
         {
             Some((first, more)) => format!("{}, and {} more, which --output json shows", first.join(", "), more.len()),
-            None if matches!(of_type, Type::Flag(_)) => self.record.flag(key).to_string(),
-            None => values.join(", "),
+            None => Flag::of(key, of_type).map_or_else(|| values.join(", "), |flag| self.record.flag(&flag).to_string()),
         };
         let name = (!self.record.kind.is_single()).then(|| vec!["name".to_owned(), self.record.name.clone()]);
         let rows = self.keys().map(|(key, of_type, values)| vec![key.to_owned(), value(key, of_type, values)]);

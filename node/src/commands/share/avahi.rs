@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
-use tenure_catalog::{Kind, quoted};
+use tenure_catalog::{Kind, key, quoted};
 
 use crate::commands::catalog::records;
 use crate::commands::remote::{Remote, cluster};
@@ -38,7 +38,7 @@ impl Report for ServiceFile {
 pub(crate) async fn print(asked: &ShareAvahi) -> Result<(), Failure> {
     let all = records::read(&cluster(&asked.remote)?, Kind::Share, "").await?;
     let mut shares: Vec<String> =
-        all.into_iter().filter(|(share, _)| share.flag("time_machine")).map(|(share, _)| share.name).collect();
+        all.into_iter().filter(|(share, _)| share.flag(key::TIME_MACHINE)).map(|(share, _)| share.name).collect();
     shares.sort_unstable();
     if shares.is_empty() {
         return Err(Failure::Refused("no share is for Time Machine: run tenure share set NAME time_machine=true first".to_owned()));

@@ -10,7 +10,7 @@ use raft::Consistency;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::traffic_service_server::TrafficService;
 use smb::TrafficTotals;
-use tenure_catalog::{Kind, Record, quoted};
+use tenure_catalog::{Kind, Record, key, quoted};
 use tonic::{Request, Response, Status};
 
 use super::CatalogNode;
@@ -117,7 +117,7 @@ impl CatalogNode {
     /// One sentence for each part of the node's files that the catalog has replaced.
     fn ignored(&self) -> Vec<String> {
         let (catalog, smb) = (self.applied(), self.config.smb.as_ref());
-        let imported = Record::single(&catalog, Kind::Cluster).flag("files_imported");
+        let imported = Record::single(&catalog, Kind::Cluster).flag(key::FILES_IMPORTED);
         let mut ignored = Vec::new();
         for (what, mut records) in [("[[share]]", self.file_shares()), ("smb.addresses", self.file_addresses())] {
             records.retain(|record| imported || catalog.get(record.place()).is_some());

@@ -10,7 +10,7 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use smb::Sid;
 use smb::domain::{Query, look_up};
-use tenure_catalog::{Capacity, Draft, Kind, OWN_DOMAIN, Record, Refusal, differences, document, needed_level, quoted};
+use tenure_catalog::{Capacity, Draft, Kind, OWN_DOMAIN, Record, Refusal, differences, document, key, needed_level, quoted};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 
@@ -193,6 +193,7 @@ impl CatalogNode {
             if draft.changes_id_map() {
                 draft.check_id_map(&found, &host_ids())?;
             }
+            draft.check_shared_ids()?;
             let has_secret = draft.changed().any(|(_, after)| after.is_some_and(Record::has_secret));
             let (checked, differences) = (to_be_checked(&draft), differences(&draft));
             Ok::<_, Refusal>((draft, checked, has_secret, differences))
@@ -205,7 +206,7 @@ impl CatalogNode {
         if has_secret {
             self.require_privacy().await?;
         }
-        let shares = checked.iter().filter(|record| record.kind == Kind::Share).filter_map(|share| share.parsed("id")).collect();
+        let shares = checked.iter().filter(|record| record.kind == Kind::Share).filter_map(|share| share.parsed(key::ID)).collect();
         // An import changes nothing for the nodes.
         if !imports && !checked.is_empty() {
             warnings.extend(self.check_with_members(checked, &draft).await?);
@@ -234,6 +235,10 @@ impl CatalogNode {
             smb::Accounts { names: &front.names, users: &front.users, domain: front.domain.as_ref() }
         });
         let (names, mut found) = (Vec::from_iter(names), BTreeMap::new());
+        // A lookup takes `other.example\staff` for `staff@other.example`, which any user may have as a logon name.
+        let fits = |written: &str, found: &str| {
+            written.split_once('\\').is_none_or(|(_, name)| name.is_empty() || lease::case::same(name, found))
+        };
         // The domain is asked for so many at a time.
         for names in names.chunks(64) {
             let queries: Vec<Query> = names.iter().map(|name| Query::of_name(name)).collect();
@@ -241,7 +246,7 @@ impl CatalogNode {
                 names
                     .iter()
                     .zip(look_up(accounts, &queries, false).await)
-                    .filter_map(|(name, named)| Some((name.clone(), named?.sid))),
+                    .filter_map(|(name, named)| Some((name.clone(), named.filter(|named| fits(name, &named.name))?.sid))),
             );
         }
         found

@@ -11,7 +11,7 @@ use rpc::proto::v1 as pb;
 use rustix::fs::Access;
 use smb::auth::Users;
 use smb::files::{History, MountTable};
-use tenure_catalog::{Draft, Kind, Record, Refusal, address_of, folder_of, overlap, quoted, user_record};
+use tenure_catalog::{Draft, Kind, Record, Refusal, address_of, folder_of, key, overlap, quoted, user_record};
 use tonic::Status;
 
 use super::{CatalogNode, aside};
@@ -153,8 +153,10 @@ impl CatalogNode {
         // The drafting node has compared the paths as they are written. Symbolic links can still make two of them one folder.
         let known = self.real_paths.lock().clone();
         let others: Vec<(Record, PathBuf)> = (Record::all(&applied, Kind::Share).chain(file_shares))
-            .filter(|share| share.text("inside").is_none() && !request.replaced.contains(&share.parsed("id").unwrap_or_default()))
-            .filter_map(|share| Some((known.get(&share.parsed("id")?).cloned().or_else(|| folder_of(&share))?, share)))
+            .filter(|share| {
+                share.text("inside").is_none() && !request.replaced.contains(&share.parsed(key::ID).unwrap_or_default())
+            })
+            .filter_map(|share| Some((known.get(&share.parsed(key::ID)?).cloned().or_else(|| folder_of(&share))?, share)))
             .map(|(path, share)| (share, path))
             .collect();
         let all = folders
@@ -211,7 +213,7 @@ impl CatalogNode {
             ));
         }
         match rustix::fs::access(&real, Access::READ_OK | Access::WRITE_OK | Access::EXEC_OK) {
-            Err(rustix::io::Errno::ROFS) if record.flag("read_only") => Ok(Some(real)),
+            Err(rustix::io::Errno::ROFS) if record.flag(key::READ_ONLY) => Ok(Some(real)),
             Err(rustix::io::Errno::ROFS) => {
                 Err(format!("{} is read-only for the node: set read_only=true, or make it writable", path.display()))
             }

@@ -11,7 +11,7 @@ use rpc::Ready;
 use rpc::proto::v1 as pb;
 use smb::pool::{PoolAddress, interface_for};
 use smb::{ShareSource, ShareSpec};
-use tenure_catalog::{Accounts, Kind, Record, address_of, quoted, server_rules, share_spec};
+use tenure_catalog::{Accounts, Kind, Record, address_of, key, quoted, server_rules, share_spec};
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 
@@ -62,6 +62,12 @@ impl ShareSource for Source {
         Ok(())
     }
 
+    fn cluster(&self) -> Option<String> {
+        let config = &self.0.config;
+        let name: String = config.cluster.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '-').take(32).collect();
+        Some(format!("{name}-{}", crate::serve::cluster_id(&config.cluster, config.restore_id)))
+    }
+
     fn snapshot_folder(&self, path: &Path) -> Result<PathBuf, String> {
         self.0.allowed_snapshots(path)
     }
@@ -109,7 +115,7 @@ impl CatalogNode {
         let mut followed = self.followed.lock().await;
         let catalog = self.applied();
         let Some(front) = self.front.as_ref().filter(|_| catalog.version() > 0) else { return };
-        let imported = Record::single(&catalog, Kind::Cluster).flag("files_imported");
+        let imported = Record::single(&catalog, Kind::Cluster).flag(key::FILES_IMPORTED);
         front.pool.set_addresses(self.addresses(&catalog, imported));
         if followed.as_ref().is_some_and(|followed| followed.version() == catalog.version()) {
             return;

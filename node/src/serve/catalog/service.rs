@@ -18,7 +18,7 @@ use rpc::proto::v1::netlogon_service_server::NetlogonServiceServer;
 use rpc::proto::v1::rate_service_server::RateServiceServer;
 use rpc::proto::v1::traffic_service_server::TrafficServiceServer;
 use rpc::tls::Role;
-use tenure_catalog::{Draft, Kind, Record, document, quoted};
+use tenure_catalog::{Draft, Kind, Record, document, key, quoted};
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
@@ -51,7 +51,7 @@ impl CatalogNode {
     /// Carries out `ReadCatalog`. The first page also has the shares and addresses of the node's file, while those count.
     async fn read(&self, request: pb::ReadCatalogRequest) -> Result<pb::ReadCatalogResponse, Status> {
         let (kind, catalog) = (Kind::named(&request.kind)?, self.newest().await?);
-        let files_imported = Record::single(&catalog, Kind::Cluster).flag("files_imported");
+        let files_imported = Record::single(&catalog, Kind::Cluster).flag(key::FILES_IMPORTED);
         let mut of_files = [self.file_shares(), self.file_addresses()].concat();
         of_files.retain(|record| {
             record.kind == kind && !files_imported && request.page_token.is_empty() && catalog.get(record.place()).is_none()

@@ -11,8 +11,8 @@ use rpc::EventKind;
 use rpc::proto::v1 as pb;
 use rpc::tls::Role;
 use smb::domain::now;
-use tenure_catalog::authority::{Authority, der, pem_blocks};
-use tenure_catalog::certificates::Authorities;
+use tenure_catalog::authority::{Authority, der, id_of, pem_blocks};
+use tenure_catalog::certificates::{Authorities, TOKEN_MAKERS, revoked_name};
 use tenure_catalog::{Draft, Kind, Record};
 use tonic::{Code, Status};
 
@@ -58,6 +58,8 @@ impl CatalogNode {
     /// Carries out `CreateToken`.
     pub(in crate::serve) async fn create_token(&self) -> Result<pb::CreateTokenResponse, Status> {
         self.found().await?;
+        let makers = |key: Vec<u8>| vec![revoked_name(&id_of(&key)), Role::Node(self.config.node).to_string()];
+        let makers = &rpc::operator_key(&rpc::caller()).map(makers).unwrap_or_default();
         let prepare = |mut draft: Draft| async move {
             let authorities = self.authorities(draft.base()).ok_or_else(|| {
                 Status::failed_precondition(
@@ -74,7 +76,9 @@ impl CatalogNode {
                 draft.delete(Kind::Token, &old.name);
             }
             let token = Token::new(&authorities.current, self.config.advertise.clone());
-            draft.put(token::record(&token::hash(&token.secret), now() + token::LASTS.as_secs()));
+            let mut record = token::record(&token::hash(&token.secret), now() + token::LASTS.as_secs());
+            record.set_list(TOKEN_MAKERS, makers.clone());
+            draft.put(record);
             draft.check(&[])?;
             Ok((draft, token.text()))
         };
@@ -121,9 +125,14 @@ impl CatalogNode {
                 .filter(is_valid)
                 .zip(self.authorities(draft.base()))
                 .ok_or_else(|| Status::permission_denied(NO_SUCH_TOKEN))?;
+            if draft.has_revoked_maker_of(&token) {
+                return Err(Status::permission_denied(
+                    "a revoked key or a removed machine has made the token: tenure token on a node of the cluster makes a new one",
+                ));
+            }
             let node = match token.parsed("node") {
                 Some(node) => node,
-                None => self.note_newcomer(&mut draft, &request.address).await?,
+                None => self.note_newcomer(&mut draft, &request.address, &token).await?,
             };
             draft.put(token.with("holder", holder).with("node", node));
             let certificate = authorities
@@ -140,7 +149,7 @@ impl CatalogNode {
     }
 
     /// Picks a node id that was never used, and notes where the leader finds that node.
-    async fn note_newcomer(&self, draft: &mut Draft, address: &str) -> Result<u64, Status> {
+    async fn note_newcomer(&self, draft: &mut Draft, address: &str, token: &Record) -> Result<u64, Status> {
         let members = self.members().await?;
         if let Some(node) = members.iter().find(|member| member.member.address == address).map(|member| member.node) {
             return Err(Status::failed_precondition(format!(
@@ -157,7 +166,9 @@ impl CatalogNode {
         let node =
             self.coordinator.read(Consistency::Stale, unused).await.map_err(|why| rpc::status::unavailable(&why))?.unwrap_or(first);
         draft.put(cluster.with("next_node", node + 1));
-        draft.put(Record::new(Kind::Newcomer, NodeId::new(node).to_string()).with("address", address).with("since", now()));
+        let mut newcomer = Record::new(Kind::Newcomer, NodeId::new(node).to_string()).with("address", address).with("since", now());
+        newcomer.set_list(TOKEN_MAKERS, token.list(TOKEN_MAKERS).to_vec());
+        draft.put(newcomer);
         Ok(node)
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raft::types::{Member, NodeId};
 use raft::{MemberStatus, Role};
-use tenure_catalog::{Draft, Kind, Record};
+use tenure_catalog::{Draft, Kind, Record, key};
 
 use crate::serve::catalog::CatalogNode;
 
@@ -65,11 +65,12 @@ impl CatalogNode {
         for newcomer in &newcomers {
             let (Ok(node), Some(address)) = (newcomer.name.parse::<NodeId>(), newcomer.text("address")) else { continue };
             let is_late = newcomer.parsed("since") < Some(smb::domain::now() - NEWCOMER_WAITS);
-            match (members.iter().any(|member| member.node == node), newcomer.flag("added")) {
+            match (members.iter().any(|member| member.node == node), newcomer.flag(key::ADDED)) {
                 (true, true) => {}
                 (true, false) => self.replace_newcomer(newcomer, Some(newcomer.clone().with("added", true))).await?,
                 // An operator has removed it.
                 (false, added) if added || is_late => self.replace_newcomer(newcomer, None).await?,
+                (false, _) if Draft::new(self.applied()).has_revoked_maker_of(newcomer) => self.reject_newcomer(node).await?,
                 (false, _) => self.add_if_started(node, address).await?,
             }
         }
@@ -88,6 +89,18 @@ impl CatalogNode {
             added.map_err(|error| format!("cannot add {node} at {address}: {error}"))?;
             tracing::info!(target: "tenure::serve::catalog::upkeep", %node, address, "a node that has joined with a token is a learner now");
         }
+        Ok(())
+    }
+
+    /// Revokes the certificate that a machine has got for the token of a revoked key.
+    async fn reject_newcomer(&self, node: NodeId) -> Result<(), String> {
+        let prepare = |mut draft: Draft| {
+            draft.delete(Kind::Newcomer, &node.to_string());
+            draft.retire(&self.config.cluster, node);
+            std::future::ready(Ok((draft, ())))
+        };
+        self.transact(rand::random(), prepare).await.map_err(|status| status.message().to_owned())?;
+        tracing::warn!(target: "audit", %node, "revoked a node that has not started yet, because the maker of its token is revoked");
         Ok(())
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use lease::Catalog;
 use rpc::proto::v1 as pb;
-use tenure_catalog::{Draft, Kind, Record, Schedule};
+use tenure_catalog::{Draft, Kind, Record, Schedule, key};
 use tokio::task::JoinHandle;
 
 use super::UNCONFIRMED;
@@ -27,7 +27,7 @@ fn last_interval(record: Option<Record>) -> u64 {
 
 /// The shares with a schedule, by their ids.
 fn schedules(catalog: &Catalog) -> Vec<(u64, Schedule)> {
-    Record::all(catalog, Kind::Share).filter_map(|share| share.parsed("id").zip(Schedule::of(&share))).collect()
+    Record::all(catalog, Kind::Share).filter_map(|share| share.parsed(key::ID).zip(Schedule::of(&share))).collect()
 }
 
 impl CatalogNode {

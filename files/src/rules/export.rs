@@ -1,0 +1,88 @@
+//! The rules for one network of NFS clients, written as in `/etc/exports`: `10.0.0.0/24(ro)`.
+
+use std::fmt;
+use std::net::IpAddr;
+
+use identity::unix::NOBODY;
+use ipnet::IpNet;
+
+use super::ShareSpec;
+
+/// Whose ids the node replaces with those of the anonymous user.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Squash {
+    Off,
+    Root,
+    All,
+}
+
+/// The options of one network.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ExportOptions {
+    pub(crate) read_only: bool,
+    /// None leaves it to the share's key `nfs_root_squash`.
+    squash: Option<Squash>,
+    anonymous_uid: Option<u32>,
+    anonymous_gid: Option<u32>,
+}
+
+impl ExportOptions {
+    /// Reads options such as `ro,no_root_squash`. None if one is unknown.
+    pub fn parse(text: &str) -> Option<ExportOptions> {
+        let (mut options, mut squashes_all) = (ExportOptions::default(), false);
+        let id = |text: &str| text.parse().ok().filter(|id| *id != u32::MAX);
+        for word in text.to_ascii_lowercase().split([',', ';', ' ']).filter(|word| !word.is_empty()) {
+            match word.split_once('=').unwrap_or((word, "")) {
+                ("ro" | "rw", "") => options.read_only = word == "ro",
+                ("root_squash", "") => options.squash = Some(Squash::Root),
+                ("no_root_squash", "") => options.squash = Some(Squash::Off),
+                ("all_squash" | "no_all_squash", "") => squashes_all = word == "all_squash",
+                ("anonuid", uid) => options.anonymous_uid = Some(id(uid)?),
+                ("anongid", gid) => options.anonymous_gid = Some(id(gid)?),
+                // Most lines of `/etc/exports` have these, so they are accepted and ignored.
+                ("sync" | "async" | "subtree_check" | "no_subtree_check", "") | ("sec", "sys") => {}
+                _ => return None,
+            }
+        }
+        Some(if squashes_all { ExportOptions { squash: Some(Squash::All), ..options } } else { options })
+    }
+
+    /// The uid under which a client's user acts.
+    pub(crate) fn uid(self, claimed: u32) -> u32 {
+        if self.squashes(claimed) { self.anonymous_uid.unwrap_or(NOBODY) } else { claimed }
+    }
+
+    /// The gid that counts for one of that user's groups.
+    pub(crate) fn gid(self, claimed: u32) -> u32 {
+        if self.squashes(claimed) { self.anonymous_gid.unwrap_or(NOBODY) } else { claimed }
+    }
+
+    fn squashes(self, id: u32) -> bool {
+        self.squash == Some(Squash::All) || id == 0 && self.squash != Some(Squash::Off)
+    }
+}
+
+/// In parentheses, or nothing for the defaults.
+impl fmt::Display for ExportOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let squash = self.squash.map(|squash| match squash {
+            Squash::Off => "no_root_squash",
+            Squash::Root => "root_squash",
+            Squash::All => "all_squash",
+        });
+        let mut words: Vec<String> = self.read_only.then_some("ro").into_iter().chain(squash).map(str::to_owned).collect();
+        words.extend(self.anonymous_uid.map(|uid| format!("anonuid={uid}")));
+        words.extend(self.anonymous_gid.map(|gid| format!("anongid={gid}")));
+        if words.is_empty() { Ok(()) } else { write!(f, "({})", words.join(",")) }
+    }
+}
+
+impl ShareSpec {
+    /// The options of the smallest exported network that has this client.
+    pub(crate) fn export_options(&self, client: Option<IpAddr>) -> ExportOptions {
+        let has_client = |network: &&IpNet| client.is_some_and(|client| network.contains(&client.to_canonical()));
+        let network = self.nfs.iter().filter(has_client).max_by_key(|network| network.prefix_len());
+        let options = network.and_then(|network| self.nfs_options.get(network)).copied().unwrap_or_default();
+        ExportOptions { squash: options.squash.or((!self.nfs_root_squash).then_some(Squash::Off)), ..options }
+    }
+}

@@ -1,0 +1,27 @@
+//! The one model of modes and ACLs (docs/modes.md). It does no I/O.
+//!
+//! Each request that makes a file or changes its permissions uses these translations, whatever its
+//! protocol. A translation may narrow a right, and never widens one. Only a file's owner is exempt,
+//! because the owner can change the permissions anyway.
+//!
+//! | module | translates |
+//! | --- | --- |
+//! | `bits` | three bits of a mode to rights, and back |
+//! | `acl` | chmod, chown and the mode of a new file to changes of an ACL |
+//! | `to_host` | an ACL to the host's POSIX ACLs |
+//! | `from_host` | the host's mode and POSIX ACLs to an ACL |
+//! | `linux` | the ACLs of Linux' SMB client to the chmod or chown that it means |
+
+mod acl;
+mod bits;
+mod from_host;
+mod linux;
+#[cfg(test)]
+mod tests;
+mod to_host;
+
+pub(super) use self::acl::limits_inheritance;
+pub(super) use self::bits::{EXECUTE, NEED_READ, NEED_WRITE, READ, SETGID, SETUID, WRITE, bits_needed, kind_of, mask_of};
+pub(super) use self::from_host::{Rendering, acl_of_host, mode_below};
+pub(crate) use self::linux::LinuxChmod;
+pub(super) use self::to_host::{HostFile, acls_for_chmod, withheld_bits};

@@ -1,0 +1,165 @@
+//! Each key of a share and each flag as a constant, so that a misspelt one does not compile.
+//! `docs/share-keys.md` describes them.
+
+use std::fmt;
+use std::ops::Deref;
+
+use lease::{MACS_SINCE, QUOTAS_SINCE};
+
+use super::{GUARDS_SINCE, Type};
+
+/// A key of a record. It derefs to its name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Key {
+    pub name: &'static str,
+    pub of_type: Type,
+    /// Nodes below this rule level would ignore the key.
+    pub(super) since: u32,
+}
+
+/// A key that is true or false.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Flag(Key);
+
+impl Key {
+    const fn new(name: &'static str, of_type: Type, since: u32) -> Key {
+        Key { name, of_type, since }
+    }
+
+    const fn key(&self) -> &Key {
+        self
+    }
+}
+
+impl Flag {
+    const fn new(name: &'static str, default: bool, since: u32) -> Flag {
+        Flag(Key::new(name, Type::Flag(default), since))
+    }
+
+    /// An item of [`Kind::keys`](crate::Kind::keys), if it is a flag.
+    pub fn of(name: &'static str, of_type: Type) -> Option<Flag> {
+        matches!(of_type, Type::Flag(_)).then(|| Flag(Key::new(name, of_type, 0)))
+    }
+
+    pub(super) const fn key(&self) -> &Key {
+        &self.0
+    }
+
+    /// The item for [`Kind::keys`](crate::Kind::keys).
+    pub(super) const fn item(&self) -> (&'static str, Type) {
+        (self.0.name, self.0.of_type)
+    }
+}
+
+impl Deref for Key {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        self.name
+    }
+}
+
+impl Deref for Flag {
+    type Target = Key;
+
+    fn deref(&self) -> &Key {
+        &self.0
+    }
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+/// Declares each key with its type or its default, in the order in which operators see them.
+macro_rules! share_keys {
+    ($($constant:ident: $kind:ident($name:literal, $value:expr) $(since $level:ident)?;)*) => {
+        $(pub const $constant: &$kind = &$kind::new($name, $value, 0 $(+ $level)?);)*
+        pub(super) const ALL: &[&Key] = &[$($constant.key()),*];
+        pub(super) const OF_SHARE: &[(&str, Type)] = &[$(($name, $constant.key().of_type)),*];
+    };
+}
+
+share_keys! {
+    ID: Key("id", Type::Id);
+    PATH: Key("path", Type::Path);
+    COMMENT: Key("comment", Type::Text);
+    BROWSEABLE: Flag("browseable", true);
+    ALLOW: Key("allow", Type::Names);
+    READ: Key("read", Type::Names);
+    DENY: Key("deny", Type::Names);
+    WRITE: Key("write", Type::Names);
+    DENY_WRITE: Key("deny_write", Type::Names);
+    HOSTS: Key("hosts", Type::Networks);
+    NFS: Key("nfs", Type::Exports);
+    NFS_ROOT_SQUASH: Flag("nfs_root_squash", true);
+    NFS_DELEGATIONS: Flag("nfs_delegations", true);
+    PERMISSIONS: Key("permissions", Type::Choice(&["unix", "windows"]));
+    ADMINS: Key("admins", Type::Names);
+    FORCE_USER: Key("force_user", Type::Text);
+    FORCE_GROUP: Key("force_group", Type::Text);
+    GUEST_ONLY: Flag("guest_only", false) since QUOTAS_SINCE;
+    ACL_ATTRIBUTE: Key("acl_attribute", Type::Attribute) since QUOTAS_SINCE;
+    CREATE_MASK: Key("create_mask", Type::Mode);
+    DIRECTORY_MASK: Key("directory_mask", Type::Mode);
+    FORCE_CREATE_MODE: Key("force_create_mode", Type::Mode);
+    FORCE_DIRECTORY_MODE: Key("force_directory_mode", Type::Mode);
+    INHERIT_ACLS: Flag("inherit_acls", false);
+    INHERIT_PERMISSIONS: Flag("inherit_permissions", false);
+    LISTS_ONLY: Flag("lists_only", false);
+    SHOW_DOT_FILES: Flag("show_dot_files", false);
+    HOMES: Key("homes", Type::Choice(&["own", "all"]));
+    MAKE_FOLDERS: Flag("make_folders", false) since QUOTAS_SINCE;
+    RECYCLE: Key("recycle", Type::Age) since QUOTAS_SINCE;
+    RECYCLE_EXCEPT: Key("recycle_except", Type::Patterns);
+    HIDE_UNREADABLE: Flag("hide_unreadable", false);
+    VETO: Key("veto", Type::Patterns);
+    DELETE_VETOED: Flag("delete_vetoed", false);
+    SAMBA_FORMATS: Key("samba_formats", Type::Choices(&["fork_file", "netatalk", "native_names"]));
+    SNAPSHOTS: Key("snapshots", Type::Text) since MACS_SINCE;
+    SNAPSHOT_EVERY: Key("snapshot_every", Type::Interval) since MACS_SINCE;
+    SNAPSHOT_KEEP: Key("snapshot_keep", Type::Count) since MACS_SINCE;
+    SIZE: Key("size", Type::Capacity) since MACS_SINCE;
+    MAX_IOPS: Key("max_iops", Type::Id) since GUARDS_SINCE;
+    MAX_BANDWIDTH: Key("max_bandwidth", Type::Capacity) since GUARDS_SINCE;
+    TIME_MACHINE: Flag("time_machine", false) since MACS_SINCE;
+    MAC_MODES: Flag("mac_modes", false) since MACS_SINCE;
+    MAC_STREAMS: Flag("mac_streams", true) since MACS_SINCE;
+    ANONYMOUS: Flag("anonymous", false);
+    READ_ONLY: Flag("read_only", false);
+    ENCRYPT: Flag("encrypt", false);
+    PREFER_ENCRYPTION: Flag("prefer_encryption", false) since QUOTAS_SINCE;
+    AUDIT: Flag("audit", false);
+    FOLLOW_SYMLINKS: Flag("follow_symlinks", false);
+    HIDE_IF_DENIED: Flag("hide_if_denied", false);
+    // A record keeps this flag even if it is `true`. Without the key it is off on a continuously
+    // available share, and below rule level 22.
+    EARLY_ANSWERS: Flag("early_answers", true);
+    CONTINUOUSLY_AVAILABLE: Flag("continuously_available", false);
+    SCALE_OUT: Flag("scale_out", false);
+    FORCE_LEVEL2_OPLOCK: Flag("force_level2_oplock", false);
+    RESTRICT_EXCLUSIVE_OPENS: Flag("restrict_exclusive_opens", false);
+    FORCE_SHARED_DELETE: Flag("force_shared_delete", false);
+    STAGES_SHARE_EPOCH: Flag("stages_share_epoch", false);
+    BREAK_TIMEOUT: Key("break_timeout", Type::Time);
+    PERSISTENT_LEASE_BREAK_TIMEOUT: Key("persistent_lease_break_timeout", Type::Time);
+    PERSISTENT_OPLOCK_BREAK_TIMEOUT: Key("persistent_oplock_break_timeout", Type::Time);
+    DURABLE_TIMEOUT: Key("durable_timeout", Type::Time);
+}
+
+/// Of the server.
+pub const UNKNOWN_USERS_AS_GUESTS: &Flag = &Flag::new("unknown_users_as_guests", false, 0);
+/// Of the domain.
+pub const WINBIND: &Flag = &Flag::new("winbind", false, 0);
+/// Of the domain.
+pub const NTLM: &Flag = &Flag::new("ntlm", true, 0);
+/// Of a share of an older version, whose path means `%U` and `%D` literally.
+pub const LITERAL_PATH: &Flag = &Flag::new("literal_path", false, 0);
+/// Of the cluster: the nodes' files no longer count.
+pub const FILES_IMPORTED: &Flag = &Flag::new("files_imported", false, 0);
+/// Of the authority: its rotation goes past the first step.
+pub const PROCEEDS: &Flag = &Flag::new("proceeds", false, 0);
+/// Of a newcomer: the leader has made it a member.
+pub const ADDED: &Flag = &Flag::new("added", false, 0);
