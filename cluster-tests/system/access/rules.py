@@ -44,13 +44,14 @@ ACTIONS: dict[str, Callable[[Cluster, str, str], object]] = {
 }
 RULES = [
     Rule("nothing"),
-    Rule("deny=bob", protocols="smb"),
-    Rule("allow=alice", protocols="smb"),
+    Rule("deny=bob"),
+    Rule("allow=alice"),
     Rule("encrypt=true", protocols="smb"),
     Rule("anonymous=false", protocols="smb", before="anonymous=true", user=None),
     Rule(f"hosts={TRUSTED}/32"),
     Rule(f"nfs={TRUSTED}/32", protocols="nfs"),
-    Rule("read=bob", forbids_reading=False, protocols="smb"),
+    Rule(f"{EXPORTED}(ro)", forbids_reading=False, protocols="nfs"),
+    Rule("read=bob", forbids_reading=False),
     Rule("write=alice", forbids_reading=False),
     Rule("deny_write=bob", forbids_reading=False),
     Rule("read_only=true", forbids_reading=False),
@@ -68,7 +69,7 @@ OTHER_KEYS = """
 
 
 def check_each_way_and_each_key_is_in_the_table() -> None:
-    listed = (ROOT / "node/catalog/src/keys.rs").read_text().split("const OF_SHARE")[1].split("];")[0]
+    listed = (ROOT / "node/catalog/src/key.rs").read_text().split("share_keys! {")[1].split("}")[0]
     keys = {rule.action.split("=")[0] for rule in RULES if rule.action not in ACTIONS}
     equal(set(re.findall(r'\("(\w+)",', listed)) ^ {*keys, *OTHER_KEYS.split()}, set())
     for folder, (known, others) in ways.FRONT_ENDS.items():

@@ -155,7 +155,51 @@ def nfs_lock(client: Nfs, folder: str) -> Request:
     return partial(client.on, client.handle(f"{folder}/f"), raw_nfs.LOCK, words(1, 0, 0, 0, 0, 1), owner)
 
 
+def nfs_copy(client: Nfs, folder: str) -> Request:
+    client.open(folder, "g", True, 0o666)
+    source, target = (raw_nfs.to(client.handle(f"{folder}/{name}")) for name in "fg")
+    return partial(client.call, *source, words(raw_nfs.SAVEFH), *target, words(60) + bytes(56) + words(1, 1, 0))
+
+
+def on_xattr(number: int, client: Nfs, folder: str) -> Request:
+    client.on(f"{folder}/f", 73, words(0), opaque("a"), opaque("b"))
+    return partial(client.on, client.handle(f"{folder}/f"), number, opaque("a"))
+
+
+def on_own_file(request: Callable[[Nfs, bytes], object], client: Nfs, folder: str) -> Request:
+    client.open(folder, "g", True, 0o666)
+    return partial(request, client, client.handle(f"{folder}/g"))
+
+
+def set_acl(client: Nfs, file: bytes) -> None:
+    client.on(file, raw_nfs.SETATTR, bytes(16), words(1, 1 << 12), opaque(words(1, 0, 0, 1) + opaque("EVERYONE@")))
+
+
+def make_symlink(client: Nfs, folder: raw_nfs.Place) -> None:
+    client.on(folder, raw_nfs.CREATE, words(5), opaque("f"), opaque("g"), words(0, 0))
+
+
+def read_symlink(client: Nfs, folder: str) -> Request:
+    make_symlink(client, folder)
+    return partial(client.on, client.handle(f"{folder}/g"), 27)
+
+
+# A way that counts as open needs no right to its file, or is about a file that its user owns.
 NFS = [
+    Way("get attributes", "places", False, True, by_handle(lambda client, _, file: client.on(file, 9, words(1, 1 << 4)))),
+    Way("verify", "places", False, True, by_handle(lambda client, _, file: client.on(file, 37, words(1, 1 << 4), opaque(words(0, 3))))),
+    Way("get the ACL", "places", False, False, by_handle(lambda client, _, file: client.on(file, 9, words(1, 1 << 12)))),
+    Way("look up the parent", "places", False, False, by_handle(lambda client, folder, _: client.on(folder, 16))),
+    Way("chmod", "data", True, True, partial(on_own_file, lambda client, file: client.chmod(file, 0o600))),
+    Way("set the ACL", "data", True, True, partial(on_own_file, set_acl)),
+    Way("touch", "data", True, False, by_handle(lambda client, _, file: client.on(file, 34, bytes(16), words(2, 0, 1 << 22), opaque(words(0))))),
+    Way("commit", "data", False, False, by_handle(lambda client, _, file: client.on(file, 5, bytes(12)))),
+    Way("test a lock", "locks", False, True, by_handle(lambda client, _, file: client.on(file, 13, words(1, 0, 0, 0, 1), client.client, opaque("o")))),
+    Way("copy", "ranges", True, False, nfs_copy),
+    Way("get an xattr", "xattrs", False, False, partial(on_xattr, 72)),
+    Way("remove an xattr", "xattrs", True, False, partial(on_xattr, 75)),
+    Way("make a symlink", "names", True, False, by_handle(lambda client, folder, _: make_symlink(client, folder))),
+    Way("read a symlink", "names", False, True, read_symlink),
     Way("look up", "places", False, False, lambda client, folder: partial(client.handle, f"{folder}/f")),
     Way("look up by handle", "places", False, False, by_handle(lambda client, folder, _: client.on(folder, raw_nfs.LOOKUP, opaque("f")))),
     Way("open to read", "opens", False, False, by_handle(lambda client, folder, _: client.open(folder, "f"))),
@@ -180,4 +224,4 @@ NFS = [
 ]
 
 # For each front end: its ways, and the modules that give a client nothing of a file.
-FRONT_ENDS = {"smb/src/handler": (SMB, "acknowledge close negotiate pipe transfer"), "nfs/src/compound": (NFS, "audit delegations setup")}
+FRONT_ENDS = {"smb/src/handler": (SMB, "acknowledge close negotiate pipe transfer"), "nfs/src/compound": (NFS, "audit delegations listed_names memory setup")}

@@ -169,6 +169,9 @@ def check_the_leader_gives_new_users_their_ids() -> None:
         equal([(cluster.root / "projects/late").stat().st_uid, *ids_of(cluster, "uid", [r"EXAMPLE\late"], 1)], [uid, uid])
         (table := folder("table") / "ids.csv").write_text(f"\ufeffUSER HWM 4001\r\n\r\n{sid('bob').lower()};4000\r\n")
         cluster.do("idmap", "set", "--table", table)
+        table.write_text("\n# The export has failed.\n")
+        for command in (("idmap", "set", "--table"), ("domain", "set", "--sid-map")):
+            cluster.fails("has no entry", *command, table)
         equal(new_file("by-table"), 4000)
 
 

@@ -79,7 +79,7 @@ def parser(description: str) -> argparse.ArgumentParser:
     group.add_argument("--faults", type=words, metavar="NAMES", help="only these faults, or none; also for failover/fences")
     group.add_argument("--pace", type=float, metavar="FACTOR", help="multiplies the clients' pauses; 0.1 finds the races of one workload quickly")
     group.add_argument("--wait-max", type=int, metavar="SECONDS", help="how long a client may wait, as for `tenure chaos`; by default 60")
-    group.add_argument("--seed", type=int, metavar="N", help="chooses the faults, their nodes and their lengths")
+    group.add_argument("--seed", type=int, metavar="N", help="chooses the faults, their nodes and their lengths; also the steps of nfs/modes")
     group.add_argument("--check", type=existing_file, metavar="FILE", help="only check a history.jsonl again")
 
     group = flags.add_argument_group("benchmarks")

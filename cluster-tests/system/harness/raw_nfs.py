@@ -101,6 +101,7 @@ def to(place: Place) -> list[bytes]:
 
 class Nfs(Connection):
     minor_version = 2
+    groups: tuple[int, ...] = ()
 
     def __init__(self, uid: int, host: str = "127.0.0.1", source: str = "", name: str = "", reclaims: bool = False) -> None:
         super().__init__(host, 2049, source)
@@ -124,7 +125,7 @@ class Nfs(Connection):
         if self.session:
             self.sequences[slot] += 1
             operations = (operation(SEQUENCE, self.session, words(self.sequences[slot], slot, SLOTS - 1, 0)), *operations)
-        credential = words(1) + opaque(words(0) + opaque("guards") + words(self.uid, self.uid, 0))
+        credential = words(1) + opaque(words(0) + opaque("guards") + words(self.uid, self.uid, len(self.groups), *self.groups))
         call = words(1, 0, 2, PROGRAM, 4, 1) + credential + words(0, 0, 0, self.minor_version, len(operations)) + b"".join(operations)
         self.socket.sendall(words(LAST_FRAGMENT | len(call)) + call)
 

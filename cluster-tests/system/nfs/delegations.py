@@ -73,6 +73,14 @@ def check_delegations_and_lock_callbacks() -> None:
         linux.run(f"cd {point}; touch -d @1000000000 own; ln own own-too")
         equal(linux.run(f"stat --cached=never -c '%Y %h' {point}/own"), "1000000000 2")
 
+    def leaving_a_group_recalls() -> None:
+        cluster.do("user", "add", "ann", "uid=61001", "gid=61001")
+        cluster.do("group", "add", "payroll", "gid=62001", "members=ann")
+        linux.run(f"echo pay >{other}/pay; chgrp 62001 {other}/pay; chmod 640 {other}/pay; cp -p {other}/pay {other}/slip")
+        equal(linux.run(f"cat {point}/slip", 61001), "pay")
+        cluster.do("group", "set", "payroll", "members=")
+        until("the user is refused", lambda: linux.call(guest_calls.shell, f"cat {point}/slip", 61001)[0], seconds=5)
+
     def a_share_can_do_without() -> None:
         (cluster.export("without") / "file").touch()
         there = linux.mount(f"{V4}:/without", CACHED)
@@ -113,7 +121,7 @@ def check_delegations_and_lock_callbacks() -> None:
         with booted() as linux:
             point, other = linux.mount(f"{V4}:/data", CACHED), linux.mount(f"10.0.0.{away}:/data", CACHED)
             each(writers_of_both_protocols_recall, a_holder_writes_at_each_close_and_hands_in_its_locks, changes_of_names_and_modes_recall, a_share_can_do_without)
-            each(a_holder_sees_its_own_changes, waiters_get_a_lock_in_turn, a_waiter_is_called_when_an_smb_client_unlocks, delegations_outlive_their_node)
+            each(leaving_a_group_recalls, a_holder_sees_its_own_changes, waiters_get_a_lock_in_turn, a_waiter_is_called_when_an_smb_client_unlocks, delegations_outlive_their_node)
             cached("abandoned")
             linux.call(os.statvfs, point)
             last_heard = time.monotonic()

@@ -166,10 +166,9 @@ def check_the_keys_of_a_share_hold() -> None:
 
     def keys_that_nfs_could_not_keep() -> None:
         cluster.export("open")
-        cluster.add_share("closed", "allow=alice")
-        for key in ("allow=alice", "read=alice", "deny=alice", "encrypt=true"):
-            cluster.refused("nfs", "share", "set", "open", key)
-        cluster.refused("allow", "share", "set", "closed", NETWORK)
+        cluster.add_share("closed", "encrypt=true")
+        cluster.refused("nfs", "share", "set", "open", "encrypt=true")
+        cluster.refused("encrypt", "share", "set", "closed", NETWORK)
 
     def hidden_names() -> None:
         host = cluster.export("hiding", "permissions=unix", "veto=*.tmp", "hide_unreadable=true")

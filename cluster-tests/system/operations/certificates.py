@@ -39,6 +39,16 @@ def check_a_removed_machine_loses_its_certificates_and_connections() -> None:
         equal((is_revoked(cluster, operator), is_revoked(cluster, node)), (True, True))
 
 
+def check_a_token_ends_with_the_key_that_has_made_it() -> None:
+    with Cluster() as cluster:
+        cluster.form(2)
+        of_removed, of_other = cluster.tenure("token", on=1, certificate=copy_of(cluster, 2)).stdout.strip(), cluster.do("token").strip()
+        cluster.do("member", "remove", "n2")
+        equal(cluster.running.pop(2).wait(PATIENCE), 2)
+        cluster.fails("a removed machine has made the token", "join", of_removed, *cluster.place(3), on=3)
+        cluster.set_up(3, "join", of_other)
+
+
 def check_a_node_replaces_a_revoked_key_of_its_operator() -> None:
     with Cluster() as cluster:
         cluster.form(2)

@@ -4,7 +4,8 @@ import shutil
 from pathlib import Path
 
 from harness.cluster import Cluster, put, token_in
-from harness.host import PATIENCE, equal, until
+from harness.host import PATIENCE, equal, has, until
+from harness.raw import outcome
 from harness.raw_smb import Smb
 
 from operations.certificates import copy_of, is_revoked
@@ -52,3 +53,23 @@ def check_a_survivor_restores_the_cluster_and_keeps_its_settings() -> None:
         assert "keep = 2" in cluster.config(1).read_text()
         cluster.do("cert", "rotate", "--yes")
         cluster.set_up(2, "join", cluster.do("token").strip())
+
+
+def check_of_two_restored_clusters_only_one_serves() -> None:
+    with Cluster('[backup]\nevery = "1s"') as cluster:
+        cluster.form()
+        top = cluster.open_share("data", "permissions=unix")
+        saved = saved_table(cluster)
+        cluster.kill(1)
+        cluster.set_up(2, "restore", saved)
+        cluster.do("restore", saved, *cluster.place(3), on=3)
+        cluster.start(3)
+        until("doctor names the other cluster", lambda: "another cluster serves" in cluster.ask("doctor", on=3))
+        assert outcome(Smb, "bob", "data", cluster.host(3)) != "OK"
+        Smb("bob", "data", cluster.host(2)).put("f")
+
+        cluster.kill(2)
+        (claim,) = top.glob(".tenure/clusters/serves-*")
+        has(cluster.ask("doctor", on=3), claim.name)
+        claim.unlink()
+        until("the second cluster serves", lambda: outcome(Smb, "bob", "data", cluster.host(3)) == "OK")

@@ -1,0 +1,121 @@
+"""A mode and an ACL mean the same over NFS, over SMB and on the host (docs/modes.md)."""
+
+import os
+import stat
+from functools import partial
+
+from harness import guest_steps
+from harness.cluster import Cluster
+from harness.guest import Linux, booted
+from harness.host import each, equal, has, run
+from harness.kinds import exporting
+from harness.options import OPTIONS
+from harness.raw import outcome
+from harness.raw_smb import Smb
+
+UNCACHED = "vers=4.2,actimeo=0,lookupcache=none"
+ANN, BOB, STEPS = 1001, 1002, 300
+# Linux' own NFS server runs in the guest. A node always keeps the rule of `protected_hardlinks`.
+# Debian's nfs.conf is hidden, because it makes the server ignore the groups that a client sends.
+KERNEL_SERVER = """
+modprobe -qa -d /run nfsd
+echo 1 >/proc/sys/fs/protected_hardlinks
+mount -t nfsd nfsd /proc/fs/nfsd; mount -t tmpfs none /var/lib/nfs; mkdir /var/lib/nfs/v4recovery /run/peer; touch /var/lib/nfs/etab
+mount -t tmpfs none /run/peer; touch /run/nfs.conf; mount --bind /run/nfs.conf /etc/nfs.conf
+exportfs -i -o rw,fsid=0,no_root_squash,no_subtree_check 127.0.0.1:/run/peer
+rpc.mountd -N 2 -N 3 >/dev/null 2>&1; rpc.nfsd -N 3 -G 10 4; echo Y >/proc/fs/nfsd/v4_end_grace
+"""
+
+
+def like_the_kernels_server(cluster: Cluster, linux: Linux) -> None:
+    run("sh", "-ec", guest_steps.preparation(cluster.export("random", "permissions=unix")))
+    linux.run(KERNEL_SERVER + guest_steps.preparation("/run/peer"))
+    points = [linux.mount(source, UNCACHED) for source in ("10.0.0.1:/random", "127.0.0.1:/")]
+    done: list[str] = []
+    for step in guest_steps.random_steps(OPTIONS.seed, STEPS):
+        ours, theirs = (linux.call(guest_steps.outcome, point, step) for point in points)
+        assert ours == theirs, "\n".join([*done[-25:], f"{step}: {ours}, and Linux' server has {theirs}"])
+        done += [f"{step}: {ours}"] * (ours not in ("refused", "missing"))
+    assert len(done) > STEPS / 6, "hardly any step has succeeded"
+
+
+def below_an_inheritable_entry(cluster: Cluster, linux: Linux, permissions: str) -> None:
+    cluster.export(f"team-{permissions}", f"permissions={permissions}").chmod(0o777)
+    team = linux.mount(f"10.0.0.2:/team-{permissions}", UNCACHED) / "team"
+    linux.run(f"mkdir {team}; nfs4_setfacl -a A:fdg:{BOB}:RWX {team}; umask 022; touch {team}/plan", ANN)
+    key = linux.run(f"mktemp -p {team}", ANN)
+    equal(linux.run(f"stat -c %a {key}; test ! -x {team}/plan", ANN), "600")
+    linux.run(f"echo more >>{team}/plan", BOB)
+    linux.fails(f"cat {key} || nfs4_setfacl -s A::EVERYONE@:R {key}", BOB)
+
+
+def a_denial_binds_the_host_and_spares_other_groups(cluster: Cluster, linux: Linux) -> None:
+    host, point = cluster.export("denials", "permissions=unix"), linux.mount("10.0.0.1:/denials", UNCACHED)
+    linux.run(f"echo pay >{point}/f; nfs4_setfacl -s D:g:3000:r,A:g:{BOB}:R,A::OWNER@:RW {point}/f")
+    equal(linux.run(f"cat {point}/f", BOB), "pay")
+    linux.fails(f"setpriv --reuid {BOB} --regid {BOB} --groups 3000 cat {point}/f")
+    has(run("getfacl", "-n", host / "f"), f"group:{BOB}:---")
+
+
+def root_gives_files_away(cluster: Cluster, linux: Linux) -> None:
+    cluster.export("default")
+    point, bob = linux.mount("10.0.0.1:/default", UNCACHED), Smb("bob", "default", cluster.host(2))
+    linux.run(f"cd {point}; mkdir -m 700 data; chown {ANN}:{ANN} data; install -o 33 -g 33 -m 640 /etc/hosts /run/kept; cp -a /run/kept .")
+    linux.run(f"cd {point}/data; umask 022; touch plain; cp /bin/true program; ./program", ANN)
+    equal(linux.run(f"cd {point}; stat -c %a:%u kept data data/*").split(), ["640:33", f"700:{ANN}", f"666:{ANN}", f"777:{ANN}"])
+    linux.fails(f"cat {point}/data/plain", BOB)
+    equal({outcome(bob.get, path) for path in ("data/plain", "data/missing")}, {"ACCESS_DENIED"})
+    linux.run(f"chmod 755 {point}/data")
+    bob.put("data/plain")
+    linux.run(f"chmod 0 {point}/data; rm -r {point}/data")
+
+
+def open_and_close(client: Smb, path: str, access: int) -> None:
+    client.close(client.open(path, access))
+
+
+def chmod_over_smb(cluster: Cluster, linux: Linux, permissions: str, options: str) -> None:
+    name = f"{permissions}-{options.replace(',', '-')}"
+    host = cluster.export(name, f"permissions={permissions}")
+    host.chmod(0o777)
+    smb, nfs = linux.mount(f"//10.0.0.1/{name}", f"user=ann,pass=secret,actimeo=0,{options}", "cifs"), linux.mount(f"10.0.0.2:/{name}", UNCACHED)
+    bob = Smb("bob", name, cluster.host(3))
+    linux.run(f"cd {smb}; umask 077; echo mine >file; mkdir folder")
+    if "modefromsid" in options:
+        equal(linux.run(f"stat -c %a {{{smb},{nfs}}}/{{file,folder}}").split(), ["600", "700"] * 2)
+    for path, mode in (("file", 0o600), ("file", 0o755), ("file", 0o640), ("file", 0o644), ("folder", 0o700), ("folder", 0o755)):
+        linux.call(os.chmod, smb / path, mode)
+        seen = [linux.call(os.stat, point / path) for point in (smb, nfs)] + [(host / path).stat()] * (permissions == "unix")
+        equal((name, path, {oct(stat.S_IMODE(facts.st_mode)) for facts in seen}), (name, path, {oct(mode)}))
+        # Reading, writing, deleting children, and changing the ACL.
+        allowed = [outcome(open_and_close, bob, path, right) == "OK" for right in (1, 2, 0x40, 0x40000)]
+        equal((name, oct(mode), allowed), (name, oct(mode), [bool(mode & 4), False, False, False]))
+    if "idsfromsid" in options:
+        linux.fails(f"chown {BOB} {smb}/file")
+        equal(linux.run(f"chgrp 2001 {smb}/file; stat -c %a:%g {smb}/file {nfs}/file").split(), ["644:2001"] * 2)
+
+
+def only_allowed_users_get_in(cluster: Cluster, linux: Linux) -> None:
+    cluster.add_share("staff", "nfs=10.0.0.0/24", "allow=staff")
+    point = linux.mount("10.0.0.3:/staff", UNCACHED)
+    linux.run(f"echo text >{point}/f; ln -s f {point}/link", ANN)
+    for uid in (0, BOB):
+        linux.run(f"df {point}", uid)
+        linux.fails(f"ls {point} || cat {point}/f || readlink {point}/link", uid)
+
+
+def check_modes() -> None:
+    with exporting() as cluster, booted() as linux:
+        for name, uid in (("ann", ANN), ("bob", BOB)):
+            cluster.do("user", "add", name, f"uid={uid}", f"gid={uid}")
+        cluster.do("group", "add", "staff", "gid=2001", "members=ann")
+        steps = [partial(step, cluster, linux) for step in (a_denial_binds_the_host_and_spares_other_groups, root_gives_files_away, only_allowed_users_get_in)]
+        for permissions in ("unix", "windows"):
+            steps.append(partial(below_an_inheritable_entry, cluster, linux, permissions))
+            steps += [partial(chmod_over_smb, cluster, linux, permissions, options) for options in ("cifsacl", "modefromsid", "modefromsid,idsfromsid")]
+        each(*steps)
+
+
+def check_random_operations_end_as_on_the_kernels_server() -> None:
+    with exporting() as cluster, booted() as linux:
+        like_the_kernels_server(cluster, linux)
