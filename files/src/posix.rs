@@ -229,6 +229,14 @@ impl Inode {
                 // A file's own ACL may allow its deletion.
                 allowed.set(AccessMask::DELETE_CHILD, allowed.intersects(AccessMask::DELETE_CHILD | AccessMask::WRITE_DATA));
             }
+            // An NFS client may read what it may run, so a denial of reading has to deny both.
+            let only_runs = allowed.contains(AccessMask::EXECUTE) && !allowed.contains(AccessMask::READ_DATA);
+            if only_runs
+                && inode.file_type() == FileType::File
+                && inode.share.descriptor(token, inode.handle()?)?.denies(token, AccessMask::READ_DATA)
+            {
+                allowed.remove(AccessMask::EXECUTE);
+            }
             Ok(allowed)
         })
         .await

@@ -121,11 +121,20 @@ def no_ordinary_folder(permissions: str) -> None:
         with alice.opened(".recycle/alice", MAY_SET_LIST) as folder:
             equal(outcome(alice.set_list, folder, (unix_user(UIDS["bob"]), ALL)), "ACCESS_DENIED")
 
+    def the_bins_of_an_inner_share_stay() -> None:
+        cluster.open_share("inner", f"permissions={permissions}", "recycle=30d", path="data/middle/inner")
+        Nfs(UIDS["alice"]).make_folder("data/middle/inner", ".recycle")
+        inside = Smb("bob", "inner")
+        inside.put("f")
+        delete(inside, "f")
+        equal({outcome(nfs.rename, "data", "middle", "moved"), outcome(nfs.chmod, "data/middle/inner/.recycle", 0o700)}, {"ACCESS"})
+
     with Cluster(user=AS_ROOT if permissions == "unix" else AS_USER) as cluster:
         cluster.form(2)
         top = cluster.open_share("data", f"permissions={permissions}", "recycle=30d", "recycle_except=*.tmp", f"{EXPORTED}(no_root_squash)")
         alice, bob, nfs, stranger = Smb("alice", "data"), Smb("bob", "data", cluster.host(2)), Nfs(UIDS["alice"], cluster.host(2)), Nfs(UIDS["bob"])
         each(a_restored_folder_works_as_before, a_user_can_empty_the_bin, a_replaced_file_is_kept, an_open_file_keeps_its_name, others_learn_nothing, the_bins_stay)
+        the_bins_of_an_inner_share_stay()
 
 
 def deep_folders() -> None:

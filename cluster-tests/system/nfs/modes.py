@@ -47,6 +47,8 @@ def below_an_inheritable_entry(cluster: Cluster, linux: Linux, permissions: str)
     equal(linux.run(f"stat -c %a {key}; test ! -x {team}/plan", ANN), "600")
     linux.run(f"echo more >>{team}/plan", BOB)
     linux.fails(f"cat {key} || nfs4_setfacl -s A::EVERYONE@:R {key}", BOB)
+    linux.run(f"nfs4_setfacl -s D::{BOB}:r,A::EVERYONE@:RWX {team}/plan", ANN)
+    linux.fails(f"cat {team}/plan", BOB)
 
 
 def a_denial_binds_the_host_and_spares_other_groups(cluster: Cluster, linux: Linux) -> None:

@@ -123,7 +123,11 @@ impl Open {
         set: impl FnOnce(&Handle) -> storage::Result<()> + Send + 'static,
     ) -> Result<()> {
         let share = Arc::clone(&self.share);
-        let set = move |handle: &Handle| share.refuse_if_bin(handle).and_then(|()| set(handle));
+        let set = move |handle: &Handle| {
+            share.refuse_if_bin(handle)?;
+            share.refuse_if_parent_of_bins(handle)?;
+            set(handle)
+        };
         self.change(caller, (&Operation::SetSecurity, Cost::Long), set).await?;
         self.share.changes.tell(&[Event::modified(&self.handle, CompletionFilter::SECURITY)]);
         Ok(())

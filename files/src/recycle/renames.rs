@@ -9,6 +9,7 @@ use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::names::Entry;
 use crate::notify::Event;
+use crate::rules::ShareSpec;
 use crate::share::{Cost, Share};
 
 /// True for the errors with which a file system says that it cannot keep a replaced file. The rename
@@ -36,9 +37,15 @@ impl Share {
             let bins = Name::file(BINS)?;
             let is_named_recycle = may_be_parent_of_bins(&planned.from.path)
                 && (1..=NAMES_MAX).any(|number| numbered(&bins, number).is_ok_and(|name| name.same(old.as_str())));
-            if is_named_recycle
-                && caller.service.shares.with_top(self.volume.id(), folder).iter().any(|share| share.recycle.is_some())
-            {
+            let (from, to) = (planned.from.path.names(), planned.to.path.names());
+            let loses_bins = |share: &ShareSpec| {
+                // With `%U`, the node still finds the bins of a user's folder that has a new name.
+                let top_stays = from.len() == to.len() && share.may_have_top_in(to);
+                is_named_recycle && share.may_have_top(folder) || share.may_have_top_in(from) && !top_stays
+            };
+            let is_harmed =
+                |share: Arc<ShareSpec>| share.volume == self.volume.id() && share.recycle.is_some() && loses_bins(&share);
+            if caller.service.shares.iter().map(|slot| slot.config()).any(is_harmed) {
                 return Err(storage::Error::AccessDenied.into());
             }
             // A folder that a client moves into a bin may have other users' folders in it.

@@ -22,6 +22,13 @@ impl Descriptor {
         self.grants_at_least(token, |_| false)
     }
 
+    /// True if an entry denies a user this right, and does not merely leave it out.
+    pub(crate) fn denies(&self, token: &Token, right: AccessMask) -> bool {
+        entries(&self.list)
+            .filter(|entry| matches!(entry.kind, DENIED | DENIED_CALLBACK) && entry.flags & INHERIT_ONLY == 0)
+            .any(|entry| entry.mask.contains(right) && token.is(entry.sid))
+    }
+
     /// The rights of a user who `may_be` in further groups. Only the denials of those groups count.
     pub(super) fn grants_at_least(&self, token: &Token, may_be: impl Fn(&[u8]) -> bool) -> AccessMask {
         let owns = token.is(&self.owner);

@@ -2,10 +2,11 @@
 
 use identity::Token;
 use identity::sid::{ADMINISTRATORS, NETWORK};
-use storage::{Acl, BIN_GROUP, Extra, Handle, Kind, NewFile, UnixChange, UnixRights};
+use storage::{Acl, BIN_GROUP, Extra, Handle, Kind, NewFile, Object, UnixChange, UnixRights};
 
 use super::descriptor::{DACL_PRESENT, DACL_PROTECTED, Descriptor};
 use super::list::{self, CONTAINER_INHERIT, Entry, OBJECT_INHERIT};
+use crate::recycle::may_be_parent_of_bins;
 use crate::share::Share;
 use crate::terms::AccessMask;
 
@@ -77,6 +78,23 @@ impl Share {
         let is_bin =
             handle.file_kind() == Kind::Directory && self.volume.bin_owner(&handle.extra(Extra::SecurityDescriptor)?).is_some();
         if is_bin { Err(storage::Error::AccessDenied) } else { Ok(()) }
+    }
+
+    /// Refuses to change the permissions of a folder that has bins. A user may have made that
+    /// folder, and could lock the others out of their bins.
+    pub(crate) fn refuse_if_parent_of_bins(&self, handle: &Handle) -> storage::Result<()> {
+        let path = handle.path();
+        if handle.kind() != Kind::Directory || !may_be_parent_of_bins(&path) {
+            return Ok(());
+        }
+        for name in handle.names_where(|_| true)? {
+            match self.volume.open_exact(&path.join(&name)) {
+                Ok(Object::File(entry)) => self.refuse_if_bin(&entry)?,
+                Ok(Object::Special(_)) | Err(storage::Error::NotFound) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 
     /// True if this folder is the user's bin. A folder that the user owns alone becomes that, such as the one that Samba has made.

@@ -16,6 +16,8 @@ use super::{Draft, Kind, Record, Refusal, from_hex, hex, key, quoted};
 pub(super) const NOBODY: &str = "S-1-0-0";
 /// The group that needs no record, and its SID.
 pub(super) const ADMINISTRATORS: (&str, &str) = ("administrators", "S-1-5-32-544");
+/// The most warnings about accounts that one change gives.
+const WARNINGS_MAX: usize = 10;
 
 impl Draft {
     /// The user or the group with this name.
@@ -77,6 +79,20 @@ impl Draft {
             self.put(account);
         }
         self.index_sids()
+    }
+
+    /// Warns of accounts that this change gives the uid or gid of another. Unix allows that, and
+    /// sites use it for a second logon of one person.
+    #[doc(hidden)]
+    pub fn shared_id_warnings(&self) -> Vec<String> {
+        let warning = |(before, after): (Option<Record>, Option<&Record>)| {
+            let account = after?;
+            let id = unix_id(account).filter(|id| before.as_ref().and_then(unix_id) != Some(*id))?;
+            let index = self.get(Kind::Sid, &id.sid().to_string())?;
+            let other = index.text("account").filter(|other| *other != account.name)?;
+            Some(format!("{account} and {} both have the id {}, so each gets the other's files", quoted(other), id.number()))
+        };
+        self.changed().filter_map(warning).take(WARNINGS_MAX).collect()
     }
 
     fn group_name(&self, user: &Record, written: &str) -> Result<String, Refusal> {

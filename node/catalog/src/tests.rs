@@ -326,3 +326,14 @@ fn an_exported_network_takes_the_options_of_etc_exports() {
         assert!(table.run(&format!("share set a nfs={wrong}")).unwrap_err().contains("(ro,no_root_squash)"), "{wrong}");
     }
 }
+
+#[test]
+fn a_second_user_with_one_uid_gets_a_warning() {
+    let table = Table::after(&["user add bob uid=1002"]);
+    for (uid, warnings) in [("1002", 1), ("1003", 0)] {
+        let mut draft = Draft::new(table.0.catalog().clone());
+        draft.put(Record::new(Kind::User, "carol").with("uid", uid));
+        draft.check(&[]).unwrap();
+        assert_eq!(draft.shared_id_warnings().len(), warnings);
+    }
+}

@@ -22,10 +22,10 @@ const OF_OWNER: AccessMask = AccessMask::DELETE
     .union(AccessMask::WRITE_ATTRIBUTES)
     .union(AccessMask::SYNCHRONIZE);
 
-/// True if a mode keeps others from reading, or its owner from writing. Modes such as 0644 only
+/// True if a mode keeps somebody from reading, or its owner from writing. Modes such as 0644 only
 /// come from the client's umask.
 pub(crate) fn limits_inheritance(mode: u32) -> bool {
-    mode & READ == 0 || mode & 0o200 == 0
+    mode & 0o644 != 0o644
 }
 
 /// The bits of the owner, the group and the others.

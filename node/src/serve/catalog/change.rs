@@ -188,15 +188,16 @@ impl CatalogNode {
         let own_domain = if draft.changes_id_map() { self.own_domain().await } else { None };
         let mut found = self.look_up_names(draft.foreign_names()).await;
         found.extend(own_domain.map(|sid| (OWN_DOMAIN.to_owned(), sid)));
-        let (draft, checked, has_secret, (differences, differences_count)) = aside(move || {
+        let (draft, checked, has_secret, mut warnings, (differences, differences_count)) = aside(move || {
             draft.resolve(&found)?;
             if draft.changes_id_map() {
                 draft.check_id_map(&found, &host_ids())?;
             }
             draft.check_shared_ids()?;
+            warnings.extend(draft.shared_id_warnings());
             let has_secret = draft.changed().any(|(_, after)| after.is_some_and(Record::has_secret));
             let (checked, differences) = (to_be_checked(&draft), differences(&draft));
-            Ok::<_, Refusal>((draft, checked, has_secret, differences))
+            Ok::<_, Refusal>((draft, checked, has_secret, warnings, differences))
         })
         .await??;
         let needed = draft.changed().filter_map(|(_, after)| needed_level(after?)).max_by_key(|(_, needed)| *needed);
