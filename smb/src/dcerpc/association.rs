@@ -33,7 +33,7 @@ pub(super) struct Association {
     interfaces: &'static [Interface],
     contexts: BTreeMap<u16, Interface>,
     fragment_bytes: usize,
-    group: u32,
+    pub(super) group: u32,
     pub(super) argument_bytes_max: usize,
     /// A logon has failed, so no further PDU is taken.
     refused: bool,

@@ -10,7 +10,7 @@ use identity::{Token, fuzz as issue};
 
 use super::association::{Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
 use super::lsa::Policies;
-use super::witness::Registered;
+use super::witness::{GroupId, Registered};
 use super::{Answer, Fault, Interface, Witness, pdu, tcp, workstation};
 use crate::config::Config;
 
@@ -74,6 +74,9 @@ async fn answer(call: &mut Call, witness: &Witness, policies: &mut Policies) -> 
         Some(Interface::Lsa) => policies.answer(config, &token, call.operation, arguments).await,
         Some(Interface::Wkssvc) => workstation::names(config, arguments).ok_or(Fault::BadArguments),
         Some(Interface::Dssetup) => workstation::role(config, arguments).await.ok_or(Fault::BadArguments),
-        _ => tcp::answer(call, 7135, witness, Some(&Registered::new(witness))).await,
+        _ => {
+            tcp::answer(call, 7135, witness, Some(&Registered::new(witness, GroupId { client: [127, 0, 0, 1].into(), number: 1 })))
+                .await
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! DCE/RPC over TCP, for the endpoint mapper and the witness.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::association::{Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
-use super::witness::Registered;
+use super::witness::{GroupId, Registered};
 use super::{Answer, Fault, Interface, Witness, management, mapper, pdu};
 use crate::admission::ConnectionCounts;
 use crate::config::Config;
@@ -53,13 +53,14 @@ pub(crate) async fn serve(listener: TcpListener, config: Arc<Config>, witness: A
 /// Returns when the connection has ended.
 async fn converse(mut stream: TcpStream, config: &Arc<Config>, witness: &Witness) -> Option<()> {
     crate::tcp::probe(&stream, config.limits.unreachable_max).ok()?;
+    let peer = stream.peer_addr().ok()?;
     let mut association = Association::new(
         Arc::clone(config),
-        stream.peer_addr().ok()?.to_string(),
+        peer.to_string(),
         &[Interface::Mapper, Interface::Management, Interface::Witness],
         SMALL_ARGUMENT_BYTES_MAX,
     );
-    let (registered, logon_by) = (Registered::new(witness), Instant::now() + config.limits.without_session_max);
+    let (registered, logon_by) = (OnceLock::new(), Instant::now() + config.limits.without_session_max);
     let (mut input, mut calls) = (BytesMut::new(), FuturesUnordered::new());
     loop {
         let mut output = tokio::select! {
@@ -69,11 +70,14 @@ async fn converse(mut stream: TcpStream, config: &Arc<Config>, witness: &Witness
             read = stream.read_buf(&mut input) => read.ok().filter(|count| *count > 0).map(|_| Vec::new())?,
         };
         while let Some(pdu) = pdu::split_off(&mut input) {
-            match association.receive(pdu).await.filter(|_| calls.len() < CALLS_MAX)? {
+            let received = association.receive(pdu).await.filter(|_| calls.len() < CALLS_MAX)?;
+            let join_group = || Registered::new(witness, GroupId { client: peer.ip(), number: association.group });
+            let registered = association.is_protected().then(|| registered.get_or_init(join_group));
+            match received {
                 Received::Nothing => {}
                 Received::Reply(reply) => output.push(reply),
                 Received::Call(call) => {
-                    let (port, registered) = (config.witness?.port(), association.is_protected().then_some(&registered));
+                    let port = config.witness?.port();
                     calls.push(async move { (answer(&call, port, witness, registered).await, call) });
                 }
             }

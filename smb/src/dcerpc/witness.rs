@@ -35,7 +35,7 @@ const CLIENT_MOVE: u32 = 2;
 const GROUP_NAME_BYTES: usize = 520;
 /// A client that was sent away loses its registration after so long. Windows registers for its new address only then.
 const SENT_AWAY_FOR: Duration = Duration::from_secs(5);
-/// Registrations of one connection.
+/// Registrations of one association group.
 const REGISTRATIONS_MAX: usize = 64;
 
 #[derive(Debug)]
@@ -47,6 +47,20 @@ pub(crate) struct Witness {
     addresses: watch::Sender<Addresses>,
     /// A client may use a handle on another connection than it has registered on.
     registrations: Mutex<BTreeMap<Handle, (Registration, DropGuard)>>,
+    groups: Mutex<BTreeMap<GroupId, Group>>,
+}
+
+/// An association group: the connections of one client that share their handles.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct GroupId {
+    pub(super) client: IpAddr,
+    pub(super) number: u32,
+}
+
+#[derive(Debug, Default)]
+struct Group {
+    connections: usize,
+    handles: Vec<Handle>,
 }
 
 #[derive(Debug, Clone)]
@@ -60,10 +74,11 @@ struct Registration {
     ended: CancellationToken,
 }
 
-/// The registrations of one connection. They end with it.
+/// A connection's membership in its association group. The group's registrations end with its last
+/// connection (MS-RPCE 3.3.3.7.1).
 pub(super) struct Registered<'a> {
     witness: &'a Witness,
-    handles: Mutex<Vec<Handle>>,
+    group: GroupId,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -71,8 +86,9 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl<'a> Registered<'a> {
-    pub(super) fn new(witness: &'a Witness) -> Registered<'a> {
-        Registered { witness, handles: Mutex::default() }
+    pub(super) fn new(witness: &'a Witness, group: GroupId) -> Registered<'a> {
+        lock(&witness.groups).entry(group).or_default().connections += 1;
+        Registered { witness, group }
     }
 
     pub(super) async fn answer(&self, operation: u16, arguments: &mut Reader<'_>) -> Answer {
@@ -111,7 +127,8 @@ impl<'a> Registered<'a> {
         let (address, client) = (arguments.optional_text()?, arguments.optional_text()?);
         let (_flags, seconds) = if extended { (arguments.u32()?, arguments.u32()?) } else { (0, 0) };
         let known = address.parse().ok().filter(|address| self.witness.addresses.borrow().contains_key(address));
-        let (mut all, mut own) = (lock(&self.witness.registrations), lock(&self.handles));
+        let (mut all, mut groups) = (lock(&self.witness.registrations), lock(&self.witness.groups));
+        let own = &mut groups.get_mut(&self.group)?.handles;
         own.retain(|handle| all.contains_key(handle));
         Some(match known {
             _ if version != if extended { VERSION_2 } else { VERSION_1 } => Err(win32::REVISION_MISMATCH),
@@ -134,16 +151,21 @@ impl<'a> Registered<'a> {
 
 impl Drop for Registered<'_> {
     fn drop(&mut self) {
-        let mut all = lock(&self.witness.registrations);
-        for handle in lock(&self.handles).iter() {
-            all.remove(handle);
+        let (mut all, mut groups) = (lock(&self.witness.registrations), lock(&self.witness.groups));
+        let Some(group) = groups.get_mut(&self.group) else { return };
+        group.connections -= 1;
+        if group.connections == 0 {
+            for handle in &group.handles {
+                all.remove(handle);
+            }
+            groups.remove(&self.group);
         }
     }
 }
 
 impl Witness {
     pub(crate) fn new(own: IpAddr, name: String) -> Witness {
-        Witness { own, name, addresses: watch::Sender::default(), registrations: Mutex::default() }
+        Witness { own, name, addresses: watch::Sender::default(), registrations: Mutex::default(), groups: Mutex::default() }
     }
 
     /// WITNESS_INTERFACE_LIST (MS-SWN 2.2.2.6). A client asks its own node, so each other one can be its witness.
@@ -201,5 +223,25 @@ fn encoded(ip: IpAddr) -> (u32, Vec<u8>) {
     match ip {
         IpAddr::V4(ip) => (1, [&ip.octets()[..], &[0; 16]].concat()),
         IpAddr::V6(ip) => (2, [&[0; 4][..], &ip.octets()].concat()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_registration_ends_with_the_last_connection_of_its_group() {
+        let client = IpAddr::from([127, 0, 0, 1]);
+        let witness = Witness::new(client, "nas".to_owned());
+        witness.addresses.send_replace([(client, (Health::Available, true))].into());
+        let [first, second, _of_other_group] = [1, 1, 2].map(|number| Registered::new(&witness, GroupId { client, number }));
+        let arguments =
+            ["nas", "127.0.0.1", "host"].iter().fold(Writer::default().u32(VERSION_1), |out, name| out.pointer().text(name));
+        let handle = first.register(false, &mut Reader::new(&arguments.0)).expect("whole arguments").expect("a registration");
+        drop(first);
+        assert!(lock(&witness.registrations).contains_key(&handle));
+        drop(second);
+        assert!(lock(&witness.registrations).is_empty());
     }
 }
