@@ -12,6 +12,9 @@ use crate::wire::{FileTime, NtStatus};
 
 /// Bytes of what counts as a sector.
 pub(in crate::handler) const SECTOR_BYTES: u32 = 512;
+/// A physical sector is no larger than a memory page (MS-FSA 2.1.1.1). SQL Server refuses a volume with more,
+/// and CephFS counts in units of 4 MiB.
+const PHYSICAL_SECTOR_BYTES_MAX: u32 = 4096;
 /// What the file system says that it is. Clients ask nothing of one that they do not know, and this one does what they ask of NTFS.
 const FILE_SYSTEM: &str = "NTFS";
 /// How long a part of a name can be (MS-FSCC 2.1.5), in characters.
@@ -59,7 +62,7 @@ fn of_class(share: &Share, class: FileSystemClass, serial: u64, space: Space, ro
             }
             id.encode(out);
         }
-        FileSystemClass::SectorSize => sector_size(space).encode(out),
+        FileSystemClass::SectorSize => sector_size(space.unit_bytes).encode(out),
         FileSystemClass::Label => return Err(NtStatus::INVALID_INFO_CLASS),
     }
     Ok(Information { at_least: at_least.unwrap_or(bytes.len()), bytes })
@@ -112,8 +115,8 @@ fn attribute(share: &Share) -> Attribute {
     Attribute { attributes, maximum_component_length: COMPONENT_CHARACTERS_MAX, name: FILE_SYSTEM.to_owned() }
 }
 
-fn sector_size(space: Space) -> SectorSize {
-    let unit = u32::try_from(space.unit_bytes).unwrap_or(SECTOR_BYTES);
+fn sector_size(unit_bytes: u64) -> SectorSize {
+    let unit = u32::try_from(unit_bytes).unwrap_or(u32::MAX).clamp(SECTOR_BYTES, PHYSICAL_SECTOR_BYTES_MAX);
     SectorSize {
         logical_bytes: SECTOR_BYTES,
         atomic_bytes: unit,
@@ -123,5 +126,13 @@ fn sector_size(space: Space) -> SectorSize {
         flags: 3,
         sector_alignment: 0,
         partition_alignment: 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_physical_sector_has_at_most_a_page() {
+        assert_eq!([1, 1024, 4096, 4 << 20].map(|unit| super::sector_size(unit).atomic_bytes), [512, 1024, 4096, 4096]);
     }
 }
