@@ -230,8 +230,8 @@ impl Inode {
                 allowed.set(AccessMask::DELETE_CHILD, allowed.intersects(AccessMask::DELETE_CHILD | AccessMask::WRITE_DATA));
             }
             // An NFS client may read what it may run, so a denial of reading has to deny both.
-            let only_runs = allowed.contains(AccessMask::EXECUTE) && !allowed.contains(AccessMask::READ_DATA);
-            if only_runs
+            let is_execute_only = allowed.contains(AccessMask::EXECUTE) && !allowed.contains(AccessMask::READ_DATA);
+            if is_execute_only
                 && inode.file_type() == FileType::File
                 && inode.share.descriptor(token, inode.handle()?)?.denies(token, AccessMask::READ_DATA)
             {

@@ -214,11 +214,11 @@ impl ShareSpec {
 
     /// True if some user may get this folder of the volume as the share's top.
     pub(crate) fn may_have_top(&self, folder: &[Name]) -> bool {
-        self.top.len() == folder.len() && self.may_have_top_in(folder)
+        self.top.len() == folder.len() && self.may_have_top_at_or_below(folder)
     }
 
     /// True if some user's top of the share may be this folder of the volume, or lie below it.
-    pub(crate) fn may_have_top_in(&self, folder: &[Name]) -> bool {
+    pub(crate) fn may_have_top_at_or_below(&self, folder: &[Name]) -> bool {
         self.top.len() >= folder.len() && self.top.iter().zip(folder).all(|(own, name)| is_variable(own) || name.same(own))
     }
 

@@ -122,10 +122,10 @@ impl Open {
         caller: &mut Caller<'_>,
         set: impl FnOnce(&Handle) -> storage::Result<()> + Send + 'static,
     ) -> Result<()> {
-        let share = Arc::clone(&self.share);
+        let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
         let set = move |handle: &Handle| {
             share.refuse_if_bin(handle)?;
-            share.refuse_if_parent_of_bins(handle)?;
+            share.refuse_if_parent_of_bins(&token, handle)?;
             set(handle)
         };
         self.change(caller, (&Operation::SetSecurity, Cost::Long), set).await?;

@@ -40,8 +40,8 @@ impl Share {
             let (from, to) = (planned.from.path.names(), planned.to.path.names());
             let loses_bins = |share: &ShareSpec| {
                 // With `%U`, the node still finds the bins of a user's folder that has a new name.
-                let top_stays = from.len() == to.len() && share.may_have_top_in(to);
-                is_named_recycle && share.may_have_top(folder) || share.may_have_top_in(from) && !top_stays
+                let still_fits_share = from.len() == to.len() && share.may_have_top_at_or_below(to);
+                is_named_recycle && share.may_have_top(folder) || share.may_have_top_at_or_below(from) && !still_fits_share
             };
             let is_harmed =
                 |share: Arc<ShareSpec>| share.volume == self.volume.id() && share.recycle.is_some() && loses_bins(&share);

@@ -26,7 +26,7 @@ impl Descriptor {
     pub(crate) fn denies(&self, token: &Token, right: AccessMask) -> bool {
         entries(&self.list)
             .filter(|entry| matches!(entry.kind, DENIED | DENIED_CALLBACK) && entry.flags & INHERIT_ONLY == 0)
-            .any(|entry| entry.mask.contains(right) && token.is(entry.sid))
+            .any(|entry| entry.mask.contains(right) && (token.is(entry.sid) || entry.sid == OWNER_RIGHTS && token.is(&self.owner)))
     }
 
     /// The rights of a user who `may_be` in further groups. Only the denials of those groups count.

@@ -60,7 +60,11 @@ impl Share {
         if folders.iter().filter_map(|folder| self.volume.bin_owner(folder)).all(|owner| token.is(owner)) {
             return Ok(false);
         }
-        Ok(!self.actor(token)?.map_or_else(|| token.is_administrator(), |actor| actor.uid == 0))
+        Ok(!self.administers_bins(token)?)
+    }
+
+    fn administers_bins(&self, token: &Token) -> storage::Result<bool> {
+        Ok(self.actor(token)?.map_or_else(|| token.is_administrator(), |actor| actor.uid == 0))
     }
 
     /// The rights that a bin's user has whatever a folder in it allows. Such a folder has the
@@ -81,10 +85,10 @@ impl Share {
     }
 
     /// Refuses to change the permissions of a folder that has bins. A user may have made that
-    /// folder, and could lock the others out of their bins.
-    pub(crate) fn refuse_if_parent_of_bins(&self, handle: &Handle) -> storage::Result<()> {
+    /// folder, and could lock the others out of their bins. An administrator may repair it.
+    pub(crate) fn refuse_if_parent_of_bins(&self, token: &Token, handle: &Handle) -> storage::Result<()> {
         let path = handle.path();
-        if handle.kind() != Kind::Directory || !may_be_parent_of_bins(&path) {
+        if handle.kind() != Kind::Directory || !may_be_parent_of_bins(&path) || self.administers_bins(token)? {
             return Ok(());
         }
         for name in handle.names_where(|_| true)? {
