@@ -63,7 +63,17 @@ pub struct Created {
 
 impl Share {
     /// Opens or creates a file, a folder or a named stream.
-    pub async fn open(self: &Arc<Self>, caller: &mut Caller<'_>, mut wanted: Wanted) -> Result<Created> {
+    pub async fn open(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Created> {
+        self.open_with(caller, wanted, None).await
+    }
+
+    /// Like [`open`](Self::open). It fails if the path leads outside the folder that a `maker` expects.
+    pub(crate) async fn open_with(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        mut wanted: Wanted,
+        maker: Option<Arc<Maker>>,
+    ) -> Result<Created> {
         let audited = self.config().audit.then(|| (wanted.path.clone(), wanted.options.contains(CreateOptions::DELETE_ON_CLOSE)));
         caller.enter(self)?;
         let _room = match caller.reserve_for_open(&wanted.path).await {
@@ -77,7 +87,7 @@ impl Share {
         let opened = if mac::may_count_as_absent(self, caller, &wanted) {
             Box::pin(mac::open_stream(caller, self, wanted)).await
         } else {
-            self.open_file(caller, wanted).await
+            self.open_file(caller, wanted, maker).await
         };
         let opened = match (opened, of_link) {
             (Err(Error::File(storage::Error::AccessDenied)), Some(wanted)) => Box::pin(link::open(caller, self, wanted)).await,
@@ -108,12 +118,13 @@ impl Share {
         again::replayed(caller, self, &wanted, opened).await.inspect(|created| caller.hold(&created.open)).map(Some)
     }
 
-    async fn open_file(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Created> {
+    async fn open_file(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted, maker: Option<Arc<Maker>>) -> Result<Created> {
         let wanted = Arc::new(wanted.checked(&self.config(), &caller.token)?);
         if let Some(opened) = ask::ask_replay(caller, self, &wanted).await? {
             return again::replayed(caller, self, &wanted, opened).await;
         }
-        let (mut patience, maker) = (Patience::default(), Maker::new(&caller.service, self, caller.waiter.departure()));
+        let maker = maker.unwrap_or_else(|| Maker::new(&caller.service, self, caller.waiter.departure()));
+        let mut patience = Patience::default();
         for _ in 0..TRIES_MAX {
             let mark = caller.service.names_mark();
             let (Some(target), _descriptors) = find::find(caller, self, &wanted, &maker).await? else { continue };

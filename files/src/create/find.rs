@@ -35,7 +35,10 @@ pub(super) async fn find(
             let found = step(&of_share, &token, &asked, &of_request);
             // A refusal must not tell a client of a name in a folder that it may not traverse.
             if found.as_ref().map_or_else(|error| *error != Error::AccessDenied.into(), |found| matches!(found, Found::Taken(_))) {
-                of_share.check_passing(&token, &asked.path)?;
+                // A client that has the folder's handle may know that the folder has moved.
+                if !found.as_ref().is_err_and(|error| of_request.has_failed_on_stale_path(*error)) {
+                    of_share.check_passing(&token, &asked.path)?;
+                }
             }
             found
         });
@@ -70,6 +73,9 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
         Err(error) => return Err(error.into()),
     };
     if let Some(mut handle) = existing {
+        if !maker.check_folder(handle.parent()) {
+            return Err(ServiceError::Unavailable);
+        }
         if wanted.replay && !share.is_read_only_for(token) && is_made_by(&handle, wanted)? {
             // Its node was lost before the table knew of it.
             let rights = rights::of_new(share, token, wanted, &handle)?;

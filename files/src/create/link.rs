@@ -30,7 +30,7 @@ pub(super) async fn open(caller: &mut Caller<'_>, share: &Arc<Share>, mut wanted
     let (path, deletes) = (wanted.path.clone(), wanted.options.contains(CreateOptions::DELETE_ON_CLOSE));
     wanted.desired = wanted.desired.difference(AccessMask::DELETE) | AccessMask::READ_ATTRIBUTES;
     wanted.options.remove(CreateOptions::DELETE_ON_CLOSE);
-    let created = share.open_file(caller, wanted).await?;
+    let created = share.open_file(caller, wanted, None).await?;
     created.open.link.lock().replace((path, deletes));
     Ok(created)
 }

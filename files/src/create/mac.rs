@@ -28,7 +28,7 @@ pub(super) async fn open_stream(caller: &mut Caller<'_>, share: &Arc<Share>, mut
         wanted.disposition = if size.is_ok_and(|size| kind.is_absent(is_mac, size)) { CreateDisposition::OpenIf } else { asked };
     }
     // The size counts only after the open, which has made other clients write back their caches.
-    let mut created = share.open_file(caller, wanted).await?;
+    let mut created = share.open_file(caller, wanted, None).await?;
     if created.action == CreateAction::Opened && kind.is_absent(is_mac, created.stat.size) {
         if asked == CreateDisposition::Open {
             return created.open.release(caller).await.and(Err(FileError::NotFound.into()));

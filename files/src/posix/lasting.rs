@@ -59,7 +59,7 @@ impl Inode {
         self.check_writable(&caller.token)?;
         let disposition = if guarded { CreateDisposition::Create } else { CreateDisposition::OpenIf };
         let intent = self.intend_making(caller, name).await?;
-        let created = self.share.open(caller, request.wanted(self.path_in_share().join(name), disposition)).await;
+        let created = self.open_entry(caller, name, request.wanted(SmbPath::default(), disposition)).await;
         let created = self.settle_making(caller, intent, created)?;
         let made = Inode { entry: Entry::File(Arc::clone(&created.open.handle)), writer: None, delegation: None, ..self.clone() };
         match made.record(caller).await {

@@ -48,7 +48,7 @@ impl Inode {
     }
 
     /// The same entry at the path that it has now.
-    async fn again(&self, caller: &mut Caller<'_>) -> Result<Inode> {
+    pub(super) async fn again(&self, caller: &mut Caller<'_>) -> Result<Inode> {
         self.share.inode(caller, self.id()).await
     }
 

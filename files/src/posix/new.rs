@@ -1,15 +1,16 @@
-//! Makes folders and special files.
+//! Makes entries in a folder that a client has named by its handle.
 
 use std::sync::Arc;
 
 use identity::Token;
 use lease::{FileId, Folder, ForeignAccess};
-use storage::{Extra, UnixRights};
+use storage::{Extra, SmbPath, UnixRights};
 
 use super::{FileType, Inode};
 use crate::caller::Caller;
-use crate::create::{PosixOpen, Wanted};
+use crate::create::{Created, PosixOpen, Wanted};
 use crate::error::{Error, Result};
+use crate::names::Retry;
 use crate::notify::Event;
 use crate::service::Maker;
 use crate::share::Cost;
@@ -29,13 +30,38 @@ impl Inode {
         .await
     }
 
+    /// Opens or makes an entry of this folder, even if another client moves the folder meanwhile.
+    /// The path in `wanted` is ignored.
+    pub(super) async fn open_entry(&self, caller: &mut Caller<'_>, name: &Name, wanted: Wanted) -> Result<Created> {
+        let (mut folder, mut retry) = (self.clone(), Retry::new());
+        loop {
+            let (wanted, maker) = (Wanted { path: folder.path_in_share().join(name), ..wanted.clone() }, self.maker(caller));
+            match Box::pin(self.share.open_with(caller, wanted, Some(Arc::clone(&maker)))).await {
+                Err(error) if maker.has_failed_on_stale_path(error) => folder = folder.follow_move(caller, &mut retry).await?,
+                opened => return opened,
+            }
+        }
+    }
+
+    fn maker(&self, caller: &Caller<'_>) -> Arc<Maker> {
+        Maker::in_folder(&caller.service, &self.share, caller.waiter.departure(), Some(self.id()))
+    }
+
+    /// Finds this folder again after a request has failed on a stale path. After several failures
+    /// at one path, the client has to try again later.
+    async fn follow_move(&self, caller: &mut Caller<'_>, retry: &mut Retry<SmbPath>) -> Result<Inode> {
+        let found = self.again(caller).await?;
+        let gives_up = retry.finish::<()>(self.path(), Err(FileError::PathNotFound.into())).await.is_some();
+        if gives_up { Err(Error::Unavailable) } else { Ok(found) }
+    }
+
     /// Makes a folder in this one.
     pub async fn make_folder(&self, caller: &mut Caller<'_>, name: Name, mode: Option<u32>) -> Result<Inode> {
         self.check_writable(&caller.token)?;
-        let mut wanted = Wanted::new(self.path_in_share().join(&name), AccessMask::READ_ATTRIBUTES, CreateDisposition::Create);
+        let mut wanted = Wanted::new(SmbPath::default(), AccessMask::READ_ATTRIBUTES, CreateDisposition::Create);
         (wanted.options, wanted.posix) = (CreateOptions::DIRECTORY_FILE, Some(PosixOpen { mode, ..PosixOpen::default() }));
         let intent = self.intend_making_if_free(caller, &name).await?;
-        let created = self.share.open(caller, wanted).await;
+        let created = self.open_entry(caller, &name, wanted).await;
         self.settle_making(caller, intent, created)?.open.release(caller).await?;
         self.run(caller, Cost::Short, move |folder, _| Ok(Inode::of(&folder.share, folder.handle()?.entry(&name)?)?.recorded()?))
             .await
@@ -56,11 +82,11 @@ impl Inode {
         if is_device && self.share.acts_as_owner(&caller.token, 0)? != Some(true) {
             return Err(Error::NotPrivileged);
         }
-        let (path, maker) = (self.path().join(&name), Maker::new(&caller.service, &self.share, caller.waiter.departure()));
+        let (mut found, mut maker, mut retry) = (self.clone(), self.maker(caller), Retry::new());
         let intent = self.intend_making_if_free(caller, &name).await?;
         let (made, folders) = loop {
-            let (folder, token, of_request) = (self.clone(), Arc::clone(&caller.token), Arc::clone(&maker));
-            let (name, path, target) = (name.clone(), path.clone(), target.clone());
+            let (folder, token, of_request) = (found.clone(), Arc::clone(&caller.token), Arc::clone(&maker));
+            let (name, path, target) = (name.clone(), found.path().join(&name), target.clone());
             let create = move || {
                 let owners = folder.share.new_special_owners(&token, &folder.check_adding(&token, &name, Kind::File)?)?;
                 let announce = |id| of_request.announce(id, &path);
@@ -68,12 +94,16 @@ impl Inode {
             };
             match self.change_folders(caller, &[self.id()], create).await {
                 Err(Error::File(FileError::Unavailable)) if maker.wait().await? => {}
+                Err(error) if maker.has_failed_on_stale_path(error) => {
+                    found = found.follow_move(caller, &mut retry).await?;
+                    maker = self.maker(caller);
+                }
                 Err(error) => return self.settle_making(caller, intent, Err(error)),
                 Ok(made) => break made,
             }
         };
         caller.note_made(made.id())?;
-        self.share.changes.tell(&[Event::linked(path)]);
+        self.share.changes.tell(&[Event::linked(found.path().join(&name))]);
         let share = Arc::clone(&self.share);
         Ok(caller.run(&self.share, Cost::Long, move || folders.sync().and_then(|()| Inode::of(&share, made)?.recorded())).await?)
     }

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use lease::{FileId, FileKey, Folder, ForeignAccess, Intent, VolumeId};
@@ -42,6 +44,11 @@ pub(crate) struct Maker {
     volume: Option<VolumeId>,
     folder: Mutex<Option<Use>>,
     departure: Option<Departure>,
+    /// The folder that an NFS client has named by its handle. Its path may lead elsewhere by now.
+    expected_folder: Option<FileId>,
+    has_reached_wrong_folder: AtomicBool,
+    /// [`Maker::announce`] has returned true, so the file may exist even if the request has failed.
+    may_have_made: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -61,21 +68,57 @@ impl Drop for Use {
 
 impl Maker {
     pub(crate) fn new(service: &Arc<Service>, share: &Share, departure: Option<&Departure>) -> Arc<Maker> {
-        let volume = (!service.has_expiring_custody(&share.config())).then(|| share.volume.id());
-        Arc::new(Maker { service: Arc::clone(service), volume, folder: Mutex::default(), departure: departure.cloned() })
+        Maker::in_folder(service, share, departure, None)
+    }
+
+    /// With a `expected_folder`, the request opens and makes no file in any other folder.
+    pub(crate) fn in_folder(
+        service: &Arc<Service>,
+        share: &Share,
+        departure: Option<&Departure>,
+        expected_folder: Option<FileId>,
+    ) -> Arc<Maker> {
+        Arc::new(Maker {
+            service: Arc::clone(service),
+            volume: (!service.has_expiring_custody(&share.config())).then(|| share.volume.id()),
+            folder: Mutex::default(),
+            departure: departure.cloned(),
+            expected_folder,
+            has_reached_wrong_folder: AtomicBool::new(false),
+            may_have_made: AtomicBool::new(false),
+        })
+    }
+
+    /// False if the request's path has led to another folder than its client has named. The maker
+    /// records that mismatch.
+    pub(crate) fn check_folder(&self, folder: FileId) -> bool {
+        let is_meant = self.expected_folder.is_none_or(|meant| meant == folder);
+        self.has_reached_wrong_folder.fetch_or(!is_meant, Relaxed);
+        is_meant
+    }
+
+    /// True if the request has failed because its folder was not at the path, and has made nothing.
+    pub(crate) fn has_failed_on_stale_path(&self, error: Error) -> bool {
+        let has_missed = self.has_reached_wrong_folder.load(Relaxed) || error == storage::Error::PathNotFound.into();
+        self.expected_folder.is_some() && has_missed && !self.may_have_made.load(Relaxed)
     }
 
     /// True if the request may make the file with this path in this folder. If not, it has to [`wait`](Maker::wait). It does not block.
     pub(crate) fn announce(&self, folder: FileId, path: &SmbPath) -> bool {
         let mut known = self.folder.lock();
         known.take_if(|known| known.folder != folder);
+        if !self.check_folder(folder) {
+            return false;
+        }
         let known = known.get_or_insert_with(|| {
             let volume = self.volume.filter(|_| self.service.has_intents());
             let intent = volume.map(|volume| self.service.announced(Folder { volume, id: folder }, path));
             Use { folder, intent, is_awaited: false, _underway: self.service.changes.token() }
         });
         known.is_awaited = known.intent.as_ref().is_some_and(|intent| *intent.answer.borrow() != Some(Ok(())));
-        !known.is_awaited && self.service.allows() && !self.departure.as_ref().is_some_and(Departure::has_begun)
+        let may_make = !known.is_awaited && self.service.allows() && !self.departure.as_ref().is_some_and(Departure::has_begun);
+        self.may_have_made.fetch_or(may_make, Relaxed);
+        may_make
     }
 
     /// Waits for the table after [`announce`](Maker::announce) has said no. False if the request has not failed for that reason.

@@ -74,13 +74,26 @@ impl Handle {
         if self.location().names.is_empty() {
             return Ok(self.volume.above_root());
         }
+        // Another client may move a folder above the file after the node has located the file.
+        for _ in 1..ATTEMPTS_MAX {
+            match self.parent_with_descriptors() {
+                Ok(parent) if parent.id == self.parent() => return Ok(parent.descriptors),
+                Ok(_) | Err(Error::PathNotFound) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(self.parent_with_descriptors()?.descriptors)
+    }
+
+    /// The folder at the file's present path, or at its last known one, with the descriptors on the way.
+    fn parent_with_descriptors(&self) -> Result<Directory> {
         match self.locate() {
             Ok(_) | Err(Error::NotFound) => {}
             Err(error) => return Err(error),
         }
         let names = self.location().names;
         let above = names.split_last().map(|(_, above)| above).unwrap_or_default();
-        Ok(self.volume.described_directory(above, false)?.0.descriptors)
+        Ok(self.volume.described_directory(above, false)?.0)
     }
 
     /// The directory, for reading it.
