@@ -67,7 +67,8 @@ impl Share {
         self.open_with(caller, wanted, None).await
     }
 
-    /// Like [`open`](Self::open). It fails if the path leads outside the folder that a `maker` expects.
+    /// Like [`open`](Self::open). It fails if the path leads outside the folder that a `maker`
+    /// expects.
     pub(crate) async fn open_with(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,

@@ -15,8 +15,8 @@ use crate::status::{Result, Status};
 
 /// Linux returns the delegations of closed files once it has 5,000.
 const DELEGATIONS_MAX: usize = 8192;
-/// The users of one client that the node remembers. With so many, each change of the catalog recalls
-/// all of its delegations.
+/// The users of one client that the node remembers. With so many, each change of the catalog
+/// recalls all of its delegations.
 pub(crate) const USERS_MAX: usize = 16;
 
 /// A user whose rights the client may have cached under a delegation.

@@ -92,8 +92,8 @@ impl Open {
         if self.options.contains(CreateOptions::DELETE_ON_CLOSE) { self.linked } else { self.is_deleting() }
     }
 
-    /// True if the marked file still has one name. The custodian gives an open up as soon as another
-    /// request is about its file, so no client has added a hard link since the mark.
+    /// True if the marked file still has one name. The custodian gives an open up as soon as
+    /// another request is about its file, so no client has added a hard link since the mark.
     fn has_one_name(&self, caller: &Caller<'_>) -> bool {
         let is_in_custody = || caller.service.table.with_custodian(|custodian, _| custodian.is_firm(self.id)) == Some(true);
         !self.linked && self.had_one_link_when_marked.load(Ordering::Relaxed) && is_in_custody()

@@ -82,7 +82,8 @@ impl Open {
                 let only_modes_hide =
                     !config.hide_unreadable && config.veto.is_empty() && !share.volume.is_unix() && !has_bins_in(&path);
                 if only_modes_hide {
-                    // As on Windows, a watch covers subfolders whatever their ACLs. Only a mode closes one.
+                    // As on Windows, a watch covers subfolders whatever their ACLs. Only a mode
+                    // closes one.
                     match share.check_passing(&token, &path) {
                         Err(storage::Error::AccessDenied) => {}
                         passes => shown.push(passes.map(|()| change)?),

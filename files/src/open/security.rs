@@ -148,7 +148,8 @@ impl Open {
                 }
                 kept.set(parts, new).ok_or(storage::Error::DescriptorTooLarge)?;
                 if sets_x {
-                    // An NFS client's ACL says who may execute the file, so no earlier mode hides that.
+                    // An NFS client's ACL says who may execute the file, so no earlier mode hides
+                    // that.
                     kept.note_x_of(0o111, storage::Kind::File);
                 }
                 Ok(kept.to_keep())

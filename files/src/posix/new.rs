@@ -17,7 +17,8 @@ use crate::share::Cost;
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions, FileError, Kind, Name};
 
 impl Inode {
-    /// The mode for a new entry of this folder, from the mode and the umask of the client's program.
+    /// The mode for a new entry of this folder, from the mode and the umask of the client's
+    /// program.
     #[doc(hidden)]
     pub async fn mode_for_new(&self, caller: &mut Caller<'_>, new: FileType, mode: Option<u32>, umask: u32) -> Result<Option<u32>> {
         let depends_on_folder =

@@ -12,8 +12,8 @@ use crate::notify::Event;
 use crate::rules::ShareSpec;
 use crate::share::{Cost, Share};
 
-/// True for the errors with which a file system says that it cannot keep a replaced file. The rename
-/// goes on then, because programs could not save otherwise.
+/// True for the errors with which a file system says that it cannot keep a replaced file. The
+/// rename goes on then, because programs could not save otherwise.
 fn cannot_keep(error: storage::Error) -> bool {
     use storage::Error::{AccessDenied, DiskFull, NotSameDevice, Unsupported};
     matches!(error, AccessDenied | DiskFull | NotSameDevice | Unsupported)
@@ -24,7 +24,8 @@ fn warn_of_final(path: &SmbPath, error: storage::Error) {
 }
 
 impl Share {
-    /// Refuses to move the bins. Notes the name of a file that its client renames in order to delete it.
+    /// Refuses to move the bins. Notes the name of a file that its client renames in order to
+    /// delete it.
     pub(crate) async fn prepare_rename_for_bins(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
@@ -61,13 +62,15 @@ impl Share {
             return Ok(());
         }
         match caller.run(self, Cost::Long, move || handle.note_former_name(&old)).await {
-            // The deletion that follows fails in the same way, and decides what becomes of the file.
+            // The deletion that follows fails in the same way, and decides what becomes of the
+            // file.
             Err(error) if cannot_keep(error) => Ok(()),
             noted => Ok(noted?),
         }
     }
 
-    /// Marks the file that a rename or a link is about to replace, as for a deletion. Returns that file.
+    /// Marks the file that a rename or a link is about to replace, as for a deletion. Returns that
+    /// file.
     pub(crate) async fn mark_replaced(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
@@ -92,8 +95,8 @@ impl Share {
         }
     }
 
-    /// Makes a change that replaces a marked file. The file first gets a hard link in its bin, so its
-    /// name is never missing. It blocks.
+    /// Makes a change that replaces a marked file. The file first gets a hard link in its bin, so
+    /// its name is never missing. It blocks.
     pub(crate) fn keeping_replaced(
         &self,
         replaced: Option<&Handle>,

@@ -8,7 +8,7 @@ use ipnet::IpNet;
 
 use super::ShareSpec;
 
-/// Whose ids the node replaces with those of the anonymous user.
+/// The users that an export maps to the anonymous user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Squash {
     Off,

@@ -41,13 +41,14 @@ impl Share {
         self.view.uses_handles && token.uid() == Some(0)
     }
 
-    /// The folders above a file that each request has to traverse. An NFS client has traversed those
-    /// in the share when it looked the file up.
+    /// The folders above a file that each request has to traverse. An NFS client has traversed
+    /// those in the share when it looked the file up.
     fn on_the_way<'a>(&self, above: &'a [Vec<u8>]) -> &'a [Vec<u8>] {
         if self.view.uses_handles { &above[..above.len().min(self.view.top.len())] } else { above }
     }
 
-    /// With Windows permissions: true if an NFS client may look a name up in the last of these folders.
+    /// With Windows permissions: true if an NFS client may look a name up in the last of these
+    /// folders.
     pub(crate) fn may_look_up(&self, token: &Token, folders: &[Vec<u8>]) -> storage::Result<bool> {
         let traverses = || file::traverses(token, &folders[folders.len().saturating_sub(1)..]);
         Ok(self.is_trusted_root(token) || traverses() && !self.is_in_others_bin(token, folders)?)

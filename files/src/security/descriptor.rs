@@ -25,10 +25,11 @@ const SACL_AUTO_INHERIT_REQ: u16 = 0x0200;
 /// A client's mode withholds `x`. A file then shows none in its mode, although its ACL may allow
 /// execution. A folder then lets only users with FILE_TRAVERSE through.
 pub(super) const MODE_LIMITS_X: u16 = 0x0040;
-/// With Unix permissions: a mount with `modefromsid` or `idsfromsid` has set the file's permissions,
-/// and expects to read them back as numbers.
+/// With Unix permissions: a mount with `modefromsid` or `idsfromsid` has set the file's
+/// permissions, and expects to read them back as numbers.
 pub(super) const SHOWS_NUMBERS: u16 = 0x0080;
-/// The flags that are only stored. Windows stores neither bit with a file, and older nodes ignore both.
+/// The control flags that the node stores and never sends to a client. Windows stores neither bit
+/// with a file, and older nodes ignore both.
 const OWN_FLAGS: u16 = MODE_LIMITS_X | SHOWS_NUMBERS;
 /// The two parts that the SACL holds.
 const SYSTEM_PARTS: SecurityInformation = SecurityInformation::SACL.union(SecurityInformation::LABEL);
@@ -176,7 +177,8 @@ impl Descriptor {
         self.control & MODE_LIMITS_X != 0
     }
 
-    /// True if a stored descriptor has [`MODE_LIMITS_X`]. Each open asks that of every folder above it.
+    /// True if a stored descriptor has [`MODE_LIMITS_X`]. Each open asks that of every folder above
+    /// it.
     pub(super) fn mode_limits_x_in(stored: &[u8]) -> bool {
         stored.get(2).is_some_and(|control| u16::from(*control) & MODE_LIMITS_X != 0)
     }

@@ -9,7 +9,7 @@ use super::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT};
 use crate::config::ShareConfig;
 use crate::terms::AccessMask;
 
-/// All that a user may do with a file that has this stored descriptor, below these folders.
+/// A user's rights to a file. `own` is its stored descriptor, and `above` has those of its folders.
 pub(crate) fn allowed(share: &ShareConfig, token: &Token, own: &[u8], kind: Kind, above: &[Vec<u8>]) -> AccessMask {
     let mut allowed = Descriptor::kept(own).completed(share, above, kind).allows(token);
     if !above.is_empty() && !allowed.contains(AccessMask::DELETE | AccessMask::READ_ATTRIBUTES) {

@@ -8,7 +8,7 @@ use crate::terms::AccessMask;
 /// The start of such a SID, which has two more numbers.
 const PREFIX: [u8; 12] = [1, 3, 0, 0, 0, 0, 0, 5, 88, 0, 0, 0];
 
-/// What the last number of such a SID is.
+/// The meaning of the last number in a SID that carries a uid, a gid or a mode.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum UnixNumber {
     Uid = 1,
@@ -36,7 +36,8 @@ impl Descriptor {
         self.with_unix_numbers(&[(UnixNumber::Uid, uid), (UnixNumber::Gid, gid), (UnixNumber::Mode, mode)])
     }
 
-    /// With an entry for each number, which denies nothing. An ACL that is null or full stays as it is.
+    /// Adds an ACL entry for each number. Such an entry denies nothing. An ACL that is null or full
+    /// stays as it is.
     pub(super) fn with_unix_numbers(mut self, numbers: &[(UnixNumber, u32)]) -> Descriptor {
         self.take_mode_entries();
         let sids: Vec<Vec<u8>> = numbers

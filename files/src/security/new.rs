@@ -64,7 +64,8 @@ impl Share {
     fn new_linux_file(&self, token: &Token, folders: &[Vec<u8>], kind: Kind, meant: OwnerChange) -> storage::Result<NewFile> {
         let sid = |id: Option<UnixId>| id.map(|id| id.sid().as_bytes().to_vec());
         if let Some(actor) = self.actor(token)? {
-            // Many SMB users may act under one uid, or as root, so none of them makes a setuid program.
+            // Many SMB users may act under one uid, or as root, so none of them makes a setuid
+            // program.
             let mode = meant.mode.map(|mode| mode & !(SETUID | SETGID));
             let gid = meant.gid.filter(|_| self.config().unix.force_group.is_none());
             let mut new = self.unix_new(&actor, &last_of(folders)?, kind, None, OwnerChange { gid, mode, ..meant })?;
@@ -100,8 +101,8 @@ impl Share {
         Ok(rights.uid.zip(rights.gid))
     }
 
-    /// With Unix permissions: the mode to ask for in a folder. Inheritable permissions go before the
-    /// umask (RFC 8275).
+    /// With Unix permissions: the mode to ask for in a folder. Inheritable permissions go before
+    /// the umask (RFC 8275).
     pub(crate) fn mode_after_umask(&self, folder: &UnixRights, new: FileType, mode: u32, umask: u32) -> u32 {
         let has_default = !folder.default.0.is_empty();
         let kind = match new {
@@ -117,7 +118,8 @@ impl Share {
     /// The mode that the share's keys give a new file.
     fn mode_by_keys(&self, folder: &UnixRights, kind: Kind) -> u32 {
         let (rules, is_folder) = (&self.config().unix, kind == Kind::Directory);
-        // The owner of a file gets x if the mask has it, as under smbd. Windows runs no program without it.
+        // The owner of a file gets x if the mask has it, as under smbd. Windows runs no program
+        // without it.
         let (all, (mask, forced)) = if is_folder { (0o777, rules.folder_mode) } else { (0o766, rules.file_mode) };
         if rules.inherit_mode { folder.mode & if is_folder { 0o777 } else { 0o666 } } else { all & mask | forced }
     }

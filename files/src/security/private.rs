@@ -76,8 +76,8 @@ impl Share {
         Ok(AccessMask::FILE_GENERIC_READ | if handle.has_entries()? { AccessMask::empty() } else { AccessMask::DELETE })
     }
 
-    /// Refuses to move a recycle bin or to change its permissions. The node would no longer find it,
-    /// so its files would never expire.
+    /// Refuses to move a recycle bin or to change its permissions. The node would no longer find
+    /// it, so its files would never expire.
     pub(crate) fn refuse_if_bin(&self, handle: &Handle) -> storage::Result<()> {
         let is_bin =
             handle.file_kind() == Kind::Directory && self.volume.bin_owner(&handle.extra(Extra::SecurityDescriptor)?).is_some();

@@ -167,7 +167,8 @@ impl Supervisor<'_> {
             self.report(unserved(false, vec![verdict::differs_from(&holders)]));
             return Ok(None);
         }
-        // While another cluster has the folder, the node only looks at its claim, and runs no probes.
+        // While another cluster has the folder, the node only looks at its claim, and runs no
+        // probes.
         if established && self.rival.is_some() && !self.renew_claim().await? {
             return Ok(None);
         }

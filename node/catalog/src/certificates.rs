@@ -83,7 +83,8 @@ impl Authorities {
     }
 }
 
-/// In the record of a token or a newcomer: the operator's key and the node that have made the token.
+/// In the record of a token or a newcomer: the operator's key and the node that have made the
+/// token.
 /// Each has the name that its record of [`Kind::Revoked`] would have.
 pub const TOKEN_MAKERS: &str = "makers";
 

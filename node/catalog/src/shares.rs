@@ -73,7 +73,8 @@ impl Draft {
         self.resolve_administrators(found)
     }
 
-    /// Refuses a new account or SID whose name already means somebody else in a share or among the administrators.
+    /// Refuses a new account or SID whose name already means somebody else in a share or among the
+    /// administrators.
     pub(super) fn check_namesakes(&self) -> Result<(), Refusal> {
         if self.written(Kind::User).chain(self.written(Kind::Group)).next().is_none() {
             return Ok(());

@@ -48,8 +48,9 @@ fn encode<'a>(all: impl Iterator<Item = Entry<'a>>) -> Option<Vec<u8>> {
 }
 
 impl Descriptor {
-    /// The SID whose entry has the group's bits. A file without a group shows "Users", and all users
-    /// are in that. So its group's bits go to CREATOR GROUP, which matches nobody, until a chgrp.
+    /// The SID whose entry has the group's bits. A file without a group shows "Users", and all
+    /// users are in that. So its group's bits go to CREATOR GROUP, which matches nobody, until a
+    /// chgrp.
     fn group_class(&self) -> &[u8] {
         if self.group == USERS { &CREATOR_GROUP } else { &self.group }
     }
@@ -81,8 +82,8 @@ impl Descriptor {
         self.control = self.control & !MODE_LIMITS_X | if is_limited { MODE_LIMITS_X } else { 0 };
     }
 
-    /// A denial and a grant for the owner, and a denial for the group. A mode such as 0604 needs the
-    /// denials, because "Everyone" includes the owner and the group.
+    /// A denial and a grant for the owner, and a denial for the group. A mode such as 0604 needs
+    /// the denials, because "Everyone" includes the owner and the group.
     fn class_entries(&self, mode: u32, kind: Kind) -> [Entry<'_>; 3] {
         let [owner, group, others] = classes(mode);
         [
@@ -155,7 +156,8 @@ impl Descriptor {
         Some(self)
     }
 
-    /// Gives the file another owner or group. Their entries go along, so that the mode stays.
+    /// Gives the file another owner or group. Their ACL entries get the new SIDs, so that the mode
+    /// stays.
     pub(crate) fn chown(mut self, owner: Vec<u8>, group: Vec<u8>) -> Option<Descriptor> {
         let follow = |entry| {
             let Entry { flags, sid, .. } = entry;

@@ -67,7 +67,7 @@ pub(super) fn bits_within(mask: AccessMask, kind: Kind) -> u32 {
 
 /// The bits without which the kernel would refuse one of these rights.
 pub(crate) fn bits_needed(mask: AccessMask, kind: Kind) -> u32 {
-    // Windows asks for no right to traverse, so any use of a folder needs `x`.
+    // A Windows ACL need not grant traversal, but the kernel requires `x` for any use of a folder.
     let enters = kind == Kind::Directory && mask.intersects(AccessMask::READ_DATA | ADD | AccessMask::EXECUTE);
     let writes = mask.intersects(ADD) || enters && mask.contains(AccessMask::DELETE_CHILD);
     bits_if(mask.contains(AccessMask::READ_DATA), writes, enters || mask.contains(AccessMask::EXECUTE))

@@ -18,7 +18,7 @@ pub(crate) enum Rendering {
     Exact,
 }
 
-/// One entry of a POSIX ACL, after its mask.
+/// One entry of a POSIX ACL, with the ACL's mask applied.
 struct Grant {
     tag: AclTag,
     sid: Vec<u8>,

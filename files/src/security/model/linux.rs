@@ -32,8 +32,8 @@ impl LinuxChmod {
         mode
     }
 
-    /// True if the sent ACL only looks like a chmod, because a person has changed the named users or
-    /// groups in an ACL that Linux once set.
+    /// True if the sent ACL only looks like a chmod, because a person has changed the named users
+    /// or groups in an ACL that Linux once set.
     pub(crate) fn is_edit_of(self, present: &Descriptor, sent: &Descriptor) -> bool {
         let named = |entry: &Entry<'_>| !present.is_replaced_by_chmod(entry) && entry.sid != present.group;
         let may_be_edit = matches!(self, LinuxChmod::CifsAcl(_)) || present.mode_from_sid().is_some();

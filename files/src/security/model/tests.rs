@@ -95,7 +95,8 @@ proptest! {
     #[test]
     fn a_client_gets_each_right_of_the_acl_from_the_host_or_its_marker(acl in acls(), kind in kinds(), user in users()) {
         let host = on_host(translated(&acl, kind).0);
-        // The node knows neither the members of a group without a gid, nor the groups of a bare uid.
+        // The node knows neither the members of a group without a gid, nor the groups of a bare
+        // uid.
         let is_known = !user.is(without_gid().as_bytes()) && host.access.get(AclTag::User(user.uid().unwrap())).is_none();
         for (bit, right) in RIGHTS.into_iter().filter(|(_, right)| is_known && acl.grants(&user).contains(*right)) {
             prop_assert!(permits(&host, &user, bit & !withheld_bits(&host)), "{right:?} in {host:?}");

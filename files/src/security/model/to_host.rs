@@ -23,8 +23,8 @@ pub(crate) fn withheld_bits(rights: &UnixRights) -> u32 {
     rights.access.get(AclTag::WITHHELD).unwrap_or(0)
 }
 
-/// The POSIX ACLs to set with a chmod, if the file has a marker. The new mode has to limit that too,
-/// even if the host shows this mode already.
+/// The POSIX ACLs to set with a chmod, if the file has a marker. The new mode has to limit that
+/// too, even if the host shows this mode already.
 pub(crate) fn acls_for_chmod(rights: &UnixRights, mode: u32) -> Option<(Acl, Acl)> {
     let limit = |&(tag, bits): &(AclTag, u32)| (tag, if tag == AclTag::WITHHELD { bits & mode >> 3 & mode } else { bits });
     (withheld_bits(rights) != 0).then(|| (Acl(rights.access.0.iter().map(limit).collect()), rights.default.clone()))

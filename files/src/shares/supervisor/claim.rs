@@ -11,7 +11,8 @@ use super::{Folder, LOOK_EVERY, Shares, Slot, State, Supervisor, in_turn};
 
 /// A cluster that has not answered for so long counts as gone.
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
-/// The same on a cluster file system. Two mounts of CephFS can wait five seconds for each other.
+/// The time for an answer on a cluster file system. Two mounts of CephFS can wait five seconds for
+/// each other.
 const REMOTE_ANSWER_WITHIN: Duration = Duration::from_secs(15);
 
 /// This node's cluster, as one that wants a folder.
@@ -20,7 +21,8 @@ pub(super) struct Claimant {
     name: String,
     /// How long another cluster may take to answer.
     patience: Duration,
-    /// Without a majority a node neither asks nor answers. It may be the last one of a lost cluster.
+    /// Without a majority a node neither asks nor answers. It may be the last one of a lost
+    /// cluster.
     has_majority: bool,
 }
 
@@ -54,10 +56,12 @@ fn other_than(claims: &Claims, own: &str) -> Option<String> {
     claims.clusters(Claim::Serves).filter(|cluster| *cluster != own).min().map(str::to_owned)
 }
 
-/// Takes one step towards serving a folder. Returns the cluster that is still in the way. It blocks.
+/// Takes one step towards serving a folder. Returns the cluster that is still in the way. It
+/// blocks.
 fn acquire(share: &Path, own: &Claimant, known: Option<Rival>) -> storage::Result<Option<Rival>> {
     let mut claims = match Claims::of(share) {
-        // No cluster has claimed the folder. A full share is served, so that clients can delete files.
+        // No cluster has claimed the folder. A full share is served, so that clients can delete
+        // files.
         Err(storage::Error::DiskFull) => return Ok(None),
         claims => claims?,
     };
@@ -138,7 +142,8 @@ pub(super) async fn until_taken(shares: &Shares, slot: &Slot, volume: &storage::
 }
 
 impl Supervisor<'_> {
-    /// Claims a folder for this cluster. If the node must not serve it, this reports why and returns false.
+    /// Claims a folder for this cluster. If the node must not serve it, this reports why and
+    /// returns false.
     pub(super) async fn claim(&mut self, folder: &Folder) -> storage::Result<bool> {
         let Some((name, running)) = self.shares.source.get().and_then(|source| source.cluster()).zip(self.shares.running.get())
         else {

@@ -69,7 +69,8 @@ impl Acl {
 
 impl AclTag {
     /// Marks the bits about which a stored ACL alone decides (docs/modes.md). No account has this
-    /// gid. Only a file's owner can set a POSIX ACL, whereas each writer can set `user.*` attributes.
+    /// gid. Only a file's owner can set a POSIX ACL, whereas each writer can set `user.*`
+    /// attributes.
     #[doc(hidden)]
     pub const WITHHELD: AclTag = AclTag::Group(u32::MAX - 2);
 

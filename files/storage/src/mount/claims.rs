@@ -1,9 +1,9 @@
 //! Says on the storage which cluster serves a share (docs/recovery.md).
 //!
 //! `.tenure/clusters` has an empty file `serves-CLUSTER` for that cluster. Another cluster adds
-//! `asks-CLUSTER`, and a node that serves the share answers by deleting that file. So an idle cluster
-//! writes nothing, and no clocks are compared. The node lists the folder, because GlusterFS caches
-//! lookups and no listings.
+//! `asks-CLUSTER`, and a node that serves the share answers by deleting that file. So an idle
+//! cluster writes nothing, and no clocks are compared. The node lists the folder, because GlusterFS
+//! caches lookups and no listings.
 
 use std::os::fd::OwnedFd;
 use std::path::Path;
@@ -21,7 +21,7 @@ use crate::volume::open_root;
 
 const CLUSTERS: &str = "clusters";
 
-/// What a cluster says of a share.
+/// The kinds of marker file that a cluster puts into a share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Claim {
     /// It serves the share.

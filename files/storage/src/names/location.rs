@@ -85,7 +85,8 @@ impl Handle {
         Ok(self.parent_with_descriptors()?.descriptors)
     }
 
-    /// The folder at the file's present path, or at its last known one, with the descriptors on the way.
+    /// The folder at the file's present path, or at its last known one, with the descriptors on the
+    /// way.
     fn parent_with_descriptors(&self) -> Result<Directory> {
         match self.locate() {
             Ok(_) | Err(Error::NotFound) => {}

@@ -174,7 +174,8 @@ impl Handle {
         Err(Error::Busy)
     }
 
-    /// Notes that a replaced file has only its link in a bin left, so that no NFS handle starts a search.
+    /// Notes that a replaced file has only its link in a bin left, so that no NFS handle starts a
+    /// search.
     #[doc(hidden)]
     pub fn note_kept_as(&self, link: &Link) {
         let place = Location { parent: link.folder, names: link.path.names().to_vec() };

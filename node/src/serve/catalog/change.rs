@@ -236,7 +236,8 @@ impl CatalogNode {
             smb::Accounts { names: &front.names, users: &front.users, domain: front.domain.as_ref() }
         });
         let (names, mut found) = (Vec::from_iter(names), BTreeMap::new());
-        // A lookup takes `other.example\staff` for `staff@other.example`, which any user may have as a logon name.
+        // The domain is asked for `other.example\staff` as `staff@other.example`. Any user may have
+        // that logon name, so the account's own name has to match too.
         let fits = |written: &str, found: &str| {
             written.split_once('\\').is_none_or(|(_, name)| name.is_empty() || lease::case::same(name, found))
         };

@@ -12,8 +12,8 @@ use crate::wire::{FileTime, NtStatus};
 
 /// Bytes of what counts as a sector.
 pub(in crate::handler) const SECTOR_BYTES: u32 = 512;
-/// A physical sector is no larger than a memory page (MS-FSA 2.1.1.1). SQL Server refuses a volume with more,
-/// and CephFS counts in units of 4 MiB.
+/// A physical sector is no larger than a memory page (MS-FSA 2.1.1.1). SQL Server refuses a volume
+/// with more, and CephFS counts in units of 4 MiB.
 const PHYSICAL_SECTOR_BYTES_MAX: u32 = 4096;
 /// What the file system says that it is. Clients ask nothing of one that they do not know, and this one does what they ask of NTFS.
 const FILE_SYSTEM: &str = "NTFS";
