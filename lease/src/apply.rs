@@ -4,6 +4,7 @@
 //! that set free (files in order, in each first in first out), and the command's own reply last. The one exception is an
 //! acknowledgement: its reply comes first, since the response has to be on the wire before the next stage of the break (LS-102).
 
+mod abandoned;
 mod access;
 mod acknowledge;
 mod address;

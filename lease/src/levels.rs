@@ -29,7 +29,8 @@
 /// | 21 | every node reads a file's id, attributes and ACL from one extended attribute |
 /// | 22 | custody is firm: it ends only with its return or with its server, and clients reclaim the durable opens that it has not recorded; writes stay tracked when a share becomes continuously available |
 /// | 23 | every node knows the options of an exported network, an NFS client's umask, and folders that a mode has closed |
-pub const RULE_LEVEL: u32 = 23;
+/// | 24 | a kept open that its returning client does not reconnect soon gives way; SMB opens can follow POSIX; every node serves reparse points |
+pub const RULE_LEVEL: u32 = 24;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -110,3 +111,9 @@ pub const EXPORT_RULES_SINCE: u32 = 23;
 /// that a mode has closed on a share with Windows permissions.
 #[doc(hidden)]
 pub const MODES_SINCE: u32 = 23;
+/// From this rule level on every node serves reparse points and the POSIX extensions of SMB, and
+/// answers `FindNameChanges`.
+#[doc(hidden)]
+pub const UNIX_FILES_SINCE: u32 = 24;
+/// From this rule level on a kept open gives way if its client is back and does not reconnect it.
+pub(crate) const ABANDONED_OPENS_SINCE: u32 = 24;

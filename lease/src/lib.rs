@@ -51,7 +51,7 @@ pub use intent::{Action, ActionEntry, Intent, IntentCommand, NameChange, NewName
 #[doc(hidden)]
 pub use levels::{
     BUNDLES_SINCE, EXPORT_RULES_SINCE, FIRM_CUSTODY_SINCE, MEMBERSHIP_SINCE, MODES_SINCE, OUTAGES_SINCE,
-    PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE, TABLE_BUDGET_SINCE,
+    PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE, TABLE_BUDGET_SINCE, UNIX_FILES_SINCE,
 };
 pub use levels::{
     CATALOG_SINCE, CUSTODY_SINCE, DELEGATIONS_SINCE, FAILOVER_SINCE, FENCING_SINCE, FREE_USE_SINCE, INTENTS_SINCE, LASTING_SINCE,
@@ -67,6 +67,8 @@ pub use settings::{Settings, ShareSettings};
 #[doc(hidden)]
 pub use state::{LOCK_BYTES, OPEN_BYTES};
 pub use time::LogTime;
+#[doc(hidden)]
+pub use vocabulary::{OPTION_MAY_BE_ABANDONED, OPTION_POSIX};
 
 mod anew;
 mod apply;

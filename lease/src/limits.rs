@@ -129,3 +129,6 @@ impl LockLimits {
         }
     }
 }
+
+/// A connected client has this long to reconnect a kept open that is in another request's way.
+pub(crate) const RECONNECT_AWAITED: Duration = Duration::from_secs(2);

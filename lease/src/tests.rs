@@ -17,6 +17,7 @@ mod intents;
 mod keys;
 mod lasting;
 mod limits;
+mod linux;
 mod lists;
 mod lives;
 mod locks;

@@ -11,6 +11,7 @@
 //! | a change of a special file in a folder | `SetAttributes` on file 1 |
 //! | a lasting open | a request for a read delegation, with bit 31 of CreateOptions |
 //! | a long timeout; a POSIX rename | bits 30 and 29 of CreateOptions |
+//! | an SMB open that follows POSIX; one that its client may abandon | bits 28 and 27 of CreateOptions |
 //! | a bucket of the catalog | the group of a share with an id from 2^63 |
 
 use std::ops::Deref;
@@ -23,7 +24,7 @@ use crate::effect::{Effect, Route};
 use crate::free::FreeUse;
 use crate::id::{ConnectionId, CreateGuid, FileId, FileKey, Incarnation, OpenId, ServerId, SessionId, ShareId, VolumeId};
 use crate::intent::IntentCommand;
-use crate::levels::{LASTING_SINCE, MACS_SINCE, PROMISES_SINCE};
+use crate::levels::{ABANDONED_OPENS_SINCE, LASTING_SINCE, MACS_SINCE, PROMISES_SINCE, UNIX_FILES_SINCE};
 use crate::nfs::NfsCommand;
 use crate::promise::Subject;
 use crate::snapshot::Group;
@@ -34,6 +35,13 @@ const PROMISE_STREAM: &str = ":promise";
 const LASTING: u32 = 1 << 31;
 const LONG_TIMEOUT: u32 = 1 << 30;
 const POSIX_RENAME: u32 = 1 << 29;
+/// Marks an SMB open that follows POSIX. Among such opens and those of NFS, locks are advisory and
+/// an open blocks no rename.
+#[doc(hidden)]
+pub const OPTION_POSIX: u32 = 1 << 28;
+/// Marks an open of a client that may drop even a persistent handle without a CLOSE, as Linux does.
+#[doc(hidden)]
+pub const OPTION_MAY_BE_ABANDONED: u32 = 1 << 27;
 const FIRST_BUCKET: u64 = 1 << 63;
 
 /// A server's request under its real name.
@@ -70,6 +78,7 @@ impl<'a> Decoded<'a> {
 
 /// The features that an open has asked for through reserved bits.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "an open asks for each by itself")]
 pub(crate) struct Features {
     /// See [`Open::lasting`].
     pub(crate) lasting: bool,
@@ -77,12 +86,22 @@ pub(crate) struct Features {
     pub(crate) long_timeout: bool,
     /// See [`Open::renaming_as_posix`].
     pub(crate) posix_rename: bool,
+    /// See [`OPTION_POSIX`].
+    pub(crate) posix: bool,
+    /// See [`OPTION_MAY_BE_ABANDONED`].
+    pub(crate) may_be_abandoned: bool,
 }
 
 impl Features {
     pub(crate) fn of_options(options: u32) -> Features {
         let has = |bit| options & bit != 0;
-        Features { lasting: has(LASTING), long_timeout: has(LONG_TIMEOUT), posix_rename: has(POSIX_RENAME) }
+        Features {
+            lasting: has(LASTING),
+            long_timeout: has(LONG_TIMEOUT),
+            posix_rename: has(POSIX_RENAME),
+            posix: has(OPTION_POSIX),
+            may_be_abandoned: has(OPTION_MAY_BE_ABANDONED),
+        }
     }
 
     /// Leaves out the features that the rules of this level do not know.
@@ -91,6 +110,8 @@ impl Features {
             lasting: self.lasting && rule_level >= LASTING_SINCE,
             long_timeout: self.long_timeout && rule_level >= MACS_SINCE,
             posix_rename: self.posix_rename && rule_level >= MACS_SINCE,
+            posix: self.posix && rule_level >= UNIX_FILES_SINCE,
+            may_be_abandoned: self.may_be_abandoned && rule_level >= ABANDONED_OPENS_SINCE,
         }
     }
 }

@@ -78,6 +78,7 @@ impl Step<'_> {
         if operation.takes_anything()
             && let Err(rejection) = allowed()
         {
+            self.expect_persistent_reconnects(file);
             return Ok(Err(rejection));
         }
         let actor = Actor::without_open(*parent);

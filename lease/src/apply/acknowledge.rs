@@ -32,7 +32,9 @@ impl Step<'_> {
         let file = file.clone();
         self.reply(id, Ok(Outcome::Acknowledged { state }));
         self.use_opens_under(&file, lease);
+        self.restore_timeouts_under(&file, lease);
         self.come_to(&file, lease, state);
+        self.close_unreconnectable(&file, lease, state);
         None
     }
 }

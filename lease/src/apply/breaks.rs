@@ -94,6 +94,7 @@ impl Step<'_> {
             (Ok(breaking), Some(to)) => {
                 hold.standing = Standing::Breaking(breaking);
                 self.tell_breaking(file, &hold, to);
+                self.expect_reconnects_under(file, hold.id);
             }
             (Ok(breaking), None) if untold != Some(Untold::Lost) => hold.standing = Standing::Breaking(breaking),
             (_, None) => {

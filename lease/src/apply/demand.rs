@@ -9,7 +9,8 @@ use crate::id::{ClientGuid, FileId, FileKey, OpenId};
 use crate::limits::OPENS_BELOW_MAX;
 use crate::mutation::Mutation;
 use crate::outcome::Rejection;
-use crate::state::{File, Hold, HoldId, Keyed, LeaseId, OpenRecord, Own, Reason, State, directory};
+use crate::state::{File, Handle, Hold, HoldId, Keyed, LeaseId, OpenRecord, Own, Reason, State, directory};
+use crate::vocabulary::Features;
 
 /// Who does something to a file: whom he spares, and where the file lies for him.
 #[derive(Debug, Clone, Copy, Default)]
@@ -23,13 +24,16 @@ pub(super) struct Actor {
     pub(super) parent_lease: Option<LeaseId>,
     /// He is one of NFS, whose locks are only advice among each other.
     pub(super) nfs: bool,
+    /// The features that the open has asked for, whatever the rule level.
+    pub(super) features: Features,
 }
 
 impl Actor {
     /// Who has an open.
     pub(super) fn through(file: &File, open: &OpenRecord) -> Actor {
         let OpenRecord { id, parent, nfs, .. } = *open;
-        Actor { open: Some(id), own: file.own_of(open), parent, parent_lease: open.parent_lease(), nfs }
+        let features = file.handle(id).map(Handle::features).unwrap_or_default();
+        Actor { open: Some(id), own: file.own_of(open), parent, parent_lease: open.parent_lease(), nfs, features }
     }
 
     /// Who has none.
@@ -288,6 +292,13 @@ impl State {
         let streams: Vec<FileKey> = self.index().streams_of(directory(file, target)).collect();
         let streams = streams.iter().filter_map(|stream| self.file(stream));
         let opens = streams.flat_map(|target| target.opens().iter().map(move |open| (target, open)));
+        // A POSIX open may stay, but its client must not use a cached handle for the name again.
+        for (target, open) in opens.clone().filter(|(target, open)| self.follows_posix(target, open.id)) {
+            if let Some(hold) = open.hold().and_then(|hold| target.hold(hold)).filter(|hold| hold.delays(Reason::Name)) {
+                demands.ask(target, hold, Reason::Name);
+                demands.wait_behind(target.key());
+            }
+        }
         // The holder of a delegation does not look the name up again.
         demands.all_have_to_go(
             opens.filter(|(target, open)| self.blocks_rename(target, open, actor) || target.delegated_by(open).is_some()),
@@ -300,9 +311,20 @@ impl State {
         file.handle(id)?.features().at_level(self.rule_level()).posix_rename.then_some(file.open(id)?.client)
     }
 
-    /// True if an open of the replaced file, or one below the renamed directory, blocks a rename. Among NFS clients none does, as in POSIX.
+    /// True if an open of the replaced file, or one below the renamed directory, blocks a rename. Among POSIX clients none does.
     fn blocks_rename(&self, file: &File, open: &OpenRecord, actor: &Actor) -> bool {
         let is_revoked = open.hold().is_some_and(|hold| file.is_lasting_delegation(hold)) && file.delegated_by(open).is_none();
-        !is_revoked && (!actor.nfs || !self.lasts(file, open))
+        let is_among_posix = self.acts_as_posix(actor) && (self.lasts(file, open) || self.follows_posix(file, open.id));
+        !is_revoked && !is_among_posix
+    }
+
+    /// True for an SMB open with the POSIX extensions.
+    pub(super) fn follows_posix(&self, file: &File, open: OpenId) -> bool {
+        file.handle(open).is_some_and(|handle| handle.features().at_level(self.rule_level()).posix)
+    }
+
+    /// True for a request through such an open, or of an NFS client.
+    pub(super) fn acts_as_posix(&self, actor: &Actor) -> bool {
+        actor.nfs || actor.features.at_level(self.rule_level()).posix
     }
 }

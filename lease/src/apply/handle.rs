@@ -76,7 +76,8 @@ impl State {
             }
         };
         let create_guid = open.create_guid();
-        if survival.is_none() && create_guid.is_none() && open.app.is_none() && !open.features.posix_rename {
+        if survival.is_none() && create_guid.is_none() && open.app.is_none() && !open.features.posix_rename && !open.features.posix
+        {
             return None;
         }
         // The table may have its path from an open that came too late for a rename.

@@ -92,7 +92,14 @@ impl Step<'_> {
             Some((_, open)) => Taker::through(self.state.file(file).and_then(|record| record.open(open)), parked),
             None => Taker::without_open(parked),
         };
+        if let Some(replaced) = intent.replaced().filter(|replaced| replaced != file) {
+            self.close_own_kept_opens(&replaced, by.client);
+        }
         match self.take(file, by, |state| state.demands_of_intent(intent, parked)) {
+            Err(Rejection::FileNotAvailable) => {
+                self.expect_persistent_reconnects(file);
+                Ok(Err(Rejection::FileNotAvailable))
+            }
             Err(rejection) => Ok(Err(rejection)),
             Ok(Taken::Waits(behind)) => Err(behind.into()),
             Ok(Taken::All) => Ok(self.grant_intent(id, intent)),

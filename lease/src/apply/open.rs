@@ -106,11 +106,14 @@ impl Step<'_> {
             needs.used[0] = Some(open.file.file);
         }
         needs.itself.take_if(|_| self.state.joins_known_lease(open, client, id.server));
+        if open.delete_on_close {
+            self.close_own_kept_opens(&open.file, Some(client));
+        }
         // A request that has waited counts as one that came within a grace period.
         if self.state.check_grace(open.file.volume, open.reclaim, parked).is_ok() && self.recall_for(id, needs) {
             return self.wait_in_line(open, (client, parked), Wait::default());
         }
-        let kept = self.state.check_kept_from(open, client);
+        let kept = self.state.check_kept_from(open, client).inspect_err(|_| self.expect_persistent_reconnects(&open.file));
         if let Err(rejection) = kept.and_then(|()| self.state.check_grace(open.file.volume, open.reclaim, parked)) {
             return Ok(Err(rejection));
         }

@@ -62,6 +62,9 @@ impl Step<'_> {
         if self.recall_for(id, Needs::of_operation(file, operation)) || behind.is_some() || is_quarantined {
             return self.state.room_in_line(file, by.client).err().filter(|_| !parked).map(Err).ok_or(behind);
         }
+        if *operation == (Operation::Dispose { delete: true }) {
+            self.close_own_kept_opens(file, by.client);
+        }
         match self.take(file, by, |state| state.demands_of(file, &state.actor(file, open)?, operation)) {
             Err(rejection) => Ok(Err(rejection)),
             Ok(Taken::Waits(behind)) => Err(behind),
@@ -85,7 +88,14 @@ impl Step<'_> {
         let range = operation.range();
         let writes = matches!(operation, Operation::Write { .. });
         let locks = self.state.file(file).and_then(File::locks);
-        let forbidden = |locks: &Locks, range| locks.forbid(actor.open.map(LockOwner::Open), actor.nfs, range, writes);
+        let is_advisory = |owner| {
+            let is_of_posix = match owner {
+                LockOwner::Open(open) => self.state.file(file).is_some_and(|record| self.state.follows_posix(record, open)),
+                LockOwner::Nfs(_) => true,
+            };
+            is_of_posix && self.state.acts_as_posix(actor)
+        };
+        let forbidden = |locks: &Locks, range| locks.forbid(actor.open.map(LockOwner::Open), is_advisory, range, writes);
         if range.is_some_and(|range| locks.is_some_and(|locks| forbidden(locks, range))) {
             return Err(Rejection::FileLockConflict);
         }

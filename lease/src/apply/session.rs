@@ -62,6 +62,7 @@ impl Step<'_> {
             self.state.meta_mut().sessions = session.get();
         }
         self.state.add_session(Session { id: session, client, route, user: user.cloned(), evicted: false });
+        self.expect_reconnects_of(client);
         Ok(Outcome::SessionStarted { session })
     }
 

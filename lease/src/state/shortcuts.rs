@@ -45,6 +45,13 @@ impl State {
         self.index.streams_of(file.clone()).all(|stream| self.file(&stream).is_none_or(is_closed))
     }
 
+    /// True if a file or one of its streams has another open than this one.
+    #[doc(hidden)]
+    pub fn has_other_opens(&self, file: &FileKey, own: OpenId) -> bool {
+        let has_other = |record: &File| record.opens().iter().any(|open| open.id != own);
+        self.index.streams_of(file.clone()).any(|stream| self.file(&stream).is_some_and(has_other))
+    }
+
     /// True if the intent of this request stands, and no client has its files open. An open for the change would then have been granted too.
     #[doc(hidden)]
     pub fn holds_unopened(&self, request: RequestId) -> bool {
