@@ -103,6 +103,18 @@ pub trait Waiter: Debug + Send + Sync {
         false
     }
 
+    /// True if the request uses the POSIX extensions of SMB.
+    #[doc(hidden)]
+    fn has_posix_extensions(&self) -> bool {
+        false
+    }
+
+    /// Set for an SMB client that repeats requests after a failover without marking them.
+    #[doc(hidden)]
+    fn linux_client(&self) -> Option<crate::LinuxClient> {
+        None
+    }
+
     /// The purpose of the open that this request asks for, if the front end has its close already and answers both together.
     #[doc(hidden)]
     fn purpose(&self) -> Option<Purpose> {

@@ -8,8 +8,11 @@ mod find;
 mod link;
 mod look;
 mod mac;
+mod prepare;
 mod reclaim;
+mod repeated;
 mod rights;
+mod special;
 mod target;
 mod version;
 mod wanted;
@@ -18,20 +21,23 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lease::{Durable, Folder, Grant, Operation, OplockLevel, Rejection, Seal};
-use storage::{Attributes, Extra, FirstLook, Handle, Kind, SmbPath, Stat};
+use lease::{Durable, Folder, Grant, OplockLevel, Rejection, Seal};
+use storage::{Handle, Kind, SmbPath, Stat};
 use tenure_sdk::Opened;
 use tokio_util::sync::CancellationToken;
 
 pub use self::again::Reconnecting;
+use self::prepare::prepare;
+pub use self::special::AtSpecial;
 use self::target::Target;
+pub(crate) use self::wanted::POSIX_EXTENSIONS;
 pub use self::wanted::{PosixOpen, Wanted};
 use crate::audit::Audited;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
-use crate::extended;
 use crate::notify::Event;
 use crate::open::Open;
+use crate::repeats::NameEvent;
 use crate::service::{Maker, NamesMark};
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions, ShareAccess};
@@ -94,7 +100,13 @@ impl Share {
             (Err(Error::File(storage::Error::AccessDenied)), Some(wanted)) => Box::pin(link::open(caller, self, wanted)).await,
             (opened, _) => opened,
         };
-        let opened = opened.inspect(|created| caller.hold(&created.open));
+        if let Ok(Created { open, .. }) = &opened {
+            caller.hold(open);
+            caller.note_session();
+            if open.options.contains(CreateOptions::DELETE_ON_CLOSE) {
+                caller.note_name(self, NameEvent::Taken, &open.handle.table_path());
+            }
+        }
         if let Some((path, deletes)) = audited {
             let made = opened.as_ref().is_ok_and(|created| created.action == CreateAction::Created);
             for (action, applies) in [(Audited::OPEN, opened.is_err()), ("create", made), ("delete", deletes && opened.is_ok())] {
@@ -125,6 +137,9 @@ impl Share {
             return again::replayed(caller, self, &wanted, opened).await;
         }
         let maker = maker.unwrap_or_else(|| Maker::new(&caller.service, self, caller.waiter.departure()));
+        if let Some(linux) = caller.waiter.linux_client().filter(|_| wanted.gets_mark()) {
+            maker.mark.get_or_init(|| linux.mark());
+        }
         let mut patience = Patience::default();
         for _ in 0..TRIES_MAX {
             let mark = caller.service.names_mark();
@@ -221,7 +236,7 @@ impl Share {
     /// NFS clients, and those of a continuously available share, expect a new file on the disk before the answer.
     async fn make_durable(&self, caller: &mut Caller<'_>, wanted: &Wanted, created: Created) -> Result<Created> {
         if created.action == CreateAction::Created
-            && (wanted.posix.is_some() || self.config().continuously_available)
+            && (wanted.is_of_nfs() || self.config().continuously_available)
             && let Err(error) = created.open.run(caller, Cost::Long, Handle::flush_new).await
         {
             return Box::pin(created.open.release(caller)).await.and(Err(error.into()));
@@ -264,7 +279,8 @@ async fn settle(
     let mut open = Open::new(opened.open, share, Arc::clone(&target.handle), rights.granted, wanted.options)
         .with_reader(target.reader.clone());
     (open.lease, open.linked, open.create_guid) = (opened.lease.map(|lease| lease.key), target.linked, wanted.create_guid());
-    (open.is_posix, open.seal) = (wanted.posix.is_some(), seal);
+    (open.is_posix, open.seal) = (wanted.is_of_nfs(), seal);
+    open.has_marked_file = made && wanted.gets_mark() && open.kind() == Kind::File;
     let lets_enter = wanted.share_access.contains(ShareAccess::WRITE) && !rights.granted.contains(AccessMask::DELETE);
     open.guards_folder = open.kind() == Kind::Directory && !lets_enter;
     if opened.durable.is_some() {
@@ -314,75 +330,4 @@ async fn withdraw(caller: &mut Caller<'_>, mut open: Open) -> Result<()> {
         open.options.remove(CreateOptions::DELETE_ON_CLOSE);
     }
     Arc::new(open).release(caller).await
-}
-
-/// Brings the file into the state that is asked for. None if it is gone.
-async fn prepare(
-    caller: &mut Caller<'_>,
-    wanted: &Arc<Wanted>,
-    open: &Open,
-    target: &Target,
-    (opened, begun): (&Opened, Instant),
-) -> Result<Option<Stat>> {
-    let (asked, made, look) = (Arc::clone(wanted), target.made, target.first_look.clone());
-    let prepare = move |handle: &Handle| prepare_file(handle, &asked, made, look.as_deref());
-    if made || !wanted.overwrites() {
-        let stat = open.run(caller, Cost::short_if(wanted.allocation.is_none()), prepare).await?;
-        if made && (wanted.allocation.is_some() || !wanted.extended.is_empty()) {
-            open.recall_promises(caller).await?;
-        }
-        return Ok(stat);
-    }
-    let emptied = (&Operation::Resize { allocation: Some(wanted.allocation.unwrap_or_default()) }, Cost::Long);
-    // Who caches writes is asked before anybody else is let in. His request can still be replayed: nothing was done through his open. An oplock of level
-    // II would be broken by the second question, before its client has heard of it (smb2.oplock.batch13): whoever was let in since the grant, some
-    // milliseconds ago, may go on caching the old data.
-    let alone = opened.lease.is_some_and(|lease| lease.state.writes()) || opened.oplock != OplockLevel::None;
-    if !alone {
-        return open.make(caller, emptied, begun, prepare).await;
-    }
-    let stat = open.make_alone(caller, emptied, begun, prepare).await;
-    open.recall_promises(caller).await.and(stat)
-}
-
-fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool, look: Option<&FirstLook>) -> storage::Result<Option<Stat>> {
-    let (overwrite, persistent) = (!made && wanted.overwrites(), wanted.persistent().is_some());
-    if (made || overwrite) && handle.stream_name().is_some() {
-        // The answer shows the attributes of the stream's file (MS-FSA 2.1.5.1.2).
-        handle.set_archive().or_else(|error| if error == storage::Error::NotFound { Ok(()) } else { Err(error) })?;
-    }
-    let uses_data = wanted.desired.intersects(AccessMask::READ_DATA | AccessMask::WRITE_DATA);
-    let stat = match handle.stat_after_grant(look, uses_data) {
-        Ok(Stat { links: 0, .. }) | Err(storage::Error::NotFound) => return Ok(None),
-        stat => stat?,
-    };
-    if !overwrite && (!made || !persistent && wanted.extended.is_empty() && wanted.allocation.is_none()) {
-        return Ok(Some(stat));
-    }
-    if made && persistent {
-        // It is granted: a repeat is answered by the table.
-        handle.set_extra(Extra::Maker, &[])?;
-    }
-    if overwrite {
-        // A refused request must leave the old contents.
-        wanted.allocation.map_or(Ok(()), |bytes| handle.check_allocation(bytes))?;
-        handle.set_len(0)?;
-    }
-    // What was kept with the data that went goes with it (MS-FSA 2.1.5.1.2), unless that was one stream of several.
-    if overwrite && handle.stream_name().is_none() {
-        let asked = Attributes::new(wanted.attributes.bits() & !Attributes::NOT_CONTENT_INDEXED.bits());
-        handle.set_attributes(asked | Attributes::ARCHIVE)?;
-        handle.remove_streams()?;
-        if handle.stat()?.ea_bytes > 0 {
-            handle.set_extra(Extra::ExtendedAttributes, &[])?;
-        }
-    }
-    if !wanted.extended.is_empty() {
-        extended::set(handle, wanted.extended.clone())?;
-    }
-    // What a directory takes is the host's to say, whatever is asked for (MS-FSA 2.1.5.1.1).
-    if let Some(bytes) = wanted.allocation.filter(|_| handle.kind() == Kind::File) {
-        handle.allocate(bytes)?;
-    }
-    Ok(Some(handle.stat()?))
 }

@@ -26,12 +26,14 @@ mod open;
 pub mod posix;
 mod rate;
 mod recycle;
+mod repeats;
 mod rules;
 pub mod samba;
 mod security;
 mod service;
 mod share;
 mod shares;
+mod special;
 mod terms;
 mod traffic;
 mod unstored;
@@ -42,12 +44,16 @@ pub use caller::{Caller, SilentWaiter, TooManyWaiting, Waiter};
 #[doc(hidden)]
 pub use caller::{Departure, Purpose};
 pub use config::{PIPES, ShareConfig};
+#[doc(hidden)]
+pub use create::AtSpecial;
 pub use create::{Created, PosixOpen, Reconnecting, Wanted};
 pub use error::{Error, Result};
 pub use notify::{Notification, Watch};
 pub use open::{Copied, Details, Extent, FILE_BYTES_MAX, ListRequest, Open, WriteAt};
 pub use rate::Rates;
 pub use recycle::Recycling;
+#[doc(hidden)]
+pub use repeats::{LinuxClient, RepeatedChange};
 #[doc(hidden)]
 pub use rules::ExportOptions;
 pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, UnixRules};
@@ -57,7 +63,9 @@ pub use share::{Connecting, NotConnected, Share};
 pub use shares::{Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Outage, Round, is_wanted, means_user};
 pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
 #[doc(hidden)]
-pub use storage::NoRoom;
+pub use special::{FOLDER_MARK, JUNCTION_MARK, SpecialFile, WINDOWS_TARGET, ea_bytes, reparse_tag};
+#[doc(hidden)]
+pub use storage::{NoRoom, without_private_characters};
 #[doc(hidden)]
 pub use tenure_sdk::waits;
 #[doc(hidden)]

@@ -37,7 +37,7 @@ pub(crate) enum Entry {
 pub(crate) enum By {
     /// An SMB client, through this open in the table.
     Open(OpenId),
-    /// An SMB client, whose open is of another file.
+    /// An SMB client, whose open is of a special file or of another file.
     Smb,
     /// An SMB client, whose open the table does not know. The service makes the change only if nobody has the files open.
     Unopened,
@@ -167,6 +167,24 @@ impl Share {
             Ok(changed)
         };
         self.change_names(caller, by, intent, Box::new(remove)).await
+    }
+
+    /// Puts a new special file in the place of an empty entry.
+    pub(crate) async fn replace_entry(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        by: By,
+        entry: Entry,
+        link: Link,
+        new: storage::NewSpecial,
+    ) -> Result<()> {
+        let intent = self.intent(&entry, &link, NameChange::Remove);
+        let replace = move |share: &Share, permit: Permit<'_>| {
+            let changed = share.volume.replace_by_special(entry.named(), &link, &new, permit)?;
+            share.changes.tell(&[Event::unlinked(link.path.clone(), entry.named().kind()), Event::linked(link.path)]);
+            Ok(changed)
+        };
+        self.change_names(caller, by, intent, Box::new(replace)).await
     }
 
     fn intent(&self, entry: &Entry, link: &Link, change: NameChange) -> Intent {

@@ -17,7 +17,9 @@ mod rename;
 mod rename_stream;
 mod security;
 mod size;
+mod special;
 mod stored;
+mod unix;
 mod write;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -34,6 +36,7 @@ pub use self::copy::{Copied, Extent};
 pub(crate) use self::hidden::clear_vetoed;
 pub use self::list::ListRequest;
 pub use self::query::Details;
+pub(crate) use self::rename::NewName;
 pub use self::write::{FILE_BYTES_MAX, WriteAt};
 use crate::budget::{Charged, Client, Descriptors, Kept, Reader};
 use crate::caller::Caller;
@@ -80,7 +83,11 @@ pub struct Open {
     pub(crate) guards_folder: bool,
     /// The symbolic link that the client has opened to delete it, and true if it is to go at the close.
     pub(crate) link: parking_lot::Mutex<Option<(SmbPath, bool)>>,
-    /// Its client follows POSIX: locks do not refuse its reads, and its files may have holes.
+    /// Set for an open of a special file, whose `handle` can neither read nor change anything.
+    special: Option<Box<parking_lot::Mutex<special::SeenSpecial>>>,
+    /// It has made its file, which has got the mark of Linux' SMB client.
+    pub(crate) has_marked_file: bool,
+    /// Its client uses NFS: locks do not refuse its reads, and its files may have holes.
     pub(crate) is_posix: bool,
     /// The table does not know it, and hears of each operation as a `ForeignAccess`.
     pub(crate) is_foreign: bool,
@@ -133,6 +140,8 @@ impl Open {
             has_removed: false,
             guards_folder: true,
             link: None.into(),
+            special: None,
+            has_marked_file: false,
             is_posix: false,
             is_foreign: false,
             writer: None,
@@ -184,7 +193,7 @@ impl Open {
     }
 
     fn live_path(&self) -> SmbPath {
-        let path = self.handle.path();
+        let path = self.special().map_or_else(|| self.handle.path(), |special| special.path.clone());
         match &self.share.view.version {
             Some(version) => version.live_path(path),
             None => path,
@@ -205,7 +214,7 @@ impl Open {
 
     /// The room that the user has in its folder, and the attributes of the share's top folder.
     pub async fn space(&self, caller: &mut Caller<'_>) -> Result<(storage::Space, storage::Stat)> {
-        self.share.space_at(caller, Some(&self.handle)).await
+        self.share.space_at(caller, self.special.is_none().then_some(&self.handle)).await
     }
 
     /// Fails unless the open has all of these rights.
@@ -228,7 +237,7 @@ impl Open {
     }
 
     fn require_kind(&self, kind: Kind) -> Result<()> {
-        if self.kind() == kind { Ok(()) } else { Err(FileError::InvalidParameter.into()) }
+        if self.kind() == kind && self.special.is_none() { Ok(()) } else { Err(FileError::InvalidParameter.into()) }
     }
 
     /// [`Share::run`] on this open's file.
@@ -244,7 +253,7 @@ impl Open {
 
     /// Has the table keep the open for this long without a connection, whatever it caches.
     pub async fn make_resilient(&self, caller: &mut Caller<'_>, timeout: Duration) -> Result<()> {
-        if self.is_version() {
+        if self.is_version() || self.special.is_some() {
             return Err(FileError::Unsupported.into());
         }
         let id = caller.service.known(caller.session, self).await?;
@@ -306,6 +315,7 @@ impl Open {
     /// Finds the file again after a rename through another node. This node's mount may not know the new name, but the table does.
     async fn follow_rename(&self, caller: &mut Caller<'_>) {
         if self.share.volume.mount().is_remote()
+            && self.special.is_none()
             && self.run(caller, Cost::Long, |handle| Ok(handle.seems_lost())).await == Ok(true)
             && let Some(paths) = caller.service.paths_of(&self.key).await
         {

@@ -15,6 +15,7 @@ mod names;
 mod new;
 mod repeats;
 mod search;
+mod smb;
 
 use std::sync::Arc;
 
@@ -108,7 +109,7 @@ impl Open {
 }
 
 impl Inode {
-    fn of(share: &Arc<Share>, object: Object) -> storage::Result<Inode> {
+    pub(crate) fn of(share: &Arc<Share>, object: Object) -> storage::Result<Inode> {
         let entry = match object {
             Object::File(handle) => Entry::File(handle.into()),
             Object::Special(link) => Entry::Special(link.into()),

@@ -90,6 +90,9 @@ pub struct ShareSpec {
     pub mac_modes: bool,
     /// The streams for Finder info and resource forks behave as on a Mac's server.
     pub mac_streams: bool,
+    /// SMB clients see and make symbolic links and other special files, and can use the POSIX
+    /// extensions.
+    pub unix_files: bool,
     /// Clients have to encrypt.
     pub encrypt: bool,
     /// Clients that can encrypt are told to. The others may use it too.
@@ -169,6 +172,7 @@ impl From<ShareConfig> for ShareSpec {
             time_machine: false,
             mac_modes: false,
             mac_streams: true,
+            unix_files: false,
             encrypt: false,
             browseable: true,
             comment,

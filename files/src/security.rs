@@ -23,6 +23,7 @@ mod nfs_acl;
 mod nfs_user;
 mod posix;
 mod private;
+mod smb_posix;
 #[cfg(test)]
 mod tests;
 mod unix;

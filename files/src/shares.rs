@@ -17,6 +17,7 @@ mod list;
 mod members;
 mod outage;
 mod permissions;
+mod recent_names;
 mod snapshots;
 mod supervisor;
 mod upkeep;
@@ -81,6 +82,7 @@ pub struct Shares {
     running: OnceLock<Running>,
     signals: Arc<Signals>,
     pub(crate) fencing: fencing::Fencing,
+    pub(crate) recent_names: recent_names::RecentNames,
     pub(crate) table_budget: Arc<crate::budget::TableBudget>,
     /// See [`Shares::note_ceph_daemon_away`].
     is_ceph_daemon_away: AtomicBool,
@@ -151,6 +153,7 @@ impl Shares {
             running,
             signals,
             fencing,
+            recent_names: recent_names::RecentNames::default(),
             table_budget: Arc::default(),
             is_ceph_daemon_away: false.into(),
         };

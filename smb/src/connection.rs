@@ -95,6 +95,8 @@ pub(crate) struct Negotiated {
     pub(crate) capabilities: u32,
     pub(crate) cipher: Option<Cipher>,
     pub(crate) signing: SigningAlgorithm,
+    /// Both sides know the POSIX extensions. Linux offers them with every mount.
+    pub(crate) posix: bool,
 }
 
 /// A logon that has begun.

@@ -5,7 +5,6 @@ mod socket;
 use std::ops::Range;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Instant;
 
 use bytes::Bytes;
 use files::budget::Memory;
@@ -104,9 +103,11 @@ async fn receive(
         connection.note_begun(&mut underway);
         let (mut compound, count) = (Compound::new(sealed, underway, memory), requests.len());
         let mut purpose = purpose_of_open(&frame, &requests);
+        let related = requests.get(1).filter(|(header, ..)| header.flags.contains(HeaderFlags::RELATED));
+        let mut next = related.map(|(header, range, _)| (header.command, frame.slice(range.clone())));
         for (number, (header, range, cancel)) in requests.into_iter().enumerate() {
             let mut context = Context::new((&life, &connection), (header, frame.clone(), cancel), compound, number + 1 == count);
-            context.purpose = purpose.take();
+            (context.purpose, context.next) = (purpose.take(), next.take());
             let response = answer(&mut context, &frame[range]).await;
             compound = context.finish(response, count == 1);
             if count > 1 && compound.is_too_long() {
@@ -168,7 +169,7 @@ fn receive_cancel(life: &Life, connection: &Connection, (header, message): (&Hea
 /// Carries one request out. Returns its response.
 async fn answer(context: &mut Context, message: &[u8]) -> Vec<u8> {
     let mut out = vec![0; HEADER_LENGTH];
-    let (begun, mut share) = (Instant::now(), None);
+    let (begun, mut share) = (context.begun, None);
     let (mut answered, waits) = waits::measured(pin!(async {
         context.find_session(message)?;
         share = context.share();

@@ -10,9 +10,12 @@ mod lock;
 mod names;
 pub(crate) mod negotiate;
 mod pipe;
+mod posix;
 mod query_directory;
 mod query_info;
 mod read;
+mod reparse;
+mod repeats;
 mod session_setup;
 mod set_info;
 mod transfer;
@@ -44,6 +47,7 @@ pub(crate) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         Command::TreeConnect => tree::connect(context, message, out).await,
         Command::TreeDisconnect => tree::disconnect(context, out).await,
         Command::Create => Box::pin(create::answer(context, message, out)).await,
+        Command::SetInfo | Command::Close if context.is_related_to_done() => Ok(repeats::answer_related(context, out)),
         Command::Close => close::answer(context, message, out).await,
         Command::Echo => {
             // ECHO (MS-SMB2 3.3.5.17).

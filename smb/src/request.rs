@@ -6,9 +6,10 @@ mod share;
 mod waiting;
 
 use std::sync::{Arc, OnceLock};
+use std::time::Instant;
 
 use bytes::Bytes;
-use files::{Audited, Caller, Purpose};
+use files::{Audited, Caller, Purpose, Waiter as _};
 use lease::{LeaseKey, OpenId};
 use tokio_util::sync::CancellationToken;
 
@@ -44,6 +45,11 @@ pub(crate) struct Context {
     last: bool,
     /// Of a CREATE whose frame closes the open again.
     pub(crate) purpose: Option<Purpose>,
+    /// Of the first request of a frame: the command and the message of the next, if that is related.
+    pub(crate) next: Option<(Command, Bytes)>,
+    /// The request or its open uses the POSIX extensions.
+    pub(crate) posix: bool,
+    pub(crate) begun: Instant,
     /// Holds up breaks of what a CREATE is granted.
     opening: Option<OpeningGuard>,
     /// Its actions that the audit log of its share records.
@@ -58,6 +64,8 @@ struct Related {
     open: Option<OpenId>,
     /// Why the element that should have opened something did not.
     failed: Option<NtStatus>,
+    /// An earlier try has made the change that the compound asks for.
+    is_done: bool,
 }
 
 impl Context {
@@ -85,6 +93,9 @@ impl Context {
             outstanding,
             last,
             purpose,
+            next: None,
+            posix: false,
+            begun: Instant::now(),
             opening,
             audited,
         }
@@ -129,6 +140,7 @@ impl Context {
             return Err(NtStatus::FILE_CLOSED);
         }
         self.check_channel(&open)?;
+        self.posix = open.has_posix_extensions();
         Ok(open)
     }
 
@@ -164,6 +176,22 @@ impl Context {
     pub(crate) fn relate(&mut self, opened: Result<OpenId, NtStatus>) {
         self.compound.related.open = opened.ok();
         self.compound.related.failed = opened.err();
+        self.compound.related.is_done = false;
+    }
+
+    /// True if Linux may have sent this request in its lost session too.
+    pub(crate) fn may_be_repeat(&self) -> bool {
+        let has_returned = self.linux_client().is_some_and(|linux| linux.previous.is_some());
+        has_returned && self.tree.as_ref().is_some_and(|tree| tree.repeats.contains(self.begun))
+    }
+
+    /// Lets the related requests succeed without an open, because an earlier try has done their work.
+    pub(crate) fn relate_as_done(&mut self) {
+        self.compound.related.is_done = true;
+    }
+
+    pub(crate) fn is_related_to_done(&self) -> bool {
+        self.compound.related.is_done
     }
 
     /// Notes that it opens something, under this lease if it asks for one: until the response is among what is sent, breaks of that wait.

@@ -1,10 +1,11 @@
 //! Sessions and tree connects (MS-SMB2 3.3.1.8, 3.3.1.9).
 
+mod repeat_window;
 mod usage;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use files::Share;
 use files::budget::Charged;
@@ -14,6 +15,7 @@ use lease::{ClientGuid, ConnectionId, CreateGuid, LeaseKey, OpenId, SessionId};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
+use self::repeat_window::RepeatWindow;
 pub(crate) use self::usage::Usage;
 use crate::connection::Connection;
 use crate::crypto::{Cipher, Opener, Sealer, Signer, SigningAlgorithm};
@@ -52,6 +54,8 @@ pub(crate) struct Session {
     pub(crate) usage: Usage,
     /// The capabilities that a Mac was last told of. None for a client that has not asked for Apple's extensions.
     pub(crate) apple: Mutex<Option<AppleCapabilities>>,
+    /// The session that the client has lost before this one.
+    pub(crate) previous: OnceLock<SessionId>,
     /// Session.ChannelList (MS-SMB2 3.3.1.8).
     channels: Mutex<BTreeMap<ConnectionId, Channel>>,
     /// What ends the requests that go on though their connection is lost; none once the session has ended.
@@ -102,6 +106,9 @@ pub(crate) struct Tree {
     pub(crate) target: Target,
     /// The client was told to encrypt its requests on it, or has done so.
     pub(crate) encrypts: AtomicBool,
+    /// The share as opens with the POSIX extensions see it.
+    pub(crate) posix_share: OnceLock<Arc<Share>>,
+    pub(crate) repeats: RepeatWindow,
     _charged: Charged,
 }
 
@@ -154,6 +161,7 @@ impl Session {
             signing_required,
             usage: Usage::default(),
             apple: Mutex::default(),
+            previous: OnceLock::new(),
             channels: Mutex::new(BTreeMap::from([(connection.id, channel)])),
             kept_requests: Mutex::new(Some(Vec::new())),
             trees: Mutex::default(),
@@ -255,7 +263,8 @@ impl Session {
             return Err(NtStatus::INSUFFICIENT_RESOURCES);
         }
         let id = self.tree_last.fetch_add(1, Ordering::Relaxed).checked_add(1).ok_or(NtStatus::INSUFFICIENT_RESOURCES)?;
-        let tree = Arc::new(Tree { id, target, encrypts: AtomicBool::new(false), _charged: charged });
+        let (posix_share, repeats) = (OnceLock::new(), RepeatWindow::new());
+        let tree = Arc::new(Tree { id, target, posix_share, repeats, encrypts: AtomicBool::new(false), _charged: charged });
         trees.insert(id, Arc::clone(&tree));
         Ok(tree)
     }

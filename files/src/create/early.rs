@@ -20,7 +20,7 @@ pub(super) async fn open(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted
         target.rights.maximal.contains(target.rights.granted) && !wanted.attributes.contains(Attributes::READONLY);
     let answers_early = caller.service.answers_early(&share.config());
     // Another name of a linked file may lie in a folder that this node does not have.
-    if !answers_early || target.linked || wanted.posix.is_some() || wanted.durable.is_some() && !could_reclaim_rights {
+    if !answers_early || target.linked || wanted.is_of_nfs() || wanted.durable.is_some() && !could_reclaim_rights {
         return None;
     }
     caller.waiter.note_granted(None);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use identity::Token;
 use lease::{FileKey, Rejection};
-use storage::{Attributes, Case, Error, Extra, Handle, Kind, NewEntry, SmbPath};
+use storage::{Attributes, Error, Extra, Handle, Kind, NewEntry, SmbPath};
 
 use super::target::Target;
 use super::{Wanted, look, rights};
@@ -67,7 +67,7 @@ enum Found {
 }
 
 fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<Found> {
-    let existing = match share.volume.open_for_request(&wanted.path, case_of(wanted)) {
+    let existing = match share.volume.open_for_request(&wanted.path, wanted.case()) {
         Ok(handle) => Some(handle).filter(|handle| share.reaches(&handle.path()) && share.reaches(&wanted.path)),
         Err(Error::NotFound) => None,
         Err(error) => return Err(error.into()),
@@ -76,7 +76,7 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
         if !maker.check_folder(handle.parent()) {
             return Err(ServiceError::Unavailable);
         }
-        if wanted.replay && !share.is_read_only_for(token) && is_made_by(&handle, wanted)? {
+        if wanted.replay && !share.is_read_only_for(token) && is_made_by(&handle, wanted, maker)? {
             // Its node was lost before the table knew of it.
             let rights = rights::of_new(share, token, wanted, &handle)?;
             return Ok(Found::Target(Some(Target::new(handle, rights, true, None))));
@@ -120,12 +120,11 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
     make(share, token, wanted, maker).map(Found::Target)
 }
 
-fn case_of(wanted: &Wanted) -> Case {
-    if wanted.posix.is_some() { Case::Exact } else { Case::Ignored }
-}
-
 /// Whether this very request has made the file, and was not granted.
-fn is_made_by(handle: &Handle, wanted: &Wanted) -> storage::Result<bool> {
+fn is_made_by(handle: &Handle, wanted: &Wanted, maker: &Maker) -> storage::Result<bool> {
+    if let Some(mark) = maker.mark.get() {
+        return Ok(handle.extra(Extra::Maker)? == mark && handle.stat()?.size == 0);
+    }
     let Some(guid) = wanted.persistent().filter(|_| handle.stream_name().is_none()) else { return Ok(false) };
     Ok(handle.extra(Extra::Maker)? == guid.to_bytes())
 }
@@ -157,7 +156,7 @@ fn make(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<
     let (mut base, mut of_stream) = (None, None);
     let kind = if directory { Kind::Directory } else { Kind::File };
     let permissions = |folders: &[Vec<u8>]| rights::permissions_of_new(share, token, wanted, (folders, kind));
-    let new = NewEntry { kind, attributes: wanted.attributes, case: case_of(wanted), maker: None };
+    let new = NewEntry { kind, attributes: wanted.attributes, case: wanted.case(), maker: None };
     if !directory && path.stream_name().is_some() {
         // A stream makes its file with it (MS-FSA 2.1.5.1.1).
         match share.volume.create_announced(&path.base(), new, &announce, permissions) {
@@ -173,7 +172,8 @@ fn make(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<
         }
     }
     let guid = wanted.persistent().map(lease::CreateGuid::to_bytes).or(wanted.posix.and_then(|posix| posix.verifier));
-    match share.volume.create_announced(path, NewEntry { maker: guid, ..new }, &announce, permissions) {
+    match share.volume.create_announced(path, NewEntry { maker: maker.mark.get().copied().or(guid), ..new }, &announce, permissions)
+    {
         Ok(handle) => {
             let rights = of_stream.map_or_else(|| rights::of_new(share, token, wanted, &handle), Ok)?;
             Ok(Some(Target::new(handle, rights, true, base)))

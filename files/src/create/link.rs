@@ -14,7 +14,11 @@ use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
 
 pub(super) fn may_be_meant(share: &Share, wanted: &Wanted) -> bool {
     let only_opens = wanted.disposition == CreateDisposition::Open && wanted.path.stream().is_none();
-    wanted.desired.contains(AccessMask::DELETE) && only_opens && share.volume.is_unix() && share.config().follow_symlinks
+    wanted.desired.contains(AccessMask::DELETE)
+        && only_opens
+        && !wanted.has_posix_extensions()
+        && share.volume.is_unix()
+        && share.config().follow_symlinks
 }
 
 pub(super) async fn open(caller: &mut Caller<'_>, share: &Arc<Share>, mut wanted: Wanted) -> Result<Created> {

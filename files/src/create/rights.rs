@@ -54,7 +54,7 @@ fn within(share: &Share, token: &Token, wanted: &Wanted, (handle, stat): (&Handl
     }
     // An SMB client reads through the right to execute. smbd opens the file as the user, which the kernel refuses without the right to read.
     let only_executes = handle.file_kind() == Kind::File && !maximal.contains(AccessMask::READ_DATA);
-    if only_executes && share.volume.is_unix() && wanted.posix.is_none() {
+    if only_executes && share.volume.is_unix() && !wanted.is_of_nfs() {
         maximal.remove(AccessMask::EXECUTE);
     }
     if handle.is_through_symlink() || !share.view.top.is_empty() && handle.stream_name().is_none() && share.is_top(&handle.path()) {
@@ -104,9 +104,11 @@ pub(super) fn permissions_of_new(
     if !share.may_add(token, folders, kind)? && !privileged(share, token, wanted) {
         return Err(Error::AccessDenied);
     }
+    let asked = wanted.security.as_deref().and_then(Descriptor::asked);
     match wanted.posix {
+        Some(posix) if wanted.has_posix_extensions() => share.new_smb_posix_file(token, folders, kind, posix.mode, asked.as_ref()),
         Some(posix) => share.new_posix_file(token, folders, kind, posix.mode),
-        None => share.new_file(token, folders, kind, wanted.security.as_deref().and_then(Descriptor::asked)),
+        None => share.new_file(token, folders, kind, asked),
     }
 }
 

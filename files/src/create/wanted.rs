@@ -13,6 +13,10 @@ use crate::terms::{AccessMask, CreateDisposition, CreateOptions, FullEa, ShareAc
 /// Rights that change something, and are refused on a share that is read only.
 const ACCESS_CHANGES: AccessMask = AccessMask::from_bits_retain(0x000D_0156);
 
+/// The table keeps these two among an open's options, so that a reconnect gets them back.
+pub(crate) const POSIX_EXTENSIONS: CreateOptions = CreateOptions::from_bits_retain(lease::OPTION_POSIX);
+pub(super) const OF_LINUX: CreateOptions = CreateOptions::from_bits_retain(lease::OPTION_MAY_BE_ABANDONED);
+
 /// What a client asks for when it opens a file.
 #[derive(Debug, Clone)]
 pub struct Wanted {
@@ -52,7 +56,7 @@ pub struct Wanted {
     pub posix: Option<PosixOpen>,
 }
 
-/// The parts of an open that only an NFS client asks for.
+/// The parts of an open that only a POSIX client asks for.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct PosixOpen {
     /// The mode of a new file, in place of the share's masks.
@@ -88,6 +92,39 @@ impl Wanted {
             replay,
             posix: None,
         }
+    }
+
+    /// The open of an SMB client with the POSIX extensions. A new file gets the `mode`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_posix_extensions(self, mode: Option<u32>) -> Wanted {
+        // Linux asks for READONLY beside a mode without w, and no chmod would clear it again.
+        let attributes = Attributes::new(self.attributes.bits() & !Attributes::READONLY.bits());
+        Wanted {
+            posix: Some(PosixOpen { mode, ..PosixOpen::default() }),
+            options: self.options | POSIX_EXTENSIONS,
+            attributes,
+            ..self
+        }
+    }
+
+    /// The open of a [`LinuxClient`](crate::LinuxClient).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_linux(self) -> Wanted {
+        Wanted { options: self.options | OF_LINUX, ..self }
+    }
+
+    pub(crate) fn has_posix_extensions(&self) -> bool {
+        self.options.contains(POSIX_EXTENSIONS)
+    }
+
+    pub(super) fn is_of_nfs(&self) -> bool {
+        self.posix.is_some() && !self.has_posix_extensions()
+    }
+
+    pub(crate) fn case(&self) -> storage::Case {
+        if self.posix.is_some() { storage::Case::Exact } else { storage::Case::Ignored }
     }
 
     /// What the client calls the open, to find it again by that.
@@ -159,7 +196,7 @@ impl Wanted {
             return Err(if self.posix.is_some() { IsDirectory } else { of_windows }.into());
         }
         // A client that overwrites a hidden or a system file has to say that it stays so.
-        let is_lost = |kept| found.attributes.contains(kept) && !self.attributes.contains(kept);
+        let is_lost = |kept| found.attributes.contains(kept) && !self.attributes.contains(kept) && !self.has_posix_extensions();
         if self.overwrites() && self.path.stream_name().is_none() && (is_lost(Attributes::HIDDEN) || is_lost(Attributes::SYSTEM)) {
             return Err(AccessDenied.into());
         }

@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use lease::{Intent, OpenId, Rejection, Settlement};
+use lease::{Intent, NameChange, OpenId, Rejection, Settlement};
 use storage::{ChangedFolders, Permit};
 use tenure_sdk::StandingIntent;
 
 use super::{By, unheld};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
+use crate::repeats::NameEvent;
 use crate::service::Service;
 use crate::share::{Cost, Share};
 
@@ -76,6 +77,8 @@ impl Share {
         // The table reports a request's newest intent, so a late one would hide the repeat's result.
         caller.check_client_stays()?;
         let path = Arc::clone(&intent.path);
+        let taken = (!matches!(intent.change, NameChange::Link(_))).then(|| (NameEvent::Taken, Arc::clone(&path)));
+        let given = intent.new_name().map(|name| (NameEvent::Given, Arc::clone(&name.path)));
         let syncs = matches!(by, By::Nfs) || self.config().continuously_available;
         // A replaced file loses its blocks in the rename, since nobody has it open.
         let is_short =
@@ -105,7 +108,9 @@ impl Share {
         } else {
             return Box::pin(unheld::change_names(caller, self, &intent, (change, syncs))).await;
         };
-        self.change_under(caller, (hold, path), (change, syncs), cost).await
+        self.change_under(caller, (hold, path), (change, syncs), cost).await?;
+        taken.into_iter().chain(given).for_each(|(event, path)| caller.note_name(self, event, &path));
+        Ok(())
     }
 
     /// The thread owns the hold and ends it, so the change is settled even if its client has gone.

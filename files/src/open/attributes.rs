@@ -8,6 +8,7 @@ use crate::caller::Caller;
 use crate::error::Result;
 use crate::extended;
 use crate::notify::Event;
+use crate::security::OwnerChange;
 use crate::share::Cost;
 use crate::terms::{AccessMask, CompletionFilter, FullEa};
 
@@ -22,7 +23,7 @@ impl Open {
     #[doc(hidden)]
     pub async fn keep_times(&self, caller: &mut Caller<'_>, accessed: Option<bool>, changed: Option<bool>) -> Result<()> {
         self.require(AccessMask::WRITE_ATTRIBUTES)?;
-        if accessed.is_none() && changed.is_none() {
+        if accessed.is_none() && changed.is_none() || self.special.is_some() {
             return Ok(());
         }
         let keep = move |handle: &Handle| {
@@ -41,6 +42,9 @@ impl Open {
         keep_written: Option<bool>,
     ) -> Result<()> {
         self.require(AccessMask::WRITE_ATTRIBUTES)?;
+        if self.special.is_some() {
+            return Box::pin(self.change_special(caller, OwnerChange::default(), times)).await;
+        }
         if let Some(keep) = keep_written {
             self.handle.keep_written(keep);
         }
@@ -61,7 +65,12 @@ impl Open {
             attributes.map_or(Ok(()), |attributes| handle.set_attributes(settable_on(handle, attributes)?))?;
             handle.set_times(times)
         };
-        self.modify(caller, filter, set).await
+        let changed = self.modify(caller, filter, set).await;
+        if self.has_posix_extensions() {
+            // In POSIX each later write changes the time again.
+            self.handle.keep_written(false);
+        }
+        changed
     }
 
     /// Sets extended attributes beside those that the file has. One without a value is removed.

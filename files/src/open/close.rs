@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use lease::{FileKey, Operation};
+use lease::{FileKey, OpenId, Operation};
 use storage::{ChangedFolders, Handle};
 
 use super::Open;
@@ -20,10 +20,16 @@ impl Open {
     ///
     /// The open ends even if the file system reports that a write has failed. The client then gets that error.
     pub async fn close(self: Arc<Self>, caller: &mut Caller<'_>) -> Result<()> {
+        if self.special.is_some() {
+            return self.release(caller).await;
+        }
+        if self.has_marked_file && !self.deletes() {
+            Box::pin(self.remove_own_mark(caller)).await;
+        }
         if self.options.contains(CreateOptions::DELETE_ON_CLOSE) && !caller.service.table.writes_freely(self.id) {
             // Clients that cache a handle of the file close it, or learn of it, before this client hears that it is gone (smb2.lease.unlink).
             // Whether the file goes is then the close's to find out.
-            self.ask(caller, &Operation::Dispose { delete: true }).await.ok();
+            self.ask(caller, &self.before_deletion()).await.ok();
         }
         let unlinked = if self.link.lock().is_some() { Box::pin(self.delete_link(caller)).await } else { Ok(()) };
         let stored = if self.deletes() { Ok(()) } else { self.check_earlier_writes(caller).await };
@@ -32,6 +38,10 @@ impl Open {
 
     /// The same without waiting for other clients, for an open that its client has left behind or never got.
     pub async fn release(self: Arc<Self>, caller: &mut Caller<'_>) -> Result<()> {
+        if self.special.is_some() {
+            self.closed.cancel();
+            return if self.deletes() { Box::pin(self.remove_special(caller)).await } else { Ok(()) };
+        }
         if self.is_deleting() && self.is_resource_fork() {
             // If the table cannot be told, the close fails too.
             self.set_deleting(Box::pin(self.ask(caller, &Operation::Dispose { delete: false })).await.is_err());
@@ -83,7 +93,7 @@ impl Open {
     }
 
     /// True if the name by which it was opened is to go with it.
-    fn deletes(&self) -> bool {
+    pub(super) fn deletes(&self) -> bool {
         self.is_deleting() || self.options.contains(CreateOptions::DELETE_ON_CLOSE)
     }
 
@@ -99,6 +109,16 @@ impl Open {
         !self.linked && self.had_one_link_when_marked.load(Ordering::Relaxed) && is_in_custody()
     }
 
+    /// True if the table has another open of the file than this one, which has the `id` there.
+    pub(super) async fn has_other_opens(&self, caller: &Caller<'_>, id: OpenId) -> Result<bool> {
+        // An early open is the only one of its file.
+        if caller.service.table.with_custodian(|custodian, _| custodian.is_firm(id)) == Some(true) {
+            return Ok(false);
+        }
+        let file = self.key.clone();
+        caller.service.read_table(move |state| state.has_other_opens(&file, id)).await
+    }
+
     /// Sets `may_stay` if the table has not answered, and would keep the open beyond its session.
     async fn end(&self, caller: &mut Caller<'_>, may_stay: &mut bool) -> Result<()> {
         let Some(id) = caller.service.end_look(self) else { return Ok(()) };
@@ -108,9 +128,12 @@ impl Open {
             caller.service.tell_looks_at(&self.key).await;
         }
         let mut unlinked = Ok(false);
-        if self.deletes_one_name() && !self.has_one_name(caller) && !self.share.is_read_only_for(&caller.token) {
-            unlinked = Box::pin(self.delete_one_name(caller)).await;
-            let told: &[Operation] = match (unlinked == Ok(true), self.linked) {
+        // In POSIX the name goes at once, even if others have the file open.
+        let goes_at_once =
+            self.has_posix_extensions() && self.deletes() && Box::pin(self.has_other_opens(caller, id)).await == Ok(true);
+        if (goes_at_once || self.deletes_one_name() && !self.has_one_name(caller)) && !self.share.is_read_only_for(&caller.token) {
+            unlinked = Box::pin(self.delete_one_name(caller, goes_at_once)).await;
+            let told: &[Operation] = match (unlinked == Ok(true), self.linked || goes_at_once) {
                 // The file stays.
                 (true, _) => &[Operation::Dispose { delete: false }],
                 // It has no other name any more: who deleted that took back what was said here.
@@ -195,11 +218,17 @@ impl Open {
         Ok(service.table.report_deleted(self.key.clone()).await?)
     }
 
-    /// Deletes the name by which the file was opened, if it has others. Returns whether it did.
-    async fn delete_one_name(&self, caller: &mut Caller<'_>) -> Result<bool> {
+    /// Deletes the name by which the file was opened, if it has others or `even_the_last`.
+    /// Returns true if it did.
+    async fn delete_one_name(&self, caller: &mut Caller<'_>, even_the_last: bool) -> Result<bool> {
+        if !self.deletes_one_name() {
+            caller.service.keep_at_close(caller.session, self.id).await?;
+        }
         let mut retry = Retry::new();
         let deleted = loop {
-            let link = self.run(caller, Cost::Long, |handle| handle.has_other_names()?.then(|| handle.present_link()).transpose());
+            let link = self.run(caller, Cost::Long, move |handle| {
+                (even_the_last || handle.has_other_names()?).then(|| handle.present_link()).transpose()
+            });
             let link = match link.await {
                 Ok(Some(link)) => link,
                 Ok(None) => return Ok(false),

@@ -9,6 +9,7 @@ use storage::{Attributes, Kind};
 use super::Open;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
+use crate::repeats::NameEvent;
 use crate::share::Cost;
 use crate::terms::{AccessMask, FileError};
 
@@ -26,15 +27,20 @@ impl Open {
             return Ok(());
         }
         self.require(AccessMask::DELETE)?;
+        if self.special.is_some() {
+            self.set_deleting(delete);
+            return Ok(());
+        }
         if delete {
             self.require_writable(caller)?;
             self.check_deletable(caller, even_read_only && self.access.contains(AccessMask::WRITE_ATTRIBUTES)).await?;
             self.share.prepare_deletion(caller, &self.handle).await?;
             caller.service.tell_looks_at(&self.key).await;
         }
-        self.ask(caller, &Operation::Dispose { delete }).await?;
+        self.ask(caller, &if delete { self.before_deletion() } else { Operation::Dispose { delete } }).await?;
         self.set_deleting(delete);
         if delete {
+            caller.note_name(&self.share, NameEvent::Taken, &self.handle.table_path());
             // The table has to know of the deletion, so that another node deletes the file if this
             // one is lost before the close.
             caller.service.record(caller.session, self.id).await.inspect_err(|_| caller.waiter.disconnect())?;
@@ -43,6 +49,15 @@ impl Open {
             self.share.changes.tell_deletion(self.key.file);
         }
         Ok(())
+    }
+
+    /// The operation that has other clients close their cached handles before a deletion.
+    ///
+    /// The table marks a whole file. So a file with hard links gets no mark, which would refuse the
+    /// opens of its other names. `SetSecurity` breaks the same leases, and leaves nothing behind.
+    pub(super) fn before_deletion(&self) -> Operation {
+        let has_other_names = self.linked && !self.had_one_link_when_marked.load(Ordering::Relaxed);
+        if has_other_names { Operation::SetSecurity } else { Operation::Dispose { delete: true } }
     }
 
     async fn check_deletable(&self, caller: &mut Caller<'_>, even_read_only: bool) -> Result<()> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use identity::Token;
-use storage::{Entry, Handle, Kind, Listing, Name, Pattern};
+use storage::{Entry, Handle, Kind, Listing, Name, Object, Pattern, short_name};
 
 use super::Open;
 use crate::budget::{Charged, Kept, ListingTurn};
@@ -45,7 +45,16 @@ impl Open {
         page: P,
         push: fn(&mut P, Entry) -> bool,
     ) -> Result<P> {
-        self.list_with(caller, request, page, move |page, _, (entry, _)| Ok(push(page, entry))).await
+        let takes_any_ending = caller.waiter.is_mac() || self.has_posix_extensions();
+        self.list_with(caller, request, page, move |page, _, (mut entry, name)| {
+            // Windows drops a dot or a space at the end of a name, and Linux sends another
+            // character for it. Neither could open the entry under its own name.
+            if name.is_some() && !takes_any_ending && entry.name.ends_with(['.', ' ']) {
+                entry.name = short_name(&entry.name).unwrap_or(entry.name);
+            }
+            Ok(push(page, entry))
+        })
+        .await
     }
 
     /// Lists entries. `push` also gets the folder, and the host's name of each entry but `.` and `..`.
@@ -73,9 +82,13 @@ impl Open {
                 return Err(error);
             }
         };
+        let is_posix = self.has_posix_extensions();
+        listing.show_specials(share.shows_specials(is_posix));
         let listed = self.run(caller, cost, move |handle| {
             listing.look_ahead(!single);
-            let filled = fill((&share, &token), handle, &mut listing, single, |entry, name| push(&mut page, handle, (entry, name)));
+            let filled = fill(&Viewer { share: &share, token: &token, is_posix }, handle, &mut listing, single, |entry, name| {
+                push(&mut page, handle, (entry, name))
+            });
             listing.look_ahead(false);
             Ok((listing, page, filled))
         });
@@ -119,20 +132,43 @@ fn begin(kept: Option<Listing>, request: &ListRequest) -> Result<(Listing, bool)
     }
 }
 
+/// The client that lists a folder.
+struct Viewer<'a> {
+    share: &'a Share,
+    token: &'a Token,
+    is_posix: bool,
+}
+
+impl Viewer<'_> {
+    /// The entry as the client sees it. None if it is hidden from that client, or has gone.
+    fn view_of(&self, folder: &Handle, entry: Entry, name: Option<&Name>) -> storage::Result<Option<Entry>> {
+        let Viewer { share, token, is_posix } = *self;
+        let Some(name) = name.filter(|_| crate::reparse_tag(&entry.stat).is_some()) else {
+            return Ok(super::hidden::is_listed(share, token, folder, &entry.name)?.then_some(entry));
+        };
+        match folder.entry(name) {
+            _ if share.vetoes(&name.host_text()) => Ok(None),
+            Ok(Object::Special(special)) => Ok(Some(Entry { stat: share.stat_of_special(token, &special, is_posix)?, ..entry })),
+            // Another client has just put a file in the link's place.
+            Ok(Object::File(file)) => self.view_of(folder, Entry { id: file.id(), stat: file.stat()?, ..entry }, None),
+            Err(storage::Error::NotFound) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+}
+
 /// Returns the number of entries that `push` has taken.
 fn fill(
-    (share, token): (&Share, &Token),
+    viewer: &Viewer<'_>,
     folder: &Handle,
     listing: &mut Listing,
     single: bool,
     mut push: impl FnMut(Entry, Option<&Name>) -> Result<bool>,
 ) -> Result<usize> {
     let mut count = 0;
-    while let Some(mut entry) = listing.next_entry(folder)? {
-        if !super::hidden::is_listed(share, token, folder, &entry.name)? {
-            continue;
-        }
-        if let Some(version) = &share.view.version {
+    while let Some(entry) = listing.next_entry(folder)? {
+        let Some(mut entry) = viewer.view_of(folder, entry, listing.last_name())? else { continue };
+        if let Some(version) = &viewer.share.view.version {
             let above = folder.path().parent().filter(|_| entry.name == "..").unwrap_or_else(|| folder.path());
             entry.id = version.id_of(&listing.last_name().map_or(above, |name| folder.path().join(name)));
         }

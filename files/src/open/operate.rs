@@ -39,6 +39,7 @@ impl Open {
         if matches!(operation, Operation::Read { .. }) {
             caller.enter(&self.share)?;
         }
+        self.refuse_if_special()?;
         if self.is_version() {
             let only_reads = matches!(operation, Operation::Read { .. } | Operation::Use { .. });
             return if only_reads { Ok(Instant::now()) } else { Err(storage::Error::WriteProtected.into()) };
@@ -154,6 +155,7 @@ impl Open {
         mut change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<Result<T>> {
         self.require_writable(caller)?;
+        self.refuse_if_special()?;
         self.check_earlier_writes(caller).await?;
         if matches!(operation, Operation::Write { .. } | Operation::Resize { .. })
             && !self.has_audited_write.swap(true, Ordering::Relaxed)

@@ -23,6 +23,9 @@ pub struct Details {
 impl Open {
     /// Sizes, times and attributes, with all changes through other nodes. It needs no right, since the answer to an open shows the same.
     pub async fn stat(&self, caller: &mut Caller<'_>) -> Result<Stat> {
+        if let Some(seen) = &self.special {
+            return Ok(seen.lock().stat);
+        }
         Ok(self.shown_stat(self.run(caller, Cost::Short, Handle::stat).await?))
     }
 
@@ -30,6 +33,9 @@ impl Open {
     pub async fn details(&self, caller: &mut Caller<'_>, streams: bool, extended: bool) -> Result<Details> {
         if extended {
             self.require(AccessMask::READ_EA)?;
+        }
+        if self.special.is_some() {
+            return Ok(Details { stat: self.stat(caller).await?, streams: Vec::new(), extended: Vec::new() });
         }
         let details = self.run(caller, Cost::Short, move |handle| {
             Ok(Details {

@@ -42,7 +42,7 @@ impl Open {
         }
         self.require_any(AccessMask::READ_DATA | AccessMask::EXECUTE)?;
         end_of(offset, length as u64)?;
-        if length == 0 {
+        if length == 0 || self.special.is_some() {
             return Ok((buffer(), 0));
         }
         // Linux reads whole pages, so a lock on a few bytes would refuse reads of their neighbours. Without an open, the range brings the check of share modes.

@@ -5,15 +5,26 @@ use std::sync::Arc;
 use identity::Token;
 use lease::FileKey;
 use storage::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmpty};
-use storage::{Attributes, Handle, Kind, Link, Relocation, SmbPath};
+use storage::{Attributes, Case, Handle, Kind, Link, Relocation, SmbPath};
 
 use super::Open;
 use crate::budget::Kept;
 use crate::caller::Caller;
-use crate::error::Result;
-use crate::names::{By, Entry, Retry, is_for_open};
+use crate::error::{Error, Result};
+use crate::names::{By, Retry, is_for_open};
 use crate::share::{Cost, Share};
 use crate::terms::AccessMask;
+
+/// The name that a rename or a link asks for.
+#[derive(Debug)]
+pub(crate) struct NewName {
+    /// The path in the volume.
+    pub(crate) path: SmbPath,
+    /// An entry that has the name may lose it.
+    pub(crate) replaces: bool,
+    /// The file keeps its old name too.
+    pub(crate) is_link: bool,
+}
 
 impl Open {
     /// True if this is an open of a named stream.
@@ -33,33 +44,22 @@ impl Open {
         // A longer path takes more memory, on this node and in the table.
         let grows = Kept::path_bytes(&path) > Kept::path_bytes(&self.handle.path());
         let _room = if grows { Some(Box::pin(caller.reserve_for_open(&path)).await?) } else { None };
-        self.relocate(caller, &path, (replace, false)).await.inspect(|()| caller.hold(self))
+        self.relocate(caller, &NewName { path, replaces: replace, is_link: false }).await.inspect(|()| caller.hold(self))
     }
 
     /// Renames or links the file, and starts again while other clients change the two names.
-    async fn relocate(&self, caller: &mut Caller<'_>, path: &SmbPath, (replace, is_link): (bool, bool)) -> Result<()> {
-        if path.stream().is_some() || self.share.is_top(path) || self.is_stream() {
+    async fn relocate(&self, caller: &mut Caller<'_>, asked: &NewName) -> Result<()> {
+        if asked.path.stream().is_some() || self.share.is_top(&asked.path) || self.is_stream() {
             return Err(InvalidParameter.into());
         }
         let mut retry = Retry::new();
         loop {
-            let planned = self.plan(caller, path, (replace, is_link)).await?;
-            let result = match (planned.clone(), Entry::File(Arc::clone(&self.handle))) {
-                (Some(planned), entry) if is_link => {
-                    let by = self.by(caller).await?;
-                    self.share.link_entry(caller, by, entry, planned).await
-                }
-                (Some(planned), entry) => {
-                    if self.is_brief(caller, &planned).await {
-                        match Box::pin(self.share.rename_entry(caller, By::Unopened, entry.clone(), planned.clone())).await {
-                            Err(error) if is_for_open(&error) => {}
-                            renamed => return renamed,
-                        }
-                    }
-                    let by = self.by(caller).await?;
-                    self.share.rename_entry(caller, by, entry, planned).await
-                }
-                (None, _) => Err(storage::Error::NotFound.into()),
+            let (planned, result) = match self.plan(caller, asked).await {
+                Ok(Some(planned)) => (Some(planned.clone()), self.carry_out(caller, planned, asked.is_link).await),
+                Ok(None) => return Ok(()),
+                // One of the two files has just lost its name.
+                Err(lost @ Error::File(storage::Error::NotFound)) => (None, Err(lost)),
+                Err(error) => return Err(error),
             };
             if let Some(result) = retry.finish(planned, result).await {
                 return result;
@@ -67,17 +67,38 @@ impl Open {
         }
     }
 
+    async fn carry_out(&self, caller: &mut Caller<'_>, planned: Relocation, is_link: bool) -> Result<()> {
+        if !is_link && self.is_brief(caller, &planned).await {
+            match Box::pin(self.share.rename_entry(caller, By::Unopened, self.entry(), planned.clone())).await {
+                Err(error) if is_for_open(&error) => {}
+                renamed => return renamed,
+            }
+        }
+        let (by, to) = (self.by(caller).await?, planned.to.clone());
+        if is_link {
+            return self.share.link_entry(caller, by, self.entry(), planned).await;
+        }
+        self.share.rename_entry(caller, by, self.entry(), planned).await.inspect(|()| self.note_special_moved(to))
+    }
+
     /// True if the table does not know this open, and the rename is likely to need none.
     async fn is_brief(&self, caller: &Caller<'_>, planned: &Relocation) -> bool {
         let replaced = planned.replaces.map(|file| FileKey { file, ..self.key.clone() });
-        self.look.as_ref().is_some_and(|look| !look.initialized())
+        self.special.is_none()
+            && self.look.as_ref().is_some_and(|look| !look.initialized())
             && (replaced.is_none() || caller.service.seem_closed(replaced.into_iter().collect()).await)
     }
 
     /// This open, as the client of a change of names.
     pub(super) async fn by(&self, caller: &Caller<'_>) -> Result<By> {
         self.note_use();
-        Ok(if self.is_foreign { By::Nfs } else { By::Open(caller.service.known(caller.session, self).await?) })
+        Ok(if self.is_foreign {
+            By::Nfs
+        } else if self.special.is_some() {
+            By::Smb
+        } else {
+            By::Open(caller.service.known(caller.session, self).await?)
+        })
     }
 
     /// The path in the volume for a rename. A Mac that changes only the case of a name must not get the old spelling back.
@@ -106,13 +127,30 @@ impl Open {
         self.check_linking(&caller.token)?;
         caller.enter(&self.share)?;
         let path = self.share.spelled(caller, path).await?;
-        self.relocate(caller, &path, (replace, true)).await
+        self.relocate(caller, &NewName { path, replaces: replace, is_link: true }).await
     }
 
     /// Looks at both names. The client has to be allowed to make such a file there, and to delete the file that has the name.
-    /// None if one of the two files has just lost its name.
-    async fn plan(&self, caller: &mut Caller<'_>, path: &SmbPath, (replace, is_link): (bool, bool)) -> Result<Option<Relocation>> {
+    /// None if there is nothing to do.
+    async fn plan(&self, caller: &mut Caller<'_>, asked: &NewName) -> Result<Option<Relocation>> {
         self.follow_rename(caller).await;
+        if !self.has_posix_extensions() && self.special.is_none() {
+            let planned = self.plan_as_windows(caller, asked).await;
+            // A lookup by the rules of Windows refuses a special file.
+            let may_be_special = planned == Err(AccessDenied.into()) && self.share.shows_specials(false);
+            let (volume, path) = (self.share.volume.clone(), asked.path.clone());
+            if !may_be_special
+                || caller.run(&self.share, Cost::Short, move || volume.first_special(&path, Case::Ignored)).await?.is_none()
+            {
+                return planned.map(Some);
+            }
+        }
+        let case = if self.has_posix_extensions() { Case::Exact } else { Case::Ignored };
+        Box::pin(async { self.present_inode(caller).await?.plan_new_name(caller, asked, case).await }).await
+    }
+
+    async fn plan_as_windows(&self, caller: &mut Caller<'_>, asked: &NewName) -> Result<Relocation> {
+        let (path, replace, is_link) = (&asked.path, asked.replaces, asked.is_link);
         let (share, token, to) = (Arc::clone(&self.share), Arc::clone(&caller.token), path.clone());
         let opened = self.access;
         // A directory is searched for paths that would become too long.
@@ -132,10 +170,7 @@ impl Open {
             handle.check_move(&to)?;
             Ok((from, looked))
         });
-        let (from, looked) = match looked.await {
-            Err(storage::Error::NotFound) => return Ok(None),
-            looked => looked?,
-        };
+        let (from, looked) = looked.await?;
         let replaces = match looked.found {
             None => None,
             // Another name, or another case of its own: nothing of anybody's goes.
@@ -148,7 +183,7 @@ impl Open {
             }
             Some(found) => Some(found.id),
         };
-        Ok(Some(Relocation { from, to: Link { folder: looked.parent, path: path.clone() }, replaces, posix: false }))
+        Ok(Relocation { from, to: Link { folder: looked.parent, path: path.clone() }, replaces, posix: false })
     }
 }
 

@@ -24,6 +24,10 @@ impl Open {
         needed.set(AccessMask::READ_CONTROL, parts.intersects(OF_OWNER | SecurityInformation::DACL));
         needed.set(AccessMask::ACCESS_SYSTEM_SECURITY, parts.contains(SecurityInformation::SACL));
         self.require(needed)?;
+        if self.special.is_some() {
+            let special = self.find_special(caller).await?;
+            return Ok(self.share.descriptor_of_special(&caller.token, &special)?.encode(parts));
+        }
         let with_mode = self.has_mac_modes(caller) && parts.contains(SecurityInformation::DACL);
         Ok(self.descriptor(caller, with_mode).await?.encode(parts))
     }
@@ -81,6 +85,9 @@ impl Open {
         if parts.contains(SecurityInformation::GROUP) && new.is_of_bin() && !caller.token.is_administrator() {
             return Err(storage::Error::AccessDenied.into());
         }
+        if self.special.is_some() {
+            return Box::pin(self.change_special(caller, new.posix_change(parts), storage::Times::default())).await;
+        }
         if !caller.waiter.is_mac() && Box::pin(self.set_as_linux_means(caller, parts, &new)).await? {
             return Ok(());
         }
@@ -99,7 +106,8 @@ impl Open {
     /// descriptor.
     async fn set_as_linux_means(&self, caller: &mut Caller<'_>, parts: SecurityInformation, sent: &Descriptor) -> Result<bool> {
         let (share, token, access) = (Arc::clone(&self.share), Arc::clone(&caller.token), self.access);
-        let owners = sent.linux_owners(parts);
+        let mut owners = if self.has_posix_extensions() { sent.posix_change(parts) } else { sent.linux_owners(parts) };
+        owners.mode = owners.mode.map(|mode| share.mode_for_smb(&token, mode, self.handle.file_kind()));
         if owners != OwnerChange::default() {
             let chown = move |handle: &Handle| match share.check_owner_change(&token, handle, access, owners) {
                 Ok(()) => share.change_owners(&token, handle, owners),

@@ -20,7 +20,7 @@ impl Open {
         if self.is_finder_info() {
             return self.keep_info_length(bytes);
         }
-        if self.is_posix {
+        if self.may_make_holes() {
             return self.resize(caller, bytes, Handle::set_len).await;
         }
         self.resize(caller, bytes, |handle, bytes| check_room(handle, bytes, 0).and_then(|()| handle.set_len(bytes))).await

@@ -48,7 +48,7 @@ impl Open {
         let cost = Cost::short_if(data.len() <= SHORT_BYTES_MAX);
         // Where the end is shows when it is written: until then it may be anywhere.
         let range = if let WriteAt::Offset(offset) = at { Some(ByteRange::new(offset, length)) } else { None };
-        let is_posix = self.is_posix;
+        let is_posix = self.may_make_holes();
         let write = move |handle: &Handle| {
             let mark = handle.sync_mark();
             let offset = match at {
@@ -126,6 +126,9 @@ impl Open {
     pub async fn flush_with(&self, caller: &mut Caller<'_>, with_names: bool) -> Result<()> {
         // The rights to add a file or a directory have the same bits.
         self.require_any(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA)?;
+        if self.special.is_some() {
+            return self.sync_special(caller).await;
+        }
         if self.kind() == Kind::File {
             self.ask(caller, &Operation::Read { range: None }).await?;
         }

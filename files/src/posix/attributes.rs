@@ -92,7 +92,7 @@ impl Inode {
         Ok(caller.run(&self.share, Cost::Short, read).await?)
     }
 
-    pub(super) fn attributes_now(&self) -> storage::Result<InodeAttributes> {
+    pub(crate) fn attributes_now(&self) -> storage::Result<InodeAttributes> {
         let is_unix = self.share.volume.is_unix();
         let (stat, (uid, gid, mode)) = match &self.entry {
             Entry::File(handle) => {

@@ -136,6 +136,13 @@ impl Service {
         self.near.as_ref().is_some_and(|near| near.rule_level() >= lease::MODES_SINCE)
     }
 
+    /// True once every node has the POSIX extensions of SMB. A client goes on using them after a
+    /// failover.
+    #[doc(hidden)]
+    pub fn has_unix_files(&self) -> bool {
+        self.near.as_ref().is_some_and(|near| near.rule_level() >= lease::UNIX_FILES_SINCE)
+    }
+
     pub(crate) async fn read_table<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Result<T> {
         self.near.as_ref().ok_or(Error::Unavailable)?.read_newest(read).await.ok_or(Error::Unavailable)
     }

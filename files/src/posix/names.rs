@@ -142,6 +142,18 @@ impl Inode {
             return Ok(false);
         }
         caller.audit(&self.share, "rename", || self.path_in_share(), Some(&folder.path_in_share().join(&name)));
+        let planned = self.plan_rename(caller, folder, name, replaced).await?;
+        self.share.rename_entry(caller, By::Nfs, self.entry.clone(), planned).await.map(|()| true)
+    }
+
+    /// Checks that the caller may move this entry to a name in a folder, in place of `replaced`.
+    pub(super) async fn plan_rename(
+        &self,
+        caller: &mut Caller<'_>,
+        folder: &Inode,
+        name: Name,
+        replaced: Option<Inode>,
+    ) -> Result<Relocation> {
         let is_folder = self.file_type() == FileType::Folder;
         if is_folder && folder.path().names().starts_with(self.path().names()) {
             return Err(FileError::InvalidParameter.into());
@@ -161,17 +173,16 @@ impl Inode {
             }
             moved.check_entering(token, (&into, &name), false)
         };
-        self.run(caller, Cost::short_if(!is_folder), check).await?;
-        self.share.rename_entry(caller, By::Nfs, self.entry.clone(), planned).await.map(|()| true)
+        self.run(caller, Cost::short_if(!is_folder), check).await.map(|()| planned)
     }
 
-    fn relocation(&self, folder: &Inode, name: &Name, replaced: Option<&Inode>) -> Relocation {
+    pub(super) fn relocation(&self, folder: &Inode, name: &Name, replaced: Option<&Inode>) -> Relocation {
         let to = Link { folder: folder.id(), path: folder.path().join(name) };
         Relocation { from: self.entry.named().link(), to, replaces: replaced.map(Inode::id), posix: true }
     }
 
     /// Fails unless a user may give this entry a name in a folder. It blocks.
-    fn check_entering(&self, token: &Token, (folder, name): (&Inode, &Name), is_link: bool) -> Result<()> {
+    pub(super) fn check_entering(&self, token: &Token, (folder, name): (&Inode, &Name), is_link: bool) -> Result<()> {
         let path = folder.path().join(name);
         folder.check_adding(token, name, self.entry.named().kind())?;
         let checked: storage::Result<()> = match &self.entry {

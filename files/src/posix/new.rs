@@ -12,6 +12,7 @@ use crate::create::{Created, PosixOpen, Wanted};
 use crate::error::{Error, Result};
 use crate::names::Retry;
 use crate::notify::Event;
+use crate::repeats::NameEvent;
 use crate::service::Maker;
 use crate::share::Cost;
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions, FileError, Kind, Name};
@@ -63,9 +64,11 @@ impl Inode {
         (wanted.options, wanted.posix) = (CreateOptions::DIRECTORY_FILE, Some(PosixOpen { mode, ..PosixOpen::default() }));
         let intent = self.intend_making_if_free(caller, &name).await?;
         let created = self.open_entry(caller, &name, wanted).await;
-        self.settle_making(caller, intent, created)?.open.release(caller).await?;
-        self.run(caller, Cost::Short, move |folder, _| Ok(Inode::of(&folder.share, folder.handle()?.entry(&name)?)?.recorded()?))
-            .await
+        let open = self.settle_making(caller, intent, created)?.open;
+        // A second lookup could fail, because another client may have moved either folder.
+        let folder = Inode { is_of_open: false, ..open.inode() };
+        open.release(caller).await?;
+        folder.record(caller).await
     }
 
     /// Makes a special file in this folder. Only a symbolic link has a `target`.
@@ -78,11 +81,7 @@ impl Inode {
     ) -> Result<Inode> {
         caller.audit(&self.share, "create", || self.path_in_share().join(&name), None);
         self.check_writable(&caller.token)?;
-        // A device would give its owner the hardware of every machine that mounts the file system.
-        let is_device = matches!(kind, storage::SpecialKind::Character(..) | storage::SpecialKind::Block(..));
-        if is_device && self.share.acts_as_owner(&caller.token, 0)? != Some(true) {
-            return Err(Error::NotPrivileged);
-        }
+        self.share.check_special_kind(&caller.token, kind)?;
         let (mut found, mut maker, mut retry) = (self.clone(), self.maker(caller), Retry::new());
         let intent = self.intend_making_if_free(caller, &name).await?;
         let (made, folders) = loop {
@@ -91,7 +90,8 @@ impl Inode {
             let create = move || {
                 let owners = folder.share.new_special_owners(&token, &folder.check_adding(&token, &name, Kind::File)?)?;
                 let announce = |id| of_request.announce(id, &path);
-                folder.share.volume.create_special_announced(&path, (kind, &target), owners, &announce)
+                let new = storage::NewSpecial { kind, target, owners, mode: None };
+                folder.share.volume.create_special_announced(&path, &new, storage::Case::Exact, &announce)
             };
             match self.change_folders(caller, &[self.id()], create).await {
                 Err(Error::File(FileError::Unavailable)) if maker.wait().await? => {}
@@ -104,6 +104,7 @@ impl Inode {
             }
         };
         caller.note_made(made.id())?;
+        caller.note_name(&self.share, NameEvent::Given, &found.path().join(&name).to_string());
         self.share.changes.tell(&[Event::linked(found.path().join(&name))]);
         let share = Arc::clone(&self.share);
         Ok(caller.run(&self.share, Cost::Long, move || folders.sync().and_then(|()| Inode::of(&share, made)?.recorded())).await?)

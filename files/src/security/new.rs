@@ -13,7 +13,7 @@ use super::{OwnerChange, file};
 use crate::posix::FileType;
 use crate::share::Share;
 
-fn last_of(folders: &[Vec<u8>]) -> storage::Result<UnixRights> {
+pub(super) fn last_of(folders: &[Vec<u8>]) -> storage::Result<UnixRights> {
     Ok(UnixRights::decode(folders.last().ok_or(AccessDenied)?))
 }
 
@@ -95,6 +95,13 @@ impl Share {
         Ok(new)
     }
 
+    /// Fails for a device, unless the user acts as root. A device would give its owner the hardware
+    /// of every machine that mounts the file system.
+    pub(crate) fn check_special_kind(&self, token: &Token, kind: storage::SpecialKind) -> crate::Result<()> {
+        let is_device = matches!(kind, storage::SpecialKind::Character(..) | storage::SpecialKind::Block(..));
+        if is_device && self.acts_as_owner(token, 0)? != Some(true) { Err(crate::Error::NotPrivileged) } else { Ok(()) }
+    }
+
     /// The owners of a new special file. None with Windows permissions.
     pub(crate) fn new_special_owners(&self, token: &Token, folders: &[Vec<u8>]) -> storage::Result<Option<(u32, u32)>> {
         let rights = self.new_file(token, folders, Kind::File, None)?.rights;
@@ -126,7 +133,7 @@ impl Share {
 
     /// With Unix permissions: the owners, the mode and the ACL of a new file. A client has `asked`
     /// for an ACL, or has `meant` a mode and owners.
-    fn unix_new(
+    pub(super) fn unix_new(
         &self,
         actor: &Actor,
         folder: &UnixRights,

@@ -49,6 +49,8 @@ pub(crate) struct Maker {
     has_reached_wrong_folder: AtomicBool,
     /// [`Maker::announce`] has returned true, so the file may exist even if the request has failed.
     may_have_made: AtomicBool,
+    /// The mark of Linux' SMB client, which the file of its exclusive creation gets.
+    pub(crate) mark: std::sync::OnceLock<[u8; 16]>,
 }
 
 #[derive(Debug)]
@@ -86,6 +88,7 @@ impl Maker {
             expected_folder,
             has_reached_wrong_folder: AtomicBool::new(false),
             may_have_made: AtomicBool::new(false),
+            mark: std::sync::OnceLock::new(),
         })
     }
 

@@ -163,6 +163,17 @@ impl Share {
         Some(Arc::new(self.beside(Arc::clone(&self.registration), view)))
     }
 
+    /// The connected share for opens with the POSIX extensions, which see owners as uids and gids.
+    #[doc(hidden)]
+    pub fn with_unix_ids(self: &Arc<Self>, accounts: Accounts<'_>) -> Arc<Share> {
+        if self.view.ids.is_some() {
+            return Arc::clone(self);
+        }
+        let limited_to = (*self.view.limited_to.lock()).into();
+        let view = View { top: self.view.top.clone(), ids: Some(Ids::new(accounts)), limited_to, ..View::default() };
+        Arc::new(self.beside(Arc::clone(&self.registration), view))
+    }
+
     /// The path in the volume of the folder that clients see as the root.
     pub(crate) fn top(&self) -> SmbPath {
         self.in_volume(SmbPath::default())
@@ -178,9 +189,12 @@ impl Share {
         path.below(&self.view.top)
     }
 
-    /// The path in the volume for one that this client has named, in the host's spelling if the client is a Mac.
+    /// The path in the volume for one that this client has named, in the host's spelling for a Mac or a POSIX client.
     pub(crate) async fn spelled(&self, caller: &mut Caller<'_>, path: SmbPath) -> storage::Result<SmbPath> {
         let (path, volume) = (self.in_volume(path), self.volume.clone());
+        if caller.waiter.has_posix_extensions() && path.names().iter().any(Name::may_stand_for_another) {
+            return caller.run(self, Cost::Short, move || volume.respelled_for_posix(path)).await;
+        }
         if !caller.waiter.is_mac() || path.names().iter().all(|name| name.as_str().is_ascii()) {
             return Ok(path);
         }
@@ -208,7 +222,7 @@ impl Share {
             .volume
             .open_existing(&folder)
             .map_err(|error| if error == storage::Error::NotFound { storage::Error::PathNotFound } else { error })?;
-        let is_vetoed = path.file_name().is_some_and(|name| self.vetoes(name.as_str()));
+        let is_vetoed = path.file_name().is_some_and(|name| self.vetoes(&name.host_text()));
         if self.is_top(path) || self.reaches(&folder.path()) && !is_vetoed { Ok(()) } else { Err(storage::Error::AccessDenied) }
     }
 }

@@ -83,6 +83,8 @@ pub use names::name::Case;
 pub use names::name::{NAME_BYTES_MAX, Name, fold};
 #[doc(hidden)]
 pub use names::named::{Announce, ChangedFolders, Link, Named, Permit};
+#[doc(hidden)]
+pub use names::new_special::NewSpecial;
 pub use names::object::{Object, Special, SpecialKind};
 pub use names::path::{PATH_BYTES_MAX, SmbPath, StreamPart};
 pub use names::pattern::{PATTERN_CHARS_MAX, Pattern};
@@ -91,6 +93,8 @@ pub use names::recycle::{BIN_GROUP, BinContents, ToBin, is_deletion_name, number
 #[doc(hidden)]
 pub use names::rename::Relocation;
 pub use names::short_name::short_name;
+#[doc(hidden)]
+pub use names::spelling::without_private_characters;
 #[doc(hidden)]
 pub use names::window::Window;
 pub use snapshots::{Resolve, Snapshot, SnapshotFolder, is_on_ceph};

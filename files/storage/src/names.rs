@@ -11,6 +11,7 @@ pub(crate) mod listing_attributes;
 pub(crate) mod location;
 pub(crate) mod name;
 pub(crate) mod named;
+pub(crate) mod new_special;
 pub(crate) mod object;
 pub(crate) mod open;
 mod open_entry;

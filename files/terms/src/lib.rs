@@ -12,6 +12,8 @@ pub mod ea;
 pub mod finder;
 mod flags;
 pub mod list;
+#[doc(hidden)]
+pub mod reparse;
 pub mod status;
 pub mod text;
 

@@ -238,6 +238,12 @@ outcomes! {
     TOO_MANY_LINKS = 0xC000_0265;
     /// It is no reparse point.
     NOT_A_REPARSE_POINT = 0xC000_0275;
+    /// The reparse tag is a reserved one.
+    IO_REPARSE_TAG_INVALID = 0xC000_0276;
+    /// The file is a reparse point with another tag.
+    IO_REPARSE_TAG_MISMATCH = 0xC000_0277;
+    /// The data of the reparse point is malformed, or the file is not empty.
+    IO_REPARSE_DATA_INVALID = 0xC000_0278;
     /// The reparse point is none that the server follows.
     IO_REPARSE_TAG_NOT_HANDLED = 0xC000_0279;
     /// The message can not be decrypted.

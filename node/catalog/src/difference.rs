@@ -43,7 +43,7 @@ fn difference(before: Option<&Record>, after: Option<&Record>) -> Option<(usize,
 
 fn shown(key: &str, of_type: Type, values: &[String]) -> String {
     match (values.join(", "), of_type) {
-        (text, Type::Flag(default)) if text.is_empty() && key != super::key::EARLY_ANSWERS.name => default.to_string(),
+        (text, Type::Flag(default)) if text.is_empty() && !super::key::is_kept_at_default(key) => default.to_string(),
         (text, _) if text.is_empty() => "(not set)".to_owned(),
         (text, _) if text.chars().nth(VALUE_CHARS_MAX).is_some() => text.chars().take(VALUE_CHARS_MAX).chain(['…']).collect(),
         (text, _) => text,

@@ -68,7 +68,7 @@ impl Draft {
                 return Err(Refusal::Invalid(format!("the file has {record} twice")));
             }
             for (before, key) in before.iter().flat_map(|before| {
-                ["id", "sid", "password_hash", "keytab", "realm", "resolved", "literal_path"].map(|key| (before, key))
+                ["id", "sid", "password_hash", "keytab", "realm", "resolved", "literal_path", "unix_files"].map(|key| (before, key))
             }) {
                 record.set_list(key, before.list(key).to_vec());
             }

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::ops::Deref;
 
-use lease::{MACS_SINCE, QUOTAS_SINCE};
+use lease::{MACS_SINCE, QUOTAS_SINCE, UNIX_FILES_SINCE};
 
 use super::{GUARDS_SINCE, Type};
 
@@ -133,6 +133,8 @@ share_keys! {
     PREFER_ENCRYPTION: Flag("prefer_encryption", false) since QUOTAS_SINCE;
     AUDIT: Flag("audit", false);
     FOLLOW_SYMLINKS: Flag("follow_symlinks", false);
+    // A new share gets `true`, so a record keeps this flag even if it is `false`.
+    UNIX_FILES: Flag("unix_files", false) since UNIX_FILES_SINCE;
     HIDE_IF_DENIED: Flag("hide_if_denied", false);
     // A record keeps this flag even if it is `true`. Without the key it is off on a continuously
     // available share, and below rule level 22.
@@ -147,6 +149,11 @@ share_keys! {
     PERSISTENT_LEASE_BREAK_TIMEOUT: Key("persistent_lease_break_timeout", Type::Time);
     PERSISTENT_OPLOCK_BREAK_TIMEOUT: Key("persistent_oplock_break_timeout", Type::Time);
     DURABLE_TIMEOUT: Key("durable_timeout", Type::Time);
+}
+
+/// True for a flag that a record keeps whatever its value is.
+pub(super) fn is_kept_at_default(name: &str) -> bool {
+    [EARLY_ANSWERS.name, UNIX_FILES.name].contains(&name)
 }
 
 /// Of the server.

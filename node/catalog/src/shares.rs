@@ -101,6 +101,17 @@ impl Draft {
         Record::all(&self.base, Kind::Share).filter(differs).filter_map(|share| share.parsed(key::ID)).collect()
     }
 
+    /// Switches `unix_files` on for each new share that does not name the key. A share that comes
+    /// with an id has been served before, and stays as it was.
+    #[doc(hidden)]
+    pub fn default_to_unix_files(&mut self) {
+        let is_new = |share: &&Record| share.text(key::ID).is_none() && share.text(key::PATH).is_some();
+        let unset = self.written(Kind::Share).filter(is_new).filter(|share| share.text(key::UNIX_FILES).is_none());
+        for share in unset.cloned().collect::<Vec<_>>() {
+            self.put(share.with(key::UNIX_FILES, true));
+        }
+    }
+
     /// Gives new shares their ids, and checks that no two shares have an id, a name or a file in common.
     pub(super) fn check_shares(&mut self, file_shares: &[Record]) -> Result<(), Refusal> {
         let all: Vec<Record> = self.all(Kind::Share).into_iter().chain(file_shares.iter().cloned()).collect();
@@ -237,6 +248,7 @@ pub fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
         (share.parsed(key::MAX_IOPS), share.parsed(key::MAX_BANDWIDTH).map(|Capacity(bytes)| bytes));
     let foreign = |pair: &String| pair.rsplit_once('=').and_then(|(name, sid)| Some((name.to_owned(), sid.parse().ok()?)));
     spec.foreign_names = share.list("resolved").iter().filter_map(foreign).collect();
+    spec.unix_files = share.flag(key::UNIX_FILES);
     spec.nfs_root_squash = share.flag(key::NFS_ROOT_SQUASH);
     spec.nfs_delegations = share.flag(key::NFS_DELEGATIONS);
     (spec.encrypt, spec.audit, spec.browseable) = (share.flag(key::ENCRYPT), share.flag(key::AUDIT), share.flag(key::BROWSEABLE));

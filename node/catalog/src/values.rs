@@ -108,7 +108,7 @@ pub(super) fn read((key, of_type): (&str, Type), written: &[String]) -> Result<V
 }
 
 fn equals_unset(key: &str, of_type: Type, value: &str) -> bool {
-    key != key::EARLY_ANSWERS.name && value.parse().is_ok_and(|flag| of_type == Type::Flag(flag) || of_type == Type::Age && !flag)
+    !key::is_kept_at_default(key) && value.parse().is_ok_and(|flag| of_type == Type::Flag(flag) || of_type == Type::Age && !flag)
 }
 
 /// One value, or one item of a list. The error follows the key in a sentence, and shows no secret.

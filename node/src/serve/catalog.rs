@@ -9,6 +9,7 @@ mod files;
 mod follow;
 mod members;
 mod rates;
+mod repeats;
 pub(super) mod service;
 
 use std::collections::BTreeMap;

@@ -302,6 +302,7 @@ async fn reflection_lists_every_service() {
         "tenure.v1.MembershipService",
         "tenure.v1.NetlogonService",
         "tenure.v1.RateService",
+        "tenure.v1.RepeatService",
         "tenure.v1.ShareService",
         "tenure.v1.StorageService",
         "tenure.v1.TrafficService",

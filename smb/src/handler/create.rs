@@ -2,46 +2,78 @@
 
 mod apple;
 mod check;
+mod open;
 mod reconnect;
 mod respond;
 
 use std::sync::Arc;
-use std::time::UNIX_EPOCH;
 
 use files::{Created, Share};
 
-use super::{Answer, malformed};
+use self::open::Refused;
+pub(super) use self::respond::without_file;
+use super::{Answer, malformed, posix, repeats};
 use crate::limits::Refusal;
-use crate::ntstatus::status;
 use crate::open::Open;
 use crate::request::Context;
-use crate::wire::NtStatus;
 use crate::wire::apple::ServerQuery;
 use crate::wire::create::CreateRequest;
 use crate::wire::create::contexts::RawContext;
+use crate::wire::negotiate::Dialect;
+use crate::wire::{self, FileId, NtStatus};
 
 pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let created = create(context, message).await;
-    context.relate(created.as_ref().map(|(created, ..)| created.open.id).map_err(|status| *status));
-    let (created, request, apple) = created?;
-    let apple = apple.as_deref().map(|data| RawContext { name: crate::wire::apple::CONTEXT, data });
-    respond::response(&created, &request.contexts, context.identity()).encode_with(apple, out);
+    context.relate(created.as_ref().map(|(created, ..)| created.open.id).map_err(Refused::status));
+    match created {
+        Ok((created, request, extension)) => {
+            let name = if context.posix { wire::posix::TAG } else { wire::apple::CONTEXT };
+            let extension = extension.as_deref().map(|data| RawContext { name, data });
+            respond::response(&created, &request.contexts, context.identity()).encode_with(extension, out);
+        }
+        Err(Refused::AtLink { link, unparsed }) => {
+            let is_311 = context.connection.negotiated().is_some_and(|negotiated| negotiated.dialect == Dialect::SMB_3_1_1);
+            link.encode_error(&unparsed, is_311, out);
+            return Ok(NtStatus::STOPPED_ON_SYMLINK);
+        }
+        Err(Refused::With(status)) => {
+            if !context.may_be_repeat() || !Box::pin(repeats::has_taken_name(context, message, status)).await? {
+                return Err(status);
+            }
+            context.relate_as_done();
+            without_file(FileId::default()).encode(out);
+        }
+    }
     Ok(NtStatus::SUCCESS)
 }
 
-/// Also returns the answer to a Mac's question about the server.
-async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created, CreateRequest<'m>, Option<Vec<u8>>), NtStatus> {
-    let request = CreateRequest::decode(message).map_err(malformed)?;
+/// The share as this request sees it. It also notes whether the request uses the POSIX extensions.
+fn share_for(context: &mut Context, request: &CreateRequest<'_>) -> Result<Arc<Share>, NtStatus> {
     let tree = context.tree()?;
-    let share = tree.share()?;
+    let (share, is_negotiated) = (tree.share()?, context.connection.negotiated().is_some_and(|negotiated| negotiated.posix));
+    context.posix = is_negotiated && wire::posix::requested_mode(&request.contexts).map_err(malformed)?.is_some();
+    if !context.posix {
+        return Ok(Arc::clone(share));
+    }
+    if !share.config().unix_files {
+        tracing::debug!(share = share.config().name, "a client asks for the POSIX extensions, which need the key unix_files");
+        return Err(NtStatus::NOT_SUPPORTED);
+    }
+    Ok(Arc::clone(tree.posix_share.get_or_init(|| share.with_unix_ids(context.life.config.accounts()))))
+}
+
+/// Also returns the data of the response's POSIX context, or the answer to a Mac's query.
+async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created, CreateRequest<'m>, Option<Vec<u8>>), Refused> {
+    let request = CreateRequest::decode(message).map_err(malformed)?;
+    let (tree, share) = (context.tree()?, &share_for(context, &request)?);
     if context.session()?.open_count() >= context.life.config.limits.opens_per_session_max {
         context.connection.refuse(Refusal::OpensPerSession, "a session has too many opens");
-        return Err(NtStatus::INSUFFICIENT_RESOURCES);
+        return Err(NtStatus::INSUFFICIENT_RESOURCES.into());
     }
     let query = ServerQuery::find(&request.contexts).map_err(malformed)?;
     let created = match reconnect::wanted(context, &request)? {
         Some(again) => reconnect::answer(context, share, &request, again).await?,
-        None => open(context, share, &request).await?,
+        None => open::open(context, share, &request).await?,
     };
     let open = Open::new(Arc::clone(&created.open), tree.id, context.header.channel_sequence());
     if let Err(status) = context.session()?.add_open(Arc::new(open)) {
@@ -53,29 +85,17 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         } else {
             Box::pin(created.open.release(&mut context.caller()?)).await.ok();
         }
-        return Err(status);
+        return Err(status.into());
     }
-    let apple = match query {
+    let extension = match query {
+        _ if context.posix => Box::pin(posix::attributes(&mut context.caller()?, &created.open))
+            .await
+            // The client has its open already, and gets this error when it asks for the attributes.
+            .inspect_err(|error| tracing::debug!(%error, "cannot read the mode and the owners for a CREATE response"))
+            .ok()
+            .map(|(attributes, _)| attributes.context()),
         Some(query) => Box::pin(apple::answer(context, share, query)).await,
         None => None,
     };
-    Ok((created, request, apple))
-}
-
-async fn open(context: &mut Context, share: &Arc<Share>, request: &CreateRequest<'_>) -> Result<Created, NtStatus> {
-    let wanted = check::check(context, request)?;
-    if let Some(time) = request.contexts.timewarp {
-        let seconds =
-            time.to_system().and_then(|time| time.duration_since(UNIX_EPOCH).ok()).ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)?;
-        return Box::pin(share.open_version(&mut context.caller()?, wanted, seconds.as_secs().cast_signed())).await.map_err(status);
-    }
-    context.begin_opening(wanted.lease.map(|lease| lease.key))?;
-    if let Some(guid) = wanted.create_guid() {
-        // It can be asked for again on another connection, and is found by its CreateGuid.
-        context.outlive_connection()?;
-        if wanted.replay {
-            context.life.tell_use(context.session()?.client, guid).await;
-        }
-    }
-    share.open(&mut context.caller()?, wanted).await.map_err(status)
+    Ok((created, request, extension))
 }

@@ -10,7 +10,7 @@ mod validate;
 
 use std::time::Duration;
 
-use super::{Answer, malformed, transfer};
+use super::{Answer, malformed, reparse, transfer};
 use crate::ntstatus::status;
 use crate::open::Open;
 use crate::request::Context;
@@ -73,6 +73,7 @@ impl From<Vec<u8>> for Output {
 
 /// Carries out a control of an open.
 async fn of_open(context: &mut Context, open: &Open, request: &IoctlRequest<'_>) -> Result<Output, NtStatus> {
+    let has_reparse_points = open.share.shows_specials(context.posix);
     let bytes = match request.code {
         codes::SRV_COPYCHUNK | codes::SRV_COPYCHUNK_WRITE => return copy::copy(context, open, request).await,
         codes::QUERY_ALLOCATED_RANGES => return ranges::allocated(context, open, request).await,
@@ -84,7 +85,14 @@ async fn of_open(context: &mut Context, open: &Open, request: &IoctlRequest<'_>)
         codes::SET_SPARSE => ranges::set_sparse(context, open, request.input).await?,
         codes::GET_COMPRESSION => UNCOMPRESSED.to_le_bytes().to_vec(),
         codes::SET_COMPRESSION => set_compression(request.input)?,
-        codes::GET_REPARSE_POINT | codes::DELETE_REPARSE_POINT => return Err(NtStatus::NOT_A_REPARSE_POINT),
+        codes::GET_REPARSE_POINT => return Ok(cut_reparse_point(reparse::get(context, open).await?, request.max_output)),
+        codes::SET_REPARSE_POINT if has_reparse_points => {
+            Box::pin(reparse::set(context, open, request.input)).await.map(|()| Vec::new())?
+        }
+        codes::DELETE_REPARSE_POINT if has_reparse_points => {
+            Box::pin(reparse::delete(context, open, request.input)).await.map(|()| Vec::new())?
+        }
+        codes::DELETE_REPARSE_POINT => return Err(NtStatus::NOT_A_REPARSE_POINT),
         codes::TEST_GET_NODE | codes::TEST_STOP_NODE | codes::TEST_START_NODE => testing::nodes(context, request).await?,
         code => {
             tracing::debug!(code = format_args!("{code:#010x}"), "unsupported IOCTL; answering STATUS_INVALID_DEVICE_REQUEST");
@@ -92,6 +100,15 @@ async fn of_open(context: &mut Context, open: &Open, request: &IoctlRequest<'_>)
         }
     };
     Ok(bytes.into())
+}
+
+/// A client with room for the header gets as much as fits (MS-FSA 2.1.5.10.14).
+fn cut_reparse_point(mut bytes: Vec<u8>, max_output: u32) -> Output {
+    if !(crate::wire::reparse::HEADER_BYTES..bytes.len()).contains(&(max_output as usize)) {
+        return bytes.into();
+    }
+    bytes.truncate(max_output as usize);
+    Output { status: NtStatus::BUFFER_OVERFLOW, bytes }
 }
 
 /// FSCTL_LMR_REQUEST_RESILIENCY: the open is kept without a connection, whatever it caches (MS-SMB2 3.3.5.15.9).

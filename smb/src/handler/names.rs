@@ -42,6 +42,23 @@ pub(super) fn path_to_open(text: &str) -> Result<(SmbPath, bool), NtStatus> {
     }
 }
 
+/// The path of a request with or without the POSIX extensions.
+pub(super) fn path_for(text: &str, is_posix: bool) -> Result<SmbPath, NtStatus> {
+    if is_posix { SmbPath::parse_posix(text).map_err(of_file) } else { path(text) }
+}
+
+/// The end of a request's path from the separator before its last `count` names on. Without such
+/// names it is the stream part.
+pub(super) fn unparsed(text: &str, path: &SmbPath, count: usize) -> String {
+    let text_of_names = text.trim_end_matches(SEPARATORS);
+    let last_name = text_of_names.rfind(SEPARATORS).unwrap_or_default();
+    let start = match count.checked_sub(1) {
+        Some(skipped) => text_of_names.rmatch_indices(SEPARATORS).nth(skipped),
+        None => text.match_indices(':').find(|(at, _)| *at >= last_name && path.stream().is_some()),
+    };
+    text.split_at(start.map_or(text_of_names.len(), |(at, _)| at)).1.to_owned()
+}
+
 /// A path from the top of the share. Separators at its begin, and several where one would do, say nothing. `.` and `..` are taken away as text,
 /// before anything is looked for, so that none leads out of the share.
 ///

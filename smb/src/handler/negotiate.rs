@@ -18,7 +18,7 @@ use crate::wire::negotiate::{
     Capabilities, Dialect, HashAlgorithm, NegotiateContext, NegotiateRequest, NegotiateResponse, SecurityMode, contexts,
 };
 use crate::wire::smb1::Smb1Negotiate;
-use crate::wire::{Command, FileTime, Header, HeaderFlags, NtStatus, Target, WireError};
+use crate::wire::{Command, FileTime, Header, HeaderFlags, NtStatus, Target, WireError, posix};
 
 /// What is spoken, from the best on. 2.0.2 has no leases, and is spoken without any.
 const DIALECTS: [Dialect; 5] = [Dialect::SMB_3_1_1, Dialect::SMB_3_0_2, Dialect::SMB_3_0, Dialect::SMB_2_1, Dialect::SMB_2_0_2];
@@ -42,7 +42,10 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     }
     let lowest = context.life.service.shares.server_rules().min_dialect;
     let dialect = best(&request.dialects).filter(|dialect| dialect.0 >= lowest).ok_or(NtStatus::NOT_SUPPORTED)?;
-    let (cipher, signing, contexts) = settle(dialect, &request)?;
+    let (cipher, signing, mut contexts) = settle(dialect, &request)?;
+    let is_offered = dialect == Dialect::SMB_3_1_1 && request.contexts.contains(&posix::negotiate_context());
+    let posix = is_offered && context.life.service.has_unix_files();
+    contexts.extend(posix.then(posix::negotiate_context));
     let connection = Arc::clone(&context.connection);
     let is_nameless = dialect == Dialect::SMB_2_0_2 && request.client_guid == ClientGuid::default();
     let client = if is_nameless { nameless() } else { request.client_guid };
@@ -61,6 +64,7 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
         capabilities: capabilities.bits(),
         cipher,
         signing,
+        posix,
     };
     if !connection.set_negotiated(negotiated) {
         return Err(NtStatus::INVALID_PARAMETER);
@@ -211,6 +215,7 @@ pub(crate) fn answer_smb1(life: &Life, connection: &Connection, frame: &[u8]) ->
             client_dialects: Vec::new(),
             capabilities: 0,
             cipher: None,
+            posix: false,
             signing: SigningAlgorithm::HmacSha256,
         });
     }

@@ -8,12 +8,12 @@ use crate::dcerpc::{Client, Pipe, Pipes};
 use crate::request::Context;
 use crate::wire::buffer::BufferResponse;
 use crate::wire::close::{CloseRequest, CloseResponse};
-use crate::wire::create::{CreateAction, CreateRequest, CreateResponse, FileAttributes, ResponseContexts};
+use crate::wire::create::{CreateRequest, CreateResponse};
 use crate::wire::ioctl::{IS_FSCTL, IoctlRequest, IoctlResponse, codes};
 use crate::wire::query_info::QueryInfoRequest;
 use crate::wire::read::{ReadRequest, ReadResponse};
 use crate::wire::write::{WriteRequest, WriteResponse};
-use crate::wire::{Command, FileId, FileTime, NtStatus, text};
+use crate::wire::{Command, FileId, NtStatus, text};
 
 /// The allocation size that Windows reports for a pipe.
 const ALLOCATION_BYTES: u64 = 4096;
@@ -138,18 +138,5 @@ fn create(context: &mut Context, pipes: &Pipes, message: &[u8]) -> Result<Create
     let (connection, token) = (&context.connection, context.session()?.token());
     let opened = pipes.open(&name, (&connection.config, &connection.peer, &connection.pipes), token, &connection.origin);
     context.relate(opened);
-    Ok(CreateResponse {
-        oplock_level: 0,
-        reparse_point: false,
-        action: CreateAction::Opened,
-        creation_time: FileTime::default(),
-        last_access_time: FileTime::default(),
-        last_write_time: FileTime::default(),
-        change_time: FileTime::default(),
-        allocation_size: ALLOCATION_BYTES,
-        end_of_file: 0,
-        attributes: FileAttributes::NORMAL,
-        file_id: context.identity().file_id(opened?),
-        contexts: ResponseContexts::default(),
-    })
+    Ok(CreateResponse { allocation_size: ALLOCATION_BYTES, ..super::create::without_file(context.identity().file_id(opened?)) })
 }

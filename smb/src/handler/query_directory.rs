@@ -2,7 +2,7 @@
 
 use files::{Entry, ListRequest, short_name};
 
-use super::{Answer, malformed, transfer};
+use super::{Answer, malformed, posix, transfer};
 use crate::ntstatus::status;
 use crate::request::Context;
 use crate::wire::apple::AppleCapabilities;
@@ -16,10 +16,13 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let request = QueryDirectoryRequest::decode(message).map_err(malformed)?;
     let open = context.open(request.file_id)?;
     transfer::check(context, request.output_length)?;
-    let class = DirectoryClass::from_code(request.class).ok_or(NtStatus::INVALID_INFO_CLASS)?;
+    let class = DirectoryClass::from_code(request.class);
+    if class.is_none() && !(request.class == crate::wire::posix::CLASS && context.posix) {
+        return Err(NtStatus::INVALID_INFO_CLASS);
+    }
     open.check_listing().map_err(status)?;
     let budget = request.output_length as usize;
-    if budget < class.fixed_length() {
+    if class.is_some_and(|class| budget < class.fixed_length()) {
         return Err(NtStatus::INFO_LENGTH_MISMATCH);
     }
     // A client cannot name a place in the directory: its FileIndex is ignored, as on NTFS.
@@ -28,6 +31,11 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         restart: request.flags.contains(QueryDirectoryFlags::RESTART_SCANS),
         single: request.flags.contains(QueryDirectoryFlags::RETURN_SINGLE_ENTRY),
         pattern: request.pattern,
+    };
+    let Some(class) = class else {
+        let page = Box::pin(posix::list(&mut context.caller()?, &open, &request, budget)).await.map_err(status)?;
+        BufferResponse { data: &page }.encode(out);
+        return Ok(NtStatus::SUCCESS);
     };
     let page = directory::Listing::new(class, budget);
     let listings = AppleCapabilities::DIRECTORY_ATTRIBUTES | AppleCapabilities::DIRECTORY_ATTRIBUTES_V2;
@@ -47,7 +55,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     Ok(NtStatus::SUCCESS)
 }
 
-fn of_entry(entry: Entry) -> DirectoryEntry {
+pub(super) fn of_entry(entry: Entry) -> DirectoryEntry {
     let Entry { name, id, stat } = entry;
     DirectoryEntry {
         file_index: 0,
@@ -58,8 +66,8 @@ fn of_entry(entry: Entry) -> DirectoryEntry {
         end_of_file: stat.size,
         allocation_size: stat.allocated,
         attributes: FileAttributes::from_bits_retain(stat.attributes.bits()),
-        ea_size: stat.ea_bytes,
-        reparse_tag: 0,
+        ea_size: files::ea_bytes(&stat),
+        reparse_tag: files::reparse_tag(&stat).unwrap_or_default(),
         file_id: files::id_for_clients(id),
         short_name: short_name(&name).unwrap_or_default(),
         name,

@@ -3,7 +3,7 @@
 mod file;
 pub(super) mod filesystem;
 
-use super::{Answer, malformed, transfer};
+use super::{Answer, malformed, posix, transfer};
 use crate::ntstatus::status;
 use crate::request::Context;
 use crate::wire::NtStatus;
@@ -29,7 +29,16 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let dialect = context.connection.negotiated().map(|negotiated| negotiated.dialect);
     let newest = dialect == Some(Dialect::SMB_3_1_1);
     let serial = context.identity().serial_number(open.share.config().volume);
+    let is_posix_class = context.posix && request.class == crate::wire::posix::CLASS;
+    let whole = |bytes: Vec<u8>| Information { at_least: bytes.len(), bytes };
     let information = match InfoType::from_code(request.info_type).ok_or(NtStatus::INVALID_PARAMETER)? {
+        InfoType::File if is_posix_class => {
+            let (attributes, entry) = Box::pin(posix::attributes(&mut context.caller()?, &open)).await.map_err(status)?;
+            whole(attributes.information(&entry))
+        }
+        InfoType::FileSystem if is_posix_class => {
+            whole(Box::pin(posix::file_system(&mut context.caller()?, &open, serial)).await.map_err(status)?)
+        }
         InfoType::File => file::query(&mut context.caller()?, &open, request.class, serial, newest, budget).await?,
         InfoType::FileSystem => filesystem::query(&mut context.caller()?, &open, request.class, serial).await?,
         InfoType::Security => {

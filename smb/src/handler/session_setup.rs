@@ -124,6 +124,9 @@ async fn start(
     let session = Arc::new(Session::new(id, client, &connection, (user, security_context), keys, required && !anonymous, charged));
     session.note_logon(&setup.acceptor);
     session.usage.note_logon(setup.acceptor.domain_user(), encrypt);
+    if let Some(previous) = previous {
+        session.previous.get_or_init(|| previous);
+    }
     context.life.add_session(&session);
     if connection.has_ended() {
         // The loss was noted before the session was there.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use files::Caller;
 
 use super::query_info::filesystem::SECTOR_BYTES;
-use super::{Answer, extended, malformed, transfer};
+use super::{Answer, extended, malformed, repeats, transfer};
 use crate::ntstatus::status;
 use crate::open::{MODE_SETTABLE, Open};
 use crate::request::Context;
@@ -16,13 +16,15 @@ use crate::session::Session;
 use crate::wire::create::{AccessMask, CreateOptions};
 use crate::wire::info::file::{Mode, Position};
 use crate::wire::info::set::{Allocation, Disposition, DispositionEx, DispositionFlags, EndOfFile, Rename};
-use crate::wire::info::{FileClass, InfoType};
+use crate::wire::info::{FileClass, FileSystemClass, InfoType};
 use crate::wire::query_info::SecurityInformation;
 use crate::wire::set_info::{SetInfoRequest, SetInfoResponse};
 use crate::wire::{NtStatus, WireError};
 
 /// Classes that MS-FSCC lets a program set and SMB does not carry: object id, the remote end of a pipe, I/O reservation and others (MS-SMB2 3.3.5.21.1).
 const CLASSES_NOT_CARRIED: [u8; 7] = [25, 29, 30, 41, 42, 43, 44];
+/// No file system lets a client set any other class of a volume (MS-FSA 2.1.5.16).
+const SETTABLE_OF_VOLUME: [FileSystemClass; 3] = [FileSystemClass::Label, FileSystemClass::Control, FileSystemClass::ObjectId];
 /// The rights that classes need (MS-SMB2 3.3.5.21.1). The service checks the right to delete, which a symbolic link can give too.
 const RIGHTS: [(&[FileClass], AccessMask); 4] = [
     (&[FileClass::Basic, FileClass::Pipe], AccessMask::WRITE_ATTRIBUTES),
@@ -38,11 +40,18 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     match InfoType::from_code(request.info_type).ok_or(NtStatus::INVALID_PARAMETER)? {
         InfoType::File => {
             let session = Arc::clone(context.session()?);
-            file(&mut context.caller()?, &session, &open, request.class, request.data).await?;
+            let set = file(&mut context.caller()?, &session, &open, request.class, request.data).await;
+            let may_be_done = set == Err(NtStatus::OBJECT_NAME_COLLISION) && context.may_be_repeat();
+            if !may_be_done || !Box::pin(repeats::has_linked(context, open.path(), &request)).await? {
+                set?;
+            }
         }
         InfoType::Security => {
             let parts = SecurityInformation::from_bits_retain(request.additional);
             open.set_security(&mut context.caller()?, parts, request.data).await.map_err(status)?;
+        }
+        InfoType::FileSystem if !SETTABLE_OF_VOLUME.iter().any(|class| class.code() == request.class) => {
+            return Err(NtStatus::INVALID_INFO_CLASS);
         }
         // Neither labels nor quotas are kept.
         InfoType::FileSystem | InfoType::Quota => return Err(NtStatus::NOT_SUPPORTED),

@@ -73,6 +73,13 @@ impl Context {
         self.signer = signer.filter(|signer| self.header.flags.contains(HeaderFlags::SIGNED) && signer.verify(message));
     }
 
+    /// True if the [`next`](Context::next) request is as well protected as this one.
+    pub(crate) fn is_next_authentic(&self) -> bool {
+        let is_signed =
+            || self.signer.as_ref().zip(self.next.as_ref()).is_some_and(|(signer, (_, message))| signer.verify(message));
+        self.compound.sealed.is_some() || !self.header.flags.contains(HeaderFlags::SIGNED) || is_signed()
+    }
+
     /// Whether a request to bind its connection is signed by the session that it names.
     pub(crate) fn is_signed(&self) -> bool {
         self.signer.is_some()

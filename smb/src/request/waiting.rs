@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use files::budget::Memory;
-use files::{Open, Origin, Purpose, Share, TooManyWaiting, Waiter};
+use files::{LinuxClient, Open, Origin, Purpose, Share, TooManyWaiting, Waiter};
 use lease::OpenId;
 use tokio_util::sync::CancellationToken;
 
@@ -88,6 +88,15 @@ impl Waiter for Context {
 
     fn is_mac(&self) -> bool {
         self.session.as_ref().is_some_and(|session| session.apple.lock().is_some())
+    }
+
+    fn has_posix_extensions(&self) -> bool {
+        self.posix
+    }
+
+    fn linux_client(&self) -> Option<LinuxClient> {
+        let session = self.session.as_ref().filter(|_| self.connection.negotiated().is_some_and(|negotiated| negotiated.posix))?;
+        Some(LinuxClient { guid: session.client, previous: session.previous.get().copied() })
     }
 
     fn purpose(&self) -> Option<Purpose> {

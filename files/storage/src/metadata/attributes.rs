@@ -26,6 +26,9 @@ impl Attributes {
     pub const TEMPORARY: Attributes = Attributes(0x0100);
     /// FILE_ATTRIBUTE_SPARSE_FILE. No client sets it with the others: it has a control of its own.
     pub const SPARSE: Attributes = Attributes(0x0200);
+    /// A symbolic link or another special file. It is never stored.
+    #[doc(hidden)]
+    pub const REPARSE_POINT: Attributes = Attributes(0x0400);
     /// FILE_ATTRIBUTE_OFFLINE.
     pub const OFFLINE: Attributes = Attributes(0x1000);
     /// FILE_ATTRIBUTE_NOT_CONTENT_INDEXED.

@@ -14,6 +14,7 @@ use crate::handle::{Handle, Location};
 use crate::metadata::attributes::Attributes;
 use crate::metadata::bundle::{BUNDLED_DESCRIPTOR_BYTES_MAX, Bundle};
 use crate::metadata::extra::Extra;
+use crate::metadata::identity;
 use crate::metadata::record::Record;
 use crate::metadata::stat::{Kind, time_of};
 use crate::metadata::unix::UnixChange;
@@ -206,6 +207,12 @@ impl Volume {
         });
         let (id, bundle) = self.id_of_new(&opened, bundle)?;
         let handle = Handle::with_id(self.clone(), opened, (id, kind), place);
+        // The mark comes first, so that the next node can finish the entry if this one dies.
+        if let Some(maker) = new.maker.filter(|_| bundle.is_none())
+            && let Err(error) = handle.set_extra(Extra::Maker, &maker)
+        {
+            tracing::debug!(target: "smb_files::create", path = %handle.path(), %error, "cannot store the CreateGuid; a replay after failover may say the file existed");
+        }
         if bundle.is_none() && record != usual {
             self.write_record(&handle.file, id, &record)?;
         }
@@ -213,11 +220,6 @@ impl Volume {
             handle.apply(rights, &facts, true)?;
         } else if bundle.as_ref().is_none_or(|bundle| bundle.descriptor.is_none()) {
             handle.set_first_descriptor(&rights.descriptor)?;
-        }
-        if let Some(maker) = new.maker.filter(|_| bundle.is_none())
-            && let Err(error) = handle.set_extra(Extra::Maker, &maker)
-        {
-            tracing::debug!(target: "smb_files::create", path = %handle.path(), %error, "cannot store the CreateGuid; a replay after failover may say the file existed");
         }
         Ok(Handle { first_look: Some(Box::new(FirstLook::of_new(&facts, record, descriptor))), ..handle })
     }
@@ -233,6 +235,34 @@ impl Volume {
         }
         lock.finish();
         Err(Error::Unavailable)
+    }
+}
+
+impl Handle {
+    /// True if the entry is as the node's own system call has left it: it belongs to the node's
+    /// user, and has no attributes or ACL of a client.
+    #[doc(hidden)]
+    pub fn is_bare(&self) -> Result<bool> {
+        Ok(self.lacks_permissions()? && self.volume.read_record(&self.file, self.id)?.is_none())
+    }
+
+    fn lacks_permissions(&self) -> Result<bool> {
+        let is_own = identity::synced_facts(&self.file)?.stx_uid == rustix::process::geteuid().as_raw();
+        Ok(is_own && (self.volume.is_unix() || self.extra(Extra::SecurityDescriptor)?.is_empty()))
+    }
+
+    /// Gives a new entry its permissions, unless the node that has made it has got that far.
+    #[doc(hidden)]
+    pub fn finish_creation(&self, new: &NewFile) -> Result<()> {
+        if !self.lacks_permissions()? {
+            Ok(())
+        } else if self.volume.is_unix() {
+            let applied = self.apply(&new.rights, &identity::facts(&self.file)?, true);
+            self.volume.forget_attributes(self.id);
+            applied
+        } else {
+            self.set_extra(Extra::SecurityDescriptor, &new.rights.descriptor)
+        }
     }
 }
 

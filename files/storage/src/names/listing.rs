@@ -47,6 +47,8 @@ pub struct Listing {
     last: Option<Position>,
     /// No name of the directory is behind those of the batch.
     complete: bool,
+    /// See [`show_specials`](Listing::show_specials).
+    shows_specials: bool,
 }
 
 /// The entry that comes next.
@@ -72,7 +74,14 @@ impl Listing {
             next: Position::Itself,
             last: None,
             complete: false,
+            shows_specials: false,
         }
+    }
+
+    /// With `shown`, symbolic links and other special files are listed as reparse points.
+    #[doc(hidden)]
+    pub fn show_specials(&mut self, shown: bool) {
+        self.shows_specials = shown;
     }
 
     /// The pattern.
@@ -141,10 +150,10 @@ impl Listing {
     fn look_at(&mut self, directory: &Handle, index: usize) -> Result<Option<Entry>> {
         let rest = self.batch.get(index..).unwrap_or_default();
         let Some(ahead) = self.ahead.as_mut().filter(|_| directory.volume.mount().is_remote()) else {
-            return rest.first().map_or(Ok(None), |listed| listed.look_at(directory, self.term));
+            return rest.first().map_or(Ok(None), |listed| listed.look_at(directory, self.term, self.shows_specials));
         };
         if !ahead.contains_key(&index) {
-            ahead.extend((index..).zip(listing_attributes::look_at_first(rest, directory, self.term)));
+            ahead.extend((index..).zip(listing_attributes::look_at_first(rest, directory, self.term, self.shows_specials)));
         }
         ahead.remove(&index).unwrap_or(Ok(None))
     }

@@ -5,9 +5,12 @@ use std::thread;
 use super::entries;
 use super::listing::Entry;
 use super::name::Name;
+use super::object::Special;
+use super::open::kind_of;
 use crate::cluster::Term;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
+use crate::metadata::attributes::Attributes;
 use crate::metadata::identity;
 use crate::metadata::stat::{Kind, Stat};
 use crate::mount::Cache;
@@ -50,13 +53,18 @@ impl Volume {
 }
 
 /// Looks up the first of these entries.
-pub(crate) fn look_at_first(listed: &[Listed], folder: &Handle, term: Option<Term>) -> Vec<Result<Option<Entry>>> {
-    folder.volume.side_by_side(&listed[..listed.len().min(AHEAD)], |listed| listed.look_at(folder, term))
+pub(crate) fn look_at_first(
+    listed: &[Listed],
+    folder: &Handle,
+    term: Option<Term>,
+    shows_specials: bool,
+) -> Vec<Result<Option<Entry>>> {
+    folder.volume.side_by_side(&listed[..listed.len().min(AHEAD)], |listed| listed.look_at(folder, term, shows_specials))
 }
 
 impl Listed {
     /// The entry, if it is still there and clients may see it. `term` is that of the folder's promise when the name was found.
-    pub(crate) fn look_at(&self, folder: &Handle, term: Option<Term>) -> Result<Option<Entry>> {
+    pub(crate) fn look_at(&self, folder: &Handle, term: Option<Term>, shows_specials: bool) -> Result<Option<Entry>> {
         let (volume, name) = (&folder.volume, &self.name);
         let caches = volume.mount().caches();
         // Reading the folder has refreshed what a daemon caches of its entries.
@@ -69,14 +77,18 @@ impl Listed {
             entries::look_up_again(&folder.file, name);
         }
         let found = identity::facts_at(&folder.file, name).and_then(|facts| {
+            if shows_specials && kind_of(&facts).is_err() {
+                let special = Special::of_entry(&folder.as_directory()?, &[], name, &facts)?;
+                return Ok(special.map(|special| (special.id, Stat { attributes: Attributes::REPARSE_POINT, ..special.stat })));
+            }
             let found = volume.look_past(cache, &folder.file, (folder.id, name), &facts);
             if found == Err(Error::AccessDenied) {
                 folder.log_left_out(name, &facts);
             }
-            found
+            Ok(found?.map(|found| (found.id, found.stat)))
         });
         match found {
-            Ok(found) => Ok(found.map(|found| Entry { name: name.as_str().to_owned(), id: found.id, stat: found.stat })),
+            Ok(found) => Ok(found.map(|(id, stat)| Entry { name: name.as_str().to_owned(), id, stat })),
             // Gone meanwhile, or neither file nor directory.
             Err(Error::NotFound | Error::AccessDenied) => Ok(None),
             Err(error) => Err(error),

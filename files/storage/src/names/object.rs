@@ -5,24 +5,19 @@ use std::os::fd::OwnedFd;
 use lease::FileId;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::create::no_parent;
 use super::directory::{self, Directory};
 use super::location::unless_replaced;
 use super::name::{Case, Name};
-use super::named::{Announce, ChangedFolders, Link, Named};
+use super::named::{Link, Named};
 use super::open::MakeHandle;
 use super::path::SmbPath;
 use super::rename::Relocation;
-use crate::cache::cached_names::Inode;
 use crate::error::{Error, Result};
 use crate::handle::{Handle, Location, Times, timespec};
 use crate::metadata::identity;
 use crate::metadata::stat::{Kind, Stat};
 use crate::metadata::unix::UnixChange;
-use crate::sys::{
-    AtFlags, FileType, Gid, Mode, OFlags, Statx, Timestamps, Uid, chmod, chownat, makedev, mknodat, openat, readlinkat, symlinkat,
-    unlinkat, utimensat,
-};
+use crate::sys::{AtFlags, FileType, Gid, Mode, OFlags, Statx, Timestamps, Uid, chmod, chownat, openat, readlinkat, utimensat};
 use crate::volume::Volume;
 
 /// An entry of a folder.
@@ -107,7 +102,13 @@ impl Volume {
         }
     }
 
-    fn open_in_folder(&self, parent: &Directory, names: &[Name], name: &Name, make_handle: MakeHandle) -> Result<Object> {
+    pub(super) fn open_in_folder(
+        &self,
+        parent: &Directory,
+        names: &[Name],
+        name: &Name,
+        make_handle: MakeHandle,
+    ) -> Result<Object> {
         if parent.hides(name) {
             return Err(Error::NotFound);
         }
@@ -126,53 +127,40 @@ impl Volume {
         unless_replaced(parent, || parent.entry(name), open)
     }
 
-    /// Makes a special file, with these owners if they are given. Only a symbolic link has a `target`. The others get the mode 0600.
-    pub fn create_special(&self, path: &SmbPath, kind: SpecialKind, target: &[u8], owners: Option<(u32, u32)>) -> Result<Object> {
-        self.create_special_announced(path, (kind, target), owners, &|_| true).map(|(made, _)| made)
-    }
-
-    /// The same, once the lease table knows the folder. See [`create_announced`](Volume::create_announced).
+    /// The special file at which a path ends or stops, and the number of names behind it.
     #[doc(hidden)]
-    pub fn create_special_announced(
-        &self,
-        path: &SmbPath,
-        (kind, target): (SpecialKind, &[u8]),
-        owners: Option<(u32, u32)>,
-        announce: Announce<'_>,
-    ) -> Result<(Object, ChangedFolders)> {
-        self.check_length(path)?;
-        let (parent, names, name) = self.parent_of(path, false)?.ok_or(Error::Exists)?;
-        if parent.hides(name) {
-            return Err(Error::AccessDenied);
+    pub fn first_special(&self, path: &SmbPath, case: Case) -> Result<Option<(Special, usize)>> {
+        let Some((_, above)) = path.names().split_last() else { return Ok(None) };
+        let folders = std::cell::Cell::new(0_usize);
+        let count = |_: &mut Directory| {
+            folders.set(folders.get() + 1);
+            Ok(())
+        };
+        match self.walk(above, false, count) {
+            Ok(_) | Err(Error::PathNotFound) => {}
+            Err(error) => return Err(error),
         }
-        let lock = self.lock_announced(&parent, announce)?;
-        if parent.taken_by(name, Case::Exact)?.is_some() {
-            return Err(Error::Exists);
-        }
-        parent.clear(name)?;
-        lock.confirm()?;
-        let make = |kind, device| mknodat(&parent, name.on_host(), kind, Mode::RUSR | Mode::WUSR, device);
-        match kind {
-            SpecialKind::Symlink => symlinkat(target, &parent, name.on_host()),
-            SpecialKind::Pipe => make(FileType::Fifo, 0),
-            SpecialKind::Socket => make(FileType::Socket, 0),
-            SpecialKind::Character(major, minor) => make(FileType::CharacterDevice, makedev(major, minor)),
-            SpecialKind::Block(major, minor) => make(FileType::BlockDevice, makedev(major, minor)),
-        }
-        .map_err(no_parent)?;
-        if let Some((uid, gid)) = owners
-            && let Err(error) = open_special(&parent, name).and_then(|file| self.own_special(&file, (Some(uid), Some(gid))))
-        {
-            lock.confirm()?;
-            unlinkat(&parent, name.on_host(), AtFlags::empty())?;
-            return Err(error);
-        }
-        parent.added(name, Inode::of(&identity::facts_at(&parent, name)?));
-        lock.finish();
-        Ok((self.open_in_folder(&parent, &names, name, Handle::new)?, ChangedFolders::of(&[&parent])))
+        // The root was counted too.
+        let depth = folders.get().saturating_sub(1);
+        let (parent, names) = self.described_directory(&above[..depth], false)?;
+        let found = parent.taken_by(&path.names()[depth], case)?.filter(|(name, _)| !parent.hides(name));
+        let Some((name, facts)) = found else { return Ok(None) };
+        Ok(Special::of_entry(&parent, &names, &name, &facts)?.map(|special| (special, above.len() - depth)))
     }
 
-    fn own_special(&self, file: &OwnedFd, (uid, gid): (Option<u32>, Option<u32>)) -> Result<()> {
+    /// A handle that only identifies a special file. The kernel refuses all reads and changes
+    /// through it.
+    #[doc(hidden)]
+    pub fn hold_special(&self, special: &Special) -> Result<Handle> {
+        let link = Named::Special(special).link();
+        let (parent, _, name) = self.folder_of(&link)?;
+        let opened = directory::OpenEntry::new(open_special(&parent, name)?, false)?;
+        special.check(&opened.facts)?;
+        let place = Location { parent: parent.id, names: special.path.names().to_vec() };
+        Ok(Handle::with_id(self.clone(), opened, (special.id, Kind::File), place))
+    }
+
+    pub(super) fn own_special(&self, file: &OwnedFd, (uid, gid): (Option<u32>, Option<u32>)) -> Result<()> {
         chownat(file, "", uid.map(Uid::from_raw), gid.map(Gid::from_raw), AtFlags::EMPTY_PATH)?;
         self.confirm_rights(file, (uid, gid), None)
     }
@@ -230,7 +218,7 @@ impl Volume {
     }
 }
 
-fn open_special(parent: &Directory, name: &Name) -> Result<OwnedFd> {
+pub(super) fn open_special(parent: &Directory, name: &Name) -> Result<OwnedFd> {
     Ok(openat(parent, name.on_host(), OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?)
 }
 
@@ -246,8 +234,11 @@ impl Special {
             FileType::BlockDevice => SpecialKind::Block(facts.stx_rdev_major, facts.stx_rdev_minor),
             FileType::Unknown => return Err(Error::NotFound),
         };
-        let target =
-            if kind == SpecialKind::Symlink { readlinkat(parent, name.on_host(), Vec::new())?.into_bytes() } else { Vec::new() };
+        let target = match (kind == SpecialKind::Symlink).then(|| readlinkat(parent, name.on_host(), Vec::new())) {
+            // Another client has just replaced the link by a file.
+            Some(Err(rustix::io::Errno::INVAL)) => return Err(Error::NotFound),
+            target => target.transpose()?.unwrap_or_default().into_bytes(),
+        };
         Ok(Some(Special {
             id: identity::id_of(facts.stx_ino, xxh3_64(&target).wrapping_add((facts.stx_mode >> 12).into()).cast_signed()),
             parent: parent.id,
@@ -283,6 +274,20 @@ impl Handle {
         let mut folder = self.as_directory()?;
         folder.descriptors = self.with_above()?;
         self.volume.open_in_folder(&folder, &self.location().names, name, Handle::new)
+    }
+
+    /// The host's spelling of the entry that a client without POSIX means by this name.
+    #[doc(hidden)]
+    pub fn name_in_any_case(&self, name: &Name) -> Result<Option<Name>> {
+        Ok(self.as_directory()?.find(name)?.map(|(found, _)| found))
+    }
+
+    /// The uid, gid and mode of an entry that a listing of this folder has just refreshed, and its
+    /// number of links.
+    #[doc(hidden)]
+    pub fn owners_mode_and_links_of(&self, name: &Name) -> Result<[u32; 4]> {
+        let facts = identity::facts_at(&self.file, name)?;
+        Ok([facts.stx_uid, facts.stx_gid, u32::from(facts.stx_mode) & 0o7777, facts.stx_nlink])
     }
 
     /// The security descriptors of the folders above this one, and its own.

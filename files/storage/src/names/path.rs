@@ -72,6 +72,19 @@ impl SmbPath {
         Ok(SmbPath { names, stream, trailing_separator })
     }
 
+    /// Reads the path of a client with the POSIX extensions, whose names may have any character.
+    ///
+    /// Linux separates names with slashes, and other clients with backslashes. So a backslash is
+    /// part of a name only in a path that has a slash.
+    #[doc(hidden)]
+    pub fn parse_posix(text: &str) -> Result<SmbPath> {
+        if text.len() > PATH_UNITS_MAX {
+            return Err(Error::TooLong);
+        }
+        let names = text.split(if text.contains('/') { '/' } else { '\\' }).filter(|name| !matches!(*name, "" | "."));
+        Ok(SmbPath::of_names(names.map(|name| Name::exact(name.as_bytes())).collect::<Result<_>>()?, None))
+    }
+
     /// The path of a file from the names on the way to it, or that of a stream of it.
     pub(crate) fn of_names(names: Vec<Name>, stream: Option<Name>) -> SmbPath {
         SmbPath { names, stream: stream.map(StreamPart::Named), trailing_separator: false }

@@ -1,12 +1,14 @@
-//! Names as Macs spell them: with accents composed, and with private characters in place of those that SMB forbids.
+//! Names as Macs and POSIX clients spell them: with private characters in place of those that SMB
+//! forbids. Macs also compose accents.
 //!
 //! Other clients keep such spellings apart, as Windows does. Otherwise one of two files would overwrite the other.
 
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::directory::Directory;
-use super::name::Name;
+use super::name::{Case, Name};
 use super::path::SmbPath;
+use super::short_name;
 use crate::error::{Error, Result};
 use crate::volume::Volume;
 
@@ -18,8 +20,24 @@ const AT_THE_END: [(char, char); 2] = [('\u{f028}', ' '), ('\u{f029}', '.')];
 impl Volume {
     /// The path with each name as the host spells it, if it has none in the Mac's spelling.
     pub fn respelled(&self, path: SmbPath) -> Result<SmbPath> {
+        self.respelled_by(path, |name| !name.as_str().is_ascii(), other_spelling)
+    }
+
+    /// The path that a client with the POSIX extensions means. A new name gets its real characters,
+    /// so that NFS clients see the same.
+    #[doc(hidden)]
+    pub fn respelled_for_posix(&self, path: SmbPath) -> Result<SmbPath> {
+        self.respelled_by(path, Name::may_stand_for_another, posix_spelling)
+    }
+
+    fn respelled_by(
+        &self,
+        path: SmbPath,
+        may_differ: fn(&Name) -> bool,
+        other_spelling: fn(&Directory, &Name) -> Result<Option<Name>>,
+    ) -> Result<SmbPath> {
         let (mut names, mut here) = (path.names().to_vec(), self.root()?);
-        let count = names.iter().rposition(|name| !name.as_str().is_ascii()).map_or(0, |last| last + 1);
+        let count = names.iter().rposition(may_differ).map_or(0, |last| last + 1);
         for index in 0..count {
             if let Some(other) = other_spelling(&here, &names[index])? {
                 names[index] = other;
@@ -41,6 +59,37 @@ impl Name {
     pub fn for_macs(&self) -> String {
         self.on_host().to_str().map_or_else(|| self.to_string(), for_clients)
     }
+
+    /// True if a POSIX client may mean another name of the host by this one.
+    #[doc(hidden)]
+    pub fn may_stand_for_another(&self) -> bool {
+        short_name::is_made(self) || self.host_text().contains(|c| ('\u{f001}'..='\u{f029}').contains(&c))
+    }
+
+    /// The name for a POSIX client's listing. It is a short name if the host's is not UTF-8, or
+    /// has a backslash and `backslash_separates`.
+    #[doc(hidden)]
+    pub fn for_posix(&self, backslash_separates: bool) -> &str {
+        self.on_host().to_str().filter(|text| !(backslash_separates && text.contains('\\'))).unwrap_or(self.as_str())
+    }
+}
+
+fn posix_spelling(folder: &Directory, name: &Name) -> Result<Option<Name>> {
+    if !name.may_stand_for_another() || folder.taken_by(name, Case::Exact)?.is_some() {
+        return Ok(None);
+    }
+    let sent = name.host_text();
+    if sent == name.as_str() && short_name::is_made(name) {
+        return Ok(folder.by_short_name(name)?.filter(|found| found.for_posix(true) == sent));
+    }
+    Name::exact(without_private_characters(&sent).as_bytes()).map(Some)
+}
+
+/// Undoes the mapping of one name by a Mac, or by Linux' mount option `mapposix`.
+#[doc(hidden)]
+pub fn without_private_characters(name: &str) -> String {
+    let ending = AT_THE_END.iter().find_map(|(private, plain)| Some(format!("{}{plain}", name.strip_suffix(*private)?)));
+    for_host(ending.as_deref().unwrap_or(name))
 }
 
 fn other_spelling(folder: &Directory, name: &Name) -> Result<Option<Name>> {
@@ -48,9 +97,8 @@ fn other_spelling(folder: &Directory, name: &Name) -> Result<Option<Name>> {
     if text.is_ascii() || folder.find(name)?.is_some() {
         return Ok(None);
     }
-    let ending = AT_THE_END.iter().find_map(|(private, plain)| Some(format!("{}{plain}", text.strip_suffix(*private)?)));
     let mut tried = vec![text.to_owned()];
-    for base in [text.to_owned(), for_host(text), for_host(ending.as_deref().unwrap_or(text))] {
+    for base in [text.to_owned(), for_host(text), without_private_characters(text)] {
         for spelling in [base.nfd().collect(), base.nfc().collect(), base] {
             if !tried.contains(&spelling)
                 && let Ok(other) = Name::exact(spelling.as_bytes())

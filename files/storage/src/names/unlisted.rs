@@ -59,7 +59,7 @@ impl Handle {
             FileType::Symlink if self.volume.follows_symlinks() => {
                 "it is a symbolic link that leads to no file or folder of the share"
             }
-            FileType::Symlink => "it is a symbolic link, and follow_symlinks is off",
+            FileType::Symlink => "it is a symbolic link, which needs unix_files or follow_symlinks",
             FileType::RegularFile | FileType::Directory => "the node's user may not look at it",
             FileType::Fifo | FileType::Socket | FileType::CharacterDevice | FileType::BlockDevice | FileType::Unknown => {
                 "it is a pipe, a socket or a device"

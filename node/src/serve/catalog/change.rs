@@ -226,6 +226,9 @@ impl CatalogNode {
         if !draft.files_imported() {
             draft.changed().filter_map(|(_, after)| after).try_for_each(|record| self.check_against_files(record))?;
         }
+        if self.coordinator.progress().borrow().rule_level >= lease::UNIX_FILES_SINCE {
+            draft.default_to_unix_files();
+        }
         draft.check(&self.file_shares())
     }
 

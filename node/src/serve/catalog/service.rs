@@ -16,6 +16,7 @@ use rpc::proto::v1::file_server_service_server::{FileServerService, FileServerSe
 use rpc::proto::v1::member_service_server::{MemberService, MemberServiceServer};
 use rpc::proto::v1::netlogon_service_server::NetlogonServiceServer;
 use rpc::proto::v1::rate_service_server::RateServiceServer;
+use rpc::proto::v1::repeat_service_server::RepeatServiceServer;
 use rpc::proto::v1::traffic_service_server::TrafficServiceServer;
 use rpc::tls::Role;
 use tenure_catalog::{Draft, Kind, Record, document, key, quoted};
@@ -44,6 +45,7 @@ impl CatalogNode {
             .add_service(ConsoleServiceServer::new(service.clone()))
             .add_service(RateServiceServer::new(service.clone()))
             .add_service(BudgetServiceServer::new(service.clone()))
+            .add_service(RepeatServiceServer::new(service.clone()))
             .add_service(TrafficServiceServer::new(service.clone()))
             .add_service(FileServerServiceServer::new(service))
     }

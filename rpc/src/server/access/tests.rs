@@ -44,6 +44,7 @@ const TABLE: &str = "
     tenure.v1.AdminService/WatchEvents                     admin viewer
     tenure.v1.AdminService/WhoHasFile                      admin viewer
     tenure.v1.BudgetService/ReportTableUse                 node
+    tenure.v1.RepeatService/FindNameChanges                node
     tenure.v1.CatalogService/ChangeCatalog                 admin
     tenure.v1.CatalogService/CreateToken                   admin
     tenure.v1.CatalogService/ExportCatalog                 admin viewer
@@ -166,6 +167,7 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             | "tenure.v1.MemberService"
             | "tenure.v1.RateService"
             | "tenure.v1.BudgetService"
+            | "tenure.v1.RepeatService"
             | "tenure.v1.StorageService"
             | "tenure.v1.ChangeService"
             | "tenure.v1.ConsoleService"

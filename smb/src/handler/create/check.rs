@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use files::{Attributes, SmbPath, Wanted};
+use files::{Attributes, SmbPath, Waiter as _, Wanted};
 use lease::{AppInstance, AppInstanceVersion, DurableRequest, LeaseRequest, OPLOCK_LEVEL_LEASE, OplockLevel};
 
-use crate::handler::{extended, names};
+use crate::handler::{extended, malformed, names};
 use crate::request::Context;
 use crate::wire::create::contexts::DurableFlags;
 use crate::wire::create::{AccessMask, CreateDisposition, CreateOptions, CreateRequest, IMPERSONATION_LEVEL_MAX};
 use crate::wire::negotiate::{Capabilities, Dialect};
-use crate::wire::{HeaderFlags, NtStatus};
+use crate::wire::{HeaderFlags, NtStatus, posix};
 
 /// Rights that exist (MS-SMB2 2.2.13.1.1).
 const ACCESS_VALID: u32 = 0xF31F_01FF;
@@ -39,7 +39,7 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
     if options.bits() >> 24 != 0 || options.contains(CreateOptions::DIRECTORY_FILE | CreateOptions::NON_DIRECTORY_FILE) {
         return Err(NtStatus::INVALID_PARAMETER);
     }
-    let (path, disposition, options) = target(request)?;
+    let (path, disposition, options) = target(request, context.posix)?;
     let durable = durable(context, request);
     let extended = request.contexts.extended_attributes.map(extended::parse).transpose()?.unwrap_or_default();
     if !extended.is_empty() && options.contains(CreateOptions::NO_EA_KNOWLEDGE) {
@@ -50,7 +50,7 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
         let version = request.contexts.app_instance_version.as_ref();
         AppInstance { id, version: version.map(|version| AppInstanceVersion { high: version.high, low: version.low }) }
     });
-    Ok(Wanted {
+    let wanted = Wanted {
         posix: None,
         path,
         desired,
@@ -68,7 +68,19 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
         durable,
         app,
         replay: context.header.flags.contains(HeaderFlags::REPLAY),
-    })
+    };
+    with_client_traits(wanted, context, request)
+}
+
+/// Adds the POSIX extensions and the habits of Linux to an open, as far as its client has them.
+pub(super) fn with_client_traits(wanted: Wanted, context: &Context, request: &CreateRequest<'_>) -> Result<Wanted, NtStatus> {
+    let wanted = if context.linux_client().is_some() { wanted.of_linux() } else { wanted };
+    let Some(mode) = posix::requested_mode(&request.contexts).map_err(malformed)?.filter(|_| context.posix) else {
+        return Ok(wanted);
+    };
+    // Without a mode Linux sends 0xFFFF, or 0 when it expects the file to exist.
+    let is_given = mode < 0xFFFF && (mode != 0 || wanted.disposition == CreateDisposition::Create);
+    Ok(wanted.with_posix_extensions(is_given.then_some(mode & 0o7777)))
 }
 
 pub(super) fn desired_access(request: &CreateRequest<'_>) -> Result<AccessMask, NtStatus> {
@@ -83,12 +95,15 @@ pub(super) fn desired_access(request: &CreateRequest<'_>) -> Result<AccessMask, 
 }
 
 /// The path, with the disposition and the options that follow from its form (MS-FSA 2.1.5.1, phases 1 and 7).
-fn target(request: &CreateRequest<'_>) -> Result<(SmbPath, CreateDisposition, CreateOptions), NtStatus> {
+fn target(request: &CreateRequest<'_>, is_posix: bool) -> Result<(SmbPath, CreateDisposition, CreateOptions), NtStatus> {
     let (disposition, options) = (request.disposition.ok_or(NtStatus::INVALID_PARAMETER)?, request.options);
     let wants_folder = options.contains(CreateOptions::DIRECTORY_FILE);
     let keeps_data = matches!(disposition, CreateDisposition::Open | CreateDisposition::OpenIf | CreateDisposition::Create);
     if wants_folder && (!keeps_data || options.intersects(NOT_OF_FOLDERS)) {
         return Err(NtStatus::INVALID_PARAMETER);
+    }
+    if is_posix {
+        return Ok((names::path_for(&request.name, true)?, disposition, options));
     }
     let (path, names_folder) = names::path_to_open(&request.name)?;
     if request.name.ends_with(names::SEPARATORS) && options.contains(CreateOptions::NON_DIRECTORY_FILE) {

@@ -31,12 +31,13 @@ pub(super) fn wanted(context: &Context, request: &CreateRequest<'_>) -> Result<O
         (None, None) => return Ok(None),
     };
     let leases = context.connection.negotiated().is_some_and(|negotiated| negotiated.dialect >= Dialect::SMB_2_1);
+    let of_windows = names::path_to_open(&request.name).ok().filter(|_| !context.posix);
     Ok(Some(Reconnecting {
         open: context.identity().reconnected_id(file_id),
         create_guid,
         persistent,
         lease: contexts.lease.filter(|_| leases).map(|lease| lease.request()),
-        path: names::path_to_open(&request.name).map(|(path, _)| path).or_else(|_| names::path(&request.name)).ok(),
+        path: of_windows.map(|(path, _)| path).or_else(|| names::path_for(&request.name, context.posix).ok()),
     }))
 }
 
@@ -51,7 +52,9 @@ pub(super) async fn answer(
     let file_id = request.contexts.durable_reconnect_v2.map(|v2| v2.file_id).or(request.contexts.durable_reconnect);
     let created = match file_id.and_then(seal_of) {
         Some(seal) => {
-            let repeated = repeated_open(request, &again);
+            let repeated = repeated_open(request, &again)
+                .map(|wanted| super::check::with_client_traits(wanted, context, request))
+                .transpose()?;
             Box::pin(share.reconnect_sealed(&mut context.caller()?, again, seal, repeated)).await
         }
         None => share.reconnect(&mut context.caller()?, again).await,

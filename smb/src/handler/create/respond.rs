@@ -6,9 +6,9 @@ use lease::OPLOCK_LEVEL_LEASE;
 use crate::server_identity::Identity;
 use crate::wire::create::contexts::DurableFlags;
 use crate::wire::create::response::{DurableResponseV2, MaximalAccess, OnDiskId};
-use crate::wire::create::{CreateContexts, CreateResponse, FileAttributes, ResponseContexts};
+use crate::wire::create::{CreateAction, CreateContexts, CreateResponse, FileAttributes, ResponseContexts};
 use crate::wire::lease_context::LeaseContext;
-use crate::wire::{FileTime, NtStatus};
+use crate::wire::{FileId, FileTime, NtStatus};
 
 pub(super) fn response(created: &Created, asked: &CreateContexts<'_>, identity: Identity) -> CreateResponse {
     let Created { open, action, lease, oplock, durable, stat, maximal } = created;
@@ -26,7 +26,7 @@ pub(super) fn response(created: &Created, asked: &CreateContexts<'_>, identity: 
     };
     CreateResponse {
         oplock_level: if lease.is_some() { OPLOCK_LEVEL_LEASE } else { oplock.to_byte() },
-        reparse_point: false,
+        reparse_point: files::reparse_tag(stat).is_some(),
         action: *action,
         creation_time: FileTime::from_system(stat.created),
         last_access_time: FileTime::from_system(stat.accessed),
@@ -37,5 +37,23 @@ pub(super) fn response(created: &Created, asked: &CreateContexts<'_>, identity: 
         attributes: FileAttributes::from_bits_retain(stat.attributes.bits()),
         file_id: identity.sealed_id(open.id, open.seal),
         contexts,
+    }
+}
+
+/// A response without attributes, for a pipe or for a file that is gone.
+pub(in crate::handler) fn without_file(file_id: FileId) -> CreateResponse {
+    CreateResponse {
+        oplock_level: 0,
+        reparse_point: false,
+        action: CreateAction::Opened,
+        creation_time: FileTime::default(),
+        last_access_time: FileTime::default(),
+        last_write_time: FileTime::default(),
+        change_time: FileTime::default(),
+        allocation_size: 0,
+        end_of_file: 0,
+        attributes: FileAttributes::NORMAL,
+        file_id,
+        contexts: ResponseContexts::default(),
     }
 }

@@ -61,7 +61,9 @@ fn of_class(
         FileClass::Mode => Mode { mode: open.mode() }.encode(out),
         FileClass::Alignment => Alignment::default().encode(out),
         FileClass::NetworkOpen => network_open(stat).encode(out),
-        FileClass::AttributeTag => AttributeTag { attributes: attributes(stat), reparse_tag: 0 }.encode(out),
+        FileClass::AttributeTag => {
+            AttributeTag { attributes: attributes(stat), reparse_tag: files::reparse_tag(stat).unwrap_or_default() }.encode(out);
+        }
         FileClass::Compression => Compression { compressed_size: stat.size, ..Compression::default() }.encode(out),
         FileClass::Id => Id { volume: serial, file: files::id_for_clients(open.key.file) }.encode(out),
         FileClass::All => {
@@ -178,7 +180,7 @@ fn internal(open: &Open) -> Internal {
 }
 
 fn ea(stat: &Stat) -> Ea {
-    Ea { ea_size: stat.ea_bytes }
+    Ea { ea_size: files::ea_bytes(stat) }
 }
 
 fn network_open(stat: &Stat) -> NetworkOpen {

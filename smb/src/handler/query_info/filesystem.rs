@@ -31,11 +31,11 @@ pub(super) async fn query(caller: &mut Caller<'_>, open: &Open, class: u8, seria
     let is_about_room = matches!(class, FileSystemClass::Size | FileSystemClass::FullSize);
     let (space, root) =
         if is_about_room { open.space(caller).await } else { open.share.volume_facts(caller).await }.map_err(status)?;
-    of_class(&open.share, class, serial, space, &root)
+    of_class(open, class, serial, space, &root)
 }
 
-fn of_class(share: &Share, class: FileSystemClass, serial: u64, space: Space, root: &Stat) -> Result<Information, NtStatus> {
-    let mut bytes = Vec::new();
+fn of_class(open: &Open, class: FileSystemClass, serial: u64, space: Space, root: &Stat) -> Result<Information, NtStatus> {
+    let (share, mut bytes) = (&*open.share, Vec::new());
     let out = &mut bytes;
     let mut at_least = None;
     match class {
@@ -51,7 +51,7 @@ fn of_class(share: &Share, class: FileSystemClass, serial: u64, space: Space, ro
             Device { device_type: Device::DISK, characteristics }.encode(out);
         }
         FileSystemClass::Attribute => {
-            attribute(share).encode(out);
+            attribute(share, open.has_posix_extensions()).encode(out);
             at_least = Some(ATTRIBUTE_AT_LEAST.min(out.len()));
         }
         FileSystemClass::Control => CONTROL.iter().for_each(|field| out.extend(field.to_le_bytes())),
@@ -73,7 +73,7 @@ fn volume(share: &Share, serial: u64, root: &Stat) -> Volume {
     Volume {
         creation_time: FileTime::from_system(root.created),
         serial_number: number.first_chunk().map_or(0, |low| u32::from_le_bytes(*low)),
-        supports_objects: false,
+        supports_objects: true,
         label: share.config().name.clone(),
     }
 }
@@ -102,7 +102,7 @@ fn full_size(space: Space) -> FullSize {
     }
 }
 
-fn attribute(share: &Share) -> Attribute {
+fn attribute(share: &Share, is_posix: bool) -> Attribute {
     let mut attributes = FileSystemAttributes::CASE_PRESERVED_NAMES
         | FileSystemAttributes::CASE_SENSITIVE_SEARCH
         | FileSystemAttributes::UNICODE_ON_DISK
@@ -110,7 +110,9 @@ fn attribute(share: &Share) -> Attribute {
         | FileSystemAttributes::NAMED_STREAMS
         | FileSystemAttributes::SUPPORTS_SPARSE_FILES
         | FileSystemAttributes::SUPPORTS_HARD_LINKS
-        | FileSystemAttributes::SUPPORTS_EXTENDED_ATTRIBUTES;
+        | FileSystemAttributes::SUPPORTS_EXTENDED_ATTRIBUTES
+        | FileSystemAttributes::SUPPORTS_OBJECT_IDS;
+    attributes.set(FileSystemAttributes::SUPPORTS_REPARSE_POINTS, share.shows_specials(is_posix));
     attributes.set(FileSystemAttributes::READ_ONLY_VOLUME, share.config().read_only);
     Attribute { attributes, maximum_component_length: COMPONENT_CHARACTERS_MAX, name: FILE_SYSTEM.to_owned() }
 }

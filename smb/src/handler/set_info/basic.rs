@@ -30,7 +30,7 @@ fn keeps(asked: FileTime) -> Option<bool> {
 
 /// The attributes to set; none of them says "leave them as they are".
 fn attributes(asked: FileAttributes, open: &Open) -> Result<Option<Attributes>, NtStatus> {
-    if asked.contains(FileAttributes::DIRECTORY) && open.kind() == Kind::File
+    if asked.contains(FileAttributes::DIRECTORY) && open.kind() == Kind::File && open.special_file().is_none()
         || asked.contains(FileAttributes::TEMPORARY) && open.file_kind() == Kind::Directory
     {
         return Err(NtStatus::INVALID_PARAMETER);

@@ -1,7 +1,5 @@
 //! FileRenameInformation and FileLinkInformation (MS-FSA 2.1.5.15.12, 2.1.5.15.7).
 
-use std::sync::Arc;
-
 use files::{Caller, Kind, Name, SmbPath};
 
 use crate::handler::names;
@@ -18,7 +16,7 @@ pub(super) async fn rename(caller: &mut Caller<'_>, session: &Session, open: &Op
     if asked.root_directory != 0 || asked.name.is_empty() {
         return Err(NtStatus::INVALID_PARAMETER);
     }
-    if let Some(stream) = asked.name.strip_prefix(':') {
+    if let Some(stream) = asked.name.strip_prefix(':').filter(|_| !open.has_posix_extensions()) {
         return Box::pin(rename_stream(caller, session, open, stream_name(stream, open)?, asked.replace_if_exists)).await;
     }
     if open.is_stream() {
@@ -43,7 +41,7 @@ fn new_path(open: &Open, asked: &Rename) -> Result<SmbPath, NtStatus> {
     if open.is_deleting() {
         return Err(NtStatus::ACCESS_DENIED);
     }
-    let path = names::path(&asked.name)?;
+    let path = names::path_for(&asked.name, open.has_posix_extensions())?;
     if path.has_trailing_separator() && open.kind() == Kind::File { Err(NtStatus::OBJECT_NAME_INVALID) } else { Ok(path) }
 }
 
@@ -74,8 +72,5 @@ async fn rename_stream(
         (Some(name), true) => return open.rename_stream(caller, name, replace).await.map_err(status),
         (name, _) => open.move_stream(caller, name, replace).await.map_err(status)?,
     };
-    // If the client has closed its handle meanwhile, that has released the old open, and nobody needs the new one.
-    let is_swapped = session.swap_open(open, Arc::new(open.moved_to(Arc::clone(&moved))));
-    let unused = if is_swapped { Arc::clone(&open.file) } else { moved };
-    unused.release(caller).await.map_err(status)
+    open.go_on_with(moved, session, caller).await
 }

@@ -17,6 +17,7 @@ fn negotiated() -> Negotiated {
         client_dialects: vec![Dialect::SMB_2_1, Dialect::SMB_3_0_2, Dialect::SMB_3_0],
         capabilities: Capabilities::LEASING.bits(),
         cipher: None,
+        posix: false,
         signing: SigningAlgorithm::AesCmac,
     }
 }

@@ -1,0 +1,88 @@
+//! Empties a file or gives a new one its attributes, once the table has granted the open.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use lease::{Operation, OplockLevel};
+use storage::{Attributes, Extra, FirstLook, Handle, Kind, Stat};
+use tenure_sdk::Opened;
+
+use super::Wanted;
+use super::target::Target;
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::extended;
+use crate::open::Open;
+use crate::share::Cost;
+use crate::terms::AccessMask;
+
+/// Brings the file into the state that is asked for. None if it is gone.
+pub(super) async fn prepare(
+    caller: &mut Caller<'_>,
+    wanted: &Arc<Wanted>,
+    open: &Open,
+    target: &Target,
+    (opened, begun): (&Opened, Instant),
+) -> Result<Option<Stat>> {
+    let (asked, made, look) = (Arc::clone(wanted), target.made, target.first_look.clone());
+    let prepare = move |handle: &Handle| prepare_file(handle, &asked, made, look.as_deref());
+    if made || !wanted.overwrites() {
+        let stat = open.run(caller, Cost::short_if(wanted.allocation.is_none()), prepare).await?;
+        if made && (wanted.allocation.is_some() || !wanted.extended.is_empty()) {
+            open.recall_promises(caller).await?;
+        }
+        return Ok(stat);
+    }
+    let emptied = (&Operation::Resize { allocation: Some(wanted.allocation.unwrap_or_default()) }, Cost::Long);
+    // Who caches writes is asked before anybody else is let in. His request can still be replayed: nothing was done through his open. An oplock of level
+    // II would be broken by the second question, before its client has heard of it (smb2.oplock.batch13): whoever was let in since the grant, some
+    // milliseconds ago, may go on caching the old data.
+    let alone = opened.lease.is_some_and(|lease| lease.state.writes()) || opened.oplock != OplockLevel::None;
+    if !alone {
+        return open.make(caller, emptied, begun, prepare).await;
+    }
+    let stat = open.make_alone(caller, emptied, begun, prepare).await;
+    open.recall_promises(caller).await.and(stat)
+}
+
+fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool, look: Option<&FirstLook>) -> storage::Result<Option<Stat>> {
+    let (overwrite, persistent) = (!made && wanted.overwrites(), wanted.persistent().is_some() && !wanted.gets_mark());
+    if (made || overwrite) && handle.stream_name().is_some() {
+        // The answer shows the attributes of the stream's file (MS-FSA 2.1.5.1.2).
+        handle.set_archive().or_else(|error| if error == storage::Error::NotFound { Ok(()) } else { Err(error) })?;
+    }
+    let uses_data = wanted.desired.intersects(AccessMask::READ_DATA | AccessMask::WRITE_DATA);
+    let stat = match handle.stat_after_grant(look, uses_data) {
+        Ok(Stat { links: 0, .. }) | Err(storage::Error::NotFound) => return Ok(None),
+        stat => stat?,
+    };
+    if !overwrite && (!made || !persistent && wanted.extended.is_empty() && wanted.allocation.is_none()) {
+        return Ok(Some(stat));
+    }
+    if made && persistent {
+        // It is granted: a repeat is answered by the table.
+        handle.set_extra(Extra::Maker, &[])?;
+    }
+    if overwrite {
+        // A refused request must leave the old contents.
+        wanted.allocation.map_or(Ok(()), |bytes| handle.check_allocation(bytes))?;
+        handle.set_len(0)?;
+    }
+    // What was kept with the data that went goes with it (MS-FSA 2.1.5.1.2), unless that was one stream of several.
+    if overwrite && handle.stream_name().is_none() && !wanted.has_posix_extensions() {
+        let asked = Attributes::new(wanted.attributes.bits() & !Attributes::NOT_CONTENT_INDEXED.bits());
+        handle.set_attributes(asked | Attributes::ARCHIVE)?;
+        handle.remove_streams()?;
+        if handle.stat()?.ea_bytes > 0 {
+            handle.set_extra(Extra::ExtendedAttributes, &[])?;
+        }
+    }
+    if !wanted.extended.is_empty() {
+        extended::set(handle, wanted.extended.clone())?;
+    }
+    // What a directory takes is the host's to say, whatever is asked for (MS-FSA 2.1.5.1.1).
+    if let Some(bytes) = wanted.allocation.filter(|_| handle.kind() == Kind::File) {
+        handle.allocate(bytes)?;
+    }
+    Ok(Some(handle.stat()?))
+}

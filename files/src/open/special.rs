@@ -1,0 +1,176 @@
+//! Requests through an open of a special file, and those that turn a file into one or back
+//! (MS-FSA 2.1.5.10.3, 2.1.5.10.37).
+
+use std::sync::Arc;
+
+use lease::{Operation, Rejection};
+use storage::Error::{AccessDenied, NotFound, Unsupported};
+use storage::{Kind, Link, Object, SmbPath, Special, Stat, Times};
+
+use super::Open;
+use crate::caller::Caller;
+use crate::create::Wanted;
+use crate::error::{Error, Result};
+use crate::names::{By, Entry};
+use crate::posix::{Inode, NewAttributes, NewTime};
+use crate::security::OwnerChange;
+use crate::share::Cost;
+use crate::special::SpecialFile;
+use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
+
+/// A special file as its open has last seen it.
+#[derive(Debug)]
+pub(super) struct SeenSpecial {
+    /// It lacks the descriptors of the folders above, which can be large and can change.
+    special: Arc<Special>,
+    pub(super) stat: Stat,
+}
+
+impl SeenSpecial {
+    fn new(mut special: Special, stat: Stat) -> SeenSpecial {
+        special.above = Vec::new();
+        SeenSpecial { special: Arc::new(special), stat }
+    }
+}
+
+impl Open {
+    pub(crate) fn of_special(self, special: Special, stat: Stat) -> Open {
+        Open { special: Some(Box::new(SeenSpecial::new(special, stat).into())), look: Some(tokio::sync::OnceCell::new()), ..self }
+    }
+
+    pub(super) fn special(&self) -> Option<Arc<Special>> {
+        self.special.as_ref().map(|seen| Arc::clone(&seen.lock().special))
+    }
+
+    /// The special file that is open. None for a file or a folder.
+    #[doc(hidden)]
+    pub fn special_file(&self) -> Option<SpecialFile> {
+        self.special().as_deref().map(SpecialFile::of)
+    }
+
+    pub(crate) fn entry(&self) -> Entry {
+        self.special().map_or_else(|| Entry::File(Arc::clone(&self.handle)), Entry::Special)
+    }
+
+    pub(super) fn refuse_if_special(&self) -> Result<()> {
+        if self.special.is_some() { Err(AccessDenied.into()) } else { Ok(()) }
+    }
+
+    pub(super) fn note_special_moved(&self, to: Link) {
+        if let Some(seen) = &self.special {
+            let mut seen = seen.lock();
+            let special = Arc::make_mut(&mut seen.special);
+            (special.parent, special.path) = (to.folder, to.path);
+        }
+    }
+
+    async fn special_at(&self, caller: &mut Caller<'_>, path: SmbPath) -> Result<Special> {
+        let volume = self.share.volume.clone();
+        match caller.run(&self.share, Cost::Short, move || volume.open_exact(&path)).await? {
+            Object::Special(special) => Ok(*special),
+            Object::File(_) => Err(NotFound.into()),
+        }
+    }
+
+    /// Looks the open special file up again. It fails if another client has moved that.
+    pub(super) async fn find_special(&self, caller: &mut Caller<'_>) -> Result<Special> {
+        let seen = self.special().ok_or(NotFound)?;
+        Ok(Some(self.special_at(caller, seen.path.clone()).await?).filter(|found| found.id == seen.id).ok_or(NotFound)?)
+    }
+
+    /// The open entry, with all that a check of the caller's rights needs.
+    pub(super) async fn present_inode(&self, caller: &mut Caller<'_>) -> Result<Inode> {
+        if self.special.is_none() {
+            return Ok(self.inode());
+        }
+        Ok(Inode::of(&self.share, Object::Special(Box::new(self.find_special(caller).await?)))?)
+    }
+
+    /// Sets the owners, the mode and the two times that a special file has.
+    pub(super) async fn change_special(&self, caller: &mut Caller<'_>, owners: OwnerChange, times: Times) -> Result<()> {
+        self.require_writable(caller)?;
+        let OwnerChange { uid, gid, mode } = owners;
+        let new =
+            NewAttributes { uid, gid, mode, accessed: times.accessed.map(NewTime::At), written: times.written.map(NewTime::At) };
+        let set = self.present_inode(caller).await?.set(caller, new).await;
+        // Linux would report a missing privilege as EIO.
+        set.map_err(|error| if error == Error::NotPrivileged { AccessDenied.into() } else { error })?;
+        let changed = self.find_special(caller).await?;
+        if let Some(seen) = &self.special {
+            let (mut seen, now) = (seen.lock(), changed.stat);
+            *seen =
+                SeenSpecial::new(changed, Stat { accessed: now.accessed, written: now.written, changed: now.changed, ..seen.stat });
+        }
+        Ok(())
+    }
+
+    /// A special file is on the disk once its folder is.
+    pub(super) async fn sync_special(&self, caller: &mut Caller<'_>) -> Result<()> {
+        let (volume, folder) = (self.share.volume.clone(), self.entry().named().link().path.parent().unwrap_or_default());
+        Ok(caller.run(&self.share, Cost::Long, move || volume.open_existing(&folder)?.flush_with_names()).await?)
+    }
+
+    pub(super) async fn remove_special(&self, caller: &mut Caller<'_>) -> Result<()> {
+        self.require_writable(caller)?;
+        self.present_inode(caller).await?.require_removable(caller).await?;
+        let link = self.entry().named().link();
+        self.share.remove_entry(caller, By::Smb, self.entry(), link).await
+    }
+
+    /// Fails unless the open may set or delete a reparse point.
+    #[doc(hidden)]
+    pub fn check_reparse_change(&self, caller: &Caller<'_>) -> Result<()> {
+        self.require_any(AccessMask::WRITE_DATA | AccessMask::WRITE_ATTRIBUTES)?;
+        self.require_writable(caller)?;
+        if self.deletes() {
+            return Err(Error::Rejected(Rejection::DeletePending));
+        }
+        if self.is_stream() || self.linked || self.handle.is_through_symlink() { Err(Unsupported.into()) } else { Ok(()) }
+    }
+
+    /// Replaces the open entry, which has to be empty, by a special file. The front end goes on
+    /// with the returned open, and releases this one.
+    #[doc(hidden)]
+    pub async fn turn_into(&self, caller: &mut Caller<'_>, file: SpecialFile) -> Result<Arc<Open>> {
+        caller.audit_open(self, "link", None);
+        self.check_reparse_change(caller)?;
+        self.follow_rename(caller).await;
+        self.present_inode(caller).await?.require_removable(caller).await?;
+        let (share, token, entry) = (Arc::clone(&self.share), Arc::clone(&caller.token), self.entry());
+        let plan = move || {
+            let link = if let Entry::File(handle) = &entry { handle.present_link()? } else { entry.named().link() };
+            Ok((share.plan_special(&token, &link.path, file)?.1, link))
+        };
+        let (new, link) = caller.run(&self.share, Cost::Long, plan).await?;
+        let by = self.by(caller).await?;
+        if let By::Open(id) = by {
+            // Another open would go on writing to a file that has no name any more.
+            caller.service.record(caller.session, id).await?;
+            self.ask(caller, &Operation::SetSecurity).await?;
+            if self.has_other_opens(caller, id).await? {
+                return Err(Error::Rejected(Rejection::SharingViolation));
+            }
+        }
+        self.share.replace_entry(caller, by, self.entry(), link.clone(), new).await?;
+        let made = self.special_at(caller, link.path).await?;
+        Ok(self.share.grant_special(caller, &self.wanted_again(CreateOptions::empty()), made, self.access).await?.open)
+    }
+
+    /// Replaces the open special file by an empty file, or by a folder if clients see it as one.
+    /// The front end goes on with the returned open.
+    #[doc(hidden)]
+    pub async fn turn_into_plain(&self, caller: &mut Caller<'_>) -> Result<Arc<Open>> {
+        caller.audit_open(self, "delete", None);
+        self.check_reparse_change(caller)?;
+        let is_folder = self.stat(caller).await?.kind == Kind::Directory;
+        self.remove_special(caller).await?;
+        let wanted = self.wanted_again(if is_folder { CreateOptions::DIRECTORY_FILE } else { CreateOptions::empty() });
+        Ok(self.share.open(caller, wanted).await?.open)
+    }
+
+    /// The request for a new entry under this open's name, with the same rights.
+    fn wanted_again(&self, options: CreateOptions) -> Wanted {
+        let wanted = Wanted { options, ..Wanted::new(self.path(), self.access, CreateDisposition::Create) };
+        if self.has_posix_extensions() { wanted.with_posix_extensions(None) } else { wanted }
+    }
+}

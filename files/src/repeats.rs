@@ -1,0 +1,148 @@
+//! Recognises a change of names that Linux' SMB client repeats after a failover (docs/names.md).
+//!
+//! The log never has a change that a node has answered early. So each node remembers the changes of
+//! its own clients, and a change that no living node knows is taken for one of the lost node.
+
+use std::sync::Arc;
+
+use lease::{ClientGuid, SessionId};
+use rpc::proto::v1 as pb;
+use storage::{Case, SmbPath, fold};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128};
+
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::share::{Cost, Share};
+
+/// An older change by another client came before the failover, and so explains nothing.
+const RIVAL_AGE_MILLIS_MAX: u64 = 60_000;
+
+/// An SMB client that behaves like Linux. After a failover it repeats its unanswered requests
+/// without the replay flag, and drops handles without closing them.
+#[derive(Debug, Clone, Copy)]
+pub struct LinuxClient {
+    /// Its ClientGuid.
+    pub guid: ClientGuid,
+    /// The session that its present one replaces.
+    pub previous: Option<SessionId>,
+}
+
+impl LinuxClient {
+    /// The value that the client's new files get as their `Extra::Maker`.
+    pub(crate) fn mark(self) -> [u8; 16] {
+        xxh3_128(&self.guid.to_bytes()).to_le_bytes()
+    }
+
+    fn hash(self) -> u64 {
+        xxh3_64(&self.guid.to_bytes())
+    }
+}
+
+/// A request that has failed as its own repeat would. Its paths begin at the top of the share.
+#[derive(Debug, Clone)]
+pub enum RepeatedChange {
+    /// The entry to delete is missing.
+    Removal(SmbPath),
+    /// The entry with the first path is missing, and was to get the second.
+    Rename(SmbPath, SmbPath),
+    /// The file with the first path was to get the second too, which is taken.
+    Link(SmbPath, SmbPath),
+}
+
+/// The two kinds of changes that a node remembers for each path.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum NameEvent {
+    /// An entry has lost the name.
+    Taken,
+    /// An entry has got the name, other than as a new file or folder.
+    Given,
+}
+
+/// The client that has last changed a name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Changer {
+    /// The asking client, in an earlier session.
+    Itself,
+    /// Another client or the host, or a request of the present session.
+    Another,
+    /// No living node knows the change, nor the client's last session.
+    Unknown,
+}
+
+fn key_of(share: &Share, event: NameEvent, path: &str) -> u64 {
+    xxh3_64_with_seed(fold(path).as_bytes(), share.volume.id().get()) ^ event as u64
+}
+
+impl Caller<'_> {
+    /// Remembers that this request has changed a path of the volume.
+    pub(crate) fn note_name(&self, share: &Share, event: NameEvent, path: &str) {
+        let client = self.waiter.linux_client().map_or(0, LinuxClient::hash);
+        self.service.shares.recent_names.note(key_of(share, event, path), client, self.session);
+    }
+
+    /// Remembers that this node serves the session, and so knows all of its changes.
+    pub(crate) fn note_session(&self) {
+        if let Some(linux) = self.waiter.linux_client() {
+            self.service.shares.recent_names.note(self.session.get(), linux.hash(), self.session);
+        }
+    }
+
+    pub(crate) async fn last_changer(&self, share: &Share, event: NameEvent, path: &SmbPath) -> Changer {
+        let Some(linux @ LinuxClient { previous: Some(previous), .. }) = self.waiter.linux_client() else {
+            return Changer::Another;
+        };
+        let key = key_of(share, event, &path.to_string());
+        let known = self.service.shares.name_changes_in_cluster(&[key, previous.get()]).await;
+        let is_own = |change: &pb::RecentNameChange| change.client == linux.hash() && change.session != self.session.get();
+        let last_node_lives = known.iter().any(|change| change.key == previous.get());
+        match known.iter().filter(|change| change.key == key).min_by_key(|change| change.age_millis) {
+            Some(last) if is_own(last) => Changer::Itself,
+            Some(last) if last.age_millis < RIVAL_AGE_MILLIS_MAX => Changer::Another,
+            _ if last_node_lives => Changer::Another,
+            _ => Changer::Unknown,
+        }
+    }
+}
+
+impl Share {
+    /// True if an earlier try of the caller's request has made this change. It is true only once.
+    #[doc(hidden)]
+    pub async fn has_made(self: &Arc<Self>, caller: &mut Caller<'_>, change: RepeatedChange) -> Result<bool> {
+        let (event, path) = match &change {
+            RepeatedChange::Removal(old) | RepeatedChange::Rename(old, _) => (NameEvent::Taken, old),
+            RepeatedChange::Link(_, new) => (NameEvent::Given, new),
+        };
+        let path = self.spelled(caller, path.clone()).await?;
+        let changer = caller.last_changer(self, event, &path).await;
+        let is_made = match change {
+            _ if changer == Changer::Another || !self.reaches(&path) => false,
+            RepeatedChange::Removal(_) => true,
+            RepeatedChange::Rename(_, new) => {
+                // Another client may have moved the file on, as a mail reader does.
+                let key = key_of(self, NameEvent::Taken, &self.spelled(caller, new.clone()).await?.to_string());
+                self.id_at(caller, new).await?.is_some() || !caller.service.shares.name_changes_in_cluster(&[key]).await.is_empty()
+            }
+            RepeatedChange::Link(old, new) => {
+                let file = self.id_at(caller, old).await?;
+                file.is_some() && file == self.id_at(caller, new).await?
+            }
+        };
+        if is_made {
+            caller.note_name(self, event, &path.to_string());
+        }
+        Ok(is_made)
+    }
+
+    /// The id of the entry that has a client's path.
+    async fn id_at(self: &Arc<Self>, caller: &mut Caller<'_>, path: SmbPath) -> Result<Option<lease::FileId>> {
+        let (share, token, path) = (Arc::clone(self), Arc::clone(&caller.token), self.spelled(caller, path).await?);
+        let find = move || {
+            share.check_passing(&token, &path)?;
+            match share.volume.first_special(&path, Case::Ignored)? {
+                Some((special, 0)) => Ok(Some(special.id)),
+                Some(_) | None => Ok(share.volume.lookup(&path)?.found.map(|found| found.id)),
+            }
+        };
+        Ok(caller.run(self, Cost::Long, find).await?)
+    }
+}

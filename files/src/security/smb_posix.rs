@@ -1,0 +1,64 @@
+//! Modes and owners for SMB clients with the POSIX extensions, and the descriptors of special files.
+
+use identity::Token;
+use storage::{Kind, NewFile, Special, UnixRights};
+
+use super::list::entries;
+use super::mac::UnixNumber;
+use super::model::{SETGID, SETUID};
+use super::new::last_of;
+use super::{Descriptor, OwnerChange, file};
+use crate::share::Share;
+use crate::terms::{AccessMask, SecurityInformation};
+
+impl Descriptor {
+    /// The chmod or the chown that a POSIX client means by these parts of a descriptor.
+    pub(crate) fn posix_change(&self, parts: SecurityInformation) -> OwnerChange {
+        let mode = entries(&self.list).find_map(|entry| UnixNumber::Mode.in_sid(entry.sid)).map(|mode| mode & 0o7777);
+        // A chown carries the ACL that the client has just read.
+        OwnerChange { mode: mode.filter(|_| parts == SecurityInformation::DACL), ..self.linux_owners(parts) }
+    }
+}
+
+impl Share {
+    /// True if the user acts under a uid or a gid that is not the user's own.
+    pub(crate) fn lends_ids_to(&self, token: &Token) -> bool {
+        let rules = &self.config().unix;
+        rules.force_user.is_some() || rules.force_group.is_some() || rules.guest_only || token.is_anonymous()
+    }
+
+    /// The mode without the bits that would let a program keep such ids on the host.
+    pub(crate) fn mode_for_smb(&self, token: &Token, mode: u32, kind: Kind) -> u32 {
+        if kind == Kind::File && self.lends_ids_to(token) { mode & !(SETUID | SETGID) } else { mode }
+    }
+
+    /// The permissions of a file that a client makes with the POSIX extensions. With `idsfromsid`
+    /// Linux has also `asked` for owners.
+    pub(crate) fn new_smb_posix_file(
+        &self,
+        token: &Token,
+        folders: &[Vec<u8>],
+        kind: Kind,
+        mode: Option<u32>,
+        asked: Option<&Descriptor>,
+    ) -> storage::Result<NewFile> {
+        let mode = mode.map(|mode| self.mode_for_smb(token, mode, kind));
+        let Some(actor) = self.actor(token)? else { return self.new_posix_file(token, folders, kind, mode) };
+        let owners = asked.and_then(Descriptor::linux_creation).filter(|_| !self.lends_ids_to(token)).unwrap_or_default();
+        self.unix_new(&actor, &last_of(folders)?, kind, None, OwnerChange { mode, ..owners })
+    }
+
+    /// With Windows permissions: the rights to a file without an ACL below these folders.
+    pub(crate) fn inherited_rights(&self, token: &Token, folders: &[Vec<u8>]) -> AccessMask {
+        file::allowed(&self.config(), token, &[], Kind::File, folders)
+    }
+
+    /// A special file can store no ACL, so it shows its mode or what its folder hands down.
+    pub(crate) fn descriptor_of_special(&self, token: &Token, special: &Special) -> storage::Result<Descriptor> {
+        let rights = UnixRights { uid: special.owners.0, gid: special.owners.1, mode: special.mode, ..UnixRights::default() };
+        Ok(match self.actor(token)? {
+            Some(actor) => self.unix_descriptor(&actor, &rights),
+            None => Descriptor::default().completed(&self.config(), &special.above, Kind::File),
+        })
+    }
+}

@@ -1,0 +1,149 @@
+//! Makes symbolic links, pipes, sockets and devices.
+
+use super::create::no_parent;
+use super::directory::Directory;
+use super::entries::path_of;
+use super::name::{Case, Name};
+use super::named::{Announce, ChangedFolders, Link, Named, Permit, permitted};
+use super::object::{Object, SpecialKind, open_special};
+use super::path::SmbPath;
+use crate::cache::cached_names::Inode;
+use crate::cache::name_cache::Changing;
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::metadata::identity;
+use crate::metadata::stat::Kind;
+use crate::sys::{AtFlags, FileType, Mode, chmod, makedev, mknodat, renameat, symlinkat, unlinkat};
+use crate::volume::Volume;
+
+/// The name of a special file before it replaces another entry. The node holds the folder's lock,
+/// so one name is enough.
+const UNFINISHED: &str = ".tenure-new-link";
+
+/// A special file that is about to be made.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct NewSpecial {
+    /// Its kind.
+    pub kind: SpecialKind,
+    /// The text of a symbolic link.
+    pub target: Vec<u8>,
+    /// Its uid and gid. Without them it belongs to the node's user.
+    pub owners: Option<(u32, u32)>,
+    /// Its mode, in place of 0600. It counts only beside `owners`, and not for a symbolic link.
+    pub mode: Option<u32>,
+}
+
+impl Volume {
+    /// Makes a special file, with these owners if they are given. Only a symbolic link has a `target`. The others get the mode 0600.
+    pub fn create_special(&self, path: &SmbPath, kind: SpecialKind, target: &[u8], owners: Option<(u32, u32)>) -> Result<Object> {
+        let new = NewSpecial { kind, target: target.to_vec(), owners, mode: None };
+        self.create_special_announced(path, &new, Case::Exact, &|_| true).map(|(made, _)| made)
+    }
+
+    /// Makes it once the lease table knows the folder. See
+    /// [`create_announced`](Volume::create_announced).
+    #[doc(hidden)]
+    pub fn create_special_announced(
+        &self,
+        path: &SmbPath,
+        new: &NewSpecial,
+        case: Case,
+        announce: Announce<'_>,
+    ) -> Result<(Object, ChangedFolders)> {
+        self.check_length(path)?;
+        let (parent, names, name) = self.parent_of(path, false)?.ok_or(Error::Exists)?;
+        if parent.hides(name) {
+            return Err(Error::AccessDenied);
+        }
+        let lock = self.lock_announced(&parent, announce)?;
+        if parent.taken_by(name, case)?.is_some() {
+            return Err(Error::Exists);
+        }
+        parent.added(name, self.make_special(&parent, &lock, name, new)?);
+        // Another client may take the name as soon as the lock is free.
+        let made = self.open_in_folder(&parent, &names, name, Handle::new)?;
+        lock.finish();
+        Ok((made, ChangedFolders::of(&[&parent])))
+    }
+
+    /// Puts a new special file in the place of an empty file, an empty folder or a special file.
+    ///
+    /// # Errors
+    /// [`Error::NotEmpty`]; [`Error::NotFound`] if the entry has lost that name.
+    #[doc(hidden)]
+    pub fn replace_by_special(&self, old: Named<'_>, link: &Link, new: &NewSpecial, permit: Permit<'_>) -> Result<ChangedFolders> {
+        let (parent, _, name) = self.folder_of(link)?;
+        let (lock, unfinished) = (parent.changing()?, Name::file(UNFINISHED)?);
+        old.check_at(&parent, name)?;
+        if let Named::File(handle) = old {
+            if !handle.holds_nothing()? {
+                return Err(Error::NotEmpty);
+            }
+            self.before_unlink(&handle.file, || handle.refresh(&handle.file))?;
+        }
+        lock.confirm().and_then(|()| permitted(permit))?;
+        match parent.entry_now(&unfinished).map(|facts| identity::file_type(&facts)) {
+            Err(Error::NotFound) => {}
+            Ok(FileType::RegularFile | FileType::Directory) => return Err(Error::AccessDenied),
+            // A node has died between the next two steps.
+            left => left.and_then(|_| Ok(unlinkat(&parent, UNFINISHED, AtFlags::empty())?))?,
+        }
+        let inode = self.make_special(&parent, &lock, &unfinished, new)?;
+        lock.confirm()?;
+        let freed = if old.kind() == Kind::Directory { unlinkat(&parent, name.on_host(), AtFlags::REMOVEDIR) } else { Ok(()) };
+        if let Err(errno) = freed.and_then(|()| renameat(&parent, UNFINISHED, &parent, name.on_host())) {
+            unlinkat(&parent, UNFINISHED, AtFlags::empty())?;
+            return Err(errno.into());
+        }
+        parent.added(name, inode);
+        match old {
+            Named::File(handle) => self.after_unlink(&handle.file, handle.id),
+            Named::Special(special) => self.after_unlink_special(special),
+        }
+        Ok(ChangedFolders::of(&[&parent]))
+    }
+
+    /// Makes a special file under a free name, and removes it again if it cannot get its owners.
+    fn make_special(&self, parent: &Directory, lock: &Changing<'_>, name: &Name, new: &NewSpecial) -> Result<Inode> {
+        parent.clear(name)?;
+        lock.confirm()?;
+        let make = |kind, device| mknodat(parent, name.on_host(), kind, Mode::RUSR | Mode::WUSR, device);
+        match new.kind {
+            SpecialKind::Symlink => symlinkat(&new.target[..], parent, name.on_host()),
+            SpecialKind::Pipe => make(FileType::Fifo, 0),
+            SpecialKind::Socket => make(FileType::Socket, 0),
+            SpecialKind::Character(major, minor) => make(FileType::CharacterDevice, makedev(major, minor)),
+            SpecialKind::Block(major, minor) => make(FileType::BlockDevice, makedev(major, minor)),
+        }
+        .map_err(no_parent)?;
+        if let Err(error) = self.give_first_rights(parent, name, new) {
+            if error != Error::Exists {
+                lock.confirm()?;
+                unlinkat(parent, name.on_host(), AtFlags::empty())?;
+            }
+            return Err(error);
+        }
+        Ok(Inode::of(&identity::facts_at(parent, name)?))
+    }
+
+    fn give_first_rights(&self, parent: &Directory, name: &Name, new: &NewSpecial) -> Result<()> {
+        let Some((uid, gid)) = new.owners else { return Ok(()) };
+        let file = open_special(parent, name)?;
+        // A user of the host may have put another user's file under the name meanwhile.
+        if [FileType::RegularFile, FileType::Directory].contains(&identity::file_type(&identity::facts(&file)?)) {
+            return Err(Error::Exists);
+        }
+        self.own_special(&file, (Some(uid), Some(gid)))?;
+        let mode = new.mode.filter(|_| new.kind != SpecialKind::Symlink);
+        mode.map_or(Ok(()), |mode| Ok(chmod(path_of(&file), Mode::from_raw_mode(mode))?))
+    }
+}
+
+impl Handle {
+    /// True for an empty file or folder without named streams.
+    fn holds_nothing(&self) -> Result<bool> {
+        let is_empty = if self.kind == Kind::Directory { self.is_empty()? } else { self.stat()?.size == 0 };
+        Ok(is_empty && self.named_streams()?.is_empty())
+    }
+}

@@ -1,0 +1,151 @@
+//! Passes a CREATE to the file service: for a file, a previous version or a special file.
+
+use std::sync::Arc;
+use std::time::UNIX_EPOCH;
+
+use files::FileError::{AccessDenied, Exists, NotFound, PathNotFound};
+use files::posix::SpecialKind;
+use files::{AtSpecial, Created, Error, Kind, Share, SpecialFile, Wanted};
+
+use super::check::check;
+use crate::handler::names;
+use crate::handler::reparse::{self, Place};
+use crate::ntstatus::status;
+use crate::request::Context;
+use crate::wire::create::{AccessMask, CreateDisposition, CreateOptions, CreateRequest};
+use crate::wire::ioctl::{IS_FSCTL, IoctlRequest, codes};
+use crate::wire::reparse::ReparsePoint;
+use crate::wire::{Command, FileTime, NtStatus};
+
+/// The most tries of an open whose name other clients give to files and links by turns.
+const TRIES_MAX: usize = 2;
+
+/// The reason for which a CREATE has opened nothing.
+#[derive(Debug)]
+pub(super) enum Refused {
+    With(NtStatus),
+    /// The client has to follow a symbolic link, and to add the `unparsed` rest of its path.
+    AtLink {
+        link: ReparsePoint,
+        unparsed: String,
+    },
+}
+
+impl Refused {
+    pub(super) fn status(&self) -> NtStatus {
+        if let Refused::With(status) = self { *status } else { NtStatus::STOPPED_ON_SYMLINK }
+    }
+}
+
+impl From<NtStatus> for Refused {
+    fn from(status: NtStatus) -> Refused {
+        Refused::With(status)
+    }
+}
+
+impl From<Error> for Refused {
+    fn from(error: Error) -> Refused {
+        Refused::With(status(error))
+    }
+}
+
+pub(super) async fn open(context: &mut Context, share: &Arc<Share>, request: &CreateRequest<'_>) -> Result<Created, Refused> {
+    let mut wanted = check(context, request)?;
+    let version = request.contexts.timewarp.map(|time| seconds_of(time).ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)).transpose()?;
+    let mut opened = match (version, announced_special(context, share, &wanted)) {
+        (Some(seconds), _) => Box::pin(share.open_version(&mut context.caller()?, wanted, seconds)).await,
+        (None, Some(file)) => Box::pin(make_special(context, share, wanted, file)).await?,
+        (None, None) => open_file(context, share, request, wanted).await?,
+    };
+    for tries in 0..TRIES_MAX {
+        // The service fails with one of these errors at a special file.
+        if !matches!(opened, Err(Error::File(AccessDenied | PathNotFound | Exists))) || !share.shows_specials(context.posix) {
+            break;
+        }
+        wanted = check(context, request)?;
+        let at_last_name = Error::File(if context.posix { Exists } else { AccessDenied });
+        let may_have_gone =
+            version.is_none() && wanted.disposition != CreateDisposition::Create && opened.as_ref().err() == Some(&at_last_name);
+        match Box::pin(share.open_special(&mut context.caller()?, wanted.clone(), version)).await {
+            Ok(Some(AtSpecial::Opened(created))) => return Ok(created),
+            Ok(Some(AtSpecial::Stopped { file, names_behind })) if file.kind == SpecialKind::Symlink => {
+                let unparsed = names::unparsed(&request.name, &wanted.path, names_behind);
+                return Err(Refused::AtLink { link: reparse::of_host(&file, context.posix), unparsed });
+            }
+            Ok(Some(AtSpecial::Stopped { .. })) => return Err(NtStatus::IO_REPARSE_TAG_NOT_HANDLED.into()),
+            // Another client may have deleted or replaced a special file between the two lookups.
+            Ok(None) | Err(Error::File(NotFound)) if may_have_gone && tries + 1 < TRIES_MAX => {
+                context.forget_audited();
+                opened = Box::pin(open_file(context, share, request, wanted)).await?;
+            }
+            Ok(None) => break,
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(opened?)
+}
+
+fn seconds_of(time: FileTime) -> Option<i64> {
+    Some(time.to_system()?.duration_since(UNIX_EPOCH).ok()?.as_secs().cast_signed())
+}
+
+/// The special file into which the next request of the frame turns a new entry. Linux makes each
+/// link so, and no other client then sees an empty file in its place.
+fn announced_special(context: &Context, share: &Share, wanted: &Wanted) -> Option<SpecialFile> {
+    let (_, message) = context.next.as_ref().filter(|(command, _)| *command == Command::Ioctl)?;
+    let control = IoctlRequest::decode(message)
+        .ok()
+        .filter(|control| (control.code, control.flags) == (codes::SET_REPARSE_POINT, IS_FSCTL))?;
+    let kind = if wanted.options.contains(CreateOptions::DIRECTORY_FILE) { Kind::Directory } else { Kind::File };
+    let would_succeed = wanted.disposition == CreateDisposition::Create && wanted.desired.contains(AccessMask::WRITE_ATTRIBUTES);
+    // The control itself reports a wrong buffer.
+    let file = reparse::to_host(control.input, Place { path: &wanted.path, kind, is_posix: context.posix }).ok()?;
+    (would_succeed && share.shows_specials(context.posix) && context.is_next_authentic()).then_some(file)
+}
+
+async fn make_special(
+    context: &mut Context,
+    share: &Arc<Share>,
+    wanted: Wanted,
+    file: SpecialFile,
+) -> Result<files::Result<Created>, NtStatus> {
+    let may_be_repeat = context.may_be_repeat();
+    let caller = &mut context.caller()?;
+    Ok(match share.make_special(caller, wanted.clone(), file.clone()).await {
+        Err(Error::File(Exists)) if may_be_repeat => share.open_special_as_repeat(caller, wanted, file).await,
+        made => made,
+    })
+}
+
+/// Opens or makes a file or a folder. The inner result is that of the file service.
+async fn open_file(
+    context: &mut Context,
+    share: &Arc<Share>,
+    request: &CreateRequest<'_>,
+    wanted: Wanted,
+) -> Result<files::Result<Created>, NtStatus> {
+    context.begin_opening(wanted.lease.map(|lease| lease.key))?;
+    if let Some(guid) = wanted.create_guid() {
+        // It can be asked for again on another connection, and is found by its CreateGuid.
+        context.outlive_connection()?;
+        if wanted.replay {
+            context.life.tell_use(context.session()?.client, guid).await;
+        }
+    }
+    let error = match share.open(&mut context.caller()?, wanted).await {
+        Err(error @ (Error::File(Exists) | Error::Rejected(lease::Rejection::KeyOnOtherFile))) => error,
+        opened => return Ok(opened),
+    };
+    let (wanted, may_be_repeat, is_posix) = (check(context, request)?, context.may_be_repeat(), context.posix);
+    let caller = &mut context.caller()?;
+    Ok(if error == Exists.into() && may_be_repeat {
+        Box::pin(share.open_as_repeat(caller, wanted)).await
+    } else if error == Exists.into() {
+        Box::pin(share.remove_mark(caller, wanted)).await.and(Err(error))
+    } else if is_posix {
+        // The name has gone to another file, and Linux still has the old one open under this key.
+        Box::pin(share.open(caller, Wanted { lease: None, ..wanted })).await
+    } else {
+        Err(error)
+    })
+}

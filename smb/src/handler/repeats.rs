@@ -1,0 +1,68 @@
+//! Answers a deletion, a rename or a link that Linux repeats after a failover (docs/names.md).
+
+use files::{RepeatedChange, SmbPath};
+
+use super::{malformed, names};
+use crate::ntstatus::status;
+use crate::request::Context;
+use crate::wire::close::CloseResponse;
+use crate::wire::create::{CreateOptions, CreateRequest};
+use crate::wire::info::set::{Disposition, Rename};
+use crate::wire::info::{FileClass, InfoType};
+use crate::wire::set_info::{SetInfoRequest, SetInfoResponse};
+use crate::wire::{Command, NtStatus};
+
+/// True if a CREATE has `failed` only because an earlier try of its compound has taken the name.
+pub(super) async fn has_taken_name(context: &mut Context, message: &[u8], failed: NtStatus) -> Result<bool, NtStatus> {
+    let request = CreateRequest::decode(message).map_err(malformed)?;
+    let is_missing = [NtStatus::OBJECT_NAME_NOT_FOUND, NtStatus::DELETE_PENDING].contains(&failed);
+    // A fenced mount misses files that are there.
+    let is_certain = context.share().is_some_and(|share| context.as_outage(&share, failed) == failed);
+    match change_of(context, &request).filter(|_| is_missing && is_certain && request.contexts.timewarp.is_none()) {
+        Some(RepeatedChange::Rename(..)) if failed == NtStatus::DELETE_PENDING => Ok(false),
+        Some(change) => is_made(context, change).await,
+        None => Ok(false),
+    }
+}
+
+/// True if a SET_INFO has found a name taken only because its earlier try has made that link.
+pub(super) async fn has_linked(context: &mut Context, file: SmbPath, request: &SetInfoRequest<'_>) -> Result<bool, NtStatus> {
+    match new_path(context, request).filter(|_| request.class == FileClass::Link.code()) {
+        Some(new) => is_made(context, RepeatedChange::Link(file, new)).await,
+        None => Ok(false),
+    }
+}
+
+async fn is_made(context: &mut Context, change: RepeatedChange) -> Result<bool, NtStatus> {
+    context.tree()?.share()?.has_made(&mut context.caller()?, change).await.map_err(status)
+}
+
+/// The deletion or the rename that a compound with this CREATE asks for.
+fn change_of(context: &Context, create: &CreateRequest<'_>) -> Option<RepeatedChange> {
+    let (path, (command, message)) = (names::path_for(&create.name, context.posix).ok()?, context.next.as_ref()?);
+    if *command == Command::Close {
+        return create.options.contains(CreateOptions::DELETE_ON_CLOSE).then_some(RepeatedChange::Removal(path));
+    }
+    let set = SetInfoRequest::decode(message)
+        .ok()
+        .filter(|set| *command == Command::SetInfo && set.info_type == InfoType::File.code())?;
+    if set.class == FileClass::Rename.code() {
+        return Some(RepeatedChange::Rename(path, new_path(context, &set)?));
+    }
+    (set.class == FileClass::Disposition.code() && Disposition::decode(set.data).ok()?.delete_pending)
+        .then_some(RepeatedChange::Removal(path))
+}
+
+fn new_path(context: &Context, request: &SetInfoRequest<'_>) -> Option<SmbPath> {
+    names::path_for(&Rename::decode(request.data).ok()?.name, context.posix).ok()
+}
+
+/// Answers the SET_INFO or the CLOSE of a compound whose work is done.
+pub(super) fn answer_related(context: &Context, out: &mut Vec<u8>) -> NtStatus {
+    if context.header.command == Command::Close {
+        CloseResponse::default().encode(out);
+    } else {
+        SetInfoResponse.encode(out);
+    }
+    NtStatus::SUCCESS
+}
