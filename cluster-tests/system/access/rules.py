@@ -63,7 +63,7 @@ RULES = [
 OTHER_KEYS = """
     id path comment browseable nfs_root_squash nfs_delegations permissions admins force_user force_group create_mask directory_mask force_create_mode force_directory_mode
     inherit_acls inherit_permissions lists_only show_dot_files homes hide_unreadable delete_vetoed samba_formats snapshots snapshot_every snapshot_keep size
-    max_iops max_bandwidth time_machine mac_modes mac_streams audit follow_symlinks hide_if_denied early_answers continuously_available scale_out
+    max_iops max_bandwidth time_machine mac_modes mac_streams audit follow_symlinks unix_files hide_if_denied early_answers continuously_available scale_out
     force_level2_oplock restrict_exclusive_opens force_shared_delete stages_share_epoch break_timeout persistent_lease_break_timeout
     persistent_oplock_break_timeout durable_timeout guest_only acl_attribute make_folders recycle recycle_except prefer_encryption"""
 
@@ -77,7 +77,7 @@ def check_each_way_and_each_key_is_in_the_table() -> None:
 
 
 def contents(folder: Path) -> dict[str, bytes | bool]:
-    return {path.name: path.is_dir() or path.read_bytes() for path in folder.iterdir()}
+    return {path.name: path.is_dir() or path.is_symlink() or path.read_bytes() for path in folder.iterdir()}
 
 
 def cross(cluster: Cluster, top: Path, permissions: str, protocol: str, rule: Rule) -> list[str]:

@@ -9,14 +9,19 @@ from typing import NamedTuple
 from harness import raw_nfs, raw_smb
 from harness.raw_nfs import Nfs, opaque, words
 from harness.raw_smb import (
+    DELETE_ON_CLOSE,
     DISPOSITION,
     LINK,
+    LINK_ITSELF,
     MAY_DELETE,
     MAY_READ,
     MAY_TOUCH,
     MAY_WRITE,
+    NEW,
     NOTIFY,
+    SET_REPARSE_POINT,
     Smb,
+    symlink,
     version,
 )
 
@@ -112,6 +117,19 @@ def lock(client: Smb, file: bytes, _: str) -> None:
     client.lock(file, exclusive=False)
 
 
+def turn_into_link(client: Smb, folder: str) -> Request:
+    return partial(client.control, client.open(f"{folder}/l", MAY_TOUCH, NEW), SET_REPARSE_POINT, symlink("f"))
+
+
+def of_link(request: Callable[[Smb, str], object], client: Smb, folder: str) -> Request:
+    client.make_link(f"{folder}/l", symlink("f"))
+    return partial(request, client, f"{folder}/l")
+
+
+def delete_link(client: Smb, path: str) -> None:
+    client.close(client.open(path, MAY_DELETE, options=LINK_ITSELF | DELETE_ON_CLOSE))
+
+
 SMB = [
     Way("connect", "tree", False, True, lambda client, _: partial(client.connect, client.share)),
     Way("open to read", "create names", False, False, anew(MAY_READ, read)),
@@ -135,6 +153,9 @@ SMB = [
     Way("zero a range", "ioctl", True, True, through(MAY_WRITE, lambda client, file, _: client.control(file, SET_ZERO_DATA, struct.pack("<QQ", 0, 2)))),
     Way("rename", "set_info", True, False, through(MAY_DELETE, rename)),
     Way("link", "set_info", True, False, through(MAY_WRITE, link)),
+    Way("make a symlink", "reparse", True, False, turn_into_link),
+    Way("read a symlink", "reparse", False, False, partial(of_link, Smb.read_link)),
+    Way("delete a symlink", "create", True, False, partial(of_link, delete_link)),
     Way("open and list", "query_directory", False, False, anew(MAY_READ, lambda client, file, _: client.listing(file), "")),
     Way("list", "query_directory", False, True, through(MAY_READ, lambda client, file, _: client.listing(file), "")),
     Way("notification", "change_notify", False, True, notification),
@@ -224,4 +245,4 @@ NFS = [
 ]
 
 # For each front end: its ways, and the modules that give a client nothing of a file.
-FRONT_ENDS = {"smb/src/handler": (SMB, "acknowledge close negotiate pipe transfer"), "nfs/src/compound": (NFS, "audit delegations listed_names memory setup")}
+FRONT_ENDS = {"smb/src/handler": (SMB, "acknowledge close negotiate pipe posix repeats transfer"), "nfs/src/compound": (NFS, "audit delegations listed_names memory setup")}

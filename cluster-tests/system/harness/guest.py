@@ -33,6 +33,7 @@ ip link set vec0 up
 ip addr add 10.0.0.{number}/24 dev vec0
 """
 GUEST = 120
+NEWER_KERNEL = Path(__file__).resolve().parents[3] / "target/linux-6.12"
 # This is shorter than the timeout of a lease break, so that an unanswered break fails its check.
 CALL_SECONDS_MAX = 30
 # With these options Linux asks the server each time.
@@ -132,3 +133,11 @@ def booted() -> Iterator[Linux]:
     with guest(GUEST, SCRIPT) as own:
         until("the guest takes calls", lambda: "listening" in (own / "output").read_text())
         yield Linux()
+
+
+def booted_newer() -> contextlib.AbstractContextManager[Linux]:
+    """Boots Linux 6.12, unless `--kernel` names another kernel than the installed one."""
+    if OPTIONS.kernel == Path("/"):
+        assert (NEWER_KERNEL / "ready").exists(), "this test needs Linux 6.12: run .ci/newer-kernel"
+        OPTIONS.kernel = NEWER_KERNEL
+    return booted()

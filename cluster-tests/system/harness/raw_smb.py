@@ -21,13 +21,15 @@ MAY_LOOK, MAY_READ, MAY_WRITE, MAY_TOUCH, MAY_DELETE, MAY_SET_LIST = 0x80, 0x81,
 # ShareAccess, CreateDisposition, CreateOptions and LeaseState.
 SHARE_DATA, SHARE_ALL = 3, 7
 OPEN, NEW, OPEN_OR_NEW, OVERWRITE = 1, 2, 3, 4
-FOLDER, DELETE_ON_CLOSE = 1, 0x1000
+FOLDER, DELETE_ON_CLOSE, LINK_ITSELF = 1, 0x1000, 0x200000
+SET_REPARSE_POINT, GET_REPARSE_POINT, DELETE_REPARSE_POINT, SYMLINK = 0x900A4, 0x900A8, 0x900AC, 0xA000000C
 R, H, W = 1, 2, 4
 MULTI_CHANNEL, RELATED, SAME_FILE = 8, 4, b"\xff" * 16
 PENDING, REPLAY, UNSOLICITED = 0x103, 0x20000000, 2**64 - 1
 STATUS = {
     0: "OK",
     0x80000006: "NO_MORE_FILES",
+    0x8000002D: "STOPPED_ON_SYMLINK",
     0xC0000001: "UNSUCCESSFUL",
     0xC000000D: "INVALID_PARAMETER",
     0xC0000011: "END_OF_FILE",
@@ -80,6 +82,12 @@ def setting(file: bytes, info_class: int, data: bytes, kind: int = 1) -> bytes:
 
 def new_name(path: str, replace: bool) -> bytes:
     return struct.pack("<?15xI", replace, len(wide(path))) + wide(path) + bytes(4)
+
+
+def symlink(target: str, relative: bool = True) -> bytes:
+    """The reparse buffer of a symbolic link."""
+    name = wide(target)
+    return struct.pack("<IH2xHHHHI", SYMLINK, 12 + 2 * len(name), 0, len(name), len(name), len(name), relative) + 2 * name
 
 
 def durable_lease(state: int) -> dict[bytes, bytes]:
@@ -215,6 +223,21 @@ class Smb(Connection):
 
     def make_folder(self, path: str) -> None:
         self.close(self.open(path, MAY_LOOK, OPEN_OR_NEW, options=FOLDER))
+
+    def make_link(self, path: str, buffer: bytes, options: int = 0) -> None:
+        """Makes an empty entry and turns it into a reparse point, as Windows does."""
+        file = self.open(path, MAY_TOUCH | MAY_DELETE, NEW, options=options | LINK_ITSELF)
+        try:
+            self.control(file, SET_REPARSE_POINT, buffer)
+        finally:
+            self.close(file)
+
+    def read_link(self, path: str) -> bytes:
+        file = self.open(path, MAY_LOOK, options=LINK_ITSELF)
+        try:
+            return self.control(file, GET_REPARSE_POINT)
+        finally:
+            self.close(file)
 
     def change_name(self, old: str, new: str | None = None) -> str:
         """Renames a file, or deletes it without a new name, in one compound as Linux does. Returns the first status that is no success."""

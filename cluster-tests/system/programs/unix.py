@@ -1,0 +1,120 @@
+"""Links, special files and the POSIX extensions, with two clients on two nodes (docs/links.md)."""
+
+import os
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from harness import guest_calls
+from harness.cluster import Cluster
+from harness.guest import Linux, booted_newer
+from harness.host import each, equal, has
+
+from programs import workloads
+from programs.mounts import ANN, PLAIN, POSIX, with_ann
+
+TARGETS = {"near": "d/f", "folder": "d", "far": "/etc/hosts", "dangling": "../no/such:name.", "up": "../..", "self": "self"}
+
+
+class Site(NamedTuple):
+    """One folder: on the host, and through two mounts."""
+
+    linux: Linux
+    host: Path
+    one: Path
+    two: Path
+
+    def run(self, command: str) -> str:
+        """Runs a command in the first mount. `$two` is the second."""
+        return self.linux.run(f"export HOME=/run/home; two={self.two}; cd {self.one}; umask 022; {command}", ANN, seconds=240)
+
+    def below(self, name: str) -> "Site":
+        self.run(f"mkdir {name}")
+        return Site(self.linux, self.host / name, self.one / name, self.two / name)
+
+
+def links_are_those_of_the_host(site: Site) -> None:
+    site.run("mkdir d; echo text >d/f; mkfifo pipe;" + ";".join(f"ln -s {target} {name}" for name, target in TARGETS.items()))
+    equal({name: os.readlink(site.host / name) for name in TARGETS}, TARGETS)
+    equal({name: site.linux.call(os.readlink, site.two / name) for name in TARGETS}, TARGETS)
+    assert (site.host / "pipe").is_fifo()
+    equal(site.run("cd $two; cat near folder/f; find -type l | wc -l; find -type p").split(), ["text", "text", "6", "./pipe"])
+    site.run("touch -h -d @86400 near; mv near moved; ln -sfn d/g folder; echo file >new; mv new far; mv -T up d/f")
+    equal((site.host / "moved").lstat().st_mtime, 86400)
+    equal([os.readlink(site.host / "folder"), os.readlink(site.host / "d/f"), (site.host / "far").read_text()], ["d/g", "../..", "file\n"])
+    site.run("cd $two; rm -r *")
+    equal(list(site.host.iterdir()), [])
+
+
+def trees_with_links_are_copied_whole(site: Site) -> None:
+    site.run("/usr/bin/python3 -m venv --without-pip env; $two/env/bin/python -c pass; mkdir by-tar; tar -cC env . | tar -xC by-tar")
+    site.run("cp -r env by-cp; rsync -rlt env/ by-rsync; for copy in $two/by-*; do diff -r --no-dereference env $copy; done")
+
+
+def every_listed_name_can_be_used(site: Site) -> None:
+    names = ["Acme Inc.", "space ", "...", "12:30?", "back\\slash", os.fsdecode(b"latin\xe4")]
+    (top := site.host / "top").mkdir()
+    for name in names:
+        (top / name).mkdir()
+        (top / name / name).write_text("text\n")
+    for path in (top, *top.rglob("*")):
+        path.chmod(0o777)
+    equal(site.run("find top -type f -exec cat {} +; rm -r top").split(), ["text"] * len(names))
+
+
+def mail_is_read_while_it_arrives(site: Site) -> None:
+    equal(site.linux.call(workloads.deliver_and_read, site.one, site.two, 40, seconds=240), [])
+
+
+def modes_and_names_are_exact(site: Site) -> None:
+    site.run("echo 1 >name; echo 2 >NAME; echo 3 >'a:b?.'; echo 4 >.dot; echo 5 >.dot; chmod 750 name; mkdir -m 700 own; test ! -e Name")
+    equal(sorted(os.listdir(site.host)), [".dot", "NAME", "a:b?.", "name", "own"])
+    equal(site.run("cd $two; cat name NAME a* .dot; stat -c %a:%u name own").split(), ["1", "2", "3", "5", f"750:{ANN}", f"700:{ANN}"])
+    has(site.run("stat -f -c %b $two"), str(os.statvfs(site.host).f_blocks))
+
+
+def open_files_are_deleted_and_replaced(site: Site) -> None:
+    site.run("mkdir d; for name in gone replaced d/moved; do echo $name >$name; done")
+    held = [site.linux.call(os.open, site.two / name, os.O_RDWR) for name in ("gone", "replaced", "d/moved")]
+    site.run("rm gone; echo again >gone; echo new >new; mv new replaced; mv d e")
+    equal([site.linux.call(os.pread, file, 20, 0) for file in held], [b"gone\n", b"replaced\n", b"d/moved\n"])
+    for file in held:
+        site.linux.call(os.close, file)
+    equal([(site.host / name).read_text() for name in ("gone", "replaced", "e/moved")], ["again\n", "new\n", "d/moved\n"])
+    equal(site.run("exec 3<gone; rm gone; echo third >gone; cat - gone <&3").split(), ["again", "third"])
+
+
+def locks_are_advisory(site: Site) -> None:
+    site.run("echo 12345678 >f")
+    first, second = (site.linux.call(os.open, point / "f", os.O_RDWR) for point in (site.one, site.two))
+    site.linux.call(guest_calls.lock, first)
+    equal(site.linux.error(guest_calls.lock, second), "EACCES")
+    site.linux.call(guest_calls.write, second, b"new")
+    equal(site.linux.call(os.pread, first, 4, 0), b"new4")
+    site.linux.call(guest_calls.unlock, first)
+    site.linux.call(guest_calls.lock, second)
+
+
+def on_a_share(cluster: Cluster, linux: Linux, permissions: str, options: str) -> None:
+    name = permissions + "-posix" * (options == POSIX)
+    host = cluster.open_share(name, f"permissions={permissions}")
+    site = Site(linux, host, *(linux.mount(f"//10.0.0.{node}/{name}", options + more, "cifs") for node, more in ((1, ""), (2, ",actimeo=0"))))
+    steps = [links_are_those_of_the_host, every_listed_name_can_be_used]
+    steps += [trees_with_links_are_copied_whole, mail_is_read_while_it_arrives] * (name in ("windows", "unix-posix"))
+    steps += [modes_and_names_are_exact, open_files_are_deleted_and_replaced, locks_are_advisory] * (options == POSIX)
+    each(*(partial(step, site.below(step.__name__)) for step in steps))
+
+
+def an_older_share_stays_as_it_was(cluster: Cluster, linux: Linux) -> None:
+    (cluster.open_share("older", "permissions=windows", "unix_files=false") / "link").symlink_to("target")
+    point = linux.mount("//10.0.0.1/older", f"{PLAIN},nohandlecache", "cifs")
+    equal(linux.run(f"! ln -s a {point}/b 2>/dev/null && ls {point}"), "")
+    linux.fails(f"mount -t cifs -o {POSIX} //10.0.0.1/older /mnt")
+    cluster.do("share", "set", "older", "unix_files=true")
+    equal(linux.run(f"ls {point}"), "link")
+
+
+def check_unix_files() -> None:
+    with with_ann() as cluster, booted_newer() as linux:
+        shares = [partial(on_a_share, cluster, linux, permissions, options) for permissions in ("unix", "windows") for options in (PLAIN, POSIX)]
+        each(*shares, partial(an_older_share_stays_as_it_was, cluster, linux))
