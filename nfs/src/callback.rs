@@ -1,5 +1,6 @@
 //! The back channel of a session (RFC 8881, 2.10.3.1 and 20). The server calls the client through a connection that the client has opened.
 
+use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -99,6 +100,12 @@ impl BackChannel {
         path.peers.retain(|other| other.upgrade().is_some_and(|other| other.is_open() && !Arc::ptr_eq(&other, peer)));
         path.peers.extend(is_used.then(|| Arc::downgrade(peer)));
         path.was_bound |= is_used;
+    }
+
+    /// Gives up the connections from an address that the client has left. They still look open,
+    /// because the client could not close them.
+    pub(crate) fn unbind_from(&self, address: IpAddr) {
+        self.path.lock().peers.retain(|peer| peer.upgrade().is_some_and(|peer| peer.client.ip() != address));
     }
 
     pub(crate) fn is_up(&self) -> bool {

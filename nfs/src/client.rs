@@ -16,6 +16,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::lock_wait::{Waits, is_stand_in};
 use crate::repeats::Repeats;
+use crate::roaming::is_exported;
 use crate::session;
 use crate::state::{Other, States};
 use crate::status::Result;
@@ -78,8 +79,8 @@ pub(crate) struct Principal {
 }
 
 impl Principal {
-    /// The user name of this machine's sessions in the table. The table gives an open only to the
-    /// user who has made it, so no other machine can take it.
+    /// The user name under which a machine at this address begins in the table. The table gives an
+    /// open only to the user who has made it.
     pub(crate) fn user_in_table(self) -> String {
         format!("nfs:{}", self.address)
     }
@@ -90,7 +91,10 @@ pub(crate) struct Client {
     pub(crate) id: ClientId,
     /// None for a client that has come from another node.
     pub(crate) verifier: Option<u64>,
-    pub(crate) principal: Principal,
+    /// The address follows the client's newest connection.
+    principal: Mutex<Principal>,
+    /// The user of the session in the table. That name stays when the client's address changes.
+    user_in_table: OnceLock<String>,
     /// The address of this node that it uses.
     pub(crate) server: IpAddr,
     pub(crate) since: Instant,
@@ -124,7 +128,8 @@ impl Client {
         Ok(Client {
             id,
             verifier,
-            principal,
+            principal: principal.into(),
+            user_in_table: OnceLock::new(),
             server,
             since,
             in_table,
@@ -141,6 +146,45 @@ impl Client {
             machine,
             _charged: charged,
         })
+    }
+
+    pub(crate) fn principal(&self) -> Principal {
+        *self.principal.lock()
+    }
+
+    pub(crate) fn address(&self) -> IpAddr {
+        self.principal().address
+    }
+
+    /// Returns the former address.
+    pub(crate) fn replace_address(&self, address: IpAddr) -> IpAddr {
+        std::mem::replace(&mut self.principal.lock().address, address)
+    }
+
+    /// Ends the client's sessions on other nodes, under its first and its present address.
+    pub(crate) async fn end_former_sessions(&self, service: &Service) -> Result<()> {
+        let present = self.principal().user_in_table();
+        for user in self.user_in_table.get().filter(|first| **first != present).into_iter().chain([&present]) {
+            service.end_former_sessions(self.id.in_table().guid(), user, self.session()).await?;
+        }
+        Ok(())
+    }
+
+    /// True if the client has made this open since its last restart.
+    fn is_current(&self, open: &lease::LastingOpen) -> bool {
+        open.name.to_bytes()[5..7] == self.id.boot()
+    }
+
+    /// The user as whom the client can take its opens over. The opens may date from a former
+    /// address. The client gets those only if all their shares are exported to its present one.
+    async fn user_for(&self, service: &Service, opens: &[lease::LastingOpen]) -> Result<String> {
+        let (principal, mut own) = (self.principal(), opens.iter().filter(|open| self.is_current(open)));
+        let is_admitted = own.clone().all(|open| is_exported(service, open.share_id.get(), principal.address));
+        let user = match own.next() {
+            Some(open) if is_admitted => service.user_of(open).await?,
+            _ => None,
+        };
+        Ok(user.unwrap_or_else(|| principal.user_in_table()))
     }
 
     pub(crate) fn renew(&self) {
@@ -170,8 +214,9 @@ impl Client {
     /// Returns false for a client that has not registered here and has no opens. Such a client gets
     /// no session.
     pub(crate) async fn confirm(&self, service: &Service) -> Result<bool> {
-        let (guid, user) = (self.id.in_table().guid(), self.principal.user_in_table());
+        let guid = self.id.in_table().guid();
         let mut opens = service.holdings(guid, self.id.names_of_opens(), None).await?.opens;
+        let user = self.user_for(service, &opens).await?;
         // The new session replaces the one that has the opens, which saves two log entries.
         let session_with_opens = opens.iter().find_map(|open| open.session);
         service.end_former_sessions(guid, &user, session_with_opens).await?;
@@ -179,14 +224,14 @@ impl Client {
             // A former session may have got an open just before its end.
             opens = service.holdings(guid, self.id.names_of_opens(), None).await?.opens;
         }
-        let is_current = |open: &lease::LastingOpen| open.name.to_bytes()[5..7] == self.id.boot();
+        let is_current = |open: &lease::LastingOpen| self.is_current(open);
         if self.verifier.is_none() && !opens.iter().any(is_current) {
             return Ok(false);
         }
         let connection = service.next_connection();
         let previous = opens.iter().find_map(|open| open.session);
         let session = service.start_session((guid, connection), &user, previous, None).await?;
-        service.note_owner(guid, &Origin::new(files::Protocol::Nfs, self.principal.address), false);
+        service.note_owner(guid, &Origin::new(files::Protocol::Nfs, self.address()), false);
         let refused = &Mutex::new(BTreeSet::new());
         let take = |open: lease::LastingOpen| async move {
             match service.take_over(session, &open).await {
@@ -223,6 +268,7 @@ impl Client {
         }
         self.has_completed_reclaim.store(self.verifier.is_none(), Ordering::Relaxed);
         self.repeats.lock().note_taken_over(Instant::now());
+        self.user_in_table.get_or_init(|| user);
         self.in_table.get_or_init(|| (session, connection));
         Ok(true)
     }

@@ -252,10 +252,13 @@ impl Compound {
         Ok(turn)
     }
 
-    /// A session of the machine that has sent this request.
+    /// Finds a session. Its id is random, so a new connection that knows it is the client's.
     fn session_named(&self, id: &SessionId) -> Result<Arc<Session>> {
-        let session = self.life.sessions.lock().get(id).cloned();
-        session.filter(|session| session.client.principal.address == self.peer.client.ip()).ok_or(Status::BADSESSION)
+        let session = self.life.sessions.lock().get(id).cloned().ok_or(Status::BADSESSION)?;
+        if !self.peer.sessions.lock().contains(id) {
+            self.life.follow(&session.client, self.peer.client.ip());
+        }
+        Ok(session)
     }
 
     fn bind(&self, session: SessionId) {

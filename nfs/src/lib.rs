@@ -24,6 +24,7 @@ mod onc;
 mod op;
 mod recall;
 mod repeats;
+mod roaming;
 mod server;
 mod session;
 mod state;

@@ -194,11 +194,7 @@ impl Life {
         let now = shares_of(&self.service);
         let before = std::mem::replace(&mut *self.shares.lock(), now.clone());
         for client in self.all_clients() {
-            let is_closed = |share: u64| {
-                !self.service.shares.with_id(share).is_some_and(|slot| slot.config().exports_to(client.principal.address))
-            };
-            client.shares.lock().retain(|share| !is_closed(*share));
-            self.revoke(&client, |part| is_closed(part.share)).await;
+            self.close_unexported(&client).await;
             let is_outdated = |part: &&Part| before.get(&part.share) != now.get(&part.share);
             let outdated: Vec<Other> =
                 client.states.lock().delegations.iter().map(|held| &held.part).filter(is_outdated).map(|part| part.other).collect();
@@ -223,7 +219,7 @@ impl Life {
                     continue;
                 }
                 if !client.states.lock().opens.is_empty() {
-                    tracing::info!(address = %client.principal.address, "an NFS client has not renewed its lease here; it loses what it has open through this node");
+                    tracing::info!(address = %client.address(), "an NFS client has not renewed its lease here; it loses what it has open through this node");
                 }
                 self.end(client).await;
             }

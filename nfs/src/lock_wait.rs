@@ -217,7 +217,7 @@ impl Life {
             {}
             return Ok(false);
         }
-        let waiter = &mut Waiting { origin: Origin::new(Protocol::Nfs, client.principal.address), cancel: cancel.clone() };
+        let waiter = &mut Waiting { origin: Origin::new(Protocol::Nfs, client.address()), cancel: cancel.clone() };
         let mut caller = self.caller_for(client, waiter).ok_or(files::Error::Unavailable)?;
         caller.token = Arc::clone(&refused.user);
         refused.inode.ask_for_lock(&mut caller, (stand_in, refused.lock), true).await.map(|()| true)

@@ -122,7 +122,7 @@ impl Life {
     async fn is_unchanged(&self, client: &Client, user: &CachedUser) -> bool {
         let share = self.service.shares.with_id(user.share).and_then(|slot| slot.served_now()?.for_posix(self.accounts()));
         let Some(share) = share else { return false };
-        let now = share.nfs_user_at(Some(client.principal.address), user.credential.uid, &user.credential.gids).await;
+        let now = share.nfs_user_at(Some(client.address()), user.credential.uid, &user.credential.gids).await;
         now.is_ok_and(|now| now == *user.token)
     }
 
@@ -155,7 +155,7 @@ impl Life {
             let delegations = &mut client.states.lock().delegations;
             let Some(found) = delegations.remove(&other) else { return };
             if found.stage != Stage::Granted {
-                tracing::warn!(address = %client.principal.address, file = %found.file, "an NFS client has not returned a delegation in time, and loses it");
+                tracing::warn!(address = %client.address(), file = %found.file, "an NFS client has not returned a delegation in time, and loses it");
                 return delegations.add(Delegated { stage: Stage::Revoked(Instant::now()), ..found });
             }
             found.part

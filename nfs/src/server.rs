@@ -194,8 +194,8 @@ impl Clients {
         let entry = |client: Arc<crate::client::Client>| {
             Some(pb::SessionEntry {
                 id: client.session()?.get(),
-                user: format!("nfs:{}", client.principal.address),
-                address: client.principal.address.to_string(),
+                user: format!("nfs:{}", client.address()),
+                address: client.address().to_string(),
                 client: client.id.in_table().to_bytes().to_vec(),
                 shares: client.shares.lock().iter().filter_map(name).collect(),
                 dialect: format!("NFSv4.{}", client.minor_version.load(Ordering::Relaxed)),

@@ -102,6 +102,7 @@ def to(place: Place) -> list[bytes]:
 class Nfs(Connection):
     minor_version = 2
     groups: tuple[int, ...] = ()
+    verifier = bytes(8)
 
     def __init__(self, uid: int, host: str = "127.0.0.1", source: str = "", name: str = "", reclaims: bool = False) -> None:
         super().__init__(host, 2049, source)
@@ -113,7 +114,7 @@ class Nfs(Connection):
             self.call(operation(RECLAIM_COMPLETE, words(0)))
 
     def exchange_id(self) -> None:
-        made = self.call(operation(EXCHANGE_ID, bytes(8), opaque(self.name), words(0, 0, 0))).result(EXCHANGE_ID)
+        made = self.call(operation(EXCHANGE_ID, self.verifier, opaque(self.name), words(0, 0, 0))).result(EXCHANGE_ID)
         self.client, self.creations = made.take(8), made.word()
 
     def make_session(self) -> None:

@@ -1,14 +1,53 @@
-"""Clients other than Linux': one that reclaims or repeats a request after a failover, and one that has another's name."""
+"""Clients other than Linux': they reclaim after a failover, have another's name, or change their address."""
 
 import socket
 
 from harness import raw_nfs
 from harness.cluster import EXPORTED, UIDS, Cluster, put
-from harness.host import equal, logged, until
+from harness.host import PATIENCE, equal, logged, until
 from harness.raw import outcome
 from harness.raw_nfs import Nfs, opaque, operation, with_mode, words
 
 WHOLE = bytes(8) + b"\xff" * 8
+
+
+class Namesake(Nfs):
+    verifier = b"its boot"
+
+
+def check_a_client_keeps_its_lock_at_a_new_address() -> None:
+    def move(source: str) -> None:
+        client.disconnect()
+        client.source = source
+        client.dial(PATIENCE)
+
+    def rival_locks() -> str:
+        rival = Nfs(UIDS["bob"])
+        return outcome(rival.lock, file, rival.open("data", "file", writes=True))
+
+    with Cluster() as cluster:
+        cluster.form()
+        put(cluster.open_share("data", "nfs=127.0.0.16/28,127.0.0.22(ro)") / "file")
+        cluster.open_share("public", "nfs=127.0.0.0/24")
+        client = Nfs(UIDS["bob"], name="laptop")
+        file, state, first_id = client.handle("data/file"), client.open("data", "file", writes=True), client.client
+        client.lock(file, state)
+        for source, expected in (("127.0.0.21", "OK"), ("127.0.0.22", "ROFS")):
+            move(source)
+            equal(outcome(client.write, file, state), expected)
+        equal(outcome(lambda: Nfs(UIDS["bob"], source="127.0.0.40", name="laptop")), "CLID_INUSE")
+        equal(Nfs(UIDS["bob"], source="127.0.0.23", name="laptop", reclaims=True).client, first_id)
+
+        cluster.kill(1)
+        cluster.settle(1)
+        for source in ("127.0.0.24", "127.0.0.25"):
+            move(source)
+            client.make_session()
+            client.write(file, state)
+            equal(rival_locks(), "DENIED")
+        move("127.0.0.40")
+        equal(outcome(client.write, file, state), "ACCESS")
+        until("the lock is free", lambda: rival_locks() == "OK")
 
 
 def check_a_client_reclaims_what_the_table_holds() -> None:
@@ -25,7 +64,7 @@ def check_a_client_reclaims_what_the_table_holds() -> None:
         first = Nfs(UIDS["bob"], name="mac")
         lock(first, open_as(first, "data/file", "opener", words(0, 4)), "locker", 0)
         open_as(first, "data", "git", exclusive)
-        equal(outcome(lambda: Nfs(UIDS["bob"], source="127.0.0.21", name="mac")), "CLID_INUSE")
+        equal(outcome(lambda: Namesake(UIDS["bob"], source="127.0.0.21", name="mac")), "CLID_INUSE")
         logged(cluster.log, "client=127.0.0.21 holder=127.0.0.20")
 
         cluster.kill(1)

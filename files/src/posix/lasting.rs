@@ -161,6 +161,14 @@ impl Service {
         .await
     }
 
+    /// The user name under which the table has an open. None if the open has ended.
+    #[doc(hidden)]
+    pub async fn user_of(&self, open: &LastingOpen) -> Result<Option<String>> {
+        let (file, id) = (open.file.clone(), open.id);
+        self.read_table(move |state| Some(state.file_info(&file)?.opens.into_iter().find(|open| open.id == id)?.user?.to_string()))
+            .await
+    }
+
     /// Ends this client's sessions with this user name on all nodes, except the `spared` one.
     ///
     /// An OPEN may still be under way in a session that its client has left. If the table granted

@@ -46,8 +46,7 @@ impl Compound {
             }
             Setup::DestroyClient(id) => {
                 let client = self.life.clients.lock().get(&ClientId(id)).cloned();
-                let client =
-                    client.filter(|client| client.principal.address == self.peer.client.ip()).ok_or(Status::STALE_CLIENTID)?;
+                let client = client.filter(|client| client.address() == self.peer.client.ip()).ok_or(Status::STALE_CLIENTID)?;
                 Status::CLIENTID_BUSY.when(self.has_state(&client))?;
                 self.life.end(&client).await;
                 Ok(())
@@ -70,7 +69,7 @@ impl Compound {
     /// Forgets a client that has no opens, and whose session another node has ended. EXCHANGE_ID
     /// would otherwise return an id that CREATE_SESSION refuses.
     async fn forget_if_replaced(&self, id: ClientId) -> Result<()> {
-        for client in self.namesakes(id).iter().filter(|client| client.principal == self.principal()) {
+        for client in self.namesakes(id).iter().filter(|client| client.principal() == self.principal()) {
             let Some(session) = client.session() else { continue };
             let held = self.life.service.holdings(id.in_table().guid(), id.names_of_opens(), Some(session)).await?;
             if !held.has_session && held.opens.is_empty() {
@@ -87,21 +86,24 @@ impl Compound {
             return Err(Status::DELAY);
         }
         let (id, principal) = (ClientId::new(name, self.peer.server, verifier), self.principal());
+        for client in self.namesakes(id).iter().filter(|client| client.has_verifier(verifier, id)) {
+            self.life.follow_if_admitted(client, principal);
+        }
         self.forget_if_replaced(id).await?;
         let known = self.namesakes(id);
         let confirmed = known.iter().find(|client| client.session().is_some());
-        let is_same = |client: &&Arc<Client>| client.principal == principal && client.has_verifier(verifier, id);
+        let is_same = |client: &&Arc<Client>| client.principal() == principal && client.has_verifier(verifier, id);
         if flags & UPDATE_CONFIRMED != 0 {
             let client = confirmed.ok_or(Status::NOENT)?;
             Status::NOT_SAME.when(!client.has_verifier(verifier, id))?;
-            Status::PERM.when(client.principal != principal)?;
+            Status::PERM.when(client.principal() != principal)?;
         }
         let client = if let Some(client) = confirmed.filter(is_same) {
             Arc::clone(client)
         } else {
-            if let Some(other) = confirmed.filter(|client| client.principal != principal) {
+            if let Some(other) = confirmed.filter(|client| client.principal() != principal) {
                 if self.has_state(other) {
-                    let (name, holder) = (String::from_utf8_lossy(name), other.principal.address);
+                    let (name, holder) = (String::from_utf8_lossy(name), other.address());
                     tracing::warn!(
                         client = %principal.address, %holder, ?name,
                         "an NFS client is refused, because another has its name: give each machine a host name or nfs4_unique_id of its own"
@@ -126,9 +128,12 @@ impl Compound {
     async fn client_with(&self, id: ClientId) -> Result<Arc<Client>> {
         let known = self.life.clients.lock().get(&id).cloned();
         if let Some(client) = known {
+            self.life.follow_if_admitted(&client, self.principal());
             let Some(session) = client.session() else { return Ok(client) };
             let (service, guid) = (&self.life.service, id.in_table().guid());
-            service.end_former_sessions(guid, &self.principal().user_in_table(), Some(session)).await?;
+            if client.address() == self.peer.client.ip() {
+                client.end_former_sessions(service).await?;
+            }
             let held = service.holdings(guid, id.names_of_opens(), Some(session)).await?;
             if held.has_session && held.opens.iter().all(|open| open.session == Some(session)) {
                 return Ok(client);
@@ -148,9 +153,10 @@ impl Compound {
         let (limits, back) = (fore.granted()?, back.granted()?);
         let client = self.client_with(id).await?;
         let (mut created, is_confirmed) = (client.created.lock().await, client.session().is_some());
-        // A client whose address has changed waits until its lease is over, and registers anew. Linux gives up for good at CLID_INUSE.
-        Status::DELAY.when(is_confirmed && client.principal.address != self.peer.client.ip())?;
-        let is_own = client.principal.address == self.peer.client.ip() && (is_confirmed || client.principal == self.principal());
+        // A client that a share refuses at its new address waits until its lease is over, and
+        // registers anew. Linux gives up for good at CLID_INUSE.
+        Status::DELAY.when(is_confirmed && client.address() != self.peer.client.ip())?;
+        let is_own = client.address() == self.peer.client.ip() && (is_confirmed || client.principal() == self.principal());
         Status::CLID_INUSE.when(!is_own)?;
         match &*created {
             Some((last, reply)) if *last == number => {

@@ -1,0 +1,56 @@
+//! Follows a client whose own address changes, as after a new DHCP lease.
+//!
+//! A client is known by its name and verifier, and any connection can join its session (RFC 8881,
+//! 2.4 and 2.10.3.1). The rules of an export go by the address from which each request comes.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use files::Service;
+
+use crate::client::{Client, Principal};
+use crate::life::Life;
+
+pub(crate) fn is_exported(service: &Service, share: u64, address: IpAddr) -> bool {
+    service.shares.with_id(share).is_some_and(|slot| slot.config().exports_to(address))
+}
+
+impl Life {
+    /// Moves a client to the sender of a request that has the client's id, but none of its sessions.
+    /// An id is no secret, so the sender needs access to each share on which the client has state.
+    pub(crate) fn follow_if_admitted(self: &Arc<Self>, client: &Arc<Client>, sender: Principal) {
+        let is_admitted = || {
+            let states = client.states.lock();
+            let opens = states.opens.values().flat_map(|state| &state.parts);
+            let mut parts = opens.chain(states.delegations.iter().map(|held| &held.part));
+            parts.all(|part| is_exported(&self.service, part.share, sender.address))
+        };
+        if client.address() != sender.address && client.principal().uid == sender.uid && is_admitted() {
+            self.follow(client, sender.address);
+        }
+    }
+
+    /// Moves a client to an address. The client loses its state on shares that refuse that address.
+    pub(crate) fn follow(self: &Arc<Self>, client: &Arc<Client>, address: IpAddr) {
+        let former = client.replace_address(address);
+        if former == address {
+            return;
+        }
+        tracing::info!(%former, %address, "an NFS client has a new address");
+        for session in self.sessions_of(client) {
+            session.back.unbind_from(former);
+        }
+        let (life, client) = (Arc::clone(self), Arc::clone(client));
+        tokio::spawn(self.ended.clone().run_until_cancelled_owned(async move {
+            life.close_unexported(&client).await;
+            life.recall_if_users_changed(client).await;
+        }));
+    }
+
+    /// Closes a client's opens on the shares that are not exported to its address.
+    pub(crate) async fn close_unexported(&self, client: &Client) {
+        let address = client.address();
+        client.shares.lock().retain(|share| is_exported(&self.service, *share, address));
+        self.revoke(client, |part| !is_exported(&self.service, part.share, address)).await;
+    }
+}
