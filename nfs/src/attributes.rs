@@ -21,6 +21,8 @@ const fn bits(mut numbers: &[u32]) -> u128 {
 }
 
 pub(crate) const SIZE: u128 = 1 << 4;
+/// The attributes that a write changes: change, size, `time_metadata` and `time_modify`.
+pub(crate) const OF_WRITES: u128 = bits(&[3, 4, 52, 53]);
 pub(crate) const READ_ERROR: u128 = 1 << 11;
 pub(crate) const ACL: u128 = 1 << 12;
 pub(crate) const FILE_HANDLE: u128 = 1 << 19;

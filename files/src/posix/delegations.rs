@@ -2,18 +2,24 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures::future::try_join_all;
 use lease::{
-    Access, ByteRange, Command, ConnectionId, DELEGATIONS_SINCE, FileKey, NfsClient, NfsCommand, NfsOwner, NfsOwnerId, OpenId,
-    Operation, Outcome, SessionId,
+    Access, ByteRange, Command, ConnectionId, DELEGATIONS_SINCE, Delegation, FileKey, ForeignAccess, NfsClient, NfsCommand,
+    NfsOwner, NfsOwnerId, OpenId, Operation, Outcome, SessionId,
 };
 
 use super::{Inode, OpenRequest};
 use crate::caller::Caller;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::service::Service;
 use crate::terms::FileError;
+
+/// How long a request for attributes waits for the holders of write delegations. A holder that is
+/// switched off would otherwise stall `ls -l` on other clients for its whole lease.
+const WRITERS_RETURN_WITHIN: Duration = Duration::from_secs(1);
 
 /// Something that the NFS server has to pass on to a client.
 #[doc(hidden)]
@@ -63,6 +69,34 @@ impl Service {
             }
         });
         true
+    }
+
+    /// Recalls the write delegations that other clients have of these files, because only a holder
+    /// knows its file's size (RFC 8881, 10.4.3). Returns false if there are none.
+    #[doc(hidden)]
+    pub async fn recall_writers(&self, asker: NfsClient, mut files: Vec<FileKey>) -> Result<bool> {
+        let Some(near) = self.near.as_ref().filter(|_| !files.is_empty()) else { return Ok(false) };
+        // A holder without a session is between two nodes, and cannot hear of a recall.
+        let is_writer = move |open: &lease::OpenInfo| {
+            open.delegation == Some(Delegation::Write) && open.client != asker.guid() && open.session.is_some()
+        };
+        let delegated = move |state: &lease::State| {
+            files.retain(|file| state.file_info(file).is_some_and(|info| info.opens.iter().any(is_writer)));
+            files
+        };
+        let (_, files) = near.read(delegated).await.ok_or(Error::Unavailable)?;
+        if files.is_empty() {
+            return Ok(false);
+        }
+        let recall = |file| async move {
+            let read = ForeignAccess { file, parent: None, operation: Operation::Read { range: None } };
+            self.table.begin_foreign_access(&read).answer().await
+        };
+        // After the time limit the recalls go on, and the asker gets what the storage has.
+        if let Ok(returned) = tokio::time::timeout(WRITERS_RETURN_WITHIN, try_join_all(files.into_iter().map(recall))).await {
+            returned?;
+        }
+        Ok(true)
     }
 
     /// Gives the locks of one owner to another owner of the same client.

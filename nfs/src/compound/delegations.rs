@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use files::posix::{Inode, InodeAttributes};
+use files::posix::{FileType, Inode, InodeAttributes};
 use files::{AccessMask, Caller, Open, Share};
 use lease::{Delegation, FileKey};
 
 use super::Compound;
 use super::places::{name_of, regular, stale};
+use crate::attributes::OF_WRITES;
 use crate::decode::{self, Claim, OnFile, Operation};
 use crate::delegation::{Delegated, Stage};
 use crate::life;
@@ -91,7 +92,8 @@ impl Compound {
         found.id().encode(self.out.u32(if found.kind == Delegation::Read { 1 } else { 2 }));
         self.out.flag(found.stage == Stage::Recalled);
         if found.kind == Delegation::Write {
-            // With no room for cached data the client writes it all at each close. So other clients see the right size without a callback.
+            // With no room for cached data the client writes it all at each close. So SMB listings,
+            // which recall nothing, show the right size.
             self.out.u32(1).u64(0);
         }
         // An entry that allows nothing makes the client ask ACCESS for each user.
@@ -111,6 +113,22 @@ impl Compound {
             }
             held => Ok(inode.under_delegation(held.map(|(open, ..)| open))),
         }
+    }
+
+    /// Has other clients write what they cache of these files under a delegation, if the `wanted`
+    /// attributes depend on that. Returns true if the attributes have to be read again.
+    pub(super) async fn recall_writers(&self, files: &[Option<InodeAttributes>], wanted: u128) -> Result<bool> {
+        let export = self.current.as_ref().and_then(|current| current.export.as_ref());
+        let config = export.map(|export| export.share.config());
+        let Some(config) = config.filter(|_| wanted & OF_WRITES != 0) else { return Ok(false) };
+        let (client, regular) = (self.client()?, files.iter().flatten().filter(|file| file.file_type == FileType::File));
+        let mut keys: Vec<FileKey> = regular.map(|file| FileKey { volume: config.volume, file: file.id, stream: None }).collect();
+        {
+            // An open of this client rules out another's write delegation.
+            let states = client.states.lock();
+            keys.retain(|key| states.of_file(key).next().is_none() && states.delegations.of_file(key).is_none());
+        }
+        Ok(Box::pin(self.life.service.recall_writers(client.id.in_table(), keys)).await?)
     }
 
     /// The attributes of the current file. Linux asks for them after each read, even under a delegation.

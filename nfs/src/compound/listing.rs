@@ -113,7 +113,11 @@ impl Compound {
         };
         let space = if wanted & SPACE == 0 { None } else { Some(folder.space(caller).await?) };
         let inodes = if wanted & INODES == 0 { [0; 3] } else { folder.inode_counts(caller).await? };
-        let files = folder.list(caller, names.iter().map(|(_, name)| name.clone()).collect(), wanted & FILE_HANDLE != 0).await?;
+        let (listed, with_handles) = (|| names.iter().map(|(_, name)| name.clone()).collect(), wanted & FILE_HANDLE != 0);
+        let mut files = folder.list(caller, listed(), with_handles).await?;
+        if self.recall_writers(&files, wanted).await? {
+            files = folder.list(caller, listed(), with_handles).await?;
+        }
         Ok(files.into_iter().map(|file| Some(source(&folder.share, file?, (space, inodes)))).collect())
     }
 }

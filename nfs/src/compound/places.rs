@@ -253,6 +253,11 @@ impl Compound {
         Status::INVAL.when(wanted & WRITE_ONLY != 0)?;
         let FileHandle::File { share, .. } = handle else { return Ok(Source::new(handle, of_root(), lease_time)) };
         let mut source = Source::new(handle, self.attributes(caller, share).await?, lease_time);
+        if self.recall_writers(&[Some(source.file)], wanted).await? {
+            // The inode may have kept the attributes from its lookup.
+            self.current()?.inode = None;
+            source = Source::new(handle, Box::pin(self.attributes(caller, share)).await?, lease_time);
+        }
         source.offers_umask = self.minor_version > 1 && self.life.service.takes_umasks();
         if wanted & (SPACE | INODES | ACL) == 0 && source.file.file_type == FileType::File {
             return Ok(source);

@@ -3,7 +3,7 @@
 use crate::client::{CALLBACK_PROGRAM, CALLED_BACK, Client, Connection, Opened};
 use crate::numbers::{BOTH, CallbackOp, FILE_SYNC, Op, READ, Status, WRITE, attr};
 use crate::ops::{
-    ANONYMOUS, CURRENT, Open, StateId, close, link, lookup, mode, op, open, put, read, remove, rename, set, size, write,
+    ANONYMOUS, CURRENT, Open, StateId, close, link, lookup, mode, op, open, put, read, read_dir, remove, rename, set, size, write,
 };
 use crate::stage::{OTHER, Stage, until};
 use crate::xdr::xdr;
@@ -153,4 +153,23 @@ fn a_delegation_gives_no_right_that_its_user_lacks() {
         assert_eq!(holder.on(&held.file, operation).status, Status::Access);
     }
     await_recall(&mut holder, &held);
+}
+
+#[test]
+fn a_question_for_the_size_recalls_a_write_delegation_and_outlasts_a_silent_holder() {
+    let stage = Stage::new();
+    let (mut holder, mut other) = (stage.client_with("a", CALLED_BACK), stage.client("b"));
+    for name in ["asked", "listed"] {
+        stage.put(name, "");
+        let held = delegated(&mut holder, name, WRITE);
+        if name == "asked" {
+            assert_eq!(other.attribute(&held.file, attr::SIZE).u64(), 0);
+        } else {
+            other.at_top(read_dir(0, 0, 512, &[attr::SIZE])).ok();
+        }
+        await_recall(&mut holder, &held);
+        holder.on(&held.file, write(held.state, 0, FILE_SYNC, "kept")).ok();
+        give_back(&mut holder, &held);
+        assert_eq!(other.attribute(&held.file, attr::SIZE).u64(), 4);
+    }
 }
