@@ -104,6 +104,8 @@ def version(seconds: int) -> dict[bytes, bytes]:
 
 
 class Smb(Connection):
+    dialect = 0x302
+
     def __init__(self, user: str | None, share: str, host: str = "127.0.0.1", source: str = "", guid: bytes = b"", offers: int = 0, previous: int | None = None) -> None:
         """Without a user, the client is anonymous. It offers leases, also of folders, large
         requests, persistent handles, and `offers`.
@@ -117,7 +119,7 @@ class Smb(Connection):
         self.answers: dict[int, bytes] = {}
         self.breaks: list[bytes] = []
         self.socket.settimeout(PATIENCE if previous is None else 6)
-        negotiated = self.call(NEGOTIATE, struct.pack("<HHHHI16s8xH", 36, 1, 1, 0, 0x36 | offers, self.guid, 0x302))
+        negotiated = self.call(NEGOTIATE, struct.pack("<HHHHI16s8xH", 36, 1, 1, 0, 0x36 | offers, self.guid, self.dialect))
         self.capabilities: int = struct.unpack_from("<I", negotiated, 88)[0]
         self.log_on(user, previous or 0)
         self.connect(share)

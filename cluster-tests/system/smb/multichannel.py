@@ -45,9 +45,13 @@ def remove_links() -> None:
     ip(*(f"link del {name}of{node}" for node in NODES for name in LINKS))
 
 
-def offers(host: str) -> dict[str, tuple[int, bool]]:
+class Smb21(raw_smb.Smb):
+    dialect = 0x210
+
+
+def offers(host: str, kind: type[raw_smb.Smb] = raw_smb.Smb) -> dict[str, tuple[int, bool]]:
     """The speed of each address, and whether it has RSS."""
-    client = raw_smb.Smb("alice", "share", host, offers=raw_smb.MULTI_CHANNEL)
+    client = kind("alice", "share", host, offers=raw_smb.MULTI_CHANNEL)
     answer = client.control(raw_smb.SAME_FILE, QUERY_NETWORK_INTERFACE_INFO)
     client.disconnect()
     entries = [struct.unpack_from("<8xI4xQH2x4s", answer, begin) for begin in range(0, len(answer), 152)]
@@ -64,7 +68,8 @@ def check_a_node_offers_its_links_for_clients() -> None:
         until("n1 has the address", lambda: holders(V4) == [1])
         both = {"10.1.0.1": (10**10, False), "10.2.0.1": (10**10, True)}
         equal(offers("10.1.0.1"), both)
-        equal(offers(V4), both)
+        equal(offers("10.1.0.1", Smb21), both)
+        equal(set(offers(V4)), {V4, *both})
         equal(offers("10.1.0.3"), {"10.2.0.3": (10**10, True)})
         ip("link set eth2of1 down")
         until("a link without a carrier is not offered", lambda: list(offers("10.1.0.1")) == ["10.1.0.1"])

@@ -1,7 +1,8 @@
 //! The addresses that a node offers a client for further channels of its session (MS-SMB2 3.3.5.15.11).
 //!
-//! All channels of a session have to reach one node. So the node offers no address that can move to another. Nor does it offer one in the cluster's
-//! own network, where the traffic of clients would delay Raft.
+//! All channels of a session have to reach one node. So the node offers an address that can move
+//! only to a client that has come to it. It offers no further address in the cluster's own network,
+//! where the traffic of clients would delay Raft.
 
 mod links;
 #[cfg(test)]
@@ -120,11 +121,11 @@ impl Machine {
         });
         // Clients use the network of the address that one has come to, even if the cluster does too.
         let own = self.addresses.iter().find(|(found, _)| found.ip == local);
-        let own = own.map_or_else(|| Some(Link::default()), |(found, link)| (!found.of_pool).then(|| link.clone()));
-        let all = own.map(|link| (local, link)).into_iter().chain(others.map(|(found, link)| (found.ip, link.clone())));
+        let own = own.map_or_else(Link::default, |(_, link)| link.clone());
+        let all = std::iter::once((local, own)).chain(others.map(|(found, link)| (found.ip, link.clone())));
         let mut offers: Vec<Offer> = all.map(|(address, link)| Offer { address, link }).collect();
         let is_selected = |offer: &Offer| settings.only.as_ref().is_none_or(|only| only.iter().any(|one| one.matches(offer)));
-        offers.retain(|offer| !pool.contains(&offer.address) && is_selected(offer));
+        offers.retain(|offer| (offer.address == local || !pool.contains(&offer.address)) && is_selected(offer));
         offers.sort_by_key(|offer| std::cmp::Reverse(offer.link.bits_per_second));
         offers
     }

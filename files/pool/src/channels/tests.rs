@@ -22,10 +22,10 @@ fn offered(listen: &str, local: &str, only: Option<&[&str]>) -> Vec<String> {
 #[test]
 fn a_node_offers_what_it_serves_and_keeps() {
     assert_eq!(offered("0.0.0.0", "10.1.0.1", None), ["10.2.0.1", "10.1.0.1"]);
-    assert_eq!(offered("0.0.0.0", "10.1.0.50", None), ["10.2.0.1", "10.1.0.1"]);
+    assert_eq!(offered("0.0.0.0", "10.1.0.50", None), ["10.2.0.1", "10.1.0.50", "10.1.0.1"]);
     assert_eq!(offered("::", "10.1.0.1", None), ["10.2.0.1", "10.1.0.1", "fd00::1"]);
     assert_eq!(offered("10.1.0.1", "10.1.0.1", None), ["10.1.0.1"]);
-    assert_eq!(offered("10.1.0.1", "10.1.0.50", None), [""; 0]);
+    assert_eq!(offered("10.1.0.1", "10.1.0.50", None), ["10.1.0.50"]);
     assert_eq!(
         offered("0.0.0.0", "10.0.0.1", None),
         ["10.2.0.1", "10.1.0.1", "10.0.0.1"],

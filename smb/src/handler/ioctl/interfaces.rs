@@ -7,7 +7,8 @@ use crate::wire::NtStatus;
 use crate::wire::ioctl::{InterfaceCapabilities, IoctlRequest, NetworkInterface};
 
 pub(super) async fn answer(context: &Context, request: &IoctlRequest<'_>) -> Result<Vec<u8>, NtStatus> {
-    if !context.connection.has_channels() {
+    // SMB 2 has no channels, but smbd lists its interfaces there too.
+    if context.connection.is_3x() && !context.connection.has_channels() {
         return Err(NtStatus::NOT_SUPPORTED);
     }
     let config = &context.life.config;
