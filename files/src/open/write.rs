@@ -12,8 +12,12 @@ use crate::notify::Event;
 use crate::share::Cost;
 use crate::terms::AccessMask;
 
-/// The most bytes that a file can have, as on a volume of Windows with clusters of 4 KiB: clients are made for that.
-pub const FILE_BYTES_MAX: u64 = (1 << 44) - (64 << 10);
+/// The most bytes that a file can have, as on NTFS with clusters of 64 KiB. A virtual disk of
+/// 64 TiB fits, together with its own tables. The file system may allow less.
+pub const FILE_BYTES_MAX: u64 = (1 << 48) - (64 << 10);
+/// The limit of NTFS with clusters of 4 KiB. A volume below that size refuses a larger file as
+/// invalid, unless the file is sparse (smb2.rw.invalid).
+const SMALL_VOLUME_FILE_BYTES_MAX: u64 = (1 << 44) - (64 << 10);
 
 /// Where a write goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -183,5 +187,9 @@ pub(super) fn check_room(handle: &Handle, offset: u64, length: u64) -> storage::
     let space = handle.volume().space()?;
     let available = space.available_units.saturating_mul(space.unit_bytes);
     // Another node may have made the file longer than this node's mount knew.
-    if end.saturating_sub(size) > available { Err(storage::Error::DiskFull) } else { Ok(()) }
+    if end.saturating_sub(size) <= available {
+        return Ok(());
+    }
+    let is_small = space.total_units.saturating_mul(space.unit_bytes) <= SMALL_VOLUME_FILE_BYTES_MAX;
+    Err(if is_small && end > SMALL_VOLUME_FILE_BYTES_MAX { storage::Error::InvalidParameter } else { storage::Error::DiskFull })
 }

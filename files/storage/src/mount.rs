@@ -42,7 +42,7 @@ const BTRFS: FsWord = 0x9123_683e;
 /// File systems on a disk of this machine, by the numbers of statfs(2): ext2 to ext4, XFS, Btrfs, F2FS, ZFS, tmpfs and overlayfs. One kernel has all their
 /// caches and locks.
 const LOCAL: [FsWord; 7] = [EXT4, XFS, BTRFS, 0xf2f5_2010, 0x2fc1_2fc1, 0x0102_1994, 0x794c_7630];
-/// An offset behind the largest file that a client can write, and within what ext4 can address.
+/// The offset of [`punch_behind_end`], within what ext4 can address.
 const BEHIND_ALL_DATA: u64 = (1 << 44) - (32 << 10);
 /// Bytes of entries that are read of a folder to refresh its attributes.
 const FIRST_ENTRIES_BYTES: usize = 4096;
@@ -245,6 +245,12 @@ impl Mount {
         let for_data = facts.stx_size.next_multiple_of(BLOCK_BYTES) / STAT_BLOCK_BYTES;
         facts.stx_blocks -= facts.stx_blocks.saturating_sub(for_data).min(self.attribute_blocks());
         facts
+    }
+
+    /// True if a file may grow to this size. A node with an outdated size would punch its hole into
+    /// the data of a file that reaches [`BEHIND_ALL_DATA`].
+    pub(super) fn allows_size(&self, bytes: u64) -> bool {
+        bytes < BEHIND_ALL_DATA || !self.is_remote() || self.punches.get() == Some(&false)
     }
 
     /// Makes a call that changes nothing, but that the daemon has to pass to its server. The answer replaces what it has cached.

@@ -181,3 +181,9 @@ fn what_can_not_be_a_volume() {
     assert_eq!(error(open("missing")), Some(Error::NotFound));
     assert_eq!(error(open("f")), Some(Error::NotDirectory));
 }
+
+#[test]
+fn no_file_grows_into_the_hole_that_refreshes_a_daemon() {
+    let allows = |punches, bytes| crate::mount::Mount::new(true, punches).allows_size(bytes);
+    assert_eq!([allows(true, 15 << 40), allows(true, 16 << 40), allows(false, 64 << 40)], [true, false, true]);
+}

@@ -34,6 +34,9 @@ const SUMMED_MAX: usize = 64;
 impl Handle {
     /// Fails as a quota does unless the data may grow to this size. It charges a stream for that size.
     pub(crate) fn make_room(&self, end: u64) -> Result<()> {
+        if !self.volume.mount().allows_size(end) {
+            return Err(Errno::FBIG.into());
+        }
         if end <= self.room_until.load(Ordering::Relaxed) {
             return Ok(());
         }
