@@ -86,3 +86,18 @@ def check_each_is_carried_over_or_named() -> None:
         cluster.kill(1)
         cluster.settle(1)
         equal(["DENIED" in cluster.smbclient("subvolume", "get file -", user=f"{user}%secret") for user in ("ann", "ben")], [False, True])
+
+
+def check_an_ordinary_file_may_be_named_like_a_fork() -> None:
+    with Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        top = cluster.open_share("data", "permissions=unix", "samba_formats=fork_file,native_names")
+        for name in ("notes", "._notes", "._why?"):
+            put(top / name)
+        os.setxattr(top / "._notes", "user.origin", b"rsync")
+        cluster.do("convert", "samba")
+        assert (top / "._why\uf025").exists()
+        cluster.do("export", "samba")
+        cluster.smbclient("data", f"put {top}/notes notes:AFP_Resource")
+        cluster.fails("could not be converted", "export", "samba")
+        equal([(top / name).read_text() for name in ("._notes", "._why?")], ["old", "old"])

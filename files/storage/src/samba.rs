@@ -3,6 +3,7 @@
 mod apple;
 pub(super) mod dosattrib;
 mod export;
+mod fork_file;
 mod import;
 pub(super) mod ntacl;
 mod survey;

@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 
+use super::fork_file::ForkFile;
 use super::walk::keeping_time;
 use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, Visited, apple, dosattrib, ntacl};
 use crate::error::{Error, Result};
@@ -85,13 +86,14 @@ impl Visited<'_> {
     fn export_fork(&self, base: &Handle, fork: Option<&Handle>, formats: Formats, clean: bool) -> Result<()> {
         let Some((folder, name)) = self.entry() else { return Ok(()) };
         let name = format!("._{}", if formats.native_names { apple::for_host(name.as_str()) } else { name.to_string() });
+        let present = ForkFile::at(folder, name.as_ref())?;
         let Some(fork) = fork else {
-            let is_stale = match xattr::Names::at(&crate::names::entries::path_of(folder).join(&name)) {
-                Err(Error::NotFound | Error::InvalidName) => false,
-                names => names?.has(CONVERTED_XATTR),
-            };
+            let is_stale = matches!(present, ForkFile::AppleDouble { is_converted: true, .. });
             return if is_stale { keeping_time(folder, || Ok(unlinkat(folder, &name, AtFlags::empty())?)) } else { Ok(()) };
         };
+        if matches!(present, ForkFile::Ordinary) {
+            return Err(Error::Exists);
+        }
         let (facts, temporary) = (identity::facts(&base.file)?, hidden_folder::unused_name());
         keeping_time(folder, || {
             let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;

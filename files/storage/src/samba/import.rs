@@ -1,19 +1,17 @@
 //! Copies Samba's streams, extended attributes, Finder info and resource forks to where the nodes look for them. Samba's stay.
 
 use std::ffi::OsString;
-use std::fs::File;
 use std::io::{Read, Seek as _, SeekFrom};
 use std::os::unix::ffi::OsStrExt as _;
 
-use rustix::io::Errno;
-
+use super::fork_file::ForkFile;
 use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, Visited, apple};
 use crate::error::{Error, Result};
 use crate::handle::Handle;
-use crate::metadata::{identity, xattr};
+use crate::metadata::xattr;
 use crate::mount;
 use crate::names::name::Name;
-use crate::sys::{self, FileType, Mode, OFlags, openat};
+use crate::sys;
 
 /// A stream has this name until it is whole, so that a run which is interrupted leaves no half stream.
 const UNFINISHED: &str = "tenure-converting";
@@ -23,6 +21,13 @@ impl Visited<'_> {
     ///
     /// A stream that a client has made in the meantime stays as it is.
     pub fn convert(&self, formats: Formats, add: fn(&Handle, Vec<ClientAttribute>) -> Result<()>) -> Result<bool> {
+        // The file of a fork keeps its name, by which a later run finds it.
+        if let Some((folder, name)) =
+            self.entry().filter(|(_, name)| formats.fork_file && name.on_host().as_bytes().starts_with(b"._"))
+            && matches!(ForkFile::at(folder, name.on_host())?, ForkFile::AppleDouble { .. })
+        {
+            return Ok(false);
+        }
         let names = self.attribute_names()?;
         let has_data = |name: OsString| {
             let name = name.as_bytes();
@@ -35,9 +40,7 @@ impl Visited<'_> {
             self.convert_attributes(&names, add)?;
         }
         let has_fork = formats.fork_file && self.convert_fork()?;
-        // The file of a fork keeps its name, by which a later run finds it.
-        let is_fork = self.names.last().is_some_and(|name| name.on_host().as_bytes().starts_with(b"._"));
-        let is_renamed = formats.native_names && !is_fork && self.rename(apple::for_clients)?;
+        let is_renamed = formats.native_names && self.rename(apple::for_clients)?;
         Ok(converts || has_fork || is_renamed)
     }
 
@@ -71,18 +74,12 @@ impl Visited<'_> {
         let Some((folder, name)) = self.entry() else { return Ok(false) };
         let mut fork_name = OsString::from("._");
         fork_name.push(name.on_host());
-        let mut file =
-            match openat(folder, &fork_name, OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())
-            {
-                Err(Errno::NOENT | Errno::LOOP | Errno::NAMETOOLONG) => return Ok(false),
-                opened => File::from(opened?),
-            };
-        if identity::file_type(&identity::facts(&file)?) != FileType::RegularFile || xattr::Names::of(&file)?.has(CONVERTED_XATTR) {
+        let ForkFile::AppleDouble { mut file, fork, is_converted: false } = ForkFile::at(folder, &fork_name)? else {
+            return Ok(false);
+        };
+        if fork.is_empty() {
             return Ok(false);
         }
-        let mut header = Vec::new();
-        sys::read_up_to(&file, 1024, &mut header)?;
-        let Some(fork) = apple::entry(&header, apple::FORK).filter(|fork| !fork.is_empty()) else { return Ok(false) };
         file.seek(SeekFrom::Start(fork.start))?;
         self.add_stream(apple::FORK_STREAM, (&file).take(fork.end - fork.start))?;
         xattr::set(&file, CONVERTED_XATTR, &[]).map(|()| true)

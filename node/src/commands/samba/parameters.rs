@@ -11,7 +11,7 @@ const CARRIED: &str = "path,comment,browseable,read only,guest ok,valid users,in
     passdb backend,private dir,state directory,config backend,registry shares,guest only,acl_xattr:security_acl_name,shadow:snapdir,\
     shadow:basedir,shadow:mountpoint,shadow:snapsharepath,shadow:snapdirseverywhere,shadow:format,shadow:localtime,shadow:sscanf,\
     recycle:repository,recycle:keeptree,recycle:versions,recycle:exclude,recycle:exclude_dir,ceph:filesystem,ceph_new:filesystem,\
-    glusterfs:volume";
+    glusterfs:volume,fruit:veto_appledouble";
 /// Modules whose metadata or behaviour the nodes have.
 const CARRIED_MODULES: &str = "acl_xattr,streams_xattr,fruit,catia,fileid,full_audit,audit,extd_audit,recycle,shadow_copy2,snapper,\
     ceph_snapshots,ceph,ceph_new,glusterfs";

@@ -361,7 +361,8 @@ impl Share<'_> {
             }
         };
         let patterns = own.text("veto files").split('/').filter(|pattern| !pattern.is_empty());
-        let veto: Vec<String> = patterns.map(widened).chain(formats[0].1.then(|| "._*".to_owned())).collect();
+        let hides_forks = formats[0].1 && !own.is("fruit:veto_appledouble", &["no", "false", "off", "0"]);
+        let veto: Vec<String> = patterns.map(widened).chain(hides_forks.then(|| "._*".to_owned())).collect();
         if let Some(pattern) = veto.iter().find(|pattern| pattern.contains('%')) {
             return Err(format!("veto files: only smbd can tell what '{pattern}' means"));
         }

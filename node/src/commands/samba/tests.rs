@@ -35,6 +35,8 @@ fn parameters_become_keys_with_the_defaults_of_samba() {
         ("hosts allow = 10.0.0.0/255.0.0.0\nhosts deny = ALL", "hosts", "[\"10.0.0.0/8\"]"),
         ("hosts deny = 128.0.0.0/1", "hosts", "[\"0.0.0.0/1\", \"::/0\"]"),
         ("veto files = /*.tmp/a b/\nvfs objects = fruit", "veto", "[\"*.tmp\", \"a b\", \"._*\"]"),
+        ("veto files = /a/\nvfs objects = fruit\nfruit:veto_appledouble = No", "veto", "[\"a\"]"),
+        ("veto files = /a/\nvfs objects = fruit\n[global]\nfruit:veto_appledouble = false", "veto", "[\"a\"]"),
         ("path = /srv/%S/%u", "path", "\"/srv/one/%U\""),
         ("smb encrypt = desired", "prefer_encryption", "true"),
         ("smb encrypt = off\n[global]\nserver smb encrypt = required", "encrypt", "true"),
