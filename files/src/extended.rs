@@ -2,6 +2,7 @@
 
 mod kept;
 
+use storage::samba::ClientAttribute;
 use storage::{Extra, Handle};
 
 use crate::terms::FullEa;
@@ -13,7 +14,42 @@ pub(crate) fn of(handle: &Handle) -> storage::Result<Vec<FullEa>> {
 
 /// All attributes of a file. Only NFS clients set empty ones.
 pub(crate) fn with_empty(handle: &Handle) -> storage::Result<Vec<FullEa>> {
-    Ok(kept::decode(&handle.extra(Extra::ExtendedAttributes)?))
+    Ok(joined(&handle.extra(Extra::ExtendedAttributes)?, &handle.host_attributes()?))
+}
+
+/// The attributes that the nodes keep, and then the host's that have other names.
+fn joined(bytes: &[u8], of_host: &[ClientAttribute]) -> Vec<FullEa> {
+    let own = kept::decode(bytes);
+    let others = of_host.iter().filter(|(name, _)| own.iter().all(|own| own.name != *name));
+    let others: Vec<FullEa> = others.cloned().map(|(name, value)| FullEa { flags: 0, name, value }).collect();
+    own.into_iter().chain(others).collect()
+}
+
+/// Edits all attributes of a file. Each that the host has stays there, and `encode` gets the rest.
+fn change(
+    handle: &Handle,
+    encode: fn(&[FullEa]) -> Option<Vec<u8>>,
+    edit: impl FnOnce(&mut Vec<FullEa>) -> storage::Result<()>,
+) -> storage::Result<()> {
+    handle.change_extra(Extra::ExtendedAttributes, |bytes| {
+        let before = handle.host_attributes()?;
+        let mut all = joined(&bytes, &before);
+        edit(&mut all)?;
+        let of_host = all.extract_if(.., |attribute| before.iter().any(|(name, _)| *name == attribute.name));
+        let after: Vec<ClientAttribute> = of_host.map(|attribute| (attribute.name, attribute.value)).collect();
+        let bytes = encode(&all).ok_or(storage::Error::AttributesTooLarge)?;
+        handle.replace_host_attributes(&before, &after).map(|()| bytes)
+    })
+}
+
+/// Keeps copies of the host's attributes. An attribute that a client has set since the move stays.
+pub(crate) fn copy_from_host(handle: &Handle, attributes: Vec<ClientAttribute>) -> storage::Result<()> {
+    handle.change_extra(Extra::ExtendedAttributes, |bytes| {
+        let known = kept::decode(&bytes);
+        let is_new = |new: &ClientAttribute| !known.iter().any(|known| known.name.eq_ignore_ascii_case(&new.0));
+        let new: Vec<ClientAttribute> = attributes.into_iter().filter(is_new).collect();
+        kept::encode(&joined(&bytes, &new)).ok_or(storage::Error::AttributesTooLarge)
+    })
 }
 
 /// Sets or removes the attribute with exactly this name, as setxattr(2) does. With `must_exist` it fails unless the attribute's presence is that.
@@ -27,23 +63,22 @@ pub(crate) fn set_exactly(
     } else if value.as_ref().is_some_and(|value| value.len() > u16::MAX.into()) {
         return Err(storage::Error::AttributesTooLarge);
     }
-    handle.change_extra(Extra::ExtendedAttributes, |bytes| {
-        let mut all = kept::decode(&bytes);
+    // A record that is nearly full would drop the case of the names.
+    let encode = |all: &[FullEa]| kept::encode(all).filter(|bytes| kept::decode(bytes) == all);
+    change(handle, encode, |all| {
         match (all.extract_if(.., |other| other.name == name).count() > 0, must_exist) {
             (true, Some(false)) => return Err(storage::Error::Exists),
             (false, Some(true)) => return Err(storage::Error::NotFound),
             (true | false, _) => all.extend(value.map(|value| FullEa { flags: 0, name, value })),
         }
-        // A record that is nearly full would drop the case of the names.
-        kept::encode(&all).filter(|bytes| kept::decode(bytes) == all).ok_or(storage::Error::AttributesTooLarge)
+        Ok(())
     })
 }
 
 /// Sets attributes beside those that are there; one without a value goes. Names that differ in case only are the same, and the first stays, as with
 /// Samba. One that is all in capitals may have lost its case: it gets that of the new one.
 pub(crate) fn set(handle: &Handle, attributes: Vec<FullEa>) -> storage::Result<()> {
-    handle.change_extra(Extra::ExtendedAttributes, |bytes| {
-        let mut all = kept::decode(&bytes);
+    change(handle, kept::encode, |all| {
         for mut attribute in attributes {
             if let Some(at) = all.iter().position(|other| other.name.eq_ignore_ascii_case(&attribute.name)) {
                 let FullEa { name, .. } = all.remove(at);
@@ -55,7 +90,7 @@ pub(crate) fn set(handle: &Handle, attributes: Vec<FullEa>) -> storage::Result<(
                 all.push(attribute);
             }
         }
-        kept::encode(&all).ok_or(storage::Error::AttributesTooLarge)
+        Ok(())
     })
 }
 

@@ -4,11 +4,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 pub use storage::samba::Formats;
-use storage::samba::{ClientAttribute, ForSamba, Visited};
-use storage::{Abilities, Handle, History, Name, Setting, SmbPath, Volume};
+use storage::samba::{ForSamba, Visited};
+use storage::{Abilities, History, Name, Setting, SmbPath, Volume};
 
 use crate::rules::{ShareSpec, is_variable};
-use crate::terms::FullEa;
 use crate::{extended, security};
 
 /// The direction of a conversion.
@@ -42,10 +41,11 @@ pub fn convert(
     let top: storage::Result<Vec<Name>> =
         share.top.iter().take_while(|name| !is_variable(name)).map(|name| Name::file(name)).collect();
     let one = |visited: &Visited<'_>| match direction {
-        Direction::FromSamba => visited.convert(formats, add_attributes),
+        Direction::FromSamba => visited.convert(formats, extended::copy_from_host),
         Direction::ToSamba(clean) => {
             let handle = visited.open()?;
-            let attributes = extended::of(&handle)?.into_iter().map(|attribute| (attribute.name, attribute.value)).collect();
+            let attributes =
+                extended::with_empty(&handle)?.into_iter().map(|attribute| (attribute.name, attribute.value)).collect();
             let metadata = ForSamba { descriptor: security::for_samba(share, &handle)?, attributes };
             visited.export(&handle, formats, metadata, clean).map(|()| true)
         }
@@ -55,11 +55,4 @@ pub fn convert(
     });
     let root = std::fs::File::open(&share.path).map_err(|error| unusable(error.into()))?;
     rustix::fs::syncfs(root).map_err(|error| unusable(error.into()))
-}
-
-/// An attribute that a client has set since the move stays.
-fn add_attributes(handle: &Handle, attributes: Vec<ClientAttribute>) -> storage::Result<()> {
-    let known = extended::of(handle)?;
-    let new = attributes.into_iter().filter(|(name, _)| !known.iter().any(|known| known.name.eq_ignore_ascii_case(name)));
-    extended::set(handle, new.map(|(name, value)| FullEa { flags: 0, name, value }).collect())
 }

@@ -4,6 +4,7 @@ mod apple;
 pub(super) mod dosattrib;
 mod export;
 mod fork_file;
+mod host_attributes;
 mod import;
 pub(super) mod ntacl;
 mod survey;
@@ -12,6 +13,7 @@ mod walk;
 pub use self::export::ForSamba;
 pub use self::survey::{SURVEY_ENTRIES_MAX, Survey};
 pub use self::walk::Visited;
+use crate::volume::Volume;
 
 /// The prefix and the suffix of a stream's attribute, as the module `streams_xattr` names it.
 const STREAM_XATTR: (&str, &str) = ("user.DosStream.", ":$DATA");
@@ -32,12 +34,12 @@ pub struct Formats {
     pub native_names: bool,
 }
 
-impl Visited<'_> {
+impl Volume {
     /// The name that clients see of an attribute of the host. None if the attribute is Samba's or Tenure's own.
     fn client_attribute<'a>(&self, name: &'a [u8]) -> Option<&'a [u8]> {
         let own =
             ["tenure.", "DOSATTRIB", "DosStream.", "DosStreamExt.", "SAMBA_PAI", "SAMBA_STREAMS", "org.netatalk.Metadata", "NTACL"];
-        let is_acl = self.volume.acl_attribute().is_some_and(|acl| acl.as_bytes() == name);
+        let is_acl = self.acl_attribute().is_some_and(|acl| acl.as_bytes() == name);
         name.strip_prefix(b"user.").filter(|name| !is_acl && !own.iter().any(|own| name.starts_with(own.as_bytes())))
     }
 }

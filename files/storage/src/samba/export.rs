@@ -46,7 +46,7 @@ impl Visited<'_> {
         let named = |(name, value): ClientAttribute| (OsString::from_vec([b"user.", &name[..]].concat()), value);
         let mut wanted: BTreeMap<OsString, Vec<u8>> = metadata.attributes.into_iter().map(named).collect();
         // A client could name an extended attribute as one of Samba's.
-        wanted.retain(|name, _| self.client_attribute(name.as_bytes()).is_some());
+        wanted.retain(|name, _| self.volume.client_attribute(name.as_bytes()).is_some());
         let mut fork = None;
         for name in handle.streams()?.into_iter().filter_map(|stream| stream.name) {
             let stream = self.open()?.open_stream(&name)?;
@@ -64,7 +64,7 @@ impl Visited<'_> {
         let is_converted = |name: &OsString| {
             name.as_bytes().starts_with(STREAM_XATTR.0.as_bytes())
                 || name == apple::NETATALK_XATTR
-                || self.client_attribute(name.as_bytes()).is_some()
+                || self.volume.client_attribute(name.as_bytes()).is_some()
         };
         // A client has deleted these since the move.
         for name in before.iter().filter(|name| before.has(CONVERTED_XATTR) && is_converted(name) && !wanted.contains_key(name)) {

@@ -33,7 +33,7 @@ impl Visited<'_> {
             let name = name.as_bytes();
             name.starts_with(STREAM_XATTR.0.as_bytes())
                 || name == apple::NETATALK_XATTR.as_bytes()
-                || self.client_attribute(name).is_some()
+                || self.volume.client_attribute(name).is_some()
         };
         let converts = !names.has(CONVERTED_XATTR) && names.iter().any(has_data);
         if converts {
@@ -48,7 +48,7 @@ impl Visited<'_> {
         let (handle, mut attributes) = (self.open()?, Vec::new());
         for name in names.iter() {
             let value = || Ok::<_, Error>(xattr::get(&handle.file, &name)?.unwrap_or_default());
-            if let Some(own) = self.client_attribute(name.as_bytes()) {
+            if let Some(own) = self.volume.client_attribute(name.as_bytes()) {
                 attributes.push((own.to_vec(), value()?));
             } else if name == apple::NETATALK_XATTR {
                 apple::info_stream(&value()?).map_or(Ok(()), |info| self.add_stream(apple::INFO_STREAM, &info[..]))?;
