@@ -7,10 +7,13 @@ mod fork_file;
 mod host_attributes;
 mod import;
 pub(super) mod ntacl;
+mod restore;
 mod survey;
 mod walk;
 
 pub use self::export::ForSamba;
+#[doc(hidden)]
+pub use self::restore::{Backup, FileUser};
 pub use self::survey::{SURVEY_ENTRIES_MAX, Survey};
 pub use self::walk::Visited;
 use crate::volume::Volume;

@@ -212,7 +212,7 @@ impl Snapshot {
 }
 
 /// Opens a folder below another, and follows no symbolic link on the way.
-fn open_below(top: impl AsFd, path: &Path) -> Result<OwnedFd> {
+pub(crate) fn open_below(top: impl AsFd, path: &Path) -> Result<OwnedFd> {
     let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let folder = path.iter().try_fold(top.as_fd().try_clone_to_owned()?, |here, name| openat(here, name, flags, Mode::empty()))?;
     Ok(open_directory(folder, ".")?)

@@ -2,11 +2,13 @@
 
 mod close;
 pub(super) mod find;
+mod restore_streams;
 mod who;
 
 use clap::Subcommand;
 
 use self::close::FileClose;
+use self::restore_streams::RestoreStreams;
 use self::who::FileWho;
 use super::remote::cluster;
 use crate::exit::Failure;
@@ -19,6 +21,8 @@ pub(crate) enum File {
     Who(FileWho),
     /// Close one open; its client loses the changes that it has only cached
     Close(FileClose),
+    /// Give a restored file or folder the named streams that it has in a backup; run it as root on a node
+    RestoreStreams(RestoreStreams),
 }
 
 /// `tenure file`.
@@ -26,5 +30,6 @@ pub(crate) async fn run(verb: &File) -> Result<(), Failure> {
     match verb {
         File::Who(who) => print(&who::who(&cluster(&who.remote)?, who).await?, who.remote.output),
         File::Close(asked) => print(&close::close(&cluster(&asked.remote)?, asked).await?, asked.remote.output),
+        File::RestoreStreams(asked) => restore_streams::run(asked).await,
     }
 }

@@ -319,6 +319,11 @@ impl Volume {
     }
 }
 
+/// The id that is stored with a file, whatever inode that file has now.
+pub(crate) fn stored_id(file: impl AsFd) -> Result<Option<FileId>> {
+    Ok(Stored::read(file.as_fd())?.map(|stored| stored.id))
+}
+
 /// The folder in the hidden one that has the claims of a generation.
 pub(crate) fn claims_of(generation: u64) -> String {
     format!("claims-{generation:016x}")

@@ -85,10 +85,14 @@ impl Visited<'_> {
         xattr::set(&file, CONVERTED_XATTR, &[]).map(|()| true)
     }
 
-    /// It writes past the handle, so that the file keeps its time of last write.
-    fn add_stream(&self, name: &str, mut data: impl Read) -> Result<()> {
+    fn add_stream(&self, name: &str, data: impl Read) -> Result<()> {
         let mapped = if Name::stream(name).is_ok() { name.to_owned() } else { apple::for_clients(name) };
-        let (name, unfinished) = (Name::stream(&mapped)?, Name::stream(UNFINISHED)?);
+        self.write_stream(&Name::stream(&mapped)?, data, false)
+    }
+
+    /// Writes past the handle, so that the file keeps its time of last write.
+    pub(super) fn write_stream(&self, name: &Name, mut data: impl Read, replaces: bool) -> Result<()> {
+        let unfinished = Name::stream(UNFINISHED)?;
         let stream = match self.open()?.create_stream(&unfinished) {
             Err(Error::Exists) => self.open()?.open_stream(&unfinished),
             created => created,
@@ -96,8 +100,12 @@ impl Visited<'_> {
         let mut file = stream.data()?.try_clone()?;
         sys::set_len(&file, 0)?;
         sys::copy(&mut data, &mut file)?;
+        if replaces {
+            // A power cut must not leave an empty stream in place of the old one.
+            sys::sync_data(&file)?;
+        }
         mount::close(file)?;
-        match stream.rename_stream(&name, false) {
+        match stream.rename_stream(name, replaces) {
             Err(Error::Exists) => stream.unlink(),
             renamed => renamed,
         }

@@ -1,0 +1,99 @@
+//! Copies named streams from a backup of a share to files that were restored without `.tenure`.
+
+use std::fs::File;
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
+
+use nix::unistd::{Uid, geteuid, setfsuid};
+
+use super::Visited;
+use crate::error::{Error, Result};
+use crate::metadata::ids;
+use crate::metadata::stat::Kind;
+use crate::names::name::Name;
+use crate::names::path::SmbPath;
+use crate::names::{directory, hidden_folder};
+use crate::snapshots::open_below;
+use crate::sys::{self, FileType, Mode, OFlags};
+use crate::volume::{Volume, open_root};
+
+/// Makes this thread of root use files as another user, until it is dropped.
+#[derive(Debug)]
+pub struct FileUser {
+    before: Uid,
+}
+
+impl FileUser {
+    /// Acts as the owner of a share's hidden folder. The nodes could not read what root makes there.
+    pub fn of_nodes(share: &Path) -> Result<FileUser> {
+        Ok(FileUser { before: setfsuid(sys::stat(share.join(hidden_folder::HIDDEN))?.st_uid.into()) })
+    }
+
+    fn of_process() -> FileUser {
+        FileUser { before: setfsuid(geteuid()) }
+    }
+}
+
+impl Drop for FileUser {
+    fn drop(&mut self) {
+        setfsuid(self.before);
+    }
+}
+
+/// A file or folder in an unpacked backup of a share, or in a snapshot.
+#[derive(Debug)]
+pub struct Backup {
+    root: OwnedFd,
+    streams: OwnedFd,
+    /// The path from the root to the file or folder.
+    inside: PathBuf,
+}
+
+impl Backup {
+    /// Takes a path without symbolic links. None if no folder above it has a share's streams.
+    pub fn around(path: &Path) -> Result<Option<Backup>> {
+        for (depth, above) in path.ancestors().enumerate().filter(|(_, above)| above.is_dir()) {
+            let root = open_root(above)?;
+            if let Some((_, streams)) = hidden_folder::existing(&root)? {
+                return Ok(Some(Backup { root, streams, inside: path.iter().skip(path.iter().count() - depth).collect() }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Opens the streams of an entry below the file or folder. It follows no symbolic link, because
+    /// a user's link could lead to the file of another.
+    fn streams_of(&self, names: &[Name]) -> Result<Vec<(Name, File)>> {
+        let _root = FileUser::of_process();
+        let path: PathBuf = self.inside.iter().chain(names.iter().map(Name::on_host)).collect();
+        let find = || -> Result<OwnedFd> {
+            let folder = open_below(&self.root, path.parent().unwrap_or(&path))?;
+            let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
+            let file = sys::openat(folder, path.file_name().unwrap_or(".".as_ref()), flags, Mode::empty())?;
+            Ok(directory::open_directory(&self.streams, ids::stored_id(file)?.ok_or(Error::NotFound)?.to_string())?)
+        };
+        let streams = match find() {
+            // The entry is newer than the backup, or has had no streams.
+            Err(Error::NotFound | Error::NotDirectory) => return Ok(Vec::new()),
+            found => found?,
+        };
+        let open = |name: Name| Ok((name.clone(), directory::open_entry(&streams, &name, FileType::RegularFile, false)?.fd.into()));
+        directory::names(&streams, Name::stream)?.map(|name| open(name?)).collect()
+    }
+
+    /// Gives `top` and all below it the streams that they have in this backup. Other streams stay.
+    /// `note` gets the path of each entry, and the number of its restored streams.
+    pub fn restore(&self, volume: &Volume, top: &SmbPath, note: &mut dyn FnMut(&Path, Result<usize>)) -> Result<()> {
+        let restore = |visited: &Visited<'_>| {
+            let streams = self.streams_of(&visited.names[top.names().len()..])?;
+            streams.iter().try_for_each(|(name, data)| visited.write_stream(name, data, true)).map(|()| streams.len())
+        };
+        let mut visit = |visited: &Visited<'_>, below: Result<()>| note(&visited.path(), below.and(restore(visited)));
+        let itself = Visited { volume, place: None, names: top.names().to_vec() };
+        match itself.open()?.kind() {
+            Kind::Directory => volume.walk_all(top, &mut visit),
+            Kind::File => visit(&itself, Ok(())),
+        }
+        Ok(sys::syncfs(volume.streams())?)
+    }
+}
