@@ -86,3 +86,17 @@ def check_a_schedule_that_cannot_remove_says_so() -> None:
         until("the schedule works", lambda: [failing(1), failing(2)] == [["0"]] * 2)
         until("one snapshot is left", lambda: len(os.listdir(top / ".snapshots")) == 1)
         equal("stays" in cluster.ask("doctor", on=2), False)
+
+
+def check_snapshots_without_a_time_of_their_own_all_show() -> None:
+    with Cluster(user=AS_USER) as cluster:
+        top = subvolume(cluster, "docs")
+        copies = {"copy-a": 1706702400, "copy-b": 1706702401, "copy-c": 1706702400}
+        for name, seconds in copies.items():
+            (copy := top / ".snapshots" / name).mkdir(parents=True)
+            (copy / "file").write_text(name)
+            os.utime(copy, (seconds, seconds))
+        cluster.form()
+        cluster.do("share", "add", "docs", "--path", top, "snapshots=.snapshots")
+        for label, name in zip(versions(cluster, "docs"), copies, strict=True):
+            has(cluster.smbclient("docs", f"get {label}/file -"), name)

@@ -4,6 +4,7 @@ mod ceph;
 mod folder;
 mod time;
 
+use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
@@ -46,6 +47,8 @@ pub type Resolve<'a> = &'a dyn Fn(&Path) -> Result<PathBuf>;
 pub struct Snapshot {
     /// Its time, in seconds since 1970.
     pub seconds: i64,
+    /// The part below a second, if it is known. It orders the snapshots of one second.
+    nanoseconds: u32,
     /// Its name in the folder of snapshots.
     pub name: OsString,
     /// The path from there to the root of the volume.
@@ -242,8 +245,28 @@ fn list_and_count(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<(V
             snapshot => all.extend(snapshot?),
         }
     }
+    // CephFS lists the snapshots of the folders above with a leading `_`. They go first, so that
+    // they get the seconds that they have up there.
+    let is_inherited = |snapshot: &Snapshot| named.is_none() && snapshot.name.as_bytes().starts_with(b"_");
+    let (mut all, mut own): (Vec<_>, Vec<_>) = all.into_iter().partition(is_inherited);
+    let mut taken = BTreeSet::new();
+    spread(&mut all, &mut taken);
+    spread(&mut own, &mut taken);
+    all.append(&mut own);
     all.sort_unstable();
     Ok((all, unreadable))
+}
+
+/// Gives each snapshot a second of its own, because clients name a snapshot by its second. Of
+/// several with one time the first keeps it, and the others get the next free seconds.
+fn spread(snapshots: &mut [Snapshot], taken: &mut BTreeSet<i64>) {
+    snapshots.sort_unstable();
+    let displaced: Vec<&mut Snapshot> = snapshots.iter_mut().filter(|snapshot| !taken.insert(snapshot.seconds)).collect();
+    let mut next = i64::MIN;
+    for snapshot in displaced {
+        next = (next.max(snapshot.seconds)..i64::MAX).find(|second| taken.insert(*second)).unwrap_or(i64::MAX);
+        snapshot.seconds = next;
+    }
 }
 
 fn of_ceph(folder: &OwnedFd, name: &OsStr) -> Result<Option<Snapshot>> {
@@ -254,5 +277,5 @@ fn of_ceph(folder: &OwnedFd, name: &OsStr) -> Result<Option<Snapshot>> {
     };
     let stored = String::from_utf8_lossy(&value[..length]).split('.').next().and_then(|seconds| seconds.parse().ok());
     let seconds = stored.or_else(|| time::in_name(&name.to_string_lossy()));
-    Ok(seconds.map(|seconds| Snapshot { seconds, name: name.to_owned(), inside: PathBuf::new() }))
+    Ok(seconds.map(|seconds| Snapshot { seconds, nanoseconds: 0, name: name.to_owned(), inside: PathBuf::new() }))
 }

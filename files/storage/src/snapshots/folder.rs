@@ -162,15 +162,16 @@ impl SnapshotFolder {
             return Ok(None);
         }
         let mut inside = self.inside.clone();
-        let seconds = if let Some(seconds) = time::in_name(&text) {
-            seconds
+        let (seconds, nanoseconds) = if let Some(seconds) = time::in_name(&text) {
+            (seconds, 0)
         } else if let Some(seconds) = of_snapper(folder, &text)? {
             inside = if self.pattern.is_none() { Path::new("snapshot").join(inside) } else { inside };
-            seconds
+            (seconds, 0)
         } else {
-            statx(folder, name, AtFlags::SYMLINK_NOFOLLOW | AtFlags::NO_AUTOMOUNT, StatxFlags::MTIME)?.stx_mtime.tv_sec
+            let written = statx(folder, name, AtFlags::SYMLINK_NOFOLLOW | AtFlags::NO_AUTOMOUNT, StatxFlags::MTIME)?.stx_mtime;
+            (written.tv_sec, written.tv_nsec)
         };
-        Ok(Some(Snapshot { seconds, name: name.to_owned(), inside }))
+        Ok(Some(Snapshot { seconds, nanoseconds, name: name.to_owned(), inside }))
     }
 }
 
