@@ -98,5 +98,9 @@ def check_snapshots_without_a_time_of_their_own_all_show() -> None:
             os.utime(copy, (seconds, seconds))
         cluster.form()
         cluster.do("share", "add", "docs", "--path", top, "snapshots=.snapshots")
-        for label, name in zip(versions(cluster, "docs"), copies, strict=True):
+        os.utime(top, (10**9, 10**9))
+        for name in (taken := ("monday", "tuesday", "before-upgrade")):
+            (top / "file").write_text(name)
+            run("btrfs", "subvolume", "snapshot", "-r", top, top / ".snapshots" / name)
+        for label, name in zip(versions(cluster, "docs"), (*copies, *taken), strict=True):
             has(cluster.smbclient("docs", f"get {label}/file -"), name)

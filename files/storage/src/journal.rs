@@ -28,7 +28,7 @@ pub const RECORD_BYTES_MAX: usize = 64 << 10;
 /// Bytes that are read at once.
 const READ_BYTES_MAX: usize = 256 << 10;
 /// A file in which nothing was written for so long was left behind.
-const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
+const ABANDONED_AFTER: Duration = Duration::from_hours(1);
 /// Bytes of the length in front of each record.
 const PREFIX: usize = 4;
 

@@ -320,6 +320,10 @@ pub(super) fn is_ceph(file: impl AsFd) -> Result<bool> {
     Ok(mounts_of(file)?.iter().any(|mount| mount.file_system == FileSystem::Ceph))
 }
 
+pub(super) fn is_btrfs(file: impl AsFd) -> Result<bool> {
+    Ok(fstatfs(file)?.f_type == BTRFS)
+}
+
 /// True on ext4 and XFS, whose quotas the node can read.
 pub(super) fn has_disk_quotas(file: impl AsFd) -> Result<bool> {
     Ok([EXT4, XFS].contains(&fstatfs(file)?.f_type))

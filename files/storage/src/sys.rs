@@ -122,6 +122,10 @@ counted! { std::io;
     Write: copy(from: &mut impl Read, to: &mut impl Write) -> io::Result<u64>;
 }
 
+counted! { libbtrfs::subvol::fd;
+    Stat: get_info(in_subvolume: impl AsFd) -> io::Result<libbtrfs::subvol::SubvolInfo>;
+}
+
 /// Closes a descriptor, and returns the error that `drop` would discard.
 pub(crate) fn close(file: impl IntoRawFd) -> Result<()> {
     count(Call::Close);

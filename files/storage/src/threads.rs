@@ -236,6 +236,6 @@ mod tests {
             drop(release);
             assert_eq!(calls.join_all().await.len(), HUNG_SHARES * 100);
         };
-        tokio::time::timeout(Duration::from_secs(60), checks).await.expect("no work is left waiting");
+        tokio::time::timeout(Duration::from_mins(1), checks).await.expect("no work is left waiting");
     }
 }

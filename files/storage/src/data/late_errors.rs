@@ -79,7 +79,7 @@ mod tests {
     #[test]
     fn writes_that_wait_for_one_sync_share_the_next() {
         let (errors, syncs) = (LateErrors::default(), AtomicU32::new(0));
-        let deadline = Instant::now() + Duration::from_secs(60);
+        let deadline = Instant::now() + Duration::from_mins(1);
         let count = || {
             syncs.fetch_add(1, Ordering::SeqCst);
             Ok(())

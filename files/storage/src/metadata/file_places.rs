@@ -34,11 +34,11 @@ const FOLDER: &str = "places/files";
 const RECORD_BYTES: u64 = 56;
 /// A node begins a new journal at this size or age. A lookup reads all journals whole.
 const JOURNAL_BYTES_MAX: u64 = 4096 * RECORD_BYTES;
-const JOURNAL_AGE_MAX: Duration = Duration::from_secs(60);
+const JOURNAL_AGE_MAX: Duration = Duration::from_mins(1);
 /// A journal of this age has lost its node. The margin covers clocks that differ.
-const ABANDONED_AFTER: Duration = Duration::from_secs(600);
+const ABANDONED_AFTER: Duration = Duration::from_mins(10);
 /// A record that no node has renewed for so long goes. A program on the host may have deleted its file.
-pub(super) const KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 3600);
+pub(super) const KEPT_FOR: Duration = Duration::from_hours(30 * 24);
 /// How often a lookup starts again because another node has merged a file away.
 const ATTEMPTS_MAX: usize = 4;
 

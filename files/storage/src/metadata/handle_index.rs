@@ -34,7 +34,7 @@ const CACHE_BYTES_PER_RECORD: usize = 1024;
 /// More folders than a path can have. Records that were written at different times can form a loop.
 const DEPTH_MAX: usize = 2048;
 /// A node writes the record of a file that is in use again after this time, so that the record does not expire.
-const RENEWED_AFTER: Duration = Duration::from_secs(24 * 3600);
+const RENEWED_AFTER: Duration = Duration::from_hours(24);
 /// The links that the node checks in one sweep.
 const SWEPT_MAX: usize = 4096;
 

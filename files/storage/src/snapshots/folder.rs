@@ -7,10 +7,11 @@ use std::path::{Component, Path, PathBuf};
 use super::{Resolve, Snapshot, open_below, time};
 use crate::error::{Error, Result};
 use crate::metadata::identity;
+use crate::mount::is_btrfs;
 use crate::names::hidden_folder;
 use crate::names::name::{Name, fold};
 use crate::names::pattern::Pattern;
-use crate::sys::{AtFlags, StatxFlags, statx};
+use crate::sys::{self, AtFlags, StatxFlags, statx};
 use crate::volume::open_root;
 
 /// A folder whose entries are snapshots.
@@ -155,7 +156,8 @@ impl SnapshotFolder {
         }
     }
 
-    /// The snapshot that an entry of the folder is. Its time is in its name, in Snapper's file, or else that of its last change.
+    /// The snapshot that an entry of the folder is. Its time comes from its name, from Snapper's
+    /// file, from btrfs, or else from its last change.
     pub(super) fn snapshot(&self, folder: &OwnedFd, name: &OsStr) -> Result<Option<Snapshot>> {
         let text = name.to_string_lossy();
         if !self.counts(&text) {
@@ -167,12 +169,36 @@ impl SnapshotFolder {
         } else if let Some(seconds) = of_snapper(folder, &text)? {
             inside = if self.pattern.is_none() { Path::new("snapshot").join(inside) } else { inside };
             (seconds, 0)
+        } else if let Some(made) = of_btrfs(folder, &Path::new(name).join(&inside))? {
+            made
         } else {
             let written = statx(folder, name, AtFlags::SYMLINK_NOFOLLOW | AtFlags::NO_AUTOMOUNT, StatxFlags::MTIME)?.stx_mtime;
             (written.tv_sec, written.tv_nsec)
         };
         Ok(Some(Snapshot { seconds, nanoseconds, name: name.to_owned(), inside }))
     }
+}
+
+/// When btrfs has made the snapshot that has this path, in seconds and nanoseconds. All times of a
+/// snapshot's top folder are those of the original. None if the path leads into no snapshot.
+fn of_btrfs(folder: &OwnedFd, path: &Path) -> Result<Option<(i64, u32)>> {
+    if !is_btrfs(folder)? {
+        return Ok(None);
+    }
+    let top = match open_below(folder, path) {
+        Err(Error::NotFound | Error::NotDirectory) => return Ok(None),
+        top => top?,
+    };
+    // Each subvolume has a device number of its own.
+    if sys::fstat(&top)?.st_dev == sys::fstat(folder)?.st_dev || !is_btrfs(&top)? {
+        return Ok(None);
+    }
+    let made = match sys::get_info(&top) {
+        // Linux has the call since 4.18.
+        Err(error) if error.kind() == std::io::ErrorKind::Unsupported => return Ok(None),
+        info => info?.otime(),
+    };
+    Ok((made.sec() > 0).then(|| (made.sec().cast_signed(), made.nsec())))
 }
 
 /// Snapper numbers its snapshots, and keeps the time in UTC in a file beside each.

@@ -144,14 +144,14 @@ fn times_before_1970_and_far_ahead() {
     };
     for time in [
         UNIX_EPOCH - Duration::from_millis(1500),
-        UNIX_EPOCH - Duration::from_secs(86_400),
+        UNIX_EPOCH - Duration::from_hours(24),
         UNIX_EPOCH,
         UNIX_EPOCH + Duration::from_secs(0xffff_ffff),
     ] {
         assert_eq!(set(time), (time, time));
     }
     // 1601 and the year 30000: the host keeps what it can, the record all of it.
-    for time in [UNIX_EPOCH - Duration::from_secs(11_644_473_599), UNIX_EPOCH + Duration::from_secs(900_000_000_000)] {
+    for time in [UNIX_EPOCH - Duration::from_secs(11_644_473_599), UNIX_EPOCH + Duration::from_hours(250000000)] {
         assert_eq!(set(time).0, time);
     }
 }

@@ -61,7 +61,7 @@ fn the_number_of_a_file_that_lived_shortly_is_not_free_at_once() {
     bury(now - Duration::from_secs(1));
     assert_eq!(graveyard.kept(), 0, "it lived long enough");
     // Young however slow this machine is, as on a file server whose clock is ahead.
-    let young = now + Duration::from_secs(600);
+    let young = now + Duration::from_mins(10);
     bury(young);
     bury(young);
     assert_eq!(graveyard.kept(), 2);

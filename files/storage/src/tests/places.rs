@@ -78,7 +78,7 @@ fn many_files_take_a_few_inodes_and_another_node_finds_them_after_merges() {
     };
     let ids: Vec<FileId> = (0..9000).map(record).collect();
     let files = || std::fs::read_dir(top.join(".tenure/places/files")).unwrap().map(|entry| entry.unwrap().file_name());
-    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
+    let deadline = std::time::Instant::now() + std::time::Duration::from_mins(1);
     while !files().any(|name| name.to_string_lossy().starts_with("run")) {
         assert!(std::time::Instant::now() < deadline, "the node merges no journal");
         std::thread::yield_now();

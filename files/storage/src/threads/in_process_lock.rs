@@ -105,7 +105,7 @@ mod tests {
 
     use super::InProcessLocks;
 
-    const PATIENCE: Duration = Duration::from_secs(60);
+    const PATIENCE: Duration = Duration::from_mins(1);
 
     #[test]
     fn one_thread_at_a_time_changes_a_folder_and_nothing_is_left_of_the_queue() {
