@@ -52,8 +52,8 @@ pub fn convert(
     rustix::fs::syncfs(root).map_err(|error| unusable(error.into()))
 }
 
-/// Gives a file, or all in a folder, the streams of its `copy` in a backup. `inside` is its path from
-/// the share's folder. `note` gets the path of each file, and the number of its streams. It blocks.
+/// Gives a file, or all in a folder, the streams of its `copy` in a backup. `inside` is its path
+/// from the share's folder. `note` gets each file's path and number of streams. It blocks.
 ///
 /// # Errors
 /// A sentence that says why the share or the backup cannot be used.

@@ -16,7 +16,7 @@ pub(crate) fn is_exported(service: &Service, share: u64, address: IpAddr) -> boo
 }
 
 impl Life {
-    /// Moves a client to the sender of a request that has the client's id, but none of its sessions.
+    /// Moves a client to the sender of a request that has the client's id, but no session.
     /// An id is no secret, so the sender needs access to each share on which the client has state.
     pub(crate) fn follow_if_admitted(self: &Arc<Self>, client: &Arc<Client>, sender: Principal) {
         let is_admitted = || {

@@ -60,6 +60,13 @@ def check_delegations_and_lock_callbacks() -> None:
             linux.call(guest_calls.unlock, descriptor)
             equal(status(file.lock, True), OK)
 
+    def a_stat_of_another_client_gets_the_unsent_writes() -> None:
+        descriptor = cached("growing", os.O_RDWR)
+        linux.call(os.pwrite, descriptor, b"er", 3)
+        # Linux would write by itself after 30 s.
+        until("the size is new", lambda: linux.run(f"stat --cached=never -c %s {other}/growing") == "5", seconds=10)
+        linux.call(os.close, descriptor)
+
     def changes_of_names_and_modes_recall() -> None:
         for name in ("renamed", "replaced", "deleted", "private"):
             linux.call(os.close, cached(name))
@@ -120,7 +127,7 @@ def check_delegations_and_lock_callbacks() -> None:
         away = holders(V4)[0] % 3 + 1
         with booted() as linux:
             point, other = linux.mount(f"{V4}:/data", CACHED), linux.mount(f"10.0.0.{away}:/data", CACHED)
-            each(writers_of_both_protocols_recall, a_holder_writes_at_each_close_and_hands_in_its_locks, changes_of_names_and_modes_recall, a_share_can_do_without)
+            each(writers_of_both_protocols_recall, a_holder_writes_at_each_close_and_hands_in_its_locks, a_stat_of_another_client_gets_the_unsent_writes, changes_of_names_and_modes_recall, a_share_can_do_without)
             each(leaving_a_group_recalls, a_holder_sees_its_own_changes, waiters_get_a_lock_in_turn, a_waiter_is_called_when_an_smb_client_unlocks, delegations_outlive_their_node)
             cached("abandoned")
             linux.call(os.statvfs, point)

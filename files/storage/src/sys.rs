@@ -126,6 +126,11 @@ counted! { libbtrfs::subvol::fd;
     Stat: get_info(in_subvolume: impl AsFd) -> io::Result<libbtrfs::subvol::SubvolInfo>;
 }
 
+/// Sets the user as whom this thread uses files, and returns the former one.
+pub(crate) fn setfsuid(uid: u32) -> u32 {
+    nix::unistd::setfsuid(uid.into()).as_raw()
+}
+
 /// Closes a descriptor, and returns the error that `drop` would discard.
 pub(crate) fn close(file: impl IntoRawFd) -> Result<()> {
     count(Call::Close);

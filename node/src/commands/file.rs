@@ -21,7 +21,7 @@ pub(crate) enum File {
     Who(FileWho),
     /// Close one open; its client loses the changes that it has only cached
     Close(FileClose),
-    /// Give a restored file or folder the named streams that it has in a backup; run it as root on a node
+    /// Give a restored file or folder its named streams from a backup; run it as root on a node
     RestoreStreams(RestoreStreams),
 }
 

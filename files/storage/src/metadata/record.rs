@@ -33,7 +33,7 @@ const LONG_BYTES: usize = SHORT_BYTES + 8 + 8 + 4;
 /// its own, and what was set comes to lie in an attribute, which is a change too.
 pub(crate) const SETTING_LASTS: Duration = Duration::from_secs(1);
 /// From 1601, where FILETIME begins, to 1970 (MS-DTYP 2.3.3).
-const EPOCH_DIFFERENCE: Duration = Duration::from_hours(134774 * 24);
+const EPOCH_DIFFERENCE: Duration = Duration::from_hours(134_774 * 24);
 
 /// What is stored for a file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

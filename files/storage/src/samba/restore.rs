@@ -4,8 +4,6 @@ use std::fs::File;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
-use nix::unistd::{Uid, geteuid, setfsuid};
-
 use super::Visited;
 use crate::error::{Error, Result};
 use crate::metadata::ids;
@@ -20,23 +18,23 @@ use crate::volume::{Volume, open_root};
 /// Makes this thread of root use files as another user, until it is dropped.
 #[derive(Debug)]
 pub struct FileUser {
-    before: Uid,
+    before: u32,
 }
 
 impl FileUser {
-    /// Acts as the owner of a share's hidden folder. The nodes could not read what root makes there.
+    /// Acts as the owner of a share's hidden folder. The nodes cannot read what root makes there.
     pub fn of_nodes(share: &Path) -> Result<FileUser> {
-        Ok(FileUser { before: setfsuid(sys::stat(share.join(hidden_folder::HIDDEN))?.st_uid.into()) })
+        Ok(FileUser { before: sys::setfsuid(sys::stat(share.join(hidden_folder::HIDDEN))?.st_uid) })
     }
 
     fn of_process() -> FileUser {
-        FileUser { before: setfsuid(geteuid()) }
+        FileUser { before: sys::setfsuid(rustix::process::geteuid().as_raw()) }
     }
 }
 
 impl Drop for FileUser {
     fn drop(&mut self) {
-        setfsuid(self.before);
+        sys::setfsuid(self.before);
     }
 }
 

@@ -151,7 +151,7 @@ fn times_before_1970_and_far_ahead() {
         assert_eq!(set(time), (time, time));
     }
     // 1601 and the year 30000: the host keeps what it can, the record all of it.
-    for time in [UNIX_EPOCH - Duration::from_secs(11_644_473_599), UNIX_EPOCH + Duration::from_hours(250000000)] {
+    for time in [UNIX_EPOCH - Duration::from_secs(11_644_473_599), UNIX_EPOCH + Duration::from_hours(250_000_000)] {
         assert_eq!(set(time).0, time);
     }
 }

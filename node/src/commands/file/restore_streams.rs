@@ -74,7 +74,7 @@ pub(super) async fn run(asked: &RestoreStreams) -> Result<(), Failure> {
     )))
 }
 
-/// The outermost share around a path, which keeps the streams, and the path from that share's folder.
+/// The outermost share around a path, which keeps the streams, and the path from its folder.
 async fn share_with(path: &Path, remote: &Remote) -> Result<(ShareSpec, PathBuf), Failure> {
     let records = records::read(&cluster(remote)?, Kind::Share, "").await?;
     let around = records.iter().filter_map(|(record, _)| {
