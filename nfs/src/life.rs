@@ -214,7 +214,9 @@ impl Life {
                 self.sweep_delegations(&client);
                 client.waits.lock().cancel_forgotten();
             }
-            for client in self.all_clients().iter().filter(|client| client.silent_for() > self.config.lease_time) {
+            let kept_for =
+                |client: &Client| if client.session().is_some() { self.config.lease_time } else { self.announced_lease() };
+            for client in self.all_clients().iter().filter(|client| client.silent_for() > kept_for(client)) {
                 if self.sessions_of(client).iter().any(|session| session.slots.are_busy()) {
                     continue;
                 }

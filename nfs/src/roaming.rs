@@ -5,17 +5,29 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use files::Service;
 
 use crate::client::{Client, Principal};
 use crate::life::Life;
 
+/// Linux renews a lease at most every 5 s, so a shorter lease would leave it no margin.
+const ANNOUNCED_LEASE_MIN: Duration = Duration::from_secs(10);
+
 pub(crate) fn is_exported(service: &Service, share: u64, address: IpAddr) -> bool {
     service.shares.with_id(share).is_some_and(|slot| slot.config().exports_to(address))
 }
 
 impl Life {
+    /// The lease time that clients are told: half of the time for which the node keeps their state.
+    ///
+    /// Linux is silent for up to two thirds of a lease. It then waits a whole lease before it gives
+    /// up a connection from an address that it has lost. Its state has to outlast both.
+    pub(crate) fn announced_lease(&self) -> Duration {
+        (self.config.lease_time / 2).max(ANNOUNCED_LEASE_MIN).min(self.config.lease_time)
+    }
+
     /// Moves a client to the sender of a request that has the client's id, but no session.
     /// An id is no secret, so the sender needs access to each share on which the client has state.
     pub(crate) fn follow_if_admitted(self: &Arc<Self>, client: &Arc<Client>, sender: Principal) {

@@ -100,7 +100,7 @@ impl Compound {
     ) -> Result<Vec<Option<Source>>> {
         let source = |share: &files::Share, file: files::posix::InodeAttributes, (space, inodes)| {
             let handle = FileHandle::File { share: share.config().share.get(), id: file.id };
-            Source { space, inodes, ..Source::new(handle, file, self.life.config.lease_time) }
+            Source { space, inodes, ..Source::new(handle, file, self.life.announced_lease()) }
         };
         let Some(folder) = folder else {
             let mut sources = Vec::new();

@@ -249,7 +249,7 @@ impl Compound {
 
     /// The attributes of the current file.
     pub(super) async fn source(&mut self, caller: &mut Caller<'_>, wanted: u128) -> Result<Source> {
-        let (handle, lease_time) = (self.current()?.handle, self.life.config.lease_time);
+        let (handle, lease_time) = (self.current()?.handle, self.life.announced_lease());
         Status::INVAL.when(wanted & WRITE_ONLY != 0)?;
         let FileHandle::File { share, .. } = handle else { return Ok(Source::new(handle, of_root(), lease_time)) };
         let mut source = Source::new(handle, self.attributes(caller, share).await?, lease_time);

@@ -20,7 +20,7 @@ fn getattr_gives_the_supported_ones_of_the_wanted_attributes_in_order() {
     let mut results = client.on(&file, op(Op::GetAttr).bitmap(&[&wanted[..], &[attr::ARCHIVE]].concat())).ok();
     assert_eq!(results.bitmap(), wanted);
     let mut values = Reader(results.opaque());
-    assert_eq!((values.u32(), values.u64(), values.u32().into()), (kind::FILE, 5, LEASE_TIME.as_secs()));
+    assert_eq!((values.u32(), values.u64(), values.u32().into()), (kind::FILE, 5, LEASE_TIME.as_secs() / 2));
     assert_eq!((values.opaque(), values.u32()), (file.clone(), 1));
     assert_eq!((values.u64().cast_signed(), values.u32().into()), (host.mtime(), host.mtime_nsec()));
     values.end();
