@@ -100,11 +100,14 @@ impl Share {
             (Err(Error::File(storage::Error::AccessDenied)), Some(wanted)) => Box::pin(link::open(caller, self, wanted)).await,
             (opened, _) => opened,
         };
-        if let Ok(Created { open, .. }) = &opened {
+        if let Ok(Created { open, action, .. }) = &opened {
             caller.hold(open);
             caller.note_session();
+            if *action == CreateAction::Created {
+                caller.note_name(self, NameEvent::Given, &open.handle.table_path());
+            }
             if open.options.contains(CreateOptions::DELETE_ON_CLOSE) {
-                caller.note_name(self, NameEvent::Taken, &open.handle.table_path());
+                caller.note_name(self, NameEvent::Removed, &open.handle.table_path());
             }
         }
         if let Some((path, deletes)) = audited {
@@ -138,7 +141,7 @@ impl Share {
         }
         let maker = maker.unwrap_or_else(|| Maker::new(&caller.service, self, caller.waiter.departure()));
         if let Some(linux) = caller.waiter.linux_client().filter(|_| wanted.gets_mark()) {
-            maker.mark.get_or_init(|| linux.mark());
+            maker.mark.get_or_init(|| linux.mark(&caller.token));
         }
         let mut patience = Patience::default();
         for _ in 0..TRIES_MAX {

@@ -37,6 +37,8 @@ pub(crate) enum Entry {
 pub(crate) enum By {
     /// An SMB client, through this open in the table.
     Open(OpenId),
+    /// Like `Open`, but the service makes the change only if the file has no other open.
+    OnlyOpen(OpenId),
     /// An SMB client, whose open is of a special file or of another file.
     Smb,
     /// An SMB client, whose open the table does not know. The service makes the change only if nobody has the files open.

@@ -4,9 +4,9 @@
 //! its own clients, and a change that no living node knows is taken for one of the lost node.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use lease::{ClientGuid, SessionId};
-use rpc::proto::v1 as pb;
 use storage::{Case, SmbPath, fold};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128};
 
@@ -14,8 +14,8 @@ use crate::caller::Caller;
 use crate::error::Result;
 use crate::share::{Cost, Share};
 
-/// An older change by another client came before the failover, and so explains nothing.
-const RIVAL_AGE_MILLIS_MAX: u64 = 60_000;
+/// An older change came before the failover, and so explains nothing.
+const RECENT: Duration = Duration::from_secs(60);
 
 /// An SMB client that behaves like Linux. After a failover it repeats its unanswered requests
 /// without the replay flag, and drops handles without closing them.
@@ -28,9 +28,9 @@ pub struct LinuxClient {
 }
 
 impl LinuxClient {
-    /// The value that the client's new files get as their `Extra::Maker`.
-    pub(crate) fn mark(self) -> [u8; 16] {
-        xxh3_128(&self.guid.to_bytes()).to_le_bytes()
+    /// The value that the new files of this client and user get as their `Extra::Maker`.
+    pub(crate) fn mark(self, token: &identity::Token) -> [u8; 16] {
+        xxh3_128(&[&self.guid.to_bytes(), token.user().as_bytes()].concat()).to_le_bytes()
     }
 
     fn hash(self) -> u64 {
@@ -53,8 +53,8 @@ pub enum RepeatedChange {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum NameEvent {
     /// An entry has lost the name.
-    Taken,
-    /// An entry has got the name, other than as a new file or folder.
+    Removed,
+    /// An entry has got the name.
     Given,
 }
 
@@ -63,7 +63,9 @@ pub(crate) enum NameEvent {
 pub(crate) enum Changer {
     /// The asking client, in an earlier session.
     Itself,
-    /// Another client or the host, or a request of the present session.
+    /// Another request of the present session.
+    ThisSession,
+    /// Another client, or a program on the host.
     Another,
     /// No living node knows the change, nor the client's last session.
     Unknown,
@@ -93,13 +95,13 @@ impl Caller<'_> {
         };
         let key = key_of(share, event, &path.to_string());
         let known = self.service.shares.name_changes_in_cluster(&[key, previous.get()]).await;
-        let is_own = |change: &pb::RecentNameChange| change.client == linux.hash() && change.session != self.session.get();
         let last_node_lives = known.iter().any(|change| change.key == previous.get());
-        match known.iter().filter(|change| change.key == key).min_by_key(|change| change.age_millis) {
-            Some(last) if is_own(last) => Changer::Itself,
-            Some(last) if last.age_millis < RIVAL_AGE_MILLIS_MAX => Changer::Another,
-            _ if last_node_lives => Changer::Another,
-            _ => Changer::Unknown,
+        let recent = known.iter().filter(|change| change.key == key && Duration::from_millis(change.age_millis) < RECENT);
+        match recent.min_by_key(|change| change.age_millis) {
+            Some(last) if last.session == self.session.get() => Changer::ThisSession,
+            Some(last) if last.client == linux.hash() => Changer::Itself,
+            None if !last_node_lives => Changer::Unknown,
+            Some(_) | None => Changer::Another,
         }
     }
 }
@@ -109,22 +111,26 @@ impl Share {
     #[doc(hidden)]
     pub async fn has_made(self: &Arc<Self>, caller: &mut Caller<'_>, change: RepeatedChange) -> Result<bool> {
         let (event, path) = match &change {
-            RepeatedChange::Removal(old) | RepeatedChange::Rename(old, _) => (NameEvent::Taken, old),
+            RepeatedChange::Removal(old) | RepeatedChange::Rename(old, _) => (NameEvent::Removed, old),
             RepeatedChange::Link(_, new) => (NameEvent::Given, new),
         };
         let path = self.spelled(caller, path.clone()).await?;
         let changer = caller.last_changer(self, event, &path).await;
         let is_made = match change {
-            _ if changer == Changer::Another || !self.reaches(&path) => false,
+            _ if matches!(changer, Changer::ThisSession | Changer::Another) || !self.reaches(&path) => false,
             RepeatedChange::Removal(_) => true,
             RepeatedChange::Rename(_, new) => {
-                // Another client may have moved the file on, as a mail reader does.
-                let key = key_of(self, NameEvent::Taken, &self.spelled(caller, new.clone()).await?.to_string());
-                self.id_at(caller, new).await?.is_some() || !caller.service.shares.name_changes_in_cluster(&[key]).await.is_empty()
+                let key = key_of(self, NameEvent::Removed, &self.spelled(caller, new.clone()).await?.to_string());
+                match self.entry_at(caller, new).await? {
+                    // A rename sets the change time, so an older file is the one to be replaced.
+                    Some((_, stat)) => stat.changed.elapsed().unwrap_or_default() < RECENT,
+                    // Another client may have moved the file on, as a mail reader does.
+                    None => !caller.service.shares.name_changes_in_cluster(&[key]).await.is_empty(),
+                }
             }
             RepeatedChange::Link(old, new) => {
-                let file = self.id_at(caller, old).await?;
-                file.is_some() && file == self.id_at(caller, new).await?
+                let both = self.entry_at(caller, old).await?.zip(self.entry_at(caller, new).await?);
+                both.is_some_and(|((file, _), (linked, _))| file == linked)
             }
         };
         if is_made {
@@ -133,14 +139,14 @@ impl Share {
         Ok(is_made)
     }
 
-    /// The id of the entry that has a client's path.
-    async fn id_at(self: &Arc<Self>, caller: &mut Caller<'_>, path: SmbPath) -> Result<Option<lease::FileId>> {
+    /// The id and the attributes of the entry that has a client's path.
+    async fn entry_at(self: &Arc<Self>, caller: &mut Caller<'_>, path: SmbPath) -> Result<Option<(lease::FileId, storage::Stat)>> {
         let (share, token, path) = (Arc::clone(self), Arc::clone(&caller.token), self.spelled(caller, path).await?);
         let find = move || {
             share.check_passing(&token, &path)?;
             match share.volume.first_special(&path, Case::Ignored)? {
-                Some((special, 0)) => Ok(Some(special.id)),
-                Some(_) | None => Ok(share.volume.lookup(&path)?.found.map(|found| found.id)),
+                Some((special, 0)) => Ok(Some((special.id, special.stat))),
+                Some(_) | None => Ok(share.volume.lookup(&path)?.found.map(|found| (found.id, found.stat))),
             }
         };
         Ok(caller.run(self, Cost::Long, find).await?)

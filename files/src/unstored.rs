@@ -5,6 +5,7 @@
 //! an open as stored while the storage lacks one of its writes.
 
 mod damage;
+mod left;
 mod reconnected;
 mod sweep;
 

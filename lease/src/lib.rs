@@ -65,6 +65,8 @@ pub use promise::{Promises, Subject};
 pub use range::{ByteRange, Lock, LockOwner, LockSequence, RangeLock, Unlock};
 pub use settings::{Settings, ShareSettings};
 #[doc(hidden)]
+pub use state::left_writes::LeftWrites;
+#[doc(hidden)]
 pub use state::{LOCK_BYTES, OPEN_BYTES};
 pub use time::LogTime;
 #[doc(hidden)]

@@ -20,6 +20,7 @@ mod hold;
 mod index;
 mod intents;
 mod lasting;
+pub(crate) mod left_writes;
 mod list;
 mod locks;
 mod lost_names;

@@ -95,7 +95,8 @@ pub(crate) struct Negotiated {
     pub(crate) capabilities: u32,
     pub(crate) cipher: Option<Cipher>,
     pub(crate) signing: SigningAlgorithm,
-    /// Both sides know the POSIX extensions. Linux offers them with every mount.
+    /// Both sides know the POSIX extensions. Linux offers them with `vers=3.1.1`, even without
+    /// the mount option `posix`.
     pub(crate) posix: bool,
 }
 

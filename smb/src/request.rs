@@ -179,10 +179,14 @@ impl Context {
         self.compound.related.is_done = false;
     }
 
+    /// True for Linux, in a session that replaces a lost one.
+    pub(crate) fn is_of_returned_linux(&self) -> bool {
+        self.linux_client().is_some_and(|linux| linux.previous.is_some())
+    }
+
     /// True if Linux may have sent this request in its lost session too.
     pub(crate) fn may_be_repeat(&self) -> bool {
-        let has_returned = self.linux_client().is_some_and(|linux| linux.previous.is_some());
-        has_returned && self.tree.as_ref().is_some_and(|tree| tree.repeats.contains(self.begun))
+        self.is_of_returned_linux() && self.tree.as_ref().is_some_and(|tree| tree.repeats.contains(self.begun))
     }
 
     /// Lets the related requests succeed without an open, because an earlier try has done their work.

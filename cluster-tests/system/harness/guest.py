@@ -91,7 +91,7 @@ class Linux:
         """Calls a function in the guest, and returns or raises what it does."""
         with Client((f"10.0.0.{GUEST}", guest_calls.PORT)) as link, warn_if_slow((function, *arguments), seconds):
             link.send((function, arguments))
-            assert link.poll(seconds), f"the guest still waits in {function.__name__}{arguments!r:.300}"
+            assert link.poll(seconds), f"the guest still waits in {function!r:.200}{arguments!r:.300}"
             outcome: tuple[Result, Exception | None] = link.recv()
         result, error = outcome
         if error:

@@ -16,7 +16,7 @@ from history.lab import POOL, STORAGES, Lab
 from programs import workloads
 
 MOUNT = "user=alice,pass=secret,vers=3.1.1,hard,nosharesock"
-MOUNTS = {"plain": ("plain", MOUNT), "posix": ("plain", f"{MOUNT},posix"), "persistent": ("available", MOUNT)}
+MOUNTS = {"plain": ("plain", MOUNT), "posix": ("plain", f"{MOUNT},posix,modefromsid,idsfromsid"), "persistent": ("available", MOUNT)}
 BETWEEN_KILLS, WAIT_SECONDS_MAX, STOP = (4, 6), 10, Path("/run/stop")
 
 

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
+from harness import guest_calls
 from harness.cluster import Cluster
 from harness.guest import Linux, booted_newer
 from harness.host import each, equal
@@ -35,7 +36,8 @@ class Stage:
         self.rival = linux.mount(f"//10.0.0.3/{share}", options, "cifs")
 
     def attempt(self, folder: str, change: str, loss: Loss) -> str:
-        self.linux.run(f"cd {self.point}; mkdir -p {folder}/empty; echo text >{folder}/old")
+        # The relay would swallow the break of a lease, so the client must have none on `old`.
+        self.linux.run(f"mkdir -p {self.point}/{folder}/empty; echo text >{self.rival}/{folder}/old")
         self.relay.loss = loss
         error = self.linux.error(CHANGES[change][0](self.point / folder))
         equal(self.relay.loss, None)
@@ -68,6 +70,15 @@ class Stage:
         equal(self.attempt("unfinished", "mkdir", Loss(False, die_halfway)), "")
         equal((self.host / "unfinished/new").stat().st_uid, ANN)
 
+    def sync_of_an_idle_handle(self) -> None:
+        """Linux sends the FLUSH without a reconnect."""
+        file = self.linux.call(os.open, self.point / "idle", os.O_CREAT | os.O_RDWR)
+        self.linux.call(guest_calls.write, file, b"first")
+        self.attempt("sync", "mkdir", Loss(False, lambda: None))
+        self.linux.call(os.fsync, file)
+        self.linux.call(guest_calls.write, file, b"second")
+        equal((self.host / "idle").read_text(), "second")
+
     def abandoned_handles(self) -> None:
         """Linux drops the handles that it has cached. A break that runs out would fail the call."""
         self.linux.run(f"cd {self.point}; for name in document draft gone shared; do echo $name >$name; done")
@@ -87,4 +98,5 @@ def check_repeats() -> None:
             *(partial(posix.own_change, change, True) for change in ("create", "symlink", "rename")),
             *(partial(posix.rivals_change, change, True) for change in ("mkdir", "unlink")),
             posix.unfinished_folder,
+            plain.sync_of_an_idle_handle,
         )

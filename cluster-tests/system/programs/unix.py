@@ -81,7 +81,7 @@ def open_files_are_deleted_and_replaced(site: Site) -> None:
     for file in held:
         site.linux.call(os.close, file)
     equal([(site.host / name).read_text() for name in ("gone", "replaced", "e/moved")], ["again\n", "new\n", "d/moved\n"])
-    equal(site.run("exec 3<gone; rm gone; echo third >gone; cat - gone <&3").split(), ["again", "third"])
+    equal(site.run("exec 3<gone; rm gone; echo third >gone; read -r old <&3; echo $old; cat gone").split(), ["again", "third"])
 
 
 def locks_are_advisory(site: Site) -> None:

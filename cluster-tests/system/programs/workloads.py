@@ -49,7 +49,9 @@ class Tally(NamedTuple):
 
 
 def expect(path: Path, data: bytes) -> None:
-    assert path.read_bytes() == data, "wrong content"
+    with path.open("rb", buffering=0) as file:
+        found = os.read(file.fileno(), 2 * len(data))
+    assert found == data, f"{len(found)} wrong bytes"
 
 
 def one_round(folder: Path, document: Path) -> Iterator[Callable[[], object]]:
@@ -75,7 +77,7 @@ def mixed(top: Path, name: str, stop: Path) -> Tally:
             try:
                 call()
             except (OSError, AssertionError) as error:
-                errors.append(f"{call!r:.150}: {error!r}")
+                errors.append(f"{call!r:.110}: {error!r}")
                 break
             finally:
                 calls, longest = calls + 1, max(longest, time.monotonic() - begun)

@@ -122,8 +122,8 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
 
 /// Whether this very request has made the file, and was not granted.
 fn is_made_by(handle: &Handle, wanted: &Wanted, maker: &Maker) -> storage::Result<bool> {
-    if let Some(mark) = maker.mark.get() {
-        return Ok(handle.extra(Extra::Maker)? == mark && handle.stat()?.size == 0);
+    if wanted.gets_mark() {
+        return Ok(maker.adopted.get() == Some(&handle.id()));
     }
     let Some(guid) = wanted.persistent().filter(|_| handle.stream_name().is_none()) else { return Ok(false) };
     Ok(handle.extra(Extra::Maker)? == guid.to_bytes())

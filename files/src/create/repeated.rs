@@ -16,6 +16,7 @@ use crate::caller::Caller;
 use crate::error::Result;
 use crate::open::Open;
 use crate::repeats::{Changer, NameEvent};
+use crate::service::Maker;
 use crate::share::{Cost, Share};
 use crate::special::SpecialFile;
 use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions};
@@ -43,7 +44,7 @@ impl Share {
     /// [`Exists`] if the entry is not that request's.
     #[doc(hidden)]
     pub async fn open_as_repeat(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Created> {
-        let mark = caller.waiter.linux_client().filter(|_| wanted.gets_mark()).ok_or(Exists)?.mark();
+        let mark = caller.waiter.linux_client().filter(|_| wanted.gets_mark()).ok_or(Exists)?.mark(&caller.token);
         let asked = Wanted { path: self.spelled(caller, wanted.path.clone()).await?, ..wanted.clone() };
         let changer = caller.last_changer(self, NameEvent::Given, &asked.path).await;
         let (share, token, service) = (Arc::clone(self), Arc::clone(&caller.token), Arc::clone(&caller.service));
@@ -51,10 +52,11 @@ impl Share {
             let kind = if asked.options.contains(CreateOptions::DIRECTORY_FILE) { Kind::Directory } else { Kind::File };
             let entry = share.volume.open_for_request(&asked.path, asked.case())?.into_handle();
             let (stat, found) = (entry.stat()?, entry.extra(Extra::Maker)?);
-            let is_marked = found == mark && age(&stat) < MARKED_WITHIN;
+            let is_marked = found == mark && changer != Changer::ThisSession && age(&stat) < MARKED_WITHIN;
             let may_be_unfinished = found.is_empty() && changer == Changer::Unknown && age(&stat) < UNMARKED_WITHIN;
-            let is_unfinished = may_be_unfinished && entry.is_bare()? && (stat.kind == Kind::File || entry.is_empty()?);
-            let is_alike = stat.kind == kind && stat.size == 0 && stat.links == 1 && !entry.is_through_symlink();
+            let is_unfinished = may_be_unfinished && entry.is_bare()?;
+            let is_empty = if stat.kind == Kind::File { stat.size == 0 } else { !entry.has_entries()? };
+            let is_alike = stat.kind == kind && is_empty && stat.links == 1 && !entry.is_through_symlink();
             if !is_alike || !(is_marked || is_unfinished) || share.is_read_only_for(&token) || !share.reaches(&entry.path()) {
                 return Err(Exists);
             }
@@ -62,10 +64,20 @@ impl Share {
             service.allows().then_some(()).ok_or(storage::Error::Unavailable)?;
             // Of two clients that repeat the same creation, only one gets an unfinished entry.
             entry.change_extra(Extra::Maker, |now| if now == found { Ok(mark.to_vec()) } else { Err(Exists) })?;
-            entry.finish_creation(&permissions)
+            entry.finish_creation(&permissions)?;
+            // A creator gets all rights, so the entry must not have gone to another user meanwhile.
+            share.allowed(&token, &entry, entry.above())?.contains(AccessMask::WRITE_DAC).then(|| entry.id()).ok_or(Exists)
         };
-        caller.run(self, Cost::Long, adopt).await?;
-        let created = self.open(caller, Wanted { replay: true, ..wanted }).await?;
+        let (adopted, maker) = (caller.run(self, Cost::Long, adopt).await, Maker::new(&caller.service, self, None));
+        match adopted {
+            Ok(id) => {
+                maker.adopted.get_or_init(|| id);
+            }
+            // The entry has gone, so the request can make its own.
+            Err(storage::Error::NotFound) => {}
+            Err(error) => return Err(error.into()),
+        }
+        let created = self.open_with(caller, Wanted { replay: true, ..wanted }, Some(maker)).await?;
         // Other nodes may have cached the entry without its permissions.
         match created.open.report_foreign(caller, &Operation::SetAttributes).await {
             Ok(()) => Ok(created),
@@ -87,7 +99,7 @@ impl Share {
         let age_max = match caller.last_changer(self, NameEvent::Given, &path).await {
             Changer::Itself => MARKED_WITHIN,
             Changer::Unknown => UNMARKED_WITHIN,
-            Changer::Another => return Err(Exists.into()),
+            Changer::ThisSession | Changer::Another => return Err(Exists.into()),
         };
         let (share, token, text) = (Arc::clone(self), Arc::clone(&caller.token), path.to_string());
         let adopt = move || {
@@ -110,15 +122,16 @@ impl Share {
         Ok(Created { action: CreateAction::Created, ..self.grant_special(caller, &wanted, special, AccessMask::FILE_ALL).await? })
     }
 
-    /// Removes the client's mark from an entry whose second creation the node has refused. That
+    /// Voids the client's mark on an entry whose second creation the node has refused. That
     /// client polls for a lock file, and must not get it after a failover either.
     #[doc(hidden)]
-    pub async fn remove_mark(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<()> {
+    pub async fn void_mark(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<()> {
         let Some(linux) = caller.waiter.linux_client().filter(|_| wanted.gets_mark()) else { return Ok(()) };
         let (volume, case, path) = (self.volume.clone(), wanted.case(), self.spelled(caller, wanted.path).await?);
+        let mark = linux.mark(&caller.token);
         let remove = move || {
             let entry = volume.open_for_request(&path, case)?.into_handle();
-            if entry.extra(Extra::Maker)? == linux.mark() { spoil_mark(&entry) } else { Ok(()) }
+            if entry.extra(Extra::Maker)? == mark { overwrite_mark(&entry) } else { Ok(()) }
         };
         match caller.run(self, Cost::Long, remove).await {
             // The entry has gone, or is a special file.
@@ -129,11 +142,11 @@ impl Share {
 }
 
 impl Open {
-    /// Removes the mark from a new file at its close, which proves that the client has had its
+    /// Voids the mark on a new file at its close, which proves that the client has had its
     /// answer. A file with data can keep the mark, because only an empty one counts.
-    pub(crate) async fn remove_own_mark(&self, caller: &mut Caller<'_>) {
+    pub(crate) async fn void_own_mark(&self, caller: &mut Caller<'_>) {
         if !self.handle.has_written()
-            && let Err(error) = self.run(caller, Cost::Long, spoil_mark).await
+            && let Err(error) = self.run(caller, Cost::Long, overwrite_mark).await
             && error != storage::Error::NotFound
         {
             tracing::warn!(file = %self.key, %error, "cannot remove the client's mark from a new file; after a failover that client could create it a second time");
@@ -142,6 +155,6 @@ impl Open {
 }
 
 /// Replaces a mark by one of no client. An entry without any could be taken for an unfinished one.
-fn spoil_mark(entry: &Handle) -> storage::Result<()> {
+fn overwrite_mark(entry: &Handle) -> storage::Result<()> {
     entry.set_extra(Extra::Maker, &[u8::MAX; 16])
 }

@@ -72,12 +72,12 @@ impl Share {
         intent: Intent,
         change: Change,
     ) -> Result<()> {
-        let intent = if let By::Open(open) = by { intent.through(caller.session, open) } else { intent };
+        let intent = if let By::Open(open) | By::OnlyOpen(open) = by { intent.through(caller.session, open) } else { intent };
         let intent = intent.asked_by(caller.waiter.nfs_request());
         // The table reports a request's newest intent, so a late one would hide the repeat's result.
         caller.check_client_stays()?;
         let path = Arc::clone(&intent.path);
-        let taken = (!matches!(intent.change, NameChange::Link(_))).then(|| (NameEvent::Taken, Arc::clone(&path)));
+        let taken = (!matches!(intent.change, NameChange::Link(_))).then(|| (NameEvent::Removed, Arc::clone(&path)));
         let given = intent.new_name().map(|name| (NameEvent::Given, Arc::clone(&name.path)));
         let syncs = matches!(by, By::Nfs) || self.config().continuously_available;
         // A replaced file loses its blocks in the rename, since nobody has it open.
@@ -91,6 +91,7 @@ impl Share {
         {
             Hold::Early(EarlyChange { service, open, until, done: false })
         } else if service.has_intents() {
+            let file = intent.file.clone();
             let pending = service.table.begin_intent(Arc::new(intent))?;
             let request = pending.request();
             caller.answer_to(pending).await?;
@@ -101,7 +102,12 @@ impl Share {
             if matches!(by, By::Unopened | By::Smb) && caller.waiter.has_gone() {
                 return Err(Error::Rejected(Rejection::Cancelled));
             }
-            if matches!(by, By::Unopened) && !service.holds_unopened(request).await {
+            let is_in_use = match by {
+                By::Unopened => !service.holds_unopened(request).await,
+                By::OnlyOpen(open) => Box::pin(service.read_table(move |state| state.has_other_opens(&file, open))).await?,
+                By::Open(_) | By::Smb | By::Nfs => false,
+            };
+            if is_in_use {
                 return Err(Error::Rejected(Rejection::SharingViolation));
             }
             Hold::Intent(intent)

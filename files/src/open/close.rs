@@ -24,7 +24,7 @@ impl Open {
             return self.release(caller).await;
         }
         if self.has_marked_file && !self.deletes() {
-            Box::pin(self.remove_own_mark(caller)).await;
+            Box::pin(self.void_own_mark(caller)).await;
         }
         if self.options.contains(CreateOptions::DELETE_ON_CLOSE) && !caller.service.table.writes_freely(self.id) {
             // Clients that cache a handle of the file close it, or learn of it, before this client hears that it is gone (smb2.lease.unlink).
@@ -110,7 +110,7 @@ impl Open {
     }
 
     /// True if the table has another open of the file than this one, which has the `id` there.
-    pub(super) async fn has_other_opens(&self, caller: &Caller<'_>, id: OpenId) -> Result<bool> {
+    async fn has_other_opens(&self, caller: &Caller<'_>, id: OpenId) -> Result<bool> {
         // An early open is the only one of its file.
         if caller.service.table.with_custodian(|custodian, _| custodian.is_firm(id)) == Some(true) {
             return Ok(false);
@@ -128,9 +128,10 @@ impl Open {
             caller.service.tell_looks_at(&self.key).await;
         }
         let mut unlinked = Ok(false);
-        // In POSIX the name goes at once, even if others have the file open.
+        // In POSIX the name goes at once, even if others have the file open. Without the
+        // table's answer the service assumes that they have.
         let goes_at_once =
-            self.has_posix_extensions() && self.deletes() && Box::pin(self.has_other_opens(caller, id)).await == Ok(true);
+            self.has_posix_extensions() && self.deletes() && Box::pin(self.has_other_opens(caller, id)).await != Ok(false);
         if (goes_at_once || self.deletes_one_name() && !self.has_one_name(caller)) && !self.share.is_read_only_for(&caller.token) {
             unlinked = Box::pin(self.delete_one_name(caller, goes_at_once)).await;
             let told: &[Operation] = match (unlinked == Ok(true), self.linked || goes_at_once) {

@@ -149,9 +149,9 @@ impl Open {
         // Last, so that the data is as new as for a read.
         source.ask(caller, &Operation::Read { range: Some(ByteRange::new(from, length)) }).await?;
         let (source, run) = (Arc::clone(&source.handle), run.to_vec());
-        let is_posix = self.may_make_holes();
+        let may_make_holes = self.may_make_holes();
         let copy = move |handle: &Handle| {
-            if !is_posix {
+            if !may_make_holes {
                 check_room(handle, to, length)?;
             }
             let mut copied = Copied::default();

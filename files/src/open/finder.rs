@@ -32,7 +32,7 @@ impl Open {
             let Some(name) = name else { return Ok(push(page, entry, &FinderEntry::default())) };
             let folders = match &mut folders {
                 Some(folders) => folders,
-                None => folders.insert([folder.above_now()?, vec![folder.extra(storage::Extra::SecurityDescriptor)?]].concat()),
+                None => folders.insert(folder.with_above_now()?),
             };
             let finder = match look_at((&share, &token), (folder, folders), name) {
                 // The file has gone meanwhile, or the node may not open it.

@@ -146,8 +146,12 @@ impl Viewer<'_> {
         let Some(name) = name.filter(|_| crate::reparse_tag(&entry.stat).is_some()) else {
             return Ok(super::hidden::is_listed(share, token, folder, &entry.name)?.then_some(entry));
         };
+        // With Unix permissions every user can read a link.
+        let is_unreadable = share.config().hide_unreadable
+            && !share.volume.is_unix()
+            && !share.inherited_rights(token, &folder.with_above_now()?).contains(AccessMask::READ_DATA);
         match folder.entry(name) {
-            _ if share.vetoes(&name.host_text()) => Ok(None),
+            _ if is_unreadable || share.vetoes(&name.host_text()) => Ok(None),
             Ok(Object::Special(special)) => Ok(Some(Entry { stat: share.stat_of_special(token, &special, is_posix)?, ..entry })),
             // Another client has just put a file in the link's place.
             Ok(Object::File(file)) => self.view_of(folder, Entry { id: file.id(), stat: file.stat()?, ..entry }, None),

@@ -28,6 +28,11 @@ impl Open {
             let special = self.find_special(caller).await?;
             return Ok(self.share.descriptor_of_special(&caller.token, &special)?.encode(parts));
         }
+        if self.has_posix_extensions() {
+            // Right after an open, Linux 6.12 can learn the mode and the owners only from here.
+            let attributes = Box::pin(self.unix_attributes(caller)).await?;
+            return Ok(self.descriptor(caller, false).await?.for_posix(&attributes).encode(parts));
+        }
         let with_mode = self.has_mac_modes(caller) && parts.contains(SecurityInformation::DACL);
         Ok(self.descriptor(caller, with_mode).await?.encode(parts))
     }
@@ -90,6 +95,10 @@ impl Open {
         }
         if !caller.waiter.is_mac() && Box::pin(self.set_as_linux_means(caller, parts, &new)).await? {
             return Ok(());
+        }
+        if self.has_posix_extensions() {
+            // A program sends back the entries that only carry the mode.
+            new.take_mode_entries();
         }
         let mode = (caller.waiter.is_mac() && parts.contains(SecurityInformation::DACL)).then(|| new.take_mode_entries()).flatten();
         let Some(mode) = mode else { return self.set_descriptor(caller, parts, new).await };

@@ -142,14 +142,12 @@ impl Open {
             Ok((share.plan_special(&token, &link.path, file)?.1, link))
         };
         let (new, link) = caller.run(&self.share, Cost::Long, plan).await?;
-        let by = self.by(caller).await?;
+        let mut by = self.by(caller).await?;
         if let By::Open(id) = by {
             // Another open would go on writing to a file that has no name any more.
             caller.service.record(caller.session, id).await?;
             self.ask(caller, &Operation::SetSecurity).await?;
-            if self.has_other_opens(caller, id).await? {
-                return Err(Error::Rejected(Rejection::SharingViolation));
-            }
+            by = By::OnlyOpen(id);
         }
         self.share.replace_entry(caller, by, self.entry(), link.clone(), new).await?;
         let made = self.special_at(caller, link.path).await?;

@@ -84,7 +84,7 @@ fn describe(
         special @ Object::Special(_) => return Ok(InodeAttributes { id, stat, ..Inode::of(share, special)?.attributes_now()? }),
     };
     if folders.is_empty() {
-        *folders = [folder.above_now()?, vec![folder.extra(storage::Extra::SecurityDescriptor)?]].concat();
+        *folders = folder.with_above_now()?;
     }
     let (uid, gid, mode) = share.owners_and_mode(&file, folders)?;
     Ok(InodeAttributes { id, file_type, uid, gid, mode, stat: Stat { links: file.host_links()?, ..stat } })

@@ -52,13 +52,13 @@ impl Open {
         let cost = Cost::short_if(data.len() <= SHORT_BYTES_MAX);
         // Where the end is shows when it is written: until then it may be anywhere.
         let range = if let WriteAt::Offset(offset) = at { Some(ByteRange::new(offset, length)) } else { None };
-        let is_posix = self.may_make_holes();
+        let may_make_holes = self.may_make_holes();
         let write = move |handle: &Handle| {
             let mark = handle.sync_mark();
             let offset = match at {
                 WriteAt::End => handle.append(&data)?,
                 WriteAt::Offset(offset) => {
-                    if !is_posix {
+                    if !may_make_holes {
                         check_room(handle, offset, length)?;
                     }
                     handle.write_at(&data, offset)?;

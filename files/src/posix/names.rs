@@ -34,8 +34,11 @@ impl Inode {
                 self.allowed(token)?.contains(AccessMask::DELETE)
             }
             (Entry::Special(link), Some(actor)) => actor.may_unlink(&link.above, link.owners.0),
-            // A special file has no list, so a user who may make one in its folder may also delete it.
-            (Entry::Special(link), None) => self.share.may_add(token, &link.above, Kind::File)?,
+            // A special file has no list, so an NFS user who may make one in its folder may delete it.
+            (Entry::Special(link), None) => {
+                self.share.may_add(token, &link.above, Kind::File)?
+                    && (self.share.view.uses_handles || self.share.may_delete_any(token, &link.above))
+            }
         };
         if is_allowed { Ok(()) } else { Err(FileError::AccessDenied.into()) }
     }

@@ -1,6 +1,7 @@
 //! Modes and owners for SMB clients with the POSIX extensions, and the descriptors of special files.
 
 use identity::Token;
+use identity::unix::{NOBODY, UnixId};
 use storage::{Kind, NewFile, Special, UnixRights};
 
 use super::list::entries;
@@ -8,6 +9,7 @@ use super::mac::UnixNumber;
 use super::model::{SETGID, SETUID};
 use super::new::last_of;
 use super::{Descriptor, OwnerChange, file};
+use crate::posix::InodeAttributes;
 use crate::share::Share;
 use crate::terms::{AccessMask, SecurityInformation};
 
@@ -15,8 +17,19 @@ impl Descriptor {
     /// The chmod or the chown that a POSIX client means by these parts of a descriptor.
     pub(crate) fn posix_change(&self, parts: SecurityInformation) -> OwnerChange {
         let mode = entries(&self.list).find_map(|entry| UnixNumber::Mode.in_sid(entry.sid)).map(|mode| mode & 0o7777);
-        // A chown carries the ACL that the client has just read.
-        OwnerChange { mode: mode.filter(|_| parts == SecurityInformation::DACL), ..self.linux_owners(parts) }
+        // A chown, or a program that edits the ACL, sends back the entries of `for_posix`.
+        let is_sent_back = entries(&self.list).any(|entry| UnixNumber::Uid.in_sid(entry.sid).is_some());
+        OwnerChange { mode: mode.filter(|_| parts == SecurityInformation::DACL && !is_sent_back), ..self.linux_owners(parts) }
+    }
+
+    /// Adds entries for the mode and the ids, and names the owners by their numbers.
+    pub(crate) fn for_posix(mut self, file: &InodeAttributes) -> Descriptor {
+        for (sid, id) in [(&mut self.owner, UnixId::User(file.uid)), (&mut self.group, UnixId::Group(file.gid))] {
+            if id.number() != NOBODY {
+                *sid = id.sid().as_bytes().to_vec();
+            }
+        }
+        self.with_mode_entries((file.uid, file.gid, file.mode))
     }
 }
 
@@ -51,6 +64,13 @@ impl Share {
     /// With Windows permissions: the rights to a file without an ACL below these folders.
     pub(crate) fn inherited_rights(&self, token: &Token, folders: &[Vec<u8>]) -> AccessMask {
         file::allowed(&self.config(), token, &[], Kind::File, folders)
+    }
+
+    /// With Windows permissions: true if a user may delete a file without an ACL or an owner below
+    /// these folders, or could get that right.
+    pub(crate) fn may_delete_any(&self, token: &Token, folders: &[Vec<u8>]) -> bool {
+        self.inherited_rights(token, folders).contains(AccessMask::DELETE)
+            || file::allowed_in(&self.config(), token, folders).contains(AccessMask::WRITE_DAC)
     }
 
     /// A special file can store no ACL, so it shows its mode or what its folder hands down.

@@ -51,6 +51,8 @@ pub(crate) struct Maker {
     may_have_made: AtomicBool,
     /// The mark of Linux' SMB client, which the file of its exclusive creation gets.
     pub(crate) mark: std::sync::OnceLock<[u8; 16]>,
+    /// The entry that an earlier try of that creation has made.
+    pub(crate) adopted: std::sync::OnceLock<FileId>,
 }
 
 #[derive(Debug)]
@@ -89,6 +91,7 @@ impl Maker {
             has_reached_wrong_folder: AtomicBool::new(false),
             may_have_made: AtomicBool::new(false),
             mark: std::sync::OnceLock::new(),
+            adopted: std::sync::OnceLock::new(),
         })
     }
 

@@ -10,6 +10,7 @@ use crate::command::Share;
 use crate::id::{ClientGuid, FileKey, OpenId};
 use crate::levels::ABANDONED_OPENS_SINCE;
 use crate::limits::RECONNECT_AWAITED;
+use crate::range::LockOwner;
 use crate::state::{File, Handle, HoldId, Keyed, OpenRecord, State, Survival};
 
 impl State {
@@ -35,7 +36,7 @@ impl Step<'_> {
         self.shorten_timeouts(file, &opens);
     }
 
-    /// Does that for the breaks that have waited for a client which has just begun a session.
+    /// Shortens the timeouts under the pending breaks of a client that has just begun a session.
     pub(super) fn expect_reconnects_of(&mut self, client: ClientGuid) {
         for hold in self.state.index().breaking_of(client).collect::<Vec<_>>() {
             if let Some(file) = self.state.file_of_hold(hold).map(|file| file.key().clone()) {
@@ -77,12 +78,14 @@ impl Step<'_> {
         self.close_kept(file, opens);
     }
 
-    /// Closes a client's own kept opens of a file that this client deletes or replaces.
+    /// Closes a client's own kept opens of a file that this client asks to delete or replace.
     pub(super) fn close_own_kept_opens(&mut self, file: &FileKey, client: Option<ClientGuid>) {
         let Some(record) = self.state.file(file).filter(|record| record.deleting().is_none()) else { return };
         let gives_way = |open: &&OpenRecord| {
             let allows_deletion = open.share.0 & Share::DELETE != 0 && !open.delete_on_close;
-            Some(open.client) == client && allows_deletion && self.state.may_be_abandoned(record, open)
+            // The request may yet be refused, and a program may rely on its locks.
+            let has_locks = record.locks().is_some_and(|locks| locks.len_of(LockOwner::Open(open.id)) > 0);
+            Some(open.client) == client && !has_locks && allows_deletion && self.state.may_be_abandoned(record, open)
         };
         let opens = record.opens().iter().filter(gives_way).map(|open| open.id).collect();
         self.close_kept(file, opens);

@@ -37,7 +37,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
             return Ok(NtStatus::STOPPED_ON_SYMLINK);
         }
         Err(Refused::With(status)) => {
-            if !context.may_be_repeat() || !Box::pin(repeats::has_taken_name(context, message, status)).await? {
+            if !context.may_be_repeat() || !Box::pin(repeats::has_removed_name(context, message, status)).await? {
                 return Err(status);
             }
             context.relate_as_done();

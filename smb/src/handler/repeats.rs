@@ -12,8 +12,8 @@ use crate::wire::info::{FileClass, InfoType};
 use crate::wire::set_info::{SetInfoRequest, SetInfoResponse};
 use crate::wire::{Command, NtStatus};
 
-/// True if a CREATE has `failed` only because an earlier try of its compound has taken the name.
-pub(super) async fn has_taken_name(context: &mut Context, message: &[u8], failed: NtStatus) -> Result<bool, NtStatus> {
+/// True if a CREATE has `failed` only because an earlier try of its compound has removed the name.
+pub(super) async fn has_removed_name(context: &mut Context, message: &[u8], failed: NtStatus) -> Result<bool, NtStatus> {
     let request = CreateRequest::decode(message).map_err(malformed)?;
     let is_missing = [NtStatus::OBJECT_NAME_NOT_FOUND, NtStatus::DELETE_PENDING].contains(&failed);
     // A fenced mount misses files that are there.

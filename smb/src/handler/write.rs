@@ -30,7 +30,14 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
 pub(super) async fn flush(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let request = FlushRequest::decode(message).map_err(malformed)?;
     let is_full = context.is_mac() && apple::is_full_sync(message);
-    context.open(request.file_id)?.flush_with(&mut context.caller()?, is_full).await.map_err(status)?;
+    let flushed = match context.open(request.file_id) {
+        Err(NtStatus::FILE_CLOSED) if context.is_of_returned_linux() => {
+            let (open, tree) = (context.open_id(request.file_id)?, context.tree()?);
+            Box::pin(tree.share()?.flush_left_open(&mut context.caller()?, open)).await
+        }
+        open => open?.flush_with(&mut context.caller()?, is_full).await,
+    };
+    flushed.map_err(status)?;
     Empty::default().encode(out);
     Ok(NtStatus::SUCCESS)
 }

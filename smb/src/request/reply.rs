@@ -149,6 +149,11 @@ impl Connection {
     /// Links, signs, seals and sends what is ready.
     fn send_replies(&self, mut replies: Vec<Reply>, sealed: Option<&Arc<Session>>, held: Held) {
         let openings: Vec<OpeningGuard> = replies.iter_mut().filter_map(|reply| reply.opening.take()).collect();
+        // The end of a connection cancels its requests. Their errors must not reach the client,
+        // which would not repeat a request that has an answer.
+        if self.has_ended() {
+            return;
+        }
         if openings.iter().any(OpeningGuard::is_outdated) {
             // The host took too long to open the file. When the client connects again it is told what it has then.
             tracing::info!(

@@ -9,7 +9,7 @@ const REPEATED_WITHIN: Duration = Duration::from_secs(5);
 /// Repeats may have queued behind a request that has taken longer than this.
 const SLOW: Duration = Duration::from_secs(1);
 
-/// The end of that time.
+/// The moment until which a request may be a repeat.
 #[derive(Debug)]
 pub(crate) struct RepeatWindow(Mutex<Instant>);
 

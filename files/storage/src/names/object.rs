@@ -295,6 +295,12 @@ impl Handle {
         Ok([&self.above[..], &[self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors)?]].concat())
     }
 
+    /// Like [`with_above`](Handle::with_above), for a handle that has forgotten the folders above.
+    #[doc(hidden)]
+    pub fn with_above_now(&self) -> Result<Vec<Vec<u8>>> {
+        Ok([self.above_now()?, vec![self.extra(crate::Extra::SecurityDescriptor)?]].concat())
+    }
+
     /// The number of links as the host has it. That of a folder counts its subfolders.
     pub fn host_links(&self) -> Result<u32> {
         Ok(identity::facts(&self.file)?.stx_nlink)

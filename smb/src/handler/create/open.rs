@@ -141,7 +141,7 @@ async fn open_file(
     Ok(if error == Exists.into() && may_be_repeat {
         Box::pin(share.open_as_repeat(caller, wanted)).await
     } else if error == Exists.into() {
-        Box::pin(share.remove_mark(caller, wanted)).await.and(Err(error))
+        Box::pin(share.void_mark(caller, wanted)).await.and(Err(error))
     } else if is_posix {
         // The name has gone to another file, and Linux still has the old one open under this key.
         Box::pin(share.open(caller, Wanted { lease: None, ..wanted })).await
