@@ -48,7 +48,7 @@ impl Caller<'_> {
     /// Notes the action for the audit log, if the share has one.
     pub(crate) fn audit(&mut self, share: &Share, action: &'static str, path: impl FnOnce() -> SmbPath, to: Option<&SmbPath>) {
         if share.config().audit {
-            self.waiter.note_audited(Audited { action, path: path().to_string(), to: to.map(ToString::to_string) });
+            self.waiter.note_audited(Audited { action, path: in_full(&path()), to: to.map(in_full) });
         }
     }
 
@@ -56,4 +56,11 @@ impl Caller<'_> {
     pub(crate) fn audit_open(&mut self, open: &Open, action: &'static str, to: Option<&SmbPath>) {
         self.audit(&open.share, action, || open.path(), to);
     }
+}
+
+/// A path with the names of the host. A short name would say nothing once its file is gone.
+fn in_full(path: &SmbPath) -> String {
+    let names: Vec<&str> = path.names().iter().map(|name| name.for_posix(true)).collect();
+    let stream = path.stream_name().map(|stream| format!(":{stream}"));
+    names.join("\\") + &stream.unwrap_or_default()
 }

@@ -93,7 +93,8 @@ impl Share {
         }
     }
 
-    /// The path that the text of a link and the names `behind` it give. None if it leaves the share.
+    /// The path that the text of a link and the names `behind` it give. None if it leaves the
+    /// share.
     fn target_of(&self, link: &Special, behind: &[Name]) -> Option<SmbPath> {
         link.target.first().filter(|first| **first != b'/')?;
         let mut names = link.path.parent()?.seen_from(&self.view.top)?.names().to_vec();

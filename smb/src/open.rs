@@ -11,9 +11,6 @@ use parking_lot::Mutex;
 use sequence::ChannelSequence;
 pub(crate) use sequence::Outstanding;
 
-use crate::ntstatus::status;
-use crate::session::Session;
-use crate::wire::NtStatus;
 use crate::wire::create::CreateOptions;
 
 /// The options that FileModeInformation shows (MS-FSCC 2.4.31).
@@ -24,7 +21,7 @@ pub(crate) const MODE_SETTABLE: CreateOptions = CreateOptions::WRITE_THROUGH.uni
 /// An open of a file or a directory.
 #[derive(Debug)]
 pub(crate) struct Open {
-    /// The id that the client knows. It is that of `file`, until [`go_on_with`](Open::go_on_with).
+    /// The id that the client knows. It is that of `file`, unless the session has replaced that.
     pub(crate) id: OpenId,
     pub(crate) file: Arc<files::Open>,
     /// The tree connect that it was opened on.
@@ -53,19 +50,10 @@ impl Open {
         Open { id: file.id, file, tree, last_break: Mutex::default(), mode, channel }
     }
 
-    /// Makes the client's handle mean another open of the service, and releases the old one. That
-    /// follows a rename from or to the unnamed stream, and a change of a reparse point.
-    pub(crate) async fn go_on_with(
-        &self,
-        file: Arc<files::Open>,
-        session: &Session,
-        caller: &mut files::Caller<'_>,
-    ) -> Result<(), NtStatus> {
+    /// The same handle of the client, for another open of the service.
+    pub(crate) fn moved_to(&self, file: Arc<files::Open>) -> Open {
         let (mode, channel) = (self.mode().bits().into(), Arc::clone(&self.channel));
-        let new = Open { id: self.id, file: Arc::clone(&file), tree: self.tree, last_break: Mutex::default(), mode, channel };
-        // A client that has closed its handle meanwhile has released the old open already.
-        let unused = if session.swap_open(self, Arc::new(new)) { Arc::clone(&self.file) } else { file };
-        unused.release(caller).await.map_err(status)
+        Open { id: self.id, file, tree: self.tree, last_break: Mutex::default(), mode, channel }
     }
 
     /// The service's open. Without other references to it, its close also waits for the host's descriptor.

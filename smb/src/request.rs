@@ -45,7 +45,8 @@ pub(crate) struct Context {
     last: bool,
     /// Of a CREATE whose frame closes the open again.
     pub(crate) purpose: Option<Purpose>,
-    /// Of the first request of a frame: the command and the message of the next, if that is related.
+    /// Of the first request of a frame: the command and the message of the next, if that is
+    /// related.
     pub(crate) next: Option<(Command, Bytes)>,
     /// The request or its open uses the POSIX extensions.
     pub(crate) posix: bool,
@@ -189,7 +190,8 @@ impl Context {
         self.is_of_returned_linux() && self.tree.as_ref().is_some_and(|tree| tree.repeats.contains(self.begun))
     }
 
-    /// Lets the related requests succeed without an open, because an earlier try has done their work.
+    /// Lets the related requests succeed without an open, because an earlier try has done their
+    /// work.
     pub(crate) fn relate_as_done(&mut self) {
         self.compound.related.is_done = true;
     }

@@ -318,8 +318,22 @@ impl Session {
         Ok(())
     }
 
+    /// Makes the client's handle mean another open of the service, and releases the old one. That
+    /// follows a rename from or to the unnamed stream, and a change of a reparse point.
+    pub(crate) async fn replace_file(
+        &self,
+        open: &Open,
+        file: Arc<files::Open>,
+        caller: &mut files::Caller<'_>,
+    ) -> Result<(), NtStatus> {
+        let new = Arc::new(open.moved_to(Arc::clone(&file)));
+        // A client that has closed its handle meanwhile has released the old open already.
+        let unused = if self.swap_open(open, new) { Arc::clone(&open.file) } else { file };
+        unused.release(caller).await.map_err(crate::ntstatus::status)
+    }
+
     /// Makes requests find `new` in place of `old`. False if `old` was closed or swapped meanwhile.
-    pub(crate) fn swap_open(&self, old: &Open, new: Arc<Open>) -> bool {
+    fn swap_open(&self, old: &Open, new: Arc<Open>) -> bool {
         let mut opens = self.opens.lock();
         opens.get_mut(&old.id).filter(|open| Arc::ptr_eq(&open.file, &old.file)).map(|open| *open = new).is_some()
     }

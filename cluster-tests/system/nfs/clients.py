@@ -1,4 +1,4 @@
-"""Clients other than Linux': they reclaim after a failover, have another's name, or change their address."""
+"""Clients other than Linux': they reclaim, have another's name, or change their address."""
 
 import socket
 

@@ -1,1 +1,1 @@
-"""Programs on a mount of Linux 6.12: links, the POSIX extensions, and failovers that they must not notice."""
+"""Programs on a mount of Linux 6.12: links, the POSIX extensions, and failovers."""

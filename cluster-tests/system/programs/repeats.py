@@ -1,4 +1,4 @@
-"""Linux repeats a change after a failover, and gets an error only for another client's change (docs/names.md)."""
+"""Linux repeats a change after a failover, and gets no error from that (docs/names.md)."""
 
 import os
 from collections.abc import Callable

@@ -70,6 +70,7 @@ def modes_and_names_are_exact(site: Site) -> None:
     site.run("echo 1 >name; echo 2 >NAME; echo 3 >'a:b?.'; echo 4 >.dot; echo 5 >.dot; chmod 750 name; mkdir -m 700 own; test ! -e Name")
     equal(sorted(os.listdir(site.host)), [".dot", "NAME", "a:b?.", "name", "own"])
     equal(site.run("cd $two; cat name NAME a* .dot; stat -c %a:%u name own").split(), ["1", "2", "3", "5", f"750:{ANN}", f"700:{ANN}"])
+    equal(site.run("ln -s name link; cp -a link copy; stat -c %u $two/copy"), str(ANN))
     has(site.run("stat -f -c %b $two"), str(os.statvfs(site.host).f_blocks))
 
 
@@ -82,6 +83,20 @@ def open_files_are_deleted_and_replaced(site: Site) -> None:
         site.linux.call(os.close, file)
     equal([(site.host / name).read_text() for name in ("gone", "replaced", "e/moved")], ["again\n", "new\n", "d/moved\n"])
     equal(site.run("exec 3<gone; rm gone; echo third >gone; read -r old <&3; echo $old; cat gone").split(), ["again", "third"])
+
+
+def a_writer_sees_that_its_file_has_lost_its_name(site: Site) -> None:
+    for change in ("echo new >next; mv next log", "rm log; echo new >log", "mv log log.1; echo new >log"):
+        held = site.linux.call(os.open, site.two / "log", os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
+        equal(site.run(f"{change}; cat $two/log"), "new")
+        site.linux.call(os.close, held)
+
+
+def the_bin_keeps_folders_apart_that_differ_in_case(cluster: Cluster, linux: Linux) -> None:
+    host = cluster.open_share("binned", "permissions=unix", "recycle=30d")
+    point = linux.mount("//10.0.0.1/binned", POSIX, "cifs")
+    linux.run(f"cd {point}; mkdir pub PUB; echo 1 >pub/a; echo 2 >PUB/b; rm pub/a PUB/b", ANN)
+    equal({path.name: path.parent.name for path in host.glob(".recycle/ann/*/*")}, {"a": "pub", "b": "PUB (2)"})
 
 
 def locks_are_advisory(site: Site) -> None:
@@ -98,10 +113,13 @@ def locks_are_advisory(site: Site) -> None:
 def on_a_share(cluster: Cluster, linux: Linux, permissions: str, options: str) -> None:
     name = permissions + "-posix" * (options == POSIX)
     host = cluster.open_share(name, f"permissions={permissions}")
-    site = Site(linux, host, *(linux.mount(f"//10.0.0.{node}/{name}", options + more, "cifs") for node, more in ((1, ""), (2, ",actimeo=0"))))
+    # With `uid=0`, the user owns a file only if the server says so.
+    second = ",actimeo=0" + ",uid=0" * (options == POSIX)
+    site = Site(linux, host, *(linux.mount(f"//10.0.0.{node}/{name}", options + more, "cifs") for node, more in ((1, ""), (2, second))))
     steps = [links_are_those_of_the_host, every_listed_name_can_be_used]
     steps += [trees_with_links_are_copied_whole, mail_is_read_while_it_arrives] * (name in ("windows", "unix-posix"))
     steps += [modes_and_names_are_exact, open_files_are_deleted_and_replaced, locks_are_advisory] * (options == POSIX)
+    steps += [a_writer_sees_that_its_file_has_lost_its_name] * (options == POSIX)
     each(*(partial(step, site.below(step.__name__)) for step in steps))
 
 
@@ -117,4 +135,5 @@ def an_older_share_stays_as_it_was(cluster: Cluster, linux: Linux) -> None:
 def check_unix_files() -> None:
     with with_ann() as cluster, booted_newer() as linux:
         shares = [partial(on_a_share, cluster, linux, permissions, options) for permissions in ("unix", "windows") for options in (PLAIN, POSIX)]
-        each(*shares, partial(an_older_share_stays_as_it_was, cluster, linux))
+        others = (an_older_share_stays_as_it_was, the_bin_keeps_folders_apart_that_differ_in_case)
+        each(*shares, *(partial(step, cluster, linux) for step in others))

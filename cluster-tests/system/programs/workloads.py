@@ -5,9 +5,12 @@ import os
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
+
+READS_MAX = 3
 
 
 def create(path: Path, data: bytes = b"") -> None:
@@ -18,7 +21,7 @@ def create(path: Path, data: bytes = b"") -> None:
 
 
 def deliver_and_read(sender: Path, reader: Path, count: int) -> list[str]:
-    """Delivers mail to a Maildir by link and unlink, while a reader moves each message that it lists."""
+    """Delivers mail to a Maildir by link and unlink, while a reader moves what it lists."""
 
     def deliver() -> None:
         for name in map(str, range(count)):
@@ -50,8 +53,13 @@ class Tally(NamedTuple):
 
 def expect(path: Path, data: bytes) -> None:
     with path.open("rb", buffering=0) as file:
-        found = os.read(file.fileno(), 2 * len(data))
-    assert found == data, f"{len(found)} wrong bytes"
+        for _ in range(READS_MAX):
+            # Linux fails a read that was under way when its connection ended (docs/clients.md).
+            with suppress(BlockingIOError):
+                found = os.pread(file.fileno(), 2 * len(data), 0)
+                assert found == data, f"{len(found)} wrong bytes"
+                return
+    raise BlockingIOError(f"{READS_MAX} reads have failed")
 
 
 def one_round(folder: Path, document: Path) -> Iterator[Callable[[], object]]:
@@ -69,7 +77,7 @@ def one_round(folder: Path, document: Path) -> Iterator[Callable[[], object]]:
 
 
 def mixed(top: Path, name: str, stop: Path) -> Tally:
-    """Saves a document by rename, and makes and deletes each kind of name, until the file `stop` exists."""
+    """Saves a document by rename, and makes and deletes each kind of name, until `stop`."""
     calls, longest, errors = 0, 0.0, []
     for number in itertools.takewhile(lambda _: not stop.exists(), itertools.count()):
         for call in one_round(top / f"{name}-{number}", top / name):

@@ -132,7 +132,7 @@ impl Open {
     /// with the returned open, and releases this one.
     #[doc(hidden)]
     pub async fn turn_into(&self, caller: &mut Caller<'_>, file: SpecialFile) -> Result<Arc<Open>> {
-        caller.audit_open(self, "link", None);
+        caller.audit_open(self, "create", None);
         self.check_reparse_change(caller)?;
         self.follow_rename(caller).await;
         self.present_inode(caller).await?.require_removable(caller).await?;

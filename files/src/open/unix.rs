@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use identity::Token;
 use storage::{Entry, Handle, Kind, Name, Object, Stat};
 
 use super::{ListRequest, Open};
@@ -27,9 +28,12 @@ impl Open {
     /// The attributes with the type, the mode and the owners.
     #[doc(hidden)]
     pub async fn unix_attributes(&self, caller: &mut Caller<'_>) -> Result<InodeAttributes> {
-        let attributes = self.inode().attributes(caller).await?;
-        let stat = self.special.as_ref().map_or(attributes.stat, |seen| seen.lock().stat);
-        Ok(InodeAttributes { id: self.key.file, stat, ..attributes })
+        let mut attributes = self.inode().attributes(caller).await?;
+        if let Some(seen) = &self.special {
+            attributes.stat = seen.lock().stat;
+            attributes.uid = self.share.shown_owner_of_special(&caller.token, attributes.uid);
+        }
+        Ok(InodeAttributes { id: self.key.file, ..attributes })
     }
 
     /// The inodes of the file system that users may still take, that are free, and all.
@@ -48,12 +52,12 @@ impl Open {
         mut push: impl FnMut(&mut P, String, &InodeAttributes) -> bool + Send + 'static,
     ) -> Result<P> {
         let (share, itself, is_top) = (Arc::clone(&self.share), self.inode(), self.path().is_root());
-        let mut folders = Vec::new();
+        let (token, mut folders) = (Arc::clone(&caller.token), Vec::new());
         self.list_with(caller, request, page, move |page, folder, (entry, name)| {
             let Some(name) = name else {
                 return Ok(push(page, entry.name, &InodeAttributes { id: entry.id, ..itself.attributes_now()? }));
             };
-            match describe(&share, folder, &mut folders, name, &entry) {
+            match describe(&share, &token, folder, &mut folders, name, &entry) {
                 // The path of an entry at the top has no slash, so its backslash would separate.
                 Ok(attributes) => Ok(push(page, name.for_posix(is_top).to_owned(), &attributes)),
                 Err(storage::Error::NotFound) => Ok(true),
@@ -68,6 +72,7 @@ impl Open {
 /// from one call to the next.
 fn describe(
     share: &Arc<Share>,
+    token: &Token,
     folder: &Handle,
     folders: &mut Vec<Vec<u8>>,
     name: &Name,
@@ -81,7 +86,10 @@ fn describe(
     }
     let file = match folder.entry(name)? {
         Object::File(file) => file,
-        special @ Object::Special(_) => return Ok(InodeAttributes { id, stat, ..Inode::of(share, special)?.attributes_now()? }),
+        special @ Object::Special(_) => {
+            let attributes = Inode::of(share, special)?.attributes_now()?;
+            return Ok(InodeAttributes { id, stat, uid: share.shown_owner_of_special(token, attributes.uid), ..attributes });
+        }
     };
     if folders.is_empty() {
         *folders = folder.with_above_now()?;

@@ -34,7 +34,8 @@ impl Inode {
                 self.allowed(token)?.contains(AccessMask::DELETE)
             }
             (Entry::Special(link), Some(actor)) => actor.may_unlink(&link.above, link.owners.0),
-            // A special file has no list, so an NFS user who may make one in its folder may delete it.
+            // A special file has no ACL, so an NFS user who may make one in its folder may delete
+            // it.
             (Entry::Special(link), None) => {
                 self.share.may_add(token, &link.above, Kind::File)?
                     && (self.share.view.uses_handles || self.share.may_delete_any(token, &link.above))

@@ -36,7 +36,7 @@ impl Share {
     }
 
     /// The uid or the gid of a SID, or else that of nobody.
-    fn number_of(&self, sid: &[u8], as_user: bool) -> u32 {
+    pub(super) fn number_of(&self, sid: &[u8], as_user: bool) -> u32 {
         let ids = self.view.ids.as_ref().zip(Sid::decode(sid)).map(|(ids, sid)| ids.ids_in_catalog(&sid)).unwrap_or_default();
         let own = UnixId::of(sid).filter(|_| ids.is_empty() && self.view.ids.is_some());
         own_ids(&ids).iter().copied().chain(own).find(|id| id.is_user() == as_user).map_or(NOBODY, UnixId::number)

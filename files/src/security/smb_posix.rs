@@ -1,4 +1,5 @@
-//! Modes and owners for SMB clients with the POSIX extensions, and the descriptors of special files.
+//! Modes and owners for SMB clients with the POSIX extensions, and the descriptors of special
+//! files.
 
 use identity::Token;
 use identity::unix::{NOBODY, UnixId};
@@ -59,6 +60,12 @@ impl Share {
         let Some(actor) = self.actor(token)? else { return self.new_posix_file(token, folders, kind, mode) };
         let owners = asked.and_then(Descriptor::linux_creation).filter(|_| !self.lends_ids_to(token)).unwrap_or_default();
         self.unix_new(&actor, &last_of(folders)?, kind, None, OwnerChange { mode, ..owners })
+    }
+
+    /// The uid that a POSIX client sees for a special file. With Windows permissions the file has
+    /// no owner and shows as the user's, because Linux lets only an owner set times.
+    pub(crate) fn shown_owner_of_special(&self, token: &Token, uid: u32) -> u32 {
+        if self.volume.is_unix() { uid } else { self.number_of(token.user().as_bytes(), true) }
     }
 
     /// With Windows permissions: the rights to a file without an ACL below these folders.

@@ -189,7 +189,8 @@ impl Share {
         path.below(&self.view.top)
     }
 
-    /// The path in the volume for one that this client has named, in the host's spelling for a Mac or a POSIX client.
+    /// The path in the volume for one that this client has named, in the host's spelling for a Mac
+    /// or a POSIX client.
     pub(crate) async fn spelled(&self, caller: &mut Caller<'_>, path: SmbPath) -> storage::Result<SmbPath> {
         let (path, volume) = (self.in_volume(path), self.volume.clone());
         if caller.waiter.has_posix_extensions() && path.names().iter().any(Name::may_stand_for_another) {

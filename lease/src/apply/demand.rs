@@ -218,6 +218,11 @@ impl State {
         };
         if let Some(record) = record {
             demands.ask_others(record, actor.own, reason);
+            if matches!(operation, Operation::Rename { .. } | Operation::Dispose { .. }) {
+                for hold in self.posix_holds(record).filter(|hold| !actor.own.has(hold.id) && !hold.delays(reason)) {
+                    demands.ask(record, hold, Reason::Overwrite);
+                }
+            }
             // Who has no open may be parked on another file than this one.
             demands.behind = (demands.waits && actor.open.is_none()).then(|| file.behind());
         }
@@ -291,14 +296,15 @@ impl State {
         let Some(target) = replaces.filter(|target| *target != file.file) else { return Ok(()) };
         let streams: Vec<FileKey> = self.index().streams_of(directory(file, target)).collect();
         let streams = streams.iter().filter_map(|stream| self.file(stream));
-        let opens = streams.flat_map(|target| target.opens().iter().map(move |open| (target, open)));
-        // A POSIX open may stay, but its client must not use a cached handle for the name again.
-        for (target, open) in opens.clone().filter(|(target, open)| self.follows_posix(target, open.id)) {
-            if let Some(hold) = open.hold().and_then(|hold| target.hold(hold)).filter(|hold| hold.delays(Reason::Name)) {
-                demands.ask(target, hold, Reason::Name);
+        for (target, hold) in streams.clone().flat_map(|target| self.posix_holds(target).map(move |hold| (target, hold))) {
+            // The client first closes the handles that it only caches.
+            let reason = if hold.delays(Reason::Name) { Reason::Name } else { Reason::Overwrite };
+            demands.ask(target, hold, reason);
+            if hold.delays(reason) {
                 demands.wait_behind(target.key());
             }
         }
+        let opens = streams.flat_map(|target| target.opens().iter().map(move |open| (target, open)));
         // The holder of a delegation does not look the name up again.
         demands.all_have_to_go(
             opens.filter(|(target, open)| self.blocks_rename(target, open, actor) || target.delegated_by(open).is_some()),
@@ -311,11 +317,18 @@ impl State {
         file.handle(id)?.features().at_level(self.rule_level()).posix_rename.then_some(file.open(id)?.client)
     }
 
-    /// True if an open of the replaced file, or one below the renamed directory, blocks a rename. Among POSIX clients none does.
+    /// True if an open of the replaced file, or one below the renamed directory, blocks a rename.
+    /// Among POSIX clients none does.
     fn blocks_rename(&self, file: &File, open: &OpenRecord, actor: &Actor) -> bool {
         let is_revoked = open.hold().is_some_and(|hold| file.is_lasting_delegation(hold)) && file.delegated_by(open).is_none();
         let is_among_posix = self.acts_as_posix(actor) && (self.lasts(file, open) || self.follows_posix(file, open.id));
         !is_revoked && !is_among_posix
+    }
+
+    /// The leases and oplocks of a file's POSIX opens. They end when the file loses its name,
+    /// because Linux does not look a name up again while it may cache reads.
+    fn posix_holds<'a>(&'a self, file: &'a File) -> impl Iterator<Item = &'a Hold> {
+        file.opens().iter().filter(|open| self.follows_posix(file, open.id)).filter_map(|open| file.hold(open.hold()?))
     }
 
     /// True for an SMB open with the POSIX extensions.

@@ -9,7 +9,8 @@ use rpc::proto::v1 as pb;
 use super::key::{CONTINUOUSLY_AVAILABLE, EARLY_ANSWERS, Flag};
 use super::{Kind, Type, quoted};
 
-/// A record with checked values in their usual spelling. It lacks the keys that have their default, except for `early_answers` and `unix_files`.
+/// A record with checked values in their usual spelling. It lacks the keys that have their default,
+/// except for `early_answers` and `unix_files`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Record {
     pub kind: Kind,

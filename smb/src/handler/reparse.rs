@@ -106,7 +106,7 @@ pub(super) async fn set(context: &mut Context, open: &Open, buffer: &[u8]) -> Re
     }
     match open.turn_into(caller, file).await {
         Err(files::Error::File(FileError::NotEmpty)) if stat.kind == Kind::File => Err(NtStatus::IO_REPARSE_DATA_INVALID),
-        special => open.go_on_with(special.map_err(status)?, &session, caller).await,
+        special => session.replace_file(open, special.map_err(status)?, caller).await,
     }
 }
 
@@ -120,7 +120,7 @@ pub(super) async fn delete(context: &mut Context, open: &Open, buffer: &[u8]) ->
         (_, None) => Err(NtStatus::NOT_A_REPARSE_POINT),
         (Ok((tag, [])), Some(present)) if tag == present => {
             let plain = open.turn_into_plain(caller).await.map_err(status)?;
-            open.go_on_with(plain, &session, caller).await
+            session.replace_file(open, plain, caller).await
         }
         (Ok((_, [])), _) => Err(NtStatus::IO_REPARSE_TAG_MISMATCH),
         (Ok(_) | Err(_), _) => Err(NtStatus::IO_REPARSE_DATA_INVALID),

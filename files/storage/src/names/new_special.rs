@@ -35,7 +35,8 @@ pub struct NewSpecial {
 }
 
 impl Volume {
-    /// Makes a special file, with these owners if they are given. Only a symbolic link has a `target`. The others get the mode 0600.
+    /// Makes a special file, with these owners if they are given. Only a symbolic link has a
+    /// `target`. The others get the mode 0600.
     pub fn create_special(&self, path: &SmbPath, kind: SpecialKind, target: &[u8], owners: Option<(u32, u32)>) -> Result<Object> {
         let new = NewSpecial { kind, target: target.to_vec(), owners, mode: None };
         self.create_special_announced(path, &new, Case::Exact, &|_| true).map(|(made, _)| made)

@@ -240,7 +240,12 @@ fn first_usable(folder: &Directory, name: &Name, takes_folder: bool) -> Result<(
         let name = name?;
         match folder.find(&name)? {
             None if !folder.hides(&name) => return Ok((name, false)),
-            Some((name, facts)) if takes_folder && identity::file_type(&facts) == FileType::Directory => return Ok((name, true)),
+            // A folder whose name differs in case can have other permissions.
+            Some((found, facts))
+                if takes_folder && found.as_str() == name.as_str() && identity::file_type(&facts) == FileType::Directory =>
+            {
+                return Ok((found, true));
+            }
             Some(_) | None => {}
         }
     }

@@ -72,5 +72,5 @@ async fn rename_stream(
         (Some(name), true) => return open.rename_stream(caller, name, replace).await.map_err(status),
         (name, _) => open.move_stream(caller, name, replace).await.map_err(status)?,
     };
-    open.go_on_with(moved, session, caller).await
+    session.replace_file(open, moved, caller).await
 }
