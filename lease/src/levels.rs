@@ -30,7 +30,8 @@
 /// | 22 | custody is firm: it ends only with its return or with its server, and clients reclaim the durable opens that it has not recorded; writes stay tracked when a share becomes continuously available |
 /// | 23 | every node knows the options of an exported network, an NFS client's umask, and folders that a mode has closed |
 /// | 24 | a kept open that its returning client does not reconnect soon gives way; SMB opens can follow POSIX; every node serves reparse points |
-pub const RULE_LEVEL: u32 = 24;
+/// | 25 | no rule of the table: the nodes serve NFS with Kerberos |
+pub const RULE_LEVEL: u32 = 25;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -117,3 +118,7 @@ pub const MODES_SINCE: u32 = 23;
 pub const UNIX_FILES_SINCE: u32 = 24;
 /// From this rule level on a kept open gives way if its client is back and does not reconnect it.
 pub(crate) const ABANDONED_OPENS_SINCE: u32 = 24;
+/// From this rule level on every node serves NFS with Kerberos, and enforces the level that a share
+/// demands.
+#[doc(hidden)]
+pub const NFS_KERBEROS_SINCE: u32 = 25;
