@@ -29,6 +29,8 @@ pub(crate) use ntlm::upper;
 pub use ntlm::{NTLM_MESSAGE_BYTES_MAX, nt_hash};
 pub use protection::Protection;
 pub use spnego::{initial_token, initial_token_in};
+#[doc(hidden)]
+pub use users::NOT_IN_NAMES;
 pub use users::{
     Account, Changed, Directory, DirectoryUser, USER_NAME_CHARS_MAX, USERS_FILE_BYTES_MAX, Users, UsersError, check_user_name,
     sid_of_user, with_password, without_user,

@@ -13,6 +13,7 @@ mod membership;
 mod names;
 #[doc(hidden)]
 pub mod program;
+mod trusts;
 #[doc(hidden)]
 pub mod winbind;
 
@@ -28,6 +29,7 @@ use tokio::sync::watch;
 #[doc(hidden)]
 pub use self::account::{Account, NewPassword, Secret};
 pub use self::check::Finding;
+use self::controller::Controller;
 use self::files::Files;
 #[doc(hidden)]
 pub use self::files::{SidPair, sid_pairs};
@@ -36,6 +38,8 @@ pub use self::keytab::Keytab;
 #[doc(hidden)]
 pub use self::membership::{Membership, Node, SidMap};
 pub use self::names::{Named, Query, SidType, account_domain, look_up};
+#[doc(hidden)]
+pub use self::trusts::TRANSLATED_MAX;
 use crate::Sid;
 #[doc(hidden)]
 pub use crate::auth::kerberos::verdict_in;
@@ -43,6 +47,8 @@ use crate::auth::kerberos::{self, Accepted, KerberosError, Replays};
 
 /// How often the node looks whether the keytab or the SID map has changed.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// The controllers that one request goes to, one after the other.
+const CONTROLLERS_TRIED_MAX: usize = 4;
 
 /// The table `[smb.domain]` of the configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,6 +88,9 @@ struct Inner {
     forest: OnceLock<String>,
     /// Held during a lookup by another program. It has the time of the last failure.
     asking: tokio::sync::Mutex<Option<Instant>>,
+    /// The cause of the last lookup's failure. None after a lookup that has worked.
+    lookup_problem: Mutex<Option<String>>,
+    trusts: trusts::Trusts,
 }
 
 /// Seconds since 1970.
@@ -93,9 +102,21 @@ impl Domain {
     /// Reads the keytab and the SID map. The error is a sentence for operators.
     pub fn load(config: DomainConfig) -> Result<Domain, String> {
         let files = watch::Sender::new(Arc::new(Files::read(&config)?));
-        let (membership, without_id, replays, names, forest, asking) = Default::default();
+        let (membership, without_id, replays, names, forest, asking, lookup_problem, trusts) = Default::default();
         let version = membership::new_version().into();
-        Ok(Domain(Arc::new(Inner { config, files, membership, version, without_id, replays, names, forest, asking })))
+        Ok(Domain(Arc::new(Inner {
+            config,
+            files,
+            membership,
+            version,
+            without_id,
+            replays,
+            names,
+            forest,
+            asking,
+            lookup_problem,
+            trusts,
+        })))
     }
 
     /// Reads both files again whenever they have changed, for as long as this is polled.
@@ -168,12 +189,31 @@ impl Domain {
         Ok(accepted)
     }
 
-    /// The controllers to ask, in this order. Without configured ones, a node looks in DNS if it has joined, or if it `must` ask.
-    async fn controllers(&self, must: bool) -> Result<Vec<String>, String> {
-        let (named, membership) = (&self.0.config.controllers, self.membership());
-        match membership.node.as_ref().filter(|_| named.is_empty() && (must || membership.account.is_some())) {
-            Some(node) => Ok(vec![node.find_controller().await?]),
-            None => Ok(named.clone()),
+    /// Makes a request at one controller after the other, until it works. None if there is nobody
+    /// to ask.
+    async fn at_any_controller<T, F: Future<Output = Result<T, String>>>(
+        &self,
+        must_ask: bool,
+        request: impl Fn(Controller) -> F,
+    ) -> Result<Option<T>, String> {
+        let (mut tried, mut problems) = (Vec::new(), Vec::new());
+        while let Some(found) = self.next_controller(must_ask, &tried).await {
+            let Ok(controller) = found.map_err(|why| problems.push(why)) else { break };
+            let host = controller.host().to_owned();
+            match request(controller).await {
+                Ok(answer) => return Ok(Some(answer)),
+                Err(why) => problems.push(format!("{host}: {why}")),
+            }
+            tried.push(host);
         }
+        if problems.is_empty() { Ok(None) } else { Err(problems.join("; ")) }
+    }
+
+    /// A node with only a keytab and no configured controller looks in DNS only if it `must_ask`.
+    async fn next_controller(&self, must_ask: bool, tried: &[String]) -> Option<Result<Controller, String>> {
+        let (named, membership) = (&self.0.config.controllers, self.membership());
+        let Some(node) = &membership.node else { return Some(Controller::new(&self.realm(), named.get(tried.len())?, None)) };
+        let may_ask = must_ask || membership.account.is_some() || !named.is_empty();
+        if may_ask && tried.len() < CONTROLLERS_TRIED_MAX { Some(node.find_controller(tried.to_vec()).await) } else { None }
     }
 }

@@ -8,6 +8,7 @@ use crate::seal::{Seal, TOKEN_BYTES};
 /// An interface or a transfer syntax, with its major version.
 pub(crate) type Syntax = (u128, u8);
 pub(crate) const NETLOGON: Syntax = (0x1234_5678_1234_abcd_ef00_0123_4567_cffb, 1);
+pub(crate) const LSA: Syntax = (0x1234_5778_1234_abcd_ef00_0123_4567_89ab, 0);
 const MAPPER: Syntax = (0xe1af_8308_5d1f_11c9_91a4_0800_2b14_a0fa, 3);
 const NDR: Syntax = (0x8a88_5d04_1ceb_11c9_9fe8_0800_2b10_4860, 2);
 
@@ -31,6 +32,36 @@ const FRAGMENTS_MAX: usize = 256;
 /// The floor of a tower that has the TCP port.
 const TCP: u8 = 7;
 pub(crate) const DAMAGED: &str = "its answer is damaged";
+/// The faults with which a server refuses the seal of a request: access denied, and an error of the
+/// security provider.
+const SEAL_REFUSED: [u32; 2] = [5, 0x721];
+
+/// The reason why a call has no results, as a sentence for operators.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CallError {
+    /// The controller has not carried out the call, so the caller may repeat it.
+    #[error("{0}")]
+    NotRun(String),
+    /// The controller may have carried out the call.
+    #[error("{0}")]
+    Unknown(String),
+}
+
+impl From<String> for CallError {
+    fn from(why: String) -> CallError {
+        CallError::Unknown(why)
+    }
+}
+
+impl From<CallError> for String {
+    fn from(error: CallError) -> String {
+        error.to_string()
+    }
+}
+
+pub(crate) fn damaged() -> CallError {
+    CallError::Unknown(DAMAGED.to_owned())
+}
 
 #[derive(Debug)]
 pub(crate) struct Connection<S> {
@@ -89,14 +120,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             Some(body.u16()? == 0)
         };
         if answer[2] != BIND_ACK || accepts() != Some(true) {
-            return Err("it refuses the connection to its Netlogon service".to_owned());
+            return Err("it refuses the connection to its service".to_owned());
         }
         connection.seal.iter_mut().for_each(|seal| seal.signs_header = answer[3] & SIGNS_HEADER != 0);
         Ok(connection)
     }
 
     /// Makes a call, and returns its results. After an error the connection is of no use.
-    pub(crate) async fn call(&mut self, operation: u16, Writer(arguments): Writer) -> Result<Vec<u8>, String> {
+    pub(crate) async fn call(&mut self, operation: u16, Writer(arguments): Writer) -> Result<Vec<u8>, CallError> {
         self.call = self.call.wrapping_add(1);
         let (mut left, mut request) = (arguments.len(), Vec::new());
         for part in arguments.chunks(PART_BYTES) {
@@ -110,17 +141,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         for _ in 0..FRAGMENTS_MAX {
             let (mut pdu, token) = self.receive().await?;
             if pdu[2] == FAULT {
-                let status = pdu.get(CALL_HEADER_BYTES..).and_then(|body| Reader::new(body).u32()).ok_or(DAMAGED)?;
-                return Err(format!("it has answered call {operation} with the fault {status:#x}"));
+                let status = pdu.get(CALL_HEADER_BYTES..).and_then(|body| Reader::new(body).u32()).ok_or_else(damaged)?;
+                let why = format!("it has answered call {operation} with the fault {status:#x}");
+                return Err(if SEAL_REFUSED.contains(&status) { CallError::NotRun(why) } else { CallError::Unknown(why) });
             }
-            results.extend_from_slice(self.results_in(&mut pdu, &token).ok_or(DAMAGED)?);
+            results.extend_from_slice(self.results_in(&mut pdu, &token).ok_or_else(damaged)?);
             if results.len() > RESULT_BYTES_MAX {
                 break;
             } else if pdu[3] & LAST_FRAGMENT != 0 {
                 return Ok(results);
             }
         }
-        Err(format!("its answer has more than {} KiB, or more than {FRAGMENTS_MAX} fragments", RESULT_BYTES_MAX >> 10))
+        Err(format!("its answer has more than {} KiB, or more than {FRAGMENTS_MAX} fragments", RESULT_BYTES_MAX >> 10).into())
     }
 
     fn results_in<'p>(&mut self, pdu: &'p mut [u8], token: &[u8]) -> Option<&'p [u8]> {
@@ -152,19 +184,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 }
 
-/// Asks the endpoint mapper for the TCP port of Netlogon (C706, appendices L and O).
-pub(crate) async fn netlogon_port(stream: impl AsyncRead + AsyncWrite + Unpin) -> Result<u16, String> {
+/// Asks the endpoint mapper for the TCP port of an interface (C706, appendices L and O).
+pub(crate) async fn port_of(interface: Syntax, stream: impl AsyncRead + AsyncWrite + Unpin) -> Result<u16, String> {
     const MAP: u16 = 3;
     let floor = |syntax| [&[0x0d][..], &encoded(syntax)[..18]].concat();
     // Both sides of each floor: the interface, NDR, a connection, any TCP port and any IP address.
-    let sides: [&[u8]; 10] = [&floor(NETLOGON), &[0; 2], &floor(NDR), &[0; 2], &[0x0b], &[0; 2], &[TCP], &[0; 2], &[9], &[0; 4]];
+    let sides: [&[u8]; 10] = [&floor(interface), &[0; 2], &floor(NDR), &[0; 2], &[0x0b], &[0; 2], &[TCP], &[0; 2], &[9], &[0; 4]];
     let Writer(tower) =
         sides.iter().fold(Writer::default().short(sides.len() / 2), |tower, side| tower.short(side.len()).bytes(side));
     // An object without a UUID, the tower, a new search, and room for one answer.
     let arguments = Writer::default().pointer().bytes(&[0; 16]).pointer().count(tower.len()).count(tower.len()).bytes(&tower);
     let arguments = arguments.u32(0).bytes(&[0; 16]).u32(1);
     let results = Connection::bind(stream, MAPPER, None).await?.call(MAP, arguments).await?;
-    Ok(port_in(&results).ok_or("it names no port for Netlogon")?)
+    Ok(port_in(&results).ok_or("it names no port for the service")?)
 }
 
 pub(crate) fn port_in(results: &[u8]) -> Option<u16> {

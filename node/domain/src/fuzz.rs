@@ -6,8 +6,9 @@ use identity::ndr::Writer;
 
 use crate::dcerpc::{self, Connection, NETLOGON, RESPONSE};
 use crate::ids::ids_in;
-use crate::join::Ping;
-use crate::netlogon::verdict_of;
+use crate::locate::Ping;
+use crate::netlogon::logon::verdict_of;
+use crate::netlogon::lsa;
 use crate::seal::{Seal, SessionKey};
 
 const KEY: SessionKey = SessionKey([7; 16]);
@@ -19,17 +20,20 @@ const KEY: SessionKey = SessionKey([7; 16]);
 pub fn controller(input: &[u8]) -> bool {
     let Some((kind, rest)) = input.split_first() else { return false };
     let text = String::from_utf8_lossy(rest);
-    match kind % 7 {
-        0 => dcerpc::netlogon_port(stream(rest)).now_or_never().expect("the input does not wait").is_ok(),
+    match kind % 10 {
+        0 => dcerpc::port_of(NETLOGON, stream(rest)).now_or_never().expect("the input does not wait").is_ok(),
         1 => {
             assert_eq!(sealed_call(rest), None, "an answer was taken that no key has sealed");
             false
         }
         // The target seals these, so that they reach the parser.
-        2 => sealed_call(&sealed_answer(rest)).is_some_and(|results| verdict_of(&results).is_ok()),
+        2 => sealed_call(&sealed_answer(rest)).is_some_and(|results| verdict_of(&results).is_some()),
         3 => dcerpc::port_in(rest).is_some(),
         4 => Ping::read(rest).is_some(),
         5 => time_in(Entry(&text)).is_some(),
+        7 => Ping::over(stream(rest), "EXAMPLE.NET").now_or_never().expect("the input does not wait").is_ok(),
+        8 => lsa::sids_in(rest).is_some(),
+        9 => lsa::names_in(rest).is_some(),
         _ => {
             let found = ids_in(&text);
             assert!(found.iter().flat_map(|entry| &entry.ids).all(|id| id.number() != 0), "somebody has got root's id");
@@ -76,7 +80,7 @@ mod tests {
         }
         let accepted: std::collections::BTreeSet<u8> =
             corpus.iter().filter(|input| super::controller(input)).map(|input| input[0]).collect();
-        assert_eq!(Vec::from_iter(accepted), [0, 2, 3, 4, 5, 6], "the corpus does not reach the end of each parser");
+        assert_eq!(Vec::from_iter(accepted), [0, 2, 3, 4, 5, 6, 7, 8, 9], "the corpus does not reach the end of each parser");
     }
 
     #[test]

@@ -2,11 +2,12 @@
 //!
 //! | module | purpose |
 //! | --- | --- |
-//! | `locate` | finds the controllers in DNS, and one that answers |
+//! | `locate` | finds the controllers in DNS, and the best one that answers |
 //! | `join` | makes and deletes the computer account, as an administrator |
 //! | `ids` | reads uids and gids from the directory |
-//! | `netlogon` | the secure channel: logons with NTLM, and new passwords |
+//! | `netlogon` | the secure channel: logons with NTLM, names of trusted domains, and new passwords |
 //! | `dcerpc`, `seal` | the connection that carries it |
+//! | `turns` | the order of the logons that wait for a controller |
 //!
 //! Only the program `tenure` uses this crate, so it has no stable API.
 #![doc(hidden)]
@@ -18,9 +19,11 @@ mod join;
 mod locate;
 mod netlogon;
 mod seal;
+mod turns;
 
 pub use identity::domain::controller::Controller;
 pub use ids::ids_in_directory;
-pub use join::{Administrator, JoinPlan, NotMade, computer_name, realm};
+pub use join::{Administrator, ForeignOwner, JoinPlan, NotMade, Registration, complete_as_computer, computer_name, realm};
 pub use locate::{Locator, Wanted, is_host_name};
 pub use netlogon::{Failure, Netlogon};
+pub use turns::{Turns, foreign_domain};

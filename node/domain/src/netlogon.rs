@@ -1,40 +1,34 @@
 //! The Netlogon channel of a cluster. A controller keeps one for each computer account, so only the leader opens it.
 
 mod channel;
+pub(crate) mod logon;
+pub(crate) mod lsa;
+mod open;
 
-use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures::StreamExt as _;
 use identity::domain::{Account, NewPassword, Secret};
+use parking_lot::Mutex;
 use rpc::proto::v1 as pb;
-use terms::status::NtStatus;
-use tokio::sync::Mutex;
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use self::channel::Channel;
-pub(crate) use self::channel::verdict_of;
-use crate::dcerpc::netlogon_port;
+use self::open::{open, open_at};
+use crate::dcerpc::CallError;
 use crate::locate::{Locator, Wanted};
 
-const MAPPER_PORT: u16 = 135;
 const NO_LOGON_SERVERS: u32 = 0xC000_005E;
 const TRUSTED_RELATIONSHIP_FAILURE: u32 = 0xC000_018D;
-/// How long a logon waits for the logons before it, and how long a controller may take for it. It may have to ask another domain.
-const TURN_WITHIN: Duration = Duration::from_secs(5);
-const VERDICT_WITHIN: Duration = Duration::from_secs(5);
-/// How long a controller may take to open a channel, and to confirm one.
-const OPEN_WITHIN: Duration = Duration::from_secs(3);
-const CONFIRM_WITHIN: Duration = Duration::from_secs(1);
-const PASSWORD_WITHIN: Duration = Duration::from_secs(10);
-/// A channel that was idle for longer is confirmed before a logon. A logon itself cannot be sent again.
-const TRUSTED_FOR: Duration = Duration::from_secs(1);
 /// After a failure to open a channel, logons fail at once for this time.
 const FAILURE_LASTS: Duration = Duration::from_secs(1);
-/// The controllers that are asked for a channel, of those that answer.
-const TRIED_MAX: usize = 3;
-/// The passwords that are tried: the current one, a pending one, and the last one, which a controller that lags still has.
-const SECRETS_MAX: usize = 3;
+/// After a failure to reach a second controller, the first one's verdicts stand for this time.
+const SECOND_FAILURE_LASTS: Duration = Duration::from_secs(30);
+/// The channels on which a call is tried, as long as no controller has carried it out.
+const ATTEMPTS_MAX: usize = 3;
+/// Calls that are under way, each on its own connection. The nodes' turns keep a cluster below it.
+const CALLS_MAX: usize = 512;
 
 /// Why there is no channel, as a sentence for operators.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -51,43 +45,70 @@ impl From<String> for Failure {
     }
 }
 
-#[derive(Debug, Default)]
-pub struct Netlogon {
-    pub locator: Locator,
-    /// One call at a time. A call takes the channel out, so that one which is given up leaves no half-read connection behind.
-    state: Mutex<State>,
+impl From<CallError> for Failure {
+    fn from(error: CallError) -> Failure {
+        Failure::Unreachable(error.to_string())
+    }
 }
 
+#[derive(Debug)]
+pub struct Netlogon {
+    pub locator: Locator,
+    first: Slot,
+    /// The channel to another controller, for the logons that the first one cannot decide.
+    second: Slot,
+    calls: Semaphore,
+}
+
+/// The place of a channel that many calls share.
 #[derive(Debug, Default)]
-struct State {
-    /// With the time of its last answer.
-    channel: Option<(Channel, Instant)>,
-    failure: Option<(Failure, Instant)>,
+struct Slot {
+    /// The channel, with the controllers from which its own was chosen.
+    channel: Mutex<Option<(Arc<Channel>, Wanted)>>,
+    /// Held while a channel is opened. It has the last failure, with its time.
+    opening: tokio::sync::Mutex<Option<(Failure, Instant)>>,
+    failure_lasts: Duration,
+}
+
+impl Slot {
+    fn get(&self, account: &Account, wanted: &Wanted) -> Option<Arc<Channel>> {
+        let slot = self.channel.lock();
+        let (channel, from) = slot.as_ref()?;
+        let fits = (&from.realm, &from.named, &from.except) == (&wanted.realm, &wanted.named, &wanted.except);
+        (fits && channel.serves(account)).then(|| Arc::clone(channel))
+    }
+
+    fn put(&self, channel: Channel, wanted: &Wanted) -> Arc<Channel> {
+        Arc::clone(&self.channel.lock().insert((Arc::new(channel), wanted.clone())).0)
+    }
 }
 
 async fn within<T, E: From<String>>(limit: Duration, call: impl Future<Output = Result<T, E>>) -> Result<T, E> {
     timeout(limit, call).await.unwrap_or_else(|_| Err(format!("no answer within {limit:?}").into()))
 }
 
+impl Default for Netlogon {
+    fn default() -> Netlogon {
+        let [first, second] = [FAILURE_LASTS, SECOND_FAILURE_LASTS].map(|failure_lasts| Slot { failure_lasts, ..Slot::default() });
+        Netlogon { locator: Locator::default(), first, second, calls: Semaphore::new(CALLS_MAX) }
+    }
+}
+
 impl Netlogon {
-    /// Has a controller check a logon. No controller sees it twice, because each wrong password counts towards a lockout.
-    pub async fn check_logon(&self, (account, wanted): (&Account, &Wanted), logon: &pb::NetworkLogon) -> pb::LogonVerdict {
-        let checked = async {
-            let turn = timeout(TURN_WITHIN, self.state.lock()).await;
-            let mut state = turn.map_err(|_| format!("the logons before this one have taken over {TURN_WITHIN:?}"))?;
-            for _ in 0..2 {
-                let mut channel = self.take_channel(&mut state, (account, wanted)).await?;
-                let verdict =
-                    within(VERDICT_WITHIN, channel.check_logon(logon)).await.map_err(|why| format!("{}: {why}", channel.host))?;
-                // That status is about the channel, which another program has replaced. The controller has not looked at the password.
-                if verdict.status != NtStatus::ACCESS_DENIED.0 {
-                    state.channel = Some((channel, Instant::now()));
-                    return Ok(verdict);
-                }
+    /// Has a controller check a logon. No password is checked twice, because each wrong one counts
+    /// towards a lockout.
+    pub async fn check_logon(&self, account: &Account, wanted: &Wanted, logon: &pb::NetworkLogon) -> pb::LogonVerdict {
+        let check = |channel: Arc<Channel>| async move { Ok((channel.check_logon(logon).await?, channel.service.host.clone())) };
+        match self.call(&self.first, account, wanted, check).await {
+            Err(failure) => Netlogon::unchecked(&failure),
+            Ok((checked, _)) if checked.is_final => checked.verdict,
+            Ok((undecided, host)) => {
+                // A read-only controller may lack the user's password.
+                let other = Wanted { except: vec![host], writable: true, ..wanted.clone() };
+                // Without a second controller, the first one's verdict stands.
+                self.call(&self.second, account, &other, check).await.map_or(undecided, |(checked, _)| checked).verdict
             }
-            Err(Failure::Refused("it denies the check of a logon".to_owned()))
-        };
-        checked.await.unwrap_or_else(|failure| Netlogon::unchecked(&failure))
+        }
     }
 
     /// The verdict on a logon that no controller has checked.
@@ -96,90 +117,98 @@ impl Netlogon {
         pb::LogonVerdict { status, problem: failure.to_string(), ..Default::default() }
     }
 
-    async fn take_channel(&self, state: &mut State, (account, wanted): (&Account, &Wanted)) -> Result<Channel, Failure> {
-        let is_allowed = |host: &String| wanted.named.is_empty() || wanted.named.contains(host);
-        if let Some((mut channel, used)) = state.channel.take()
-            && (&channel.of.0, &channel.of.1) == (&account.realm, &account.name)
-            && is_allowed(&channel.host)
-            && !channel.is_closed()
-            && (used.elapsed() < TRUSTED_FOR || within(CONFIRM_WITHIN, channel.confirm()).await.is_ok())
-        {
-            return Ok(channel);
-        }
-        if let Some((failure, _)) = state.failure.as_ref().filter(|(_, since)| since.elapsed() < FAILURE_LASTS) {
-            return Err(failure.clone());
-        }
-        let opened = self.open((account, wanted), &account.secrets().collect::<Vec<_>>()).await;
-        opened.inspect_err(|failure| state.failure = Some((failure.clone(), Instant::now())))
+    /// Looks up names and SIDs, also of trusted domains. Each gets one entry.
+    pub async fn translate(
+        &self,
+        account: &Account,
+        wanted: &Wanted,
+        accounts: &[String],
+    ) -> Result<Vec<pb::TranslatedAccount>, Failure> {
+        self.call(&self.first, account, wanted, |channel| async move { channel.translate(accounts).await }).await
     }
 
-    /// Opens a channel to the first controller that accepts one of these passwords.
-    async fn open(&self, (account, wanted): (&Account, &Wanted), secrets: &[&Secret]) -> Result<Channel, Failure> {
-        let hashes: Vec<[u8; 16]> = secrets.iter().filter_map(|secret| secret.nt_hash()).take(SECRETS_MAX).collect();
-        let mut reached = self.locator.reach(wanted, MAPPER_PORT, netlogon_port).await?;
-        let (mut problems, mut refusal, mut tried) = (Vec::new(), None, 0);
-        while tried < TRIED_MAX
-            && let Some(outcome) = reached.next().await
-        {
-            let Ok((host, address, port)) = outcome.map_err(|why| problems.push(why)) else { continue };
-            tried += 1;
-            for hash in &hashes {
-                match within(OPEN_WITHIN, Channel::open((&host, SocketAddr::new(address, port)), account, hash)).await {
-                    Ok(channel) => return Ok(channel),
-                    Err(Failure::Refused(why)) => refusal = Some(Failure::Refused(format!("{host} says that {why}"))),
-                    Err(Failure::Unreachable(why)) => {
-                        problems.push(format!("{host}: {why}"));
-                        // It may have the password that it was not asked about.
-                        refusal = None;
-                        break;
-                    }
-                }
+    /// Makes a call on a slot's channel, and on a new channel if the call was not carried out.
+    async fn call<T, F: Future<Output = Result<T, CallError>>>(
+        &self,
+        slot: &Slot,
+        account: &Account,
+        wanted: &Wanted,
+        call: impl Fn(Arc<Channel>) -> F,
+    ) -> Result<T, Failure> {
+        let (_place, mut attempts) = (self.calls.acquire().await, 0);
+        loop {
+            let channel = self.channel(slot, account, wanted).await?;
+            attempts += 1;
+            match call(Arc::clone(&channel)).await {
+                Err(CallError::NotRun(_)) if attempts < ATTEMPTS_MAX => channel.retire(),
+                ended => return ended.map_err(|why| format!("{}: {why}", channel.service.host).into()),
             }
         }
-        Err(refusal.unwrap_or_else(|| Failure::Unreachable(problems.join("; "))))
     }
 
-    /// Opens a new channel with one of these passwords, and keeps it for logons. Returns the controller that has accepted it.
+    async fn channel(&self, slot: &Slot, account: &Account, wanted: &Wanted) -> Result<Arc<Channel>, Failure> {
+        if let Some(channel) = slot.get(account, wanted) {
+            return Ok(channel);
+        }
+        let mut last_failure = slot.opening.lock().await;
+        if let Some(opened_meanwhile) = slot.get(account, wanted) {
+            return Ok(opened_meanwhile);
+        } else if let Some((failure, _)) = last_failure.as_ref().filter(|(_, since)| since.elapsed() < slot.failure_lasts) {
+            return Err(failure.clone());
+        }
+        let opened = Box::pin(open(&self.locator, account, wanted, &account.secrets().collect::<Vec<_>>())).await;
+        *last_failure = opened.as_ref().err().map(|failure| (failure.clone(), Instant::now()));
+        Ok(slot.put(opened?, wanted))
+    }
+
+    /// Opens a new channel with one of these passwords. Returns the controller that has accepted it.
     ///
     /// An open channel shows nothing: it outlasts a new password and the deletion of its account.
-    pub async fn verify(&self, member: (&Account, &Wanted), secrets: &[&Secret]) -> Result<String, Failure> {
-        let mut state = self.state.lock().await;
-        let channel = self.open(member, secrets).await?;
-        let host = channel.host.clone();
-        *state = State { channel: Some((channel, Instant::now())), failure: None };
-        Ok(host)
+    pub async fn verify(&self, account: &Account, wanted: &Wanted, secrets: &[&Secret]) -> Result<String, Failure> {
+        let mut last_failure = self.first.opening.lock().await;
+        let opened = Box::pin(open(&self.locator, account, wanted, secrets)).await;
+        if !wanted.writable && secrets.contains(&&account.current) {
+            // The logons that have waited meanwhile need not repeat this search.
+            *last_failure = opened.as_ref().err().map(|failure| (failure.clone(), Instant::now()));
+        }
+        Ok(self.adopt(opened?, wanted))
+    }
+
+    /// Gives logons a new channel, and returns its controller. A channel for a change is dropped if
+    /// logons use another controller, which may be a nearer, read-only one.
+    fn adopt(&self, channel: Channel, wanted: &Wanted) -> String {
+        let host = channel.service.host.clone();
+        let replaces_first = self.first.channel.lock().as_ref().is_some_and(|(old, _)| old.service.host == host);
+        if replaces_first || !wanted.writable {
+            self.first.put(channel, wanted);
+        }
+        host
     }
 
     /// Fails unless the Netlogon service of a controller can be reached. It opens no channel.
     pub async fn probe(&self, wanted: &Wanted) -> Result<(), Failure> {
-        let (mut reached, mut problems) = (self.locator.reach(wanted, MAPPER_PORT, netlogon_port).await?, Vec::new());
-        while let Some(outcome) = reached.next().await {
-            let Ok((host, address, port)) = outcome.map_err(|why| problems.push(why)) else { continue };
-            match within(OPEN_WITHIN, crate::locate::connect(SocketAddr::new(address, port))).await {
-                Ok(_) => return Ok(()),
-                Err(why) => problems.push(format!("{host}: port {port}: {why}")),
-            }
-        }
-        Err(problems.join("; ").into())
+        Box::pin(open::probe(&self.locator, wanted)).await
     }
 
-    /// Gives a controller the new password, and returns the controller that has it. After an error, it may have either.
-    pub async fn set_password(&self, (account, wanted): (&Account, &Wanted), new: &NewPassword) -> Result<String, String> {
-        let (host, set) = {
-            let mut state = self.state.lock().await;
-            let mut channel = self.take_channel(&mut state, (account, wanted)).await.map_err(|failure| failure.to_string())?;
-            let set = within(PASSWORD_WITHIN, channel.set_password(&new.text)).await;
-            (channel.host, set)
-        };
+    /// Gives a controller the new password, and returns that controller. After an error, the
+    /// controller may have either password.
+    pub async fn set_password(&self, account: &Account, wanted: &Wanted, new: &NewPassword) -> Result<String, String> {
+        let _alone = self.first.opening.lock().await;
+        let opened = Box::pin(open(&self.locator, account, wanted, &account.secrets().collect::<Vec<_>>())).await;
+        let channel = opened.map_err(|failure| failure.to_string())?;
+        let set = channel.set_password(&new.text).await;
         // A controller can change the password and answer with an error, so only a new channel tells.
-        let verified = self.verify((account, &Wanted { first: host.clone(), ..wanted.clone() }), &[&new.secret]).await;
-        verified.map_err(|failure| set.map_or_else(|why| format!("{host} has not taken it: {why}"), |()| failure.to_string()))
+        match (open_at(&channel.service, account, new.secret.nt_hash().as_slice()).await, set) {
+            (Ok(verified), _) => Ok(self.adopt(verified, wanted)),
+            (Err(_), Err(why)) => Err(format!("{} has not taken it: {why}", channel.service.host)),
+            (Err(failure), Ok(())) => Err(format!("{}: {failure}", channel.service.host)),
+        }
     }
 
-    /// Closes the channel. A node that no longer leads has no use for it.
+    /// Closes the channels. A node that no longer leads has no use for them.
     pub fn close(&self) {
-        if let Ok(mut state) = self.state.try_lock() {
-            state.channel = None;
+        for slot in [&self.first, &self.second] {
+            *slot.channel.lock() = None;
         }
     }
 }

@@ -6,12 +6,14 @@ use std::path::PathBuf;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use clap::{Args, Subcommand};
+use futures::TryFutureExt as _;
+use futures::future::join_all;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::CatalogSetting;
 use serde::Serialize;
-use smb::domain::{DomainConfig, sid_pairs};
+use smb::domain::sid_pairs;
 use tenure_catalog::Kind;
-use tenure_domain::{Locator, Wanted};
+use tenure_domain::{Controller, Locator, Wanted};
 use tenure_sdk::Admin;
 
 pub(super) use self::join::take_step;
@@ -119,16 +121,18 @@ async fn change_password(remote: &Remote) -> Result<(), Failure> {
     print(&PasswordChanged { controller: answer.controller }, remote.output)
 }
 
-/// Loads a domain. Without configured controllers, it gets one from DNS: Kerberos knows a controller only by its own name.
-async fn with_controller(config: DomainConfig) -> Result<smb::domain::Domain, String> {
-    let domain = smb::domain::Domain::load(config.clone())?;
-    if !config.controllers.is_empty() {
-        return Ok(domain);
-    }
-    match Locator::default().directory(&Wanted { realm: domain.realm(), ..Wanted::default() }).await {
-        Ok(host) => smb::domain::Domain::load(DomainConfig { controllers: vec![host], ..config }),
-        // The check then tries the name of the realm, and reports what it finds.
-        Err(_) => Ok(domain),
+/// Each configured controller, or else the best one in DNS.
+async fn controllers(domain: &smb::domain::Domain) -> Vec<Result<Controller, String>> {
+    let find = async |named: &[String]| {
+        Locator::default().controller(&Wanted { realm: domain.realm(), named: named.to_vec(), ..Wanted::default() }).await
+    };
+    match &domain.config().controllers[..] {
+        [] => {
+            // Without SRV records, the name of the realm may still lead to a controller.
+            let by_realm = async |why| find(&[domain.realm().to_lowercase()]).await.map_err(|_| why);
+            vec![find(&[]).or_else(by_realm).await]
+        }
+        named => join_all(named.chunks(1).map(|host| find(host))).await,
     }
 }
 
@@ -142,8 +146,8 @@ async fn check(asked: DomainCheck) -> Result<(), Failure> {
                 .to_owned(),
         ));
     };
-    let findings = match with_controller(domain).await {
-        Ok(domain) => domain.check(&pool.iter().map(|address| address.ip).collect::<Vec<_>>()).await,
+    let findings = match smb::domain::Domain::load(domain) {
+        Ok(domain) => domain.check_at(controllers(&domain).await, &pool.iter().map(|address| address.ip).collect::<Vec<_>>()).await,
         Err(why) => vec![("files", Err(why))],
     };
     let finding = |(check, found): smb::domain::Finding| {

@@ -36,6 +36,9 @@ impl Lobby {
     pub(super) async fn serve(self, listener: tokio::net::TcpListener, left: CancellationToken) -> Result<(), Failure> {
         let incoming = rpc::incoming(listener, CONNECTIONS_MAX, self.tls.clone());
         Server::builder()
+            // Other nodes keep their connections, and one that has died must not hold up the end.
+            .http2_keepalive_interval(Some(ANSWER_WITHIN))
+            .http2_keepalive_timeout(Some(ANSWER_WITHIN))
             .add_service(AdminServiceServer::new(self))
             .serve_with_incoming_shutdown(incoming, left.cancelled_owned())
             .await

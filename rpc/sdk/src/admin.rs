@@ -3,6 +3,7 @@
 mod call;
 mod catalog;
 mod change;
+mod connections;
 mod look;
 mod shares;
 
@@ -86,7 +87,7 @@ pub struct Admin {
     endpoints: Vec<String>,
     timeout: Duration,
     dialer: Option<Dialer>,
-    kept: Option<call::Kept>,
+    kept: Option<connections::Kept>,
     /// The place of the endpoint that has answered last.
     answered: Arc<AtomicUsize>,
 }

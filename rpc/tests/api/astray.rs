@@ -101,3 +101,26 @@ async fn a_server_passes_by_nodes_that_say_nothing() {
     let (server, _notices) = Server::start(options).await.expect("the last one answers");
     assert_eq!(server.attached_to().map(|attached| attached.node), Some(n(1)));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_burst_of_calls_shares_one_connection_and_a_failed_attempt_is_not_kept() {
+    let cluster = Cluster::form(1).await;
+    let attempts = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&attempts);
+    let dialer = Dialer::new(move |address, _| {
+        let (is_first, address) = (counted.fetch_add(1, Ordering::SeqCst) == 0, address.to_owned());
+        async move {
+            if is_first {
+                return Err(std::io::ErrorKind::ConnectionRefused.into());
+            }
+            let stream: Connection = Box::new(TcpStream::connect(address).await?);
+            Ok(stream)
+        }
+        .boxed()
+    });
+    let address = cluster.address(n(1));
+    let admin = Admin::new([&address], PATIENCE).through(Some(dialer)).keeping_connections();
+    assert!(matches!(admin.status_of(&address).await, Err(AdminError::Unavailable(_))));
+    futures::future::try_join_all((0..100).map(|_| admin.status_of(&address))).await.expect("answered");
+    assert_eq!(attempts.load(Ordering::SeqCst), 2);
+}

@@ -306,6 +306,7 @@ async fn reflection_lists_every_service() {
         "tenure.v1.ShareService",
         "tenure.v1.StorageService",
         "tenure.v1.TrafficService",
+        "tenure.v1.TrustService",
     ];
     assert_eq!(names, expected);
     for symbol in ["grpc.health.v1.Health", "tenure.v1.LeaseService", "tenure.v1.Break"] {

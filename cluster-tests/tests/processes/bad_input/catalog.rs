@@ -11,6 +11,7 @@ use rpc::proto::v1::domain_service_client::DomainServiceClient;
 use rpc::proto::v1::fence_service_client::FenceServiceClient;
 use rpc::proto::v1::file_server_service_client::FileServerServiceClient;
 use rpc::proto::v1::member_service_client::MemberServiceClient;
+use rpc::proto::v1::trust_service_client::TrustServiceClient;
 use rpc::proto::v1::netlogon_service_client::NetlogonServiceClient;
 use tonic::{Code, Status};
 
@@ -90,6 +91,9 @@ async fn a_request_about_a_domain_or_its_sessions_gets_a_clear_answer_without_on
     is_refused(leader.ask_leader(v1::AskLeaderRequest::default()).await, Code::InvalidArgument, "request")?;
     let logon = Some(v1::ask_leader_request::Request::Logon(v1::NetworkLogon::default()));
     is_refused(leader.ask_leader(v1::AskLeaderRequest { request: logon }).await, Code::Aborted, "joined no domain")?;
+    let mut trusts = TrustServiceClient::connect(cluster.endpoint(0)).await?;
+    let too_many = v1::TranslateAccountsRequest { accounts: vec![String::new(); 201] };
+    is_refused(trusts.translate_accounts(too_many).await, Code::InvalidArgument, "at most")?;
     let mut console = ConsoleServiceClient::connect(cluster.endpoint(0)).await?;
     console.end_own_sessions(v1::EndOwnSessionsRequest { sessions: vec![0, u64::MAX] }).await?;
     let all = v1::ListOwnOpensRequest { page_size: u32::MAX, ..Default::default() };

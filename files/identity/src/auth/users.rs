@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use directory::{Directory, DirectoryUser};
-pub use edit::{Changed, check_user_name, with_password, without_user};
+pub use edit::{Changed, NOT_IN_NAMES, check_user_name, with_password, without_user};
 pub use table::Account;
 pub use table::sid_of_user;
 use table::{User, UserList};

@@ -13,6 +13,15 @@ pub type Finding = (&'static str, Result<String, String>);
 impl Domain {
     /// `addresses` are those of which a name of the server has to have one. Any will do if there are none.
     pub async fn check(&self, addresses: &[IpAddr]) -> Vec<Finding> {
+        // The domain's own name leads to its controllers.
+        let (named, realm) = (&self.0.config.controllers[..], [self.realm().to_lowercase()]);
+        let hosts = if named.is_empty() { &realm } else { named };
+        self.check_at(hosts.iter().map(|host| Controller::new(&self.realm(), host, None)).collect(), addresses).await
+    }
+
+    /// Like [`Self::check`], with the outcomes of the caller's searches for controllers.
+    #[doc(hidden)]
+    pub async fn check_at(&self, controllers: Vec<Result<Controller, String>>, addresses: &[IpAddr]) -> Vec<Finding> {
         let keys = self.keytab();
         let versions: BTreeSet<u32> = keys.entries.iter().map(|entry| entry.version).collect();
         let (services, hosts) = (keys.services(), self.hosts());
@@ -25,11 +34,10 @@ impl Domain {
         for host in hosts {
             findings.push(("DNS", resolve(&host, addresses).await));
         }
-        // The domain's own name leads to its controllers.
-        let (named, realm) = (&self.0.config.controllers[..], [self.realm().to_lowercase()]);
-        for host in if named.is_empty() { &realm } else { named } {
-            if let Err(why) = self.check_controller(host, &services, &mut findings).await {
-                findings.push(("controller", Err(format!("{host}: {why}"))));
+        for controller in controllers {
+            let Ok(controller) = controller.map_err(|why| findings.push(("controller", Err(why)))) else { continue };
+            if let Err(why) = self.check_controller(&controller, &services, &mut findings).await {
+                findings.push(("controller", Err(format!("{}: {why}", controller.host()))));
             }
         }
         if self.0.config.winbind {
@@ -38,8 +46,13 @@ impl Domain {
         findings
     }
 
-    async fn check_controller(&self, host: &str, services: &BTreeSet<String>, findings: &mut Vec<Finding>) -> Result<(), String> {
-        let (controller, account) = (Controller::new(&self.realm(), host)?, self.keytab().account());
+    async fn check_controller(
+        &self,
+        controller: &Controller,
+        services: &BTreeSet<String>,
+        findings: &mut Vec<Finding>,
+    ) -> Result<(), String> {
+        let (host, account) = (controller.host(), self.keytab().account());
         let skew = controller.time().await?.abs_diff(now());
         let clock = format!("the clocks of this machine and of {host} differ by {skew} s");
         findings.push(("clock", if skew < SKEW_MAX { Ok(clock) } else { Err(format!("{clock}; synchronise them with NTP")) }));
@@ -54,7 +67,8 @@ impl Domain {
                 opened.map_err(|why| format!("{why}; give the account this service name, and export the keytab again")),
             ));
         }
-        if !self.0.config.controllers.is_empty() {
+        // Kerberos has no ticket for LDAP under the name of the domain.
+        if !lease::case::same(host, &self.realm()) {
             let found = controller.look_up(&self.identity().0, &[&Query::of_name(&account)]).await?;
             let named = found.first().map(|(named, _)| format!("{host} knows {} as {}", named.name, named.sid));
             findings.push(("names", named.ok_or_else(|| format!("{host} does not find {account}"))));

@@ -1,6 +1,5 @@
 //! The forest that the domain is in. Windows' picker of users starts its search there.
 
-use super::controller::Controller;
 use super::names::PATIENCE;
 use super::{Domain, winbind};
 
@@ -30,13 +29,7 @@ impl Domain {
         if self.0.config.winbind && self.membership().account.is_none() {
             return winbind::forest(&self.realm()).await;
         }
-        let mut outcome = Err(String::new());
-        for host in self.controllers(false).await? {
-            outcome = Controller::new(&self.realm(), &host)?.forest().await;
-            if outcome.is_ok() {
-                break;
-            }
-        }
-        outcome
+        let forest = self.at_any_controller(false, |controller| async move { controller.forest().await }).await?;
+        Ok(forest.ok_or("no controller is configured")?)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -9,6 +10,7 @@ use std::time::{Duration, Instant};
 use futures::future::BoxFuture;
 use rpc::proto::v1 as pb;
 
+use super::controller::Controller;
 use super::idmap::IdMap;
 use super::{Account, Domain, Keytab};
 use crate::auth::kerberos::Member;
@@ -26,14 +28,17 @@ pub type SidMap = BTreeMap<Sid, Vec<Sid>>;
 
 /// The node that serves the domain's users.
 pub trait Node: Debug + Send + Sync {
-    /// Has a controller check a logon, at most once. It ends within seconds.
-    fn check_logon(&self, logon: pb::NetworkLogon) -> BoxFuture<'_, pb::LogonVerdict>;
+    /// Has a controller check a logon, at most once. Clients take turns.
+    fn check_logon(&self, client: Option<IpAddr>, logon: pb::NetworkLogon) -> BoxFuture<'_, pb::LogonVerdict>;
 
     /// Has the leader give these SIDs ids, as far as it can. Afterwards this node's id map has them.
     fn provide_ids(&self, sids: Vec<Sid>) -> BoxFuture<'_, Result<(), String>>;
 
-    /// The DNS name of a controller that answers.
-    fn find_controller(&self) -> BoxFuture<'_, Result<String, String>>;
+    /// The best controller that answers, apart from those with these DNS names.
+    fn find_controller(&self, except: Vec<String>) -> BoxFuture<'_, Result<Controller, String>>;
+
+    /// Has a controller look up names and SIDs of trusted domains. Each gets one entry.
+    fn translate(&self, accounts: Vec<String>) -> BoxFuture<'_, Result<Vec<pb::TranslatedAccount>, String>>;
 }
 
 /// One version of the catalog, as far as it concerns the domain.

@@ -9,23 +9,19 @@ use futures::future::BoxFuture;
 use parking_lot::MutexGuard;
 use rpc::NearNames;
 
+pub(super) use self::cache::Cache;
 use super::controller::Controller;
 use super::{Domain, winbind};
 use crate::auth::kerberos::Member;
-use crate::auth::{USER_NAME_CHARS_MAX, upper};
+use crate::auth::upper;
 use crate::{Accounts, Sid};
 
+mod cache;
 #[cfg(test)]
 mod tests;
 
-/// How long the node does not ask the directory about an account again.
-const FRESH_FOR: Duration = Duration::from_secs(60);
 /// How long a lookup waits for the directory, and how long the node leaves it alone after a failure.
 pub(super) const PATIENCE: Duration = Duration::from_secs(15);
-/// Queries of one lookup that go to the directory.
-const ASKED_MAX: usize = 2000;
-/// Entries at which the cache begins anew.
-const CACHED_MAX: usize = 200_000;
 
 /// SID, domain and name (MS-LSAT 3.1.1.1.1).
 const WELL_KNOWN: [(&str, &str, &str); 17] = [
@@ -63,6 +59,15 @@ pub enum SidType {
     WellKnownGroup = 5,
     /// The lookup has found nothing.
     Unknown = 8,
+}
+
+impl SidType {
+    /// None unless the number stands for an account or a domain.
+    pub(super) fn of_number(number: u32) -> Option<SidType> {
+        [SidType::User, SidType::Group, SidType::Domain, SidType::Alias, SidType::WellKnownGroup]
+            .into_iter()
+            .find(|kind| *kind as u32 == number)
+    }
 }
 
 /// A user or a group.
@@ -113,67 +118,6 @@ impl Named {
     fn queries(&self, domains: &[&str]) -> Vec<Query> {
         let by_name = |domain: &str| Query::Name { domain: upper(domain), name: upper(&self.name) };
         domains.iter().copied().map(by_name).chain([by_name(&self.domain), Query::Sid(self.sid.clone())]).collect()
-    }
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Cache {
-    /// None for a query that the directory has not found.
-    found: BTreeMap<Query, (Option<Named>, Instant)>,
-    /// The short name and the SID of the server's own domain, once a ticket has shown them.
-    own: Option<(String, Sid)>,
-}
-
-impl Cache {
-    fn get(&self, query: &Query) -> Option<Named> {
-        self.found.get(query)?.0.clone()
-    }
-
-    /// Notes that the directory has answered these queries, before its accounts are added. A name may have gone to another account, which a SID never does.
-    fn note_asked(&mut self, queries: &[&Query]) {
-        for query in queries {
-            self.add(self.get(query).filter(|_| matches!(query, Query::Sid(_))).as_ref(), vec![(*query).clone()]);
-        }
-    }
-
-    /// Notes the directory's answer: accounts, each with its userPrincipalName.
-    ///
-    /// Whoever may edit a user can choose that name freely. So it counts only if it was asked for,
-    /// and never in place of another account's own name.
-    fn note_found(&mut self, realm: &str, queries: &[&Query], found: &[(Named, Option<String>)]) {
-        self.note_asked(queries);
-        for (named, _) in found {
-            let implied = named.queries(&[realm]).into_iter().filter(|query| queries.contains(&query));
-            self.add(Some(named), implied.chain(named.queries(&[""])).collect());
-        }
-        let mut ambiguous = Vec::new();
-        for (named, principal) in found {
-            let has_suffix = |query: &Query| matches!(query, Query::Name { domain, .. } if domain.contains('.'));
-            let Some(query) =
-                principal.as_deref().map(Query::of_name).filter(|query| has_suffix(query) && queries.contains(&query))
-            else {
-                continue;
-            };
-            match self.get(&query) {
-                Some(other) if other.sid != named.sid => ambiguous.push(query),
-                Some(_) | None => self.add(Some(named), vec![query]),
-            }
-        }
-        self.add(None, ambiguous);
-    }
-
-    /// Takes the domain's name and SID from one of its accounts, unless they are known.
-    fn learn_own(&mut self, account: &Query) {
-        if self.own.is_none() {
-            self.own = self.get(account).and_then(|named| Some((named.domain, named.sid.split()?.0)));
-        }
-    }
-
-    fn add(&mut self, named: Option<&Named>, queries: Vec<Query>) {
-        if self.found.len() >= CACHED_MAX {
-            self.found.clear();
-        }
-        self.found.extend(queries.into_iter().map(|query| (query, (named.cloned(), Instant::now()))));
     }
 }
 
@@ -272,66 +216,63 @@ impl Domain {
         let (account, known) = (Query::of_name(&self.keytab().account()), self.own_domain());
         let mut wanted: Vec<Query> = (known.is_none() && !queries.is_empty()).then(|| account.clone()).into_iter().collect();
         wanted.extend(queries.iter().filter(|query| known.as_ref().is_none_or(|(_, own)| !own.contains(query))).cloned());
-        if !self.due(&wanted).is_empty() {
-            // Without an answer, older entries are shown.
-            tokio::time::timeout(PATIENCE, self.ask_in_turn(self.refresh(&wanted, must_ask))).await.ok();
+        // Without an answer, older entries are shown.
+        if !self.cache().due(&wanted).is_empty()
+            && tokio::time::timeout(PATIENCE, self.ask_in_turn(self.refresh(&wanted, must_ask))).await.is_err()
+        {
+            *self.0.lookup_problem.lock() = Some(format!("no controller has answered within {PATIENCE:?}"));
         }
         self.cache().learn_own(&account);
+        wanted.retain(|query| self.cache().get(query).is_none());
+        self.ask_trusts(&wanted).await;
         let (own, cache) = (self.own_domain(), self.cache());
         for ((asked, answer), query) in open.into_iter().zip(&queries) {
-            *answer =
-                own.as_ref().filter(|(_, own)| own.contains(query)).map(|(named, _)| named.clone()).or_else(|| cache.get(query));
+            *answer = own
+                .as_ref()
+                .filter(|(_, own)| own.contains(query))
+                .map(|(named, _)| named.clone())
+                .or_else(|| cache.get(query))
+                .or_else(|| self.0.trusts.get(query));
             if let (Some(named), Query::Sid(sid)) = (answer, asked) {
                 named.sid = sid.clone();
             }
         }
     }
 
-    fn due<'q>(&self, queries: &'q [Query]) -> Vec<&'q Query> {
-        let cache = self.cache();
-        let is_short =
-            |query: &&Query| !matches!(query, Query::Name { domain, name } if domain.len() + name.len() > USER_NAME_CHARS_MAX);
-        queries
-            .iter()
-            .filter(is_short)
-            .filter(|query| cache.found.get(query).is_none_or(|(_, at)| at.elapsed() > FRESH_FOR))
-            .take(ASKED_MAX)
-            .collect()
+    /// The reason why the last lookup of an account got no answer. None if the domain has answered.
+    #[doc(hidden)]
+    pub fn lookup_problem(&self, query: &Query) -> Option<String> {
+        self.trust_problem(query).or_else(|| self.0.lookup_problem.lock().clone())
     }
 
     /// Runs one request to the directory at a time, and none soon after a failure.
     pub(super) async fn ask_in_turn(&self, request: impl Future<Output = Result<(), String>>) {
         let mut failed = self.0.asking.lock().await;
-        if failed.is_none_or(|at| at.elapsed() > PATIENCE)
-            && let Err(error) = request.await
-        {
-            tracing::warn!(error, "the node cannot look names up, so clients see SIDs; run tenure domain check");
-            *failed = Some(Instant::now());
+        if failed.is_none_or(|at| at.elapsed() > PATIENCE) {
+            let problem = request.await.err();
+            if let Some(error) = &problem {
+                tracing::warn!(error, "the node cannot look names up, so clients see SIDs; run tenure domain check");
+                *failed = Some(Instant::now());
+            }
+            *self.0.lookup_problem.lock() = problem;
         }
     }
 
     async fn refresh(&self, queries: &[Query], must_ask: bool) -> Result<(), String> {
         // The lookup before this one may have found them.
-        let due = self.due(queries);
+        let due = self.cache().due(queries);
         if due.is_empty() { Ok(()) } else { self.ask_directory(&due, must_ask).await }
     }
 
     async fn ask_directory(&self, queries: &[&Query], must_ask: bool) -> Result<(), String> {
-        let mut outcome = Ok(());
         if self.0.config.winbind {
-            outcome = self.ask_winbind(queries).await;
+            let outcome = self.ask_winbind(queries).await;
             // After a join, the operator may have stopped it.
             if outcome.is_ok() || self.membership().account.is_none() {
                 return outcome;
             }
         }
-        for host in &self.controllers(must_ask).await? {
-            outcome = self.ask_controller(host, queries).await;
-            if outcome.is_ok() {
-                break;
-            }
-        }
-        outcome
+        self.at_any_controller(must_ask, |controller| self.ask_controller(controller, queries)).await.map(drop)
     }
 
     async fn ask_winbind(&self, queries: &[&Query]) -> Result<(), String> {
@@ -344,9 +285,8 @@ impl Domain {
         Ok(())
     }
 
-    async fn ask_controller(&self, host: &str, queries: &[&Query]) -> Result<(), String> {
-        let found =
-            Controller::new(&self.realm(), host)?.log_on(&self.keytab()).await?.look_up(&self.identity().0, queries).await?;
+    async fn ask_controller(&self, controller: Controller, queries: &[&Query]) -> Result<(), String> {
+        let found = controller.log_on(&self.keytab()).await?.look_up(&self.identity().0, queries).await?;
         let realm = self.realm();
         self.cache().note_found(&realm, queries, &found);
         Ok(())

@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 
 /// How long one of them may take for a small request.
-pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(4);
+pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(6);
 /// A program's output has to be shorter than this. The ids of 400,000 accounts fit.
 pub const OUTPUT_BYTES_MAX: usize = 64 << 20;
 const ERROR_BYTES_MAX: usize = 2000;

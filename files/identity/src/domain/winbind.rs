@@ -77,9 +77,7 @@ pub(super) async fn look_up(query: &Query) -> Result<Option<Named>, String> {
     Ok(ask(&format!("--sid-to-name={sid}")).await?.and_then(|answer| {
         let (domain, rest) = answer.trim_end().split_once(separator)?;
         let (name, number) = rest.rsplit_once(' ')?;
-        let kind = [SidType::User, SidType::Group, SidType::Domain, SidType::Alias, SidType::WellKnownGroup]
-            .into_iter()
-            .find(|kind| number.parse() == Ok(*kind as u8))?;
+        let kind = SidType::of_number(number.parse().ok()?)?;
         Some(Named { sid, domain: domain.to_owned(), name: name.to_owned(), kind })
     }))
 }

@@ -2,7 +2,9 @@
 //!
 //! The administrator's password stays in this process and its `kinit`. The nodes get only the keys of the computer account.
 
+use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
+use std::net::IpAddr;
 
 use clap::Args;
 use rpc::proto::v1 as pb;
@@ -11,7 +13,7 @@ use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
 use smb::domain::Account;
 use tenure_catalog::{Kind, account_record};
-use tenure_domain::{Administrator, JoinPlan, NotMade, Wanted, computer_name, is_host_name, realm};
+use tenure_domain::{Administrator, ForeignOwner, JoinPlan, NotMade, Registration, Wanted, computer_name, is_host_name, realm};
 use tenure_sdk::Admin;
 
 use super::describe;
@@ -19,6 +21,7 @@ use crate::commands::catalog::{CHANGE_WITHIN, cluster_for_secrets, make_change, 
 use crate::commands::remote::{Remote, cluster};
 use crate::exit::Failure;
 use crate::output::{Report, print, printable};
+use crate::status::survey;
 
 const UNCHANGED: &str = ". Nothing was changed";
 
@@ -40,6 +43,15 @@ pub(crate) struct DomainJoin {
     /// The organisational unit of a new account, as in Servers/Storage or OU=Storage,OU=Servers
     #[arg(long, value_name = "UNIT")]
     pub(crate) ou: Option<String>,
+    /// The controller that makes the account [default: a writable one, of this machine's site if possible]
+    #[arg(long, value_name = "HOST", value_parser = controller)]
+    pub(crate) controller: Option<String>,
+    /// Take over an account that an ordinary user owns
+    #[arg(long)]
+    pub(crate) accept_owner: bool,
+    /// Do not register the addresses of the pool in DNS
+    #[arg(long)]
+    pub(crate) no_dns: bool,
     #[command(flatten)]
     pub(crate) remote: Remote,
 }
@@ -50,6 +62,9 @@ pub(crate) struct DomainLeave {
     /// A user who may delete the computer account; without one, the account stays in the directory
     #[arg(long, short = 'U', value_name = "ADMIN")]
     pub(crate) user: Option<String>,
+    /// The controller that deletes the account [default: a writable one, of this machine's site if possible]
+    #[arg(long, value_name = "HOST", value_parser = controller, requires = "user")]
+    pub(crate) controller: Option<String>,
     #[command(flatten)]
     pub(crate) remote: Remote,
 }
@@ -58,6 +73,11 @@ fn host(text: &str) -> Result<String, &'static str> {
     Some(text.trim().trim_end_matches('.').to_lowercase())
         .filter(|name| is_host_name(name))
         .ok_or("write a DNS name, as in files.example.net")
+}
+
+fn controller(text: &str) -> Result<String, &'static str> {
+    let address = text.trim().trim_matches(['[', ']']).parse().map(|address: IpAddr| address.to_string());
+    address.or_else(|_| host(text)).map_err(|_| "write a DNS name or an address, as in dc1.example.net")
 }
 
 /// The outcome of a join or of its undoing.
@@ -69,13 +89,17 @@ struct Outcome {
     /// The command's effect on the account in the directory: `made`, `taken over`, `deleted`, `kept` or `missing`.
     in_directory: &'static str,
     warnings: Vec<String>,
+    /// The DNS names that have got addresses of the pool.
+    registered: Vec<String>,
+    /// The lines before the warnings.
     #[serde(skip)]
-    summary: String,
+    summary: Vec<String>,
 }
 
 impl Report for Outcome {
     fn for_people(&self) -> String {
-        self.warnings.iter().fold(printable(&self.summary), |text, warning| format!("{text}\nwarning: {}", printable(warning)))
+        let warnings = self.warnings.iter().map(|warning| format!("warning: {warning}"));
+        self.summary.iter().cloned().chain(warnings).map(|line| printable(&line)).collect::<Vec<_>>().join("\n")
     }
 }
 
@@ -83,17 +107,31 @@ fn unchanged(why: String) -> Failure {
     Failure::Refused(why + UNCHANGED)
 }
 
+/// The controllers that a command may use. The cluster's present one goes first, because another
+/// may not have replicated the account yet.
+async fn wanted(cluster: &Admin, realm: &str, present: &str, chosen: Option<&String>) -> Result<Wanted, Failure> {
+    let allowed = records::read(cluster, Kind::Domain, "").await?.pop().map(|(domain, _)| domain.list("controllers").to_vec());
+    let named = match (chosen, allowed.unwrap_or_default()) {
+        (None, allowed) => allowed,
+        (Some(chosen), allowed) if allowed.is_empty() || allowed.iter().any(|host| lease::case::same(host, chosen)) => {
+            vec![chosen.clone()]
+        }
+        (Some(chosen), _) => {
+            return Err(unchanged(format!("the nodes may not ask {chosen}: run tenure domain set controllers+={chosen}")));
+        }
+    };
+    Ok(Wanted { realm: realm.to_owned(), first: present.to_owned(), named, ..Wanted::default() })
+}
+
 /// Finds a controller, asks for the password, and logs on.
-async fn administrator(cluster: &Admin, realm: &str, user: &str) -> Result<Administrator, Failure> {
+async fn administrator(wanted: &Wanted, user: &str) -> Result<Administrator, Failure> {
     if user.contains('%') {
         return Err(Failure::Usage(
             "--user takes only a name, since other users can read a program's arguments. The command asks for the password"
                 .to_owned(),
         ));
     }
-    let named = records::read(cluster, Kind::Domain, "").await?.pop().map(|(domain, _)| domain.list("controllers").to_vec());
-    let wanted = Wanted { realm: realm.to_owned(), named: named.unwrap_or_default(), ..Wanted::default() };
-    let administrator = Administrator::find(&wanted, user).await.map_err(unchanged)?;
+    let administrator = Administrator::find(wanted, user).await.map_err(unchanged)?;
     let input = std::io::stdin();
     let password = if input.is_terminal() {
         rpassword::prompt_password(format!("Password of {}: ", printable(administrator.principal())))
@@ -125,34 +163,68 @@ pub(super) async fn join(asked: DomainJoin) -> Result<(), Failure> {
     let cluster = cluster_for_secrets(&asked.remote)?;
     let described = describe(&cluster).await?;
     let usual = if described.account.is_empty() { &described.default_name } else { &described.account };
-    let name = asked.name.map_or_else(|| computer_name(usual), Ok);
+    let name = asked.name.clone().map_or_else(|| computer_name(usual), Ok);
     let name =
         name.map_err(|why| Failure::Usage(format!("'{}' is no name for a computer: pass --name, and {why}", printable(usual))))?;
-    let administrator = administrator(&cluster, &asked.realm, &asked.user).await?;
+    let wanted = wanted(&cluster, &asked.realm, &described.controller, asked.controller.as_ref()).await?;
+    let administrator = administrator(&wanted, &asked.user).await?;
     let plan = administrator.plan(&name, &asked.hosts, asked.ou.as_deref()).await.map_err(unchanged)?;
-    let lagging = carry_out(&cluster, &administrator, &plan).await?;
-    let Account { realm, name, hosts, domain, .. } = plan.account;
-    let mut warnings: Vec<String> =
-        lagging.iter().map(|node| format!("{node} has not confirmed the join: run tenure doctor")).collect();
-    for host in &hosts {
-        if tokio::net::lookup_host((&**host, 0)).await.is_err() {
-            warnings.push(format!(
-                "DNS has no address for {host}. Add the cluster's addresses there, so that clients can use Kerberos"
-            ));
+    let mut warnings = plan.warnings.clone();
+    // A cluster that uses the account already loses nothing by a new password.
+    warnings.extend(check_owner(&administrator, &plan, asked.accept_owner || !described.account.is_empty()).await?);
+    let pool = if asked.no_dns { Vec::new() } else { pool(&cluster, &asked.remote).await? };
+    let lagging = carry_out(&cluster, &administrator, &plan, &mut warnings).await?;
+    warnings.extend(lagging.iter().map(|node| format!("{node} has not confirmed the join: run tenure doctor")));
+    let mut registered = Vec::new();
+    for host in plan.account.hosts.iter().filter(|host| host.contains('.')) {
+        match administrator.register(&plan.account, host, &pool).await {
+            Registration::Added => registered.push(host.clone()),
+            Registration::Present => {}
+            Registration::Missing(advice) => warnings.push(advice),
         }
     }
     warnings.extend((plan.exists && asked.ou.is_some()).then(|| "the account stays in its organisational unit".to_owned()));
+    let Account { realm, name, hosts, domain, controller, .. } = plan.account;
     let in_directory = if plan.exists { "taken over" } else { "made" };
-    let summary = format!(
-        "The cluster has joined {realm}, and has {in_directory} the account {}.\nUsers log on as {domain}\\NAME, at {} or at any address of the cluster.",
-        plan.place,
-        hosts.join(", ")
-    );
-    print(&Outcome { realm, account: format!("{name}$"), in_directory, warnings, summary }, asked.remote.output)
+    let mut summary = vec![
+        format!("The cluster has joined {realm}, and has {in_directory} the account {} at {controller}.", plan.place),
+        format!("Users log on as {domain}\\NAME, at {} or at any address of the cluster.", hosts.join(", ")),
+    ];
+    let addresses = pool.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(", ");
+    summary.extend(registered.iter().map(|host| format!("{host} is registered in the domain's DNS with {addresses}.")));
+    print(&Outcome { realm, account: format!("{name}$"), in_directory, warnings, registered, summary }, asked.remote.output)
+}
+
+/// Refuses an account that an ordinary user owns, or returns a warning about that owner.
+async fn check_owner(administrator: &Administrator, plan: &JoinPlan, is_accepted: bool) -> Result<Option<String>, Failure> {
+    let owner = administrator.foreign_owner(plan).await;
+    let owner = owner.map_err(|why| unchanged(format!("cannot read the owner of {}: {why}", plan.place)))?;
+    let Some(ForeignOwner { name, is_avoidable }) = owner else { return Ok(None) };
+    let danger =
+        format!("{} belongs to {name}. That owner can reset its password, and pose as any user of the cluster", plan.place);
+    if is_avoidable && !is_accepted {
+        return Err(unchanged(format!(
+            "{}: delete the account, choose another with --name, or pass --accept-owner",
+            printable(&danger)
+        )));
+    }
+    Ok(Some(danger))
+}
+
+/// The addresses of the pool, from the catalog and from the nodes' files.
+async fn pool(cluster: &Admin, remote: &Remote) -> Result<Vec<IpAddr>, Failure> {
+    let (_, answers) = survey::ask(cluster, remote.timeout.0).await?;
+    let addresses = answers.values().flat_map(|answer| &answer.addresses).filter_map(|status| status.address.parse().ok());
+    Ok(addresses.collect::<BTreeSet<_>>().into_iter().collect())
 }
 
 /// Stores the password, gives it to the controller, and has the cluster use it. Returns the nodes that lag.
-async fn carry_out(cluster: &Admin, administrator: &Administrator, plan: &JoinPlan) -> Result<Vec<String>, Failure> {
+async fn carry_out(
+    cluster: &Admin,
+    administrator: &Administrator,
+    plan: &JoinPlan,
+    warnings: &mut Vec<String>,
+) -> Result<Vec<String>, Failure> {
     const GOES_ON: &str = ". The leader finishes the join by itself if the controller has the password: see tenure domain status";
     take_step(cluster, JoinStep::Stage, &plan.account).await?;
     let made = administrator.carry_out(plan).await;
@@ -161,6 +233,7 @@ async fn carry_out(cluster: &Admin, administrator: &Administrator, plan: &JoinPl
         take_step(cluster, JoinStep::Abort, &plan.account).await.ok();
         return Err(unchanged(why));
     }
+    warnings.extend(administrator.complete(plan).await);
     let why = match (take_step(cluster, JoinStep::Finish, &plan.account).await, made) {
         (Ok(finished), _) => return Ok(finished.lagging),
         (Err(Failure::Refused(why)), Ok(())) if !plan.exists => why,
@@ -181,7 +254,7 @@ async fn carry_out(cluster: &Admin, administrator: &Administrator, plan: &JoinPl
 /// `tenure domain leave`.
 pub(super) async fn leave(asked: DomainLeave) -> Result<(), Failure> {
     let cluster = cluster(&asked.remote)?;
-    let pb::DescribeDomainResponse { realm, account, .. } = describe(&cluster).await?;
+    let pb::DescribeDomainResponse { realm, account, controller, .. } = describe(&cluster).await?;
     if account.is_empty() {
         return Err(Failure::Refused(
             "the cluster has joined no domain; tenure domain remove takes a keytab out of the catalog".to_owned(),
@@ -192,7 +265,7 @@ pub(super) async fn leave(asked: DomainLeave) -> Result<(), Failure> {
     make_change(&cluster, removal(), true).await?;
     let mut in_directory = "kept";
     if let Some(user) = &asked.user {
-        let administrator = administrator(&cluster, &realm, user).await?;
+        let administrator = administrator(&wanted(&cluster, &realm, &controller, asked.controller.as_ref()).await?, user).await?;
         in_directory = match administrator.place_of(account.trim_end_matches('$')).await.map_err(unchanged)? {
             None => "missing",
             Some(place) => match administrator.delete(&place).await {
@@ -207,6 +280,9 @@ pub(super) async fn leave(asked: DomainLeave) -> Result<(), Failure> {
         (in_directory == "kept").then(|| format!("{account} stays in the directory: delete it there")).into_iter().collect();
     let summary =
         format!("The cluster has left {realm}{}.", if in_directory == "deleted" { ", and its account is deleted" } else { "" });
-    print(&Outcome { realm, account, in_directory, warnings, summary }, asked.remote.output)?;
+    print(
+        &Outcome { realm, account, in_directory, warnings, registered: Vec::new(), summary: vec![summary] },
+        asked.remote.output,
+    )?;
     changed.end()
 }

@@ -40,6 +40,11 @@ fn failed(error: nix::Error) -> String {
     format!("the host's name service has failed: {error}")
 }
 
+/// A host's name such as `BUILTIN+users` has winbind's separator, which SMB may forbid in a name.
+fn name_in_catalog(name: &str) -> String {
+    name.replace(smb::auth::NOT_IN_NAMES, "-")
+}
+
 impl SambaUser {
     pub(super) fn can_log_on(&self) -> bool {
         !self.hash.is_empty()
@@ -142,7 +147,7 @@ impl Accounts {
             let (uid, sid) = (user.uid.as_raw(), UnixId::User(user.uid.as_raw()).sid().to_string());
             self.users.insert(
                 case::fold(name),
-                SambaUser { name: name.replace('\\', "-"), home: user.dir, uid, sid, gids, ..SambaUser::default() },
+                SambaUser { name: name_in_catalog(name), home: user.dir, uid, sid, gids, ..SambaUser::default() },
             );
         }
         Ok(self.users.get_mut(&case::fold(name)))
@@ -169,7 +174,7 @@ impl Accounts {
         }
         let name = Group::from_gid(Gid::from_raw(gid))
             .map_err(failed)?
-            .map_or_else(|| format!("gid-{gid}"), |group| group.name.replace('\\', "-"));
+            .map_or_else(|| format!("gid-{gid}"), |group| name_in_catalog(&group.name));
         let is_taken = self.users.contains_key(&case::fold(&name)) || User::from_name(&name).map_err(failed)?.is_some();
         Ok(self.groups.entry(gid).or_insert(if is_taken { format!("{name}-group") } else { name }).clone())
     }

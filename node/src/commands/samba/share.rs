@@ -279,12 +279,12 @@ impl Share<'_> {
     fn names_guest(&self, parameter: &str) -> Result<bool, String> {
         let guest = self.server.text("guest account");
         let ids = ids_on_host(guest).map_err(|error| format!("the host's name service has failed: {error}"))?.unwrap_or_default();
-        let mut is_named = false;
+        let (separator, mut is_named) = (self.server.text("winbind separator").chars().next().unwrap_or('\\'), false);
         for item in self.own.list(parameter) {
             if item.contains(['%', '&']) || item.parse::<smb::Sid>().is_ok() && item != ANYBODY {
                 return Err(format!("{parameter}: only smbd can tell whether '{item}' means the guest account"));
             }
-            let name = item.trim_start_matches(['@', '+']).rsplit('\\').next().unwrap_or_default();
+            let name = item.trim_start_matches(['@', '+']).rsplit(['\\', separator]).next().unwrap_or_default();
             let is_member = self.accounts.gid(name)?.is_some_and(|gid| ids.contains(&UnixId::Group(gid)));
             is_named |= item == ANYBODY || case::same(name, guest) || is_member;
         }

@@ -186,7 +186,7 @@ impl CatalogNode {
             self.require_level(&feature, lease::MEMBERSHIP_SINCE).await?;
         }
         let own_domain = if draft.changes_id_map() { self.own_domain().await } else { None };
-        let mut found = self.look_up_names(draft.foreign_names()).await;
+        let mut found = self.look_up_names(draft.foreign_names()).await?;
         found.extend(own_domain.map(|sid| (OWN_DOMAIN.to_owned(), sid)));
         let (draft, checked, has_secret, mut warnings, (differences, differences_count)) = aside(move || {
             draft.resolve(&found)?;
@@ -232,8 +232,9 @@ impl CatalogNode {
         draft.check(&self.file_shares())
     }
 
-    /// The SIDs of names that the domain, the file of users or Windows itself knows.
-    async fn look_up_names(&self, names: BTreeSet<String>) -> BTreeMap<String, Sid> {
+    /// The SIDs of names that the domain, the file of users or Windows itself knows. It fails if
+    /// the domain of a name does not answer.
+    async fn look_up_names(&self, names: BTreeSet<String>) -> Result<BTreeMap<String, Sid>, Status> {
         let nobody = (smb::auth::ServerNames::new(""), smb::auth::Users::default());
         let accounts = self.front.as_ref().map_or(smb::Accounts { names: &nobody.0, users: &nobody.1, domain: None }, |front| {
             smb::Accounts { names: &front.names, users: &front.users, domain: front.domain.as_ref() }
@@ -247,14 +248,17 @@ impl CatalogNode {
         // The domain is asked for so many at a time.
         for names in names.chunks(64) {
             let queries: Vec<Query> = names.iter().map(|name| Query::of_name(name)).collect();
-            found.extend(
-                names
-                    .iter()
-                    .zip(look_up(accounts, &queries, false).await)
-                    .filter_map(|(name, named)| Some((name.clone(), named.filter(|named| fits(name, &named.name))?.sid))),
-            );
+            for ((name, query), named) in names.iter().zip(&queries).zip(look_up(accounts, &queries, false).await) {
+                if let Some(why) = accounts.domain().filter(|_| named.is_none()).and_then(|domain| domain.lookup_problem(query)) {
+                    return Err(Status::failed_precondition(format!(
+                        "cannot look up {} in its domain: {why}. Try again later, or write a SID. Nothing was changed",
+                        quoted(name)
+                    )));
+                }
+                found.extend(named.filter(|named| fits(name, &named.name)).map(|named| (name.clone(), named.sid)));
+            }
         }
-        found
+        Ok(found)
     }
 
     /// Fails if the nodes talk plain text beyond the loopback interface.

@@ -6,13 +6,18 @@
 //! | `password` | changes its password |
 //! | `health` | checks that the controllers accept it |
 //! | `ids` | extends the id map |
+//! | `logons` | has a controller check the logons that the nodes pass on |
+//! | `trusts` | looks up the accounts of trusted domains |
 
 mod health;
 mod ids;
 mod joining;
+mod logons;
 mod password;
 mod service;
+mod trusts;
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,7 +29,7 @@ use rpc::proto::v1::ask_leader_response::Response;
 use smb::Sid;
 use smb::domain::{Account, Domain, Keytab, Membership, Node};
 use tenure_catalog::{Kind, Record, account, keytab, sid_map};
-use tenure_domain::{Failure, Netlogon, Wanted};
+use tenure_domain::{Controller, Netlogon, Turns, Wanted};
 use tenure_sdk::AdminError;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
@@ -36,8 +41,7 @@ use crate::catalog_files;
 /// How long a node looks for a leader that takes a request, and the pause between two tries.
 const LEADER_WITHIN: Duration = Duration::from_secs(5);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
-/// How long the leader may take for a logon, and for any other request.
-const LOGON_WITHIN: Duration = Duration::from_secs(12);
+/// How long the leader may take for a request.
 const WORK_WITHIN: Duration = Duration::from_secs(90);
 /// The pause between two rounds of the leader's recurring work.
 const ROUND: Duration = Duration::from_secs(1);
@@ -46,6 +50,7 @@ const ROUND: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub(super) struct Member {
     netlogon: Netlogon,
+    turns: Arc<Turns>,
     /// Held from a look at the controller's password until the catalog has what follows from it.
     changing: tokio::sync::Mutex<()>,
     health: health::Health,
@@ -57,38 +62,33 @@ pub(super) struct Member {
 struct ForUsers(Arc<CatalogNode>);
 
 impl Node for ForUsers {
-    fn check_logon(&self, logon: pb::NetworkLogon) -> BoxFuture<'_, pb::LogonVerdict> {
-        Box::pin(async move {
-            match self.0.ask_leader(Request::Logon(logon)).await {
-                Ok(Response::Logon(verdict)) => verdict,
-                other => Netlogon::unchecked(&Failure::Unreachable(format!("the leader has not asked one: {}", problem(other)))),
-            }
-        })
+    fn check_logon(&self, client: Option<IpAddr>, logon: pb::NetworkLogon) -> BoxFuture<'_, pb::LogonVerdict> {
+        Box::pin(self.0.pass_logon_on(client, logon))
     }
 
     fn provide_ids(&self, sids: Vec<Sid>) -> BoxFuture<'_, Result<(), String>> {
-        // In a task of its own, since the node must not stop between two steps of a change when the client gives up.
-        let node = Arc::clone(&self.0);
+        Box::pin(async move { self.0.provide_ids(sids).await.map_err(|status| status.message().to_owned()) })
+    }
+
+    fn find_controller(&self, except: Vec<String>) -> BoxFuture<'_, Result<Controller, String>> {
         Box::pin(async move {
-            let provided = rpc::for_caller(async move {
-                let version = node.ask_for_ids(&sids).await?;
-                node.await_catalog(pb::AwaitCatalogRequest { version, shares: Vec::new() }).await
-            });
-            provided.await.map(drop).map_err(|status| status.message().to_owned())
+            let (_, wanted) = self.0.credentials(&self.0.applied()).ok_or("the cluster is in no domain")?;
+            self.0.member.netlogon.locator.controller(&Wanted { except, ..wanted }).await
         })
     }
 
-    fn find_controller(&self) -> BoxFuture<'_, Result<String, String>> {
-        Box::pin(async move {
-            let (_, wanted) = self.0.credentials(&self.0.applied()).ok_or("the cluster is in no domain")?;
-            self.0.member.netlogon.locator.directory(&wanted).await
-        })
+    fn translate(&self, accounts: Vec<String>) -> BoxFuture<'_, Result<Vec<pb::TranslatedAccount>, String>> {
+        Box::pin(async move { self.0.ask_for_accounts(accounts).await.map_err(|status| status.message().to_owned()) })
     }
 }
 
 /// Why an answer of the leader is not the expected one.
 fn problem(answer: Result<Response, Status>) -> String {
     answer.err().map_or_else(|| "it has answered another request".to_owned(), |status| status.message().to_owned())
+}
+
+fn not_leading() -> Status {
+    Status::unavailable("the node does not lead")
 }
 
 fn not_joined() -> Status {
@@ -156,41 +156,57 @@ impl CatalogNode {
         domain.inspect(|domain| domain.set_membership(membership))
     }
 
-    /// Has the leader carry out a request. It is repeated while no leader takes it, and after a lost answer unless it is a logon.
+    /// Has the leader carry out a request that may be repeated.
     async fn ask_leader(self: &Arc<Self>, request: Request) -> Result<Response, Status> {
-        let is_logon = matches!(request, Request::Logon(_));
-        let (others, mut deadline) = (self.others.clone().within(if is_logon { LOGON_WITHIN } else { WORK_WITHIN }), None);
+        let request = &request;
+        self.at_leader(|address| async move {
+            match address {
+                None => self.lead(request.clone()).await,
+                Some(address) => self.unless_deposed(self.ask_at(&address, request.clone())).await,
+            }
+        })
+        .await
+    }
+
+    async fn ask_at(&self, address: &str, request: Request) -> Result<Response, Status> {
+        let others = self.others.clone().within(WORK_WITHIN);
+        let answer = others.ask_leader(address, pb::AskLeaderRequest { request: Some(request) }).await.map_err(status_of)?;
+        answer.response.ok_or_else(|| Status::internal("no answer"))
+    }
+
+    /// Gives up a call to the leader when the leadership changes.
+    async fn unless_deposed<T>(&self, call: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
         let mut leaders = self.coordinator.leader();
+        leaders.mark_unchanged();
+        tokio::select! {
+            answer = call => answer,
+            _ = leaders.changed() => Err(Status::deadline_exceeded("the leader has changed")),
+        }
+    }
+
+    /// Makes a call with the leader's address, or with none if this node leads. The call is repeated
+    /// for some seconds while it ends with `Unavailable` or `DeadlineExceeded`.
+    async fn at_leader<T, F: Future<Output = Result<T, Status>>>(&self, call: impl Fn(Option<String>) -> F) -> Result<T, Status> {
+        let mut deadline = None;
         loop {
-            let leader = leaders.borrow_and_update().clone();
+            let leader = self.coordinator.leader().borrow().clone();
             let answer = match leader {
                 None => Err(Status::unavailable("the cluster has no leader")),
-                Some((leader, _)) if leader == self.config.node => self.lead(request.clone()).await,
-                Some((_, member)) => {
-                    let asked = others.ask_leader(&member.address, pb::AskLeaderRequest { request: Some(request.clone()) });
-                    tokio::select! {
-                        answer = asked => answer.map_err(status_of).and_then(|answer| answer.response.ok_or_else(|| Status::internal("no answer"))),
-                        _ = leaders.changed(), if !is_logon => Err(Status::deadline_exceeded("the leader has changed")),
-                    }
-                }
+                Some((leader, member)) => call((leader != self.config.node).then_some(member.address)).await,
             };
             let may_repeat =
-                |status: &Status| status.code() == Code::Unavailable || status.code() == Code::DeadlineExceeded && !is_logon;
-            match answer {
-                Err(status)
-                    if may_repeat(&status) && Instant::now() < *deadline.get_or_insert_with(|| Instant::now() + LEADER_WITHIN) =>
-                {
-                    sleep(RETRY_PAUSE).await;
-                }
-                answer => return answer,
+                answer.as_ref().is_err_and(|status| matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded));
+            if !may_repeat || Instant::now() >= *deadline.get_or_insert_with(|| Instant::now() + LEADER_WITHIN) {
+                return answer;
             }
+            sleep(RETRY_PAUSE).await;
         }
     }
 
     /// Carries out `AskLeader`. The work goes on if the caller leaves, so that no call to a controller is cut off.
     async fn lead(self: &Arc<Self>, request: Request) -> Result<Response, Status> {
         if !self.leads() {
-            return Err(Status::unavailable("the node does not lead"));
+            return Err(not_leading());
         }
         let (node, is_logon) = (Arc::clone(self), matches!(request, Request::Logon(_)));
         let work = async move {
@@ -206,12 +222,6 @@ impl CatalogNode {
         };
         // A controller may have seen a logon whose task has ended early, so no node may repeat it.
         rpc::for_caller(Box::pin(work)).await.map_err(|status| if is_logon { Status::aborted(status.message()) } else { status })
-    }
-
-    async fn check_logon(&self, logon: &pb::NetworkLogon) -> Result<pb::LogonVerdict, Status> {
-        let catalog = self.applied();
-        let account = account(&catalog).ok_or_else(not_joined)?;
-        Ok(self.member.netlogon.check_logon((&account, &wanted(&catalog, &account)), logon).await)
     }
 }
 

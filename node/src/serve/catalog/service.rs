@@ -18,6 +18,7 @@ use rpc::proto::v1::netlogon_service_server::NetlogonServiceServer;
 use rpc::proto::v1::rate_service_server::RateServiceServer;
 use rpc::proto::v1::repeat_service_server::RepeatServiceServer;
 use rpc::proto::v1::traffic_service_server::TrafficServiceServer;
+use rpc::proto::v1::trust_service_server::TrustServiceServer;
 use rpc::tls::Role;
 use tenure_catalog::{Draft, Kind, Record, document, key, quoted};
 use tonic::service::Routes;
@@ -45,6 +46,7 @@ impl CatalogNode {
             .add_service(ConsoleServiceServer::new(service.clone()))
             .add_service(RateServiceServer::new(service.clone()))
             .add_service(BudgetServiceServer::new(service.clone()))
+            .add_service(TrustServiceServer::new(service.clone()))
             .add_service(RepeatServiceServer::new(service.clone()))
             .add_service(TrafficServiceServer::new(service.clone()))
             .add_service(FileServerServiceServer::new(service))

@@ -22,6 +22,7 @@ use crate::proto::v1::rate_service_client::RateServiceClient;
 use crate::proto::v1::repeat_service_client::RepeatServiceClient;
 use crate::proto::v1::storage_service_client::StorageServiceClient;
 use crate::proto::v1::traffic_service_client::TrafficServiceClient;
+use crate::proto::v1::trust_service_client::TrustServiceClient;
 use crate::status::reason;
 
 /// Defines methods that each make one call to one node.
@@ -156,6 +157,12 @@ impl Admin {
         self.on_channel(endpoint, move |channel| {
             async move { NetlogonServiceClient::new(channel).ask_leader(request).await.map_err(unknown_if_broken) }.boxed()
         })
+    }
+
+    calls! { TrustServiceClient:
+        /// Has the leader look up accounts of trusted domains. Only nodes may call it.
+        #[doc(hidden)]
+        translate_accounts(TranslateAccountsRequest) -> TranslateAccountsResponse;
     }
 
     calls! { ConsoleServiceClient:

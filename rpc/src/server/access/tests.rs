@@ -73,6 +73,7 @@ const TABLE: &str = "
     tenure.v1.MemberService/*                              node
     tenure.v1.MembershipService/SetMemberAddress           admin
     tenure.v1.NetlogonService/AskLeader                    node
+    tenure.v1.TrustService/TranslateAccounts               node
     tenure.v1.RateService/ReportRates                      node
     tenure.v1.ShareService/CompareUsers                    node
     tenure.v1.ShareService/DescribeShares                  admin viewer
@@ -168,6 +169,7 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             | "tenure.v1.RateService"
             | "tenure.v1.BudgetService"
             | "tenure.v1.RepeatService"
+            | "tenure.v1.TrustService"
             | "tenure.v1.StorageService"
             | "tenure.v1.ChangeService"
             | "tenure.v1.ConsoleService"

@@ -1,5 +1,7 @@
 //! NTLM for users of the domain: a controller checks the client's response (MS-APDS 3.1.5.2).
 
+use std::net::SocketAddr;
+
 use lease::case::same;
 use rpc::proto::v1 as pb;
 use terms::status::NtStatus;
@@ -42,7 +44,7 @@ impl Acceptor {
         let (mut status, mut step) = (NtStatus::LOGON_FAILURE, Ok(Step::Continue { token: Vec::new() }));
         match self.gather(token) {
             Ok(Some(whole)) => {
-                self.verdict = self.ask_controller(&whole, users).await;
+                self.verdict = self.ask_controller(client, &whole, users).await;
                 let refusal = self.verdict.as_ref().map(|verdict| verdict.status);
                 status = refusal.filter(|status| CAUSES.iter().any(|(known, _)| known == status)).map_or(status, NtStatus);
                 step = self.take_token(&whole, users);
@@ -65,7 +67,7 @@ impl Acceptor {
     }
 
     /// None unless the token is the answer to a challenge, and its user is the domain's.
-    async fn ask_controller(&self, token: &[u8], users: &Users) -> Option<pb::LogonVerdict> {
+    async fn ask_controller(&self, client: &str, token: &[u8], users: &Users) -> Option<pb::LogonVerdict> {
         let (membership, State::Challenged(ntlm, framing)) = (self.domain.as_ref()?.membership(), &self.state) else { return None };
         let message = match framing {
             Framing::Raw => token,
@@ -74,7 +76,8 @@ impl Acceptor {
         let logon = ntlm.network_logon(message)?;
         let claim = self.claim(membership.account.as_ref()?, &logon, users, |hash| ntlm.is_proved_by(message, hash));
         let may_be_guest = claim == Claim::Unclear && users.is_guest(&logon.user);
-        let verdict = membership.node.as_ref().filter(|_| claim != Claim::Server)?.check_logon(logon).await;
+        let address = client.parse().map(|socket: SocketAddr| socket.ip()).or_else(|_| client.parse()).ok();
+        let verdict = membership.node.as_ref().filter(|_| claim != Claim::Server)?.check_logon(address, logon).await;
         // A name that nobody knows is a guest's, as without a domain. No other refusal makes a guest.
         (!may_be_guest || verdict.status != NtStatus::NO_SUCH_USER.0).then_some(verdict)
     }

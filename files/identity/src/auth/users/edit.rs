@@ -6,7 +6,7 @@ use super::table::{content, second_sid};
 use super::{USER_NAME_CHARS_MAX, ntlm};
 
 /// Characters that Windows allows in no name of a user, besides control characters. `:` would also end the name in the file.
-const NOT_IN_NAMES: &[char] = &['"', '/', '\\', '[', ']', ':', ';', '|', '=', ',', '+', '*', '?', '<', '>'];
+pub const NOT_IN_NAMES: &[char] = &['"', '/', '\\', '[', ']', ':', ';', '|', '=', ',', '+', '*', '?', '<', '>'];
 
 /// The text of a file of users after a change.
 #[derive(Debug, Clone, PartialEq, Eq)]

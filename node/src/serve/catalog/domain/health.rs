@@ -9,7 +9,7 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::AccountState;
 use smb::domain::Keytab;
 use tenure_catalog::account;
-use tenure_domain::{Controller, Failure, Wanted};
+use tenure_domain::{Failure, Wanted};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 
@@ -109,15 +109,15 @@ impl CatalogNode {
             controller: String::new(),
             problem: format!("{why}. Run tenure domain join again"),
         };
-        match self.member.netlogon.verify((&own, &wanted), &own.secrets().collect::<Vec<_>>()).await {
+        match self.member.netlogon.verify(&own, &wanted, &own.secrets().collect::<Vec<_>>()).await {
             Err(failure @ Failure::Refused(_)) => refused(failure.to_string()),
             Err(failure @ Failure::Unreachable(_)) => {
                 let problem = format!("{failure}. Users of the domain can log on only with a ticket");
                 Found { state: AccountState::Unreachable, controller: String::new(), problem }
             }
             // Netlogon may also accept the password before the last one, but tickets are issued for the last.
-            Ok(controller) => match try_keys(&keys, &controller).await {
-                Some(Err(why)) if own.pending.is_none() => refused(why),
+            Ok(controller) => match self.try_keys(&keys, &Wanted { named: vec![controller.clone()], ..wanted }).await {
+                Found { state: AccountState::Refused, problem, .. } if own.pending.is_none() => refused(problem),
                 _ => Found { state: AccountState::Accepted, controller, problem: String::new() },
             },
         }
@@ -125,18 +125,24 @@ impl CatalogNode {
 
     /// With only a keytab, a node needs no controller. So only a refusal counts.
     async fn check_keytab(&self, keys: &Keytab, wanted: &Wanted) -> Found {
-        let controller =
-            if keys.account().contains("$@") { self.member.netlogon.locator.directory(wanted).await.ok() } else { None };
-        let Some(controller) = controller else { return Found::default() };
-        match try_keys(keys, &controller).await {
-            Some(Ok(())) => Found { state: AccountState::Accepted, controller, problem: String::new() },
-            Some(Err(why)) => Found {
-                state: AccountState::Refused,
-                controller,
-                problem: format!("{why}. Run tenure domain join, or store a new keytab"),
-            },
-            None => Found::default(),
+        let mut found = if keys.account().contains("$@") { self.try_keys(keys, wanted).await } else { Found::default() };
+        if found.state == AccountState::Refused {
+            found.problem.push_str(". Run tenure domain join, or store a new keytab");
         }
+        found
+    }
+
+    /// Asks a controller for a ticket. Any of the account's keys will do, since the nodes accept
+    /// tickets for each. The state is unspecified if there is no verdict, as without `kinit`.
+    async fn try_keys(&self, keys: &Keytab, wanted: &Wanted) -> Found {
+        let Ok(located) = self.member.netlogon.locator.controller(wanted).await else { return Found::default() };
+        let controller = located.host().to_owned();
+        let Err(why) = located.prove_key(keys).await else {
+            return Found { state: AccountState::Accepted, controller, problem: String::new() };
+        };
+        let Some(said) = REFUSALS.into_iter().find(|said| why.contains(said)) else { return Found::default() };
+        let problem = Failure::Refused(format!("{controller} says \"{said}\" of {}", keys.account())).to_string();
+        Found { state: AccountState::Refused, controller, problem }
     }
 
     /// The result of the last check. On a node that does not lead, there is none.
@@ -169,11 +175,4 @@ impl CatalogNode {
             problem,
         }
     }
-}
-
-/// Asks a controller for a ticket with the account's newest key. None if that gives no verdict, as without `kinit`.
-async fn try_keys(keys: &Keytab, host: &str) -> Option<Result<(), String>> {
-    let Err(why) = Controller::new(&keys.realm(), host).ok()?.log_on(keys).await.map(drop) else { return Some(Ok(())) };
-    let said = REFUSALS.into_iter().find(|said| why.contains(said))?;
-    Some(Err(Failure::Refused(format!("{host} says \"{said}\" of {}", keys.account())).to_string()))
 }

@@ -2,9 +2,12 @@
 //!
 //! Both go through the log. So all nodes have the same numbers, and keep them while no controller answers.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, Shared};
 use lease::Catalog;
 use parking_lot::Mutex;
 use rpc::proto::v1 as pb;
@@ -14,8 +17,8 @@ use smb::Sid;
 use smb::domain::idmap::IdMap;
 use smb::domain::{Query, SidType};
 use smb::unix::UnixId;
-use tenure_catalog::{Draft, HostIds, Kind, id_map};
-use tenure_domain::{Controller, ids_in_directory};
+use tenure_catalog::{Draft, HostIds, Kind, id_map, quoted};
+use tenure_domain::ids_in_directory;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
@@ -37,11 +40,23 @@ pub(super) struct Ids {
     known: Mutex<(Catalog, Arc<IdMap>)>,
     searches: Semaphore,
     failure: Mutex<Option<(Instant, String)>>,
+    /// The request that gathers this node's clients while another is under way.
+    next: Mutex<Option<Batch>>,
+    /// Held while this node asks the leader for its clients' ids.
+    asking: tokio::sync::Mutex<()>,
+}
+
+/// One request to the leader for the SIDs of several clients.
+#[derive(Debug)]
+struct Batch {
+    sids: BTreeSet<Sid>,
+    outcome: Shared<BoxFuture<'static, Result<(), Status>>>,
 }
 
 impl Default for Ids {
     fn default() -> Ids {
-        Ids { known: Mutex::default(), searches: Semaphore::new(SEARCHES_MAX), failure: Mutex::default() }
+        let (known, failure, next, asking) = Default::default();
+        Ids { known, searches: Semaphore::new(SEARCHES_MAX), failure, next, asking }
     }
 }
 
@@ -80,6 +95,27 @@ impl CatalogNode {
             Ok(Response::Ids(version)) => Ok(version),
             other => Err(Status::failed_precondition(problem(other))),
         }
+    }
+
+    /// Ends when this node's id map has these SIDs, as far as the leader can give them ids. A burst
+    /// of logons shares a few requests.
+    pub(super) fn provide_ids(self: &Arc<Self>, sids: Vec<Sid>) -> Shared<BoxFuture<'static, Result<(), Status>>> {
+        let mut next = self.member.ids.next.lock();
+        let batch = next.get_or_insert_with(|| {
+            let outcome = Arc::clone(self).send_batch().boxed().shared();
+            // The node must not stop between two steps of a change when the clients give up.
+            tokio::spawn(outcome.clone());
+            Batch { sids: BTreeSet::new(), outcome }
+        });
+        batch.sids.extend(sids);
+        batch.outcome.clone()
+    }
+
+    async fn send_batch(self: Arc<Self>) -> Result<(), Status> {
+        let _alone = self.member.ids.asking.lock().await;
+        let sids: Vec<Sid> = self.member.ids.next.lock().take().into_iter().flat_map(|batch| batch.sids).collect();
+        let version = self.ask_for_ids(&sids).await?;
+        self.await_catalog(pb::AwaitCatalogRequest { version, shares: Vec::new() }).await.map(drop)
     }
 
     /// The SID of the cluster's own domain.
@@ -129,8 +165,7 @@ impl CatalogNode {
         }
         let search = async {
             let (keys, wanted) = self.credentials(&self.applied()).ok_or("the cluster is in no domain")?;
-            let controller = Controller::new(&wanted.realm, &self.member.netlogon.locator.directory(&wanted).await?)?;
-            ids_in_directory(controller.log_on(&keys).await?, sids).await
+            ids_in_directory(&self.member.netlogon.locator.logged_on(&wanted, &keys).await?, sids).await
         };
         let found = search.await;
         drop(turn);
@@ -177,7 +212,12 @@ impl CatalogNode {
         let mut found = Vec::new();
         if let Some(domain) = self.domain_in_use() {
             for queries in queries.iter().flatten().cloned().collect::<Vec<_>>().chunks(500) {
-                found.extend(domain.find(queries).await);
+                for (query, named) in queries.iter().zip(domain.find(queries).await) {
+                    if let (Query::Name { name, .. }, None, Some(why)) = (query, &named, domain.lookup_problem(query)) {
+                        return Err(Status::failed_precondition(format!("cannot look up {} in its domain: {why}", quoted(name))));
+                    }
+                    found.push(named);
+                }
             }
         }
         let mut found = found.into_iter();

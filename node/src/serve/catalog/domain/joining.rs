@@ -9,7 +9,7 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::JoinStep;
 use smb::domain::{Account, now};
 use tenure_catalog::{Draft, Kind, Record, account, account_in, staged_account};
-use tenure_domain::{Failure, computer_name, is_host_name};
+use tenure_domain::{Failure, Wanted, complete_as_computer, computer_name, is_host_name};
 use tonic::Status;
 
 use super::{CatalogNode, host_ids, wanted};
@@ -80,7 +80,7 @@ impl CatalogNode {
 
     /// Makes an account the cluster's, if a controller accepts its password.
     async fn finish_join(&self, new: &Account, with_ids: bool) -> Result<Result<lease::Catalog, Failure>, Status> {
-        let controller = match self.member.netlogon.verify((new, &wanted(&self.applied(), new)), &[&new.current]).await {
+        let controller = match self.member.netlogon.verify(new, &wanted(&self.applied(), new), &[&new.current]).await {
             Ok(controller) => controller,
             Err(failure) => return Ok(Err(failure)),
         };
@@ -114,9 +114,20 @@ impl CatalogNode {
         let fits =
             Draft::new(catalog.clone()).check_join(&staged, self.credentials(&catalog).as_ref().map(|(keys, _)| &**keys)).is_ok();
         let is_old = now().abs_diff(staged.changed) >= FORGOTTEN_AFTER.as_secs();
-        if !fits || matches!(self.finish_join(&staged, true).await?, Err(Failure::Refused(_))) && is_old {
-            self.edit_account(|draft| draft.unstage(&staged)).await?;
+        match if fits { Some(self.finish_join(&staged, true).await?) } else { None } {
+            Some(Ok(joined)) => self.complete_account(&joined, &staged).await,
+            Some(Err(failure)) if !is_old || matches!(failure, Failure::Unreachable(_)) => {}
+            Some(Err(_)) | None => drop(self.edit_account(|draft| draft.unstage(&staged)).await?),
         }
         Ok(true)
+    }
+
+    /// The lost command of a user with few rights may have set only the password.
+    async fn complete_account(&self, catalog: &lease::Catalog, account: &Account) {
+        let maker = Wanted { named: vec![account.controller.clone()], ..wanted(catalog, account) };
+        let completed = async { complete_as_computer(&self.member.netlogon.locator.controller(&maker).await?, account).await };
+        if let Err(why) = completed.await {
+            tracing::warn!(why, "the computer account may lack attributes that Kerberos needs; run tenure domain check");
+        }
     }
 }

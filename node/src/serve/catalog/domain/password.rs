@@ -12,6 +12,7 @@ use lease::Catalog;
 use rpc::proto::v1 as pb;
 use smb::domain::{Account, NewPassword, now};
 use tenure_catalog::{Draft, account, account_record, password_every};
+use tenure_domain::Wanted;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
@@ -27,6 +28,11 @@ const STAGED_EVERY: Duration = Duration::from_secs(5);
 /// True if a change is under way, or the password is too old. A time far ahead comes from a wrong clock, and must not put the change off.
 fn is_due(catalog: &Catalog, account: &Account) -> bool {
     account.pending.is_some() || password_every(catalog).is_some_and(|every| now().abs_diff(account.changed) >= every.as_secs())
+}
+
+/// The controllers that can take a new password.
+fn writable(catalog: &Catalog, account: &Account) -> Wanted {
+    Wanted { writable: true, ..wanted(catalog, account) }
 }
 
 impl CatalogNode {
@@ -108,15 +114,15 @@ impl CatalogNode {
         let catalog = self.newest().await?;
         let own = account(&catalog).filter(|own| own.pending.as_ref() == Some(&new) && self.leads());
         let own = own.ok_or_else(|| Status::unavailable("another node leads now"))?;
-        let (netlogon, member) = (&self.member.netlogon, (&own, &wanted(&catalog, &own)));
+        let (netlogon, writable) = (&self.member.netlogon, writable(&catalog, &own));
         let mut controller = None;
         if before.pending.is_some() {
-            controller = netlogon.verify(member, &[&new.secret]).await.ok();
+            controller = netlogon.verify(&own, &writable, &[&new.secret]).await.ok();
         }
         let controller = match controller {
             Some(controller) => controller,
             None => netlogon
-                .set_password(member, &new)
+                .set_password(&own, &writable, &new)
                 .await
                 .map_err(|why| failed(format!("{why}. The leader goes on with the change")))?,
         };
@@ -143,8 +149,8 @@ impl CatalogNode {
                 "the password was changed {FORMER_MAX} times in two days, and tickets for each may be in use"
             )));
         }
-        let (wanted, secrets) = (wanted(&self.applied(), account), account.secrets().collect::<Vec<_>>());
-        self.member.netlogon.verify((account, &wanted), &secrets).await.map_err(|failure| refused(failure.to_string()))?;
+        let (wanted, secrets) = (writable(&self.applied(), account), account.secrets().collect::<Vec<_>>());
+        self.member.netlogon.verify(account, &wanted, &secrets).await.map_err(|failure| refused(failure.to_string()))?;
         let (realm, name) = (account.realm.clone(), account.name.clone());
         aside(move || NewPassword::random(&realm, &name)).await
     }

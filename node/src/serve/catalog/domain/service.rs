@@ -8,6 +8,7 @@ use rpc::proto::v1::ask_leader_request::Request as Asked;
 use rpc::proto::v1::ask_leader_response::Response as Answered;
 use rpc::proto::v1::domain_service_server::DomainService;
 use rpc::proto::v1::netlogon_service_server::NetlogonService;
+use rpc::proto::v1::trust_service_server::TrustService;
 use tenure_catalog::{Kind, Record, quoted};
 use tonic::{Request, Response, Status};
 
@@ -67,5 +68,14 @@ impl NetlogonService for Service {
         let request =
             request.into_inner().request.ok_or_else(|| Status::invalid_argument("request: this version does not know it"))?;
         Ok(Response::new(pb::AskLeaderResponse { response: Some(self.0.lead(request).await?) }))
+    }
+}
+
+#[tonic::async_trait]
+impl TrustService for Service {
+    async fn translate_accounts(&self, request: Request<pb::TranslateAccountsRequest>) -> Answer<pb::TranslateAccountsResponse> {
+        Ok(Response::new(pb::TranslateAccountsResponse {
+            accounts: self.0.translate_accounts(request.into_inner().accounts).await?,
+        }))
     }
 }
